@@ -9,10 +9,11 @@ import { checkFields } from './check-fields.ts';
 import { refuseCutJson } from './cut-json.ts';
 import type { JobOperators } from './operators.ts';
 import { readColumns } from './read-columns.ts';
+import { hasColumnsOfSources, sinkOf } from './resolve-sink.ts';
 import { settleOrder } from './settle-order.ts';
 import { lookAhead, settleSource } from './settle-source.ts';
 import { settleStates } from './settle-states.ts';
-import { hasColumnsOfSources, settleStreams, sinkOf } from './settle-streams.ts';
+import { settleStreams } from './settle-streams.ts';
 import { withSharedNames } from './shared-names.ts';
 
 export interface SettledJob {

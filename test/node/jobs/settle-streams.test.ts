@@ -1,7 +1,8 @@
 /** What a Python file and a job file say about the same source. */
 import test from 'ava';
 import { type JobSpec, parseJobFile } from '../../../src/job/index.ts';
-import { readAs, sinkOf } from '../../../src/node/jobs/settle-streams.ts';
+import { sinkOf } from '../../../src/node/jobs/resolve-sink.ts';
+import { readAs } from '../../../src/node/jobs/settle-streams.ts';
 
 function written(settings: string, sink = ''): JobSpec {
   const text = `
