@@ -15,7 +15,7 @@
  * 4. Several fields are a line of CSV: `a,"b, c"`.
  * 5. A field that the value lacks is empty, and `missing` counts it.
  * 6. Nothing is allocated per tuple. A key that stands in the value as it is is not copied.
- * 7. Where states go with their keys (`worker/state-moves.ts`), numbers that Python takes for one key have one text:
+ * 7. Where states go with their keys (`worker/state/state-moves.ts`), numbers that Python takes for one key have one text:
  *    5, 5.0 and 5e0, also 1 and true. `operators/rainstorm/_slots.py` finds the same for the values of Python.
  */
 import type { FieldRef } from '../job/index.ts';

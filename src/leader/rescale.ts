@@ -3,7 +3,7 @@
  *
  * 1. A slot table says it, and the control log has the newest one. A new leader goes on from there.
  * 2. The next table is decided when every producer is through with the last: nothing waits for that any more
- *    (E1 of `worker/output-slots.ts`). A producer that is done is through with every table.
+ *    (E1 of `worker/channels/output-slots.ts`). A producer that is done is through with every table.
  * 3. One that has changed is told to the nodes of all producers, and to those of the stage itself, whose new
  *    tasks start their operators meanwhile.
  */

@@ -7,18 +7,19 @@
  *   await worker.close();
  *
  * Exactly-once lives here, in three numbers per channel: what the producer has numbered, what the
- * consumer has made durable (its watermark), and the epoch of each attempt. `stage-task.ts` is the
- * loop, `commit-*.ts` the three ways to make a batch durable, `channel-*.ts` the protocol.
+ * consumer has made durable (its watermark), and the epoch of each attempt. `tasks/` runs stage
+ * tasks and `sources/` source tasks, `channels/` is the protocol between tasks, `commits/` holds the
+ * three ways to make a batch durable, and `state/` restores and moves operator state.
  */
 
+export { firstSlots } from './channels/tuple-routes.ts';
+export type { RecordState } from './commits/recovered-task.ts';
+export { recordState } from './commits/recovered-task.ts';
+export type { SinkMeta } from './commits/sink-commit.ts';
 export type { TaskCounts } from './counts.ts';
-export type { RecordState } from './recovered-task.ts';
-export { recordState } from './recovered-task.ts';
-export { replaysSource } from './replay-source.ts';
-export type { SinkMeta } from './sink-commit.ts';
-export { SourceRoutes } from './source-routes.ts';
-export type { SourceState } from './source-state.ts';
-export type { TaskServices, TaskState } from './task-context.ts';
-export { firstSlots } from './tuple-routes.ts';
+export { SourceRoutes } from './sources/source-routes.ts';
+export type { SourceState } from './sources/source-state.ts';
+export { replaysSource } from './state/replay-source.ts';
+export type { TaskServices, TaskState } from './tasks/task-context.ts';
 export type { StageTotals } from './work-totals.ts';
 export { Worker, type WorkerLoad, type WorkerOptions } from './worker.ts';

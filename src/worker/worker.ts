@@ -53,17 +53,17 @@ import type {
   TaskStop,
 } from '../wire/index.ts';
 import { stopModeFromWire, taskStateToWire, toWireFault } from '../wire/index.ts';
-import { ChannelHub, type Consumer, isChannelMessage } from './channel-hub.ts';
+import { ChannelHub, type Consumer, isChannelMessage } from './channels/channel-hub.ts';
+import type { ChannelPort } from './channels/output-port.ts';
+import { Peers } from './channels/peers.ts';
+import { Routes } from './channels/routes.ts';
 import type { TaskCounts } from './counts.ts';
-import type { HotKey } from './hot-keys.ts';
-import type { ChannelPort } from './output-port.ts';
-import { Peers } from './peers.ts';
-import { producerIndex } from './producers.ts';
-import { Routes } from './routes.ts';
-import { SourceTask } from './source-task.ts';
-import { StageTask } from './stage-task.ts';
-import type { Task, TaskContext, TaskServices, TaskState } from './task-context.ts';
-import { TaskJournal } from './task-journal.ts';
+import { SourceTask } from './sources/source-task.ts';
+import type { HotKey } from './tasks/hot-keys.ts';
+import { producerIndex } from './tasks/producers.ts';
+import { StageTask } from './tasks/stage-task.ts';
+import type { Task, TaskContext, TaskServices, TaskState } from './tasks/task-context.ts';
+import { TaskJournal } from './tasks/task-journal.ts';
 import { TupleRates } from './tuple-rates.ts';
 import { type StageTotals, WorkTotals } from './work-totals.ts';
 

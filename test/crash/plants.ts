@@ -28,7 +28,7 @@ const patch = (file: string, from: string, to: string): Patch => ({ file, from, 
 
 const ORACLE = /the oracle refutes/;
 const slowLetters = patch(
-  'worker/dead-letters.ts',
+  'worker/commits/dead-letters.ts',
   'this.#writer ?? fs.openWriter(fileName, writer, epoch, { create: true });',
   `this.#writer ?? new Promise<void>((resolve) => setTimeout(resolve, 4000))
       .then(() => fs.openWriter(fileName, writer, epoch, { create: true }));`,
@@ -41,16 +41,22 @@ export const plants: readonly Plant[] = [
     way: 4,
     job: 'words',
     kills: [['task.logged-not-acked', 2]],
-    setting: [patch('worker/inbox.ts', 'link.ready(entry.receiver.watermark,', 'link.ready(0,')],
+    setting: [
+      patch('worker/channels/inbox.ts', 'link.ready(entry.receiver.watermark,', 'link.ready(0,'),
+    ],
     patches: [
-      patch('worker/channel-receiver.ts', 'if (last <= this.#accepted) {', 'if (last < 0) {'),
       patch(
-        'worker/channel-receiver.ts',
+        'worker/channels/channel-receiver.ts',
+        'if (last <= this.#accepted) {',
+        'if (last < 0) {',
+      ),
+      patch(
+        'worker/channels/channel-receiver.ts',
         'const skip = this.#accepted + 1 - firstSeq;',
         'const skip = 0;',
       ),
       patch(
-        'worker/channel-receiver.ts',
+        'worker/channels/channel-receiver.ts',
         "assert(seq <= this.#accepted, 'only what was accepted is committed');",
         '',
       ),
@@ -64,7 +70,11 @@ export const plants: readonly Plant[] = [
     job: 'count',
     kills: [['task.logged-not-acked', 3]],
     patches: [
-      patch('worker/recovered-task.ts', 'this.watermarks[producer] = seq;', 'void producer;'),
+      patch(
+        'worker/commits/recovered-task.ts',
+        'this.watermarks[producer] = seq;',
+        'void producer;',
+      ),
     ],
     noticed: /the oracle refutes|holds \d+ of the \d+ tuples/,
   },
@@ -73,7 +83,9 @@ export const plants: readonly Plant[] = [
     way: 10,
     job: 'identity',
     kills: [['sink.appended-not-acked', 2]],
-    patches: [patch('worker/sink-commit.ts', 'if (held.seq === 0) {', 'if (producers > 0) {')],
+    patches: [
+      patch('worker/commits/sink-commit.ts', 'if (held.seq === 0) {', 'if (producers > 0) {'),
+    ],
     noticed: ORACLE,
   },
   {
@@ -83,7 +95,7 @@ export const plants: readonly Plant[] = [
     kills: [['sink.appended-not-acked', 3]],
     patches: [
       patch(
-        'worker/sink-commit.ts',
+        'worker/commits/sink-commit.ts',
         'this.#watermarks[producer] = lastSeq;',
         'queueMicrotask(() => { this.#watermarks[producer] = lastSeq; });',
       ),
@@ -103,7 +115,7 @@ export const plants: readonly Plant[] = [
         "return seq === writer.seq + 1 ? LOGGED : { kind: 'gap'",
         "return seq > 0 ? LOGGED : { kind: 'gap'",
       ),
-      patch('worker/output-port.ts', 'if (seq <= this.#ackedSeq) {', 'if (seq < 0) {'),
+      patch('worker/channels/output-port.ts', 'if (seq <= this.#ackedSeq) {', 'if (seq < 0) {'),
     ],
     noticed: ORACLE,
   },
@@ -116,7 +128,7 @@ export const plants: readonly Plant[] = [
     setting: smallLimits,
     patches: [
       patch(
-        'worker/log-commit.ts',
+        'worker/commits/log-commit.ts',
         'await this.#append(this.#record(batch, firstSeqs));',
         `const record = this.#record(batch, firstSeqs);
     setTimeout(() => void this.#append(record), 2000);`,
@@ -133,7 +145,7 @@ export const plants: readonly Plant[] = [
     setting: smallLimits,
     patches: [
       patch(
-        'worker/position-log.ts',
+        'worker/sources/position-log.ts',
         '!placed.every((seq, i) => acked[i] >= seq)',
         'placed.length > acked.length',
       ),
@@ -147,7 +159,7 @@ export const plants: readonly Plant[] = [
     kills: [['task.logged-not-acked', 3]],
     patches: [
       patch(
-        'worker/task-outputs.ts',
+        'worker/tasks/task-outputs.ts',
         'opened[port].deliver(firstSeq, count, bytes);',
         'void opened[port].numbersFor(firstSeq + count + bytes.length);',
       ),
@@ -162,7 +174,7 @@ export const plants: readonly Plant[] = [
     kills: [['sink.appended-not-acked', 1]],
     patches: [
       patch(
-        'worker/log-commit.ts',
+        'worker/commits/log-commit.ts',
         'await this.#append(this.#record(batch, firstSeqs));',
         `this.#deliver(batch.outputs, firstSeqs, batch.deaths);
     await new Promise((resolve) => setTimeout(resolve, 3000));
@@ -177,7 +189,9 @@ export const plants: readonly Plant[] = [
     way: 10,
     job: 'count',
     kills: [['sink.before-redelivery', 3]],
-    patches: [patch('worker/replay-inputs.ts', 'if (count > 0) yield', 'if (count < 0) yield')],
+    patches: [
+      patch('worker/state/replay-inputs.ts', 'if (count > 0) yield', 'if (count < 0) yield'),
+    ],
     noticed: ORACLE,
   },
   {
@@ -186,7 +200,7 @@ export const plants: readonly Plant[] = [
     job: 'count',
     kills: [['task.logged-not-acked', 40]],
     setting: smallLimits,
-    patches: [patch('worker/replay-inputs.ts', '    at = to;\n', '')],
+    patches: [patch('worker/state/replay-inputs.ts', '    at = to;\n', '')],
     noticed: ORACLE,
   },
   {
@@ -200,7 +214,7 @@ export const plants: readonly Plant[] = [
     setting: smallLimits,
     patches: [
       patch(
-        'worker/task-outputs.ts',
+        'worker/tasks/task-outputs.ts',
         'if (offset >= repeated) kept?.add(',
         'if (offset < 0) kept?.add(',
       ),
@@ -215,12 +229,12 @@ export const plants: readonly Plant[] = [
     kills: [['sink.before-redelivery', 2]],
     patches: [
       patch(
-        'worker/task-outputs.ts',
+        'worker/tasks/task-outputs.ts',
         'function outputShape({ plan }: TaskContext',
         'function outputShape({ plan, attempt }: TaskContext',
       ),
       patch(
-        'worker/task-outputs.ts',
+        'worker/tasks/task-outputs.ts',
         'routes: slots.routes };',
         `routes: {
         ...slots.routes,
@@ -235,7 +249,9 @@ export const plants: readonly Plant[] = [
     way: 9,
     job: 'totals',
     kills: [['task.last-committed', 2]],
-    patches: [patch('worker/task-outputs.ts', 'isOver: recovered.hasLast,', 'isOver: false,')],
+    patches: [
+      patch('worker/tasks/task-outputs.ts', 'isOver: recovered.hasLast,', 'isOver: false,'),
+    ],
     noticed: ORACLE,
   },
   {
@@ -246,7 +262,7 @@ export const plants: readonly Plant[] = [
     kills: [['sink.appended-not-acked', 2]],
     patches: [
       patch(
-        'worker/stage-task.ts',
+        'worker/tasks/stage-task.ts',
         'const knowsAll = outputs.rebuildsFrom !== null || (outputs.recovered.isFresh && last.sawAll);',
         'const knowsAll = last.outputs.length > 0;',
       ),
@@ -260,7 +276,7 @@ export const plants: readonly Plant[] = [
     kills: [['letters.written-not-acked', 1]],
     patches: [
       patch(
-        'worker/dead-letters.ts',
+        'worker/commits/dead-letters.ts',
         'const before = placedSeq === null ? file.position.seq : 0;',
         'const before = file.position.seq;',
       ),
@@ -278,7 +294,9 @@ export const plants: readonly Plant[] = [
       ['letters.before-write', 1],
       ['sink.appended-not-acked', 1],
     ],
-    patches: [patch('worker/sink-commit.ts', 'this.#lettersDue = options.meta.counts.dead;', '')],
+    patches: [
+      patch('worker/commits/sink-commit.ts', 'this.#lettersDue = options.meta.counts.dead;', ''),
+    ],
     noticed: /dead letter .* is there 0 times|number 1 comes next/,
   },
 ];

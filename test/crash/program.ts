@@ -89,30 +89,30 @@ export class Workshop {
 /** Limits so small that a short job has many batches, and rolls, checkpoints and trims all the time. */
 export const smallLimits: readonly Patch[] = [
   {
-    file: 'worker/log-commit.ts',
+    file: 'worker/commits/log-commit.ts',
     from: 'CHECKPOINT_BYTES = 8 * 1024 * 1024',
     to: 'CHECKPOINT_BYTES = 96 * 1024',
   },
   {
-    file: 'worker/log-commit.ts',
+    file: 'worker/commits/log-commit.ts',
     from: 'CHECKPOINT_RECORDS = 1024',
     to: 'CHECKPOINT_RECORDS = 5',
   },
-  { file: 'worker/replay-file.ts', from: 'PART_RECORDS = 1024', to: 'PART_RECORDS = 3' },
-  { file: 'worker/replay-file.ts', from: 'WORTH = 4', to: 'WORTH = 1' },
+  { file: 'worker/state/replay-file.ts', from: 'PART_RECORDS = 1024', to: 'PART_RECORDS = 3' },
+  { file: 'worker/state/replay-file.ts', from: 'WORTH = 4', to: 'WORTH = 1' },
   {
-    file: 'worker/position-log.ts',
+    file: 'worker/sources/position-log.ts',
     from: 'POSITION_BYTES = 4 * 1024 * 1024',
     to: 'POSITION_BYTES = 64 * 1024',
   },
   // A source that is longer than this logs positions before it ends.
   {
-    file: 'worker/source-task.ts',
+    file: 'worker/sources/source-task.ts',
     from: 'SOURCE_QUEUE_BYTES = 8 * 1024 * 1024',
     to: 'SOURCE_QUEUE_BYTES = 4 * 1024 * 1024',
   },
   {
-    file: 'worker/inbox.ts',
+    file: 'worker/channels/inbox.ts',
     from: 'BATCH_BYTES = BLOCK_BYTES;',
     to: 'BATCH_BYTES = 32 * 1024;',
   },

@@ -61,7 +61,7 @@ test('a line that was logged and not sent is lost when its log is not sent again
   t.timeout(600_000);
   t.deepEqual(await survivors(t, []), ['line 0', 'line 1', 'line 2']);
   const patch = {
-    file: 'worker/source-task.ts',
+    file: 'worker/sources/source-task.ts',
     from: '      live.redeliver();\n',
     to: '',
   };

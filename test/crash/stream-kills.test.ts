@@ -42,7 +42,7 @@ function expected(): string {
 }
 
 const patch = (from: string, to: string): readonly Patch[] => [
-  { file: 'worker/replay-source.ts', from, to },
+  { file: 'worker/state/replay-source.ts', from, to },
 ];
 /** The input is more than one batch, so that a program can be killed between two. */
 const smallBlocks: Patch = {
@@ -53,12 +53,12 @@ const smallBlocks: Patch = {
 /** Many batches, few at a time, and a snapshot as soon as the last one is done. */
 const smallBatches: readonly Patch[] = [
   {
-    file: 'worker/state-snapshots.ts',
+    file: 'worker/state/state-snapshots.ts',
     from: 'const COST_MIN = 8 * 1024 * 1024;',
     to: 'const COST_MIN = 1;',
   },
   {
-    file: 'worker/pipeline.ts',
+    file: 'worker/tasks/pipeline.ts',
     from: 'PIPELINE_BYTES = 6 * 1024 * 1024;',
     to: 'PIPELINE_BYTES = 64 * 1024;',
   },
@@ -80,7 +80,7 @@ const programs = workshop.buildAll({
     ...smallBatches,
     // all of a record: it may hold several batches, of which the last one says all that the others do
     {
-      file: 'worker/state-snapshots.ts',
+      file: 'worker/state/state-snapshots.ts',
       from: '.changes ?? []',
       to: '.changes?.slice(Infinity) ?? []',
     },

@@ -53,7 +53,7 @@ const plants: Readonly<Record<string, TablePlant>> = {
   'the inputs that totals stand for are replayed': {
     name: 'table',
     patch: {
-      file: 'worker/replay-inputs.ts',
+      file: 'worker/state/replay-inputs.ts',
       from: 'if (count > 0) yield',
       to: 'if (count < 0) yield',
     },
@@ -62,7 +62,7 @@ const plants: Readonly<Record<string, TablePlant>> = {
   'totals that are committed are not asked for again': {
     name: 'log',
     patch: {
-      file: 'worker/task-outputs.ts',
+      file: 'worker/tasks/task-outputs.ts',
       from: 'isOver: recovered.hasLast,',
       to: 'isOver: false,',
     },

@@ -1,7 +1,7 @@
 import test from 'ava';
 import fc from 'fast-check';
 import { systemClock } from '../../src/core/index.ts';
-import { Pacer, sourceRates } from '../../src/worker/pacer.ts';
+import { Pacer, sourceRates } from '../../src/worker/sources/pacer.ts';
 import { ManualClock } from '../leader/helpers/manual-clock.ts';
 import { specOf } from '../leader/helpers/specs.ts';
 import { Place, same } from './helpers/place.ts';

@@ -2,9 +2,9 @@
  * Guards of states that go to other tasks with their keys, one of them missing each; `worker-bugs.ts` has the others.
  * `test/worker/state-moves.test.ts` looks at those that only a death at one moment needs.
  */
-import { ChannelSender } from '../../src/worker/channel-sender.ts';
-import { OutputSlots } from '../../src/worker/output-slots.ts';
-import { StageSlots } from '../../src/worker/stage-slots.ts';
+import { ChannelSender } from '../../src/worker/channels/channel-sender.ts';
+import { OutputSlots } from '../../src/worker/channels/output-slots.ts';
+import { StageSlots } from '../../src/worker/tasks/stage-slots.ts';
 import { patched } from './patched.ts';
 import type { Bug } from './worker-bugs.ts';
 import { moving, windows } from './worker-jobs.ts';

@@ -32,7 +32,7 @@ const plants: Readonly<Record<string, Plant>> = {
   'the log of a task does not say that it takes inputs in again': {
     from: 658,
     patch: {
-      file: 'worker/log-commit.ts',
+      file: 'worker/commits/log-commit.ts',
       from: '...(recovered.retry === 0 ? {} : { retry: recovered.retry }),',
       to: '',
     },

@@ -1,11 +1,11 @@
 /** Guards of stages that grow and shrink, one of them missing each; `worker-bugs.ts` has the others. */
-import { ChannelSender } from '../../src/worker/channel-sender.ts';
-import { LogCommit } from '../../src/worker/log-commit.ts';
-import { OutboundChannel } from '../../src/worker/outbound-channel.ts';
-import { ChannelPort } from '../../src/worker/output-port.ts';
-import { OutputSlots } from '../../src/worker/output-slots.ts';
-import { PositionLog } from '../../src/worker/position-log.ts';
-import { SlotDrain } from '../../src/worker/slot-drain.ts';
+import { ChannelSender } from '../../src/worker/channels/channel-sender.ts';
+import { OutboundChannel } from '../../src/worker/channels/outbound-channel.ts';
+import { ChannelPort } from '../../src/worker/channels/output-port.ts';
+import { OutputSlots } from '../../src/worker/channels/output-slots.ts';
+import { SlotDrain } from '../../src/worker/channels/slot-drain.ts';
+import { LogCommit } from '../../src/worker/commits/log-commit.ts';
+import { PositionLog } from '../../src/worker/sources/position-log.ts';
 import { patched } from './patched.ts';
 import type { Bug } from './worker-bugs.ts';
 import { elastic, restless } from './worker-jobs.ts';

@@ -1,6 +1,6 @@
 /** Guards of states that the engine keeps, one of them missing each; `worker-bugs.ts` has the others. */
-import { LogCommit } from '../../src/worker/log-commit.ts';
-import { StateSnapshots } from '../../src/worker/state-snapshots.ts';
+import { LogCommit } from '../../src/worker/commits/log-commit.ts';
+import { StateSnapshots } from '../../src/worker/state/state-snapshots.ts';
 import { patched } from './patched.ts';
 import type { Bug } from './worker-bugs.ts';
 import { told } from './worker-jobs.ts';

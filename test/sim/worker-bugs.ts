@@ -7,11 +7,11 @@ import {
 } from '../../src/hydfs/index.ts';
 import { decodeRecord, type WalRecord } from '../../src/kernels/index.ts';
 import { Partitioner } from '../../src/kernels/partitioner.ts';
-import { ChannelReceiver } from '../../src/worker/channel-receiver.ts';
-import { DeadLetterPort } from '../../src/worker/dead-letters.ts';
-import { Inbox } from '../../src/worker/inbox.ts';
-import { ChannelPort } from '../../src/worker/output-port.ts';
-import { RecoveredTask, recordState } from '../../src/worker/recovered-task.ts';
+import { ChannelReceiver } from '../../src/worker/channels/channel-receiver.ts';
+import { Inbox } from '../../src/worker/channels/inbox.ts';
+import { ChannelPort } from '../../src/worker/channels/output-port.ts';
+import { DeadLetterPort } from '../../src/worker/commits/dead-letters.ts';
+import { RecoveredTask, recordState } from '../../src/worker/commits/recovered-task.ts';
 import { patched } from './patched.ts';
 import type { Wish } from './worker-jobs.ts';
 import { SimOperator } from './worker-operators.ts';

@@ -5,11 +5,11 @@ import { silentLog, systemClock } from '../../src/core/index.ts';
 import type { Connection, Transport } from '../../src/transport/index.ts';
 import { InProcessHub, InProcessTransport } from '../../src/transport/index.ts';
 import type { ChannelOpen, Data, Message } from '../../src/wire/index.ts';
-import { ChannelHub, type ChannelMessage } from '../../src/worker/channel-hub.ts';
-import { Inbox } from '../../src/worker/inbox.ts';
-import { STARTING_MS } from '../../src/worker/outbound-channel.ts';
-import { ChannelPort } from '../../src/worker/output-port.ts';
-import { Peers } from '../../src/worker/peers.ts';
+import { ChannelHub, type ChannelMessage } from '../../src/worker/channels/channel-hub.ts';
+import { Inbox } from '../../src/worker/channels/inbox.ts';
+import { STARTING_MS } from '../../src/worker/channels/outbound-channel.ts';
+import { ChannelPort } from '../../src/worker/channels/output-port.ts';
+import { Peers } from '../../src/worker/channels/peers.ts';
 import { ManualClock } from '../transport/helpers/manual-clock.ts';
 
 /** A connection of which only what is sent matters. */

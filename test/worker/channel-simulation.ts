@@ -7,8 +7,8 @@
  * ... without repeats or gaps, and complete in the end.
  */
 import { between, type Random, seededRandom } from '../../src/core/index.ts';
-import { ChannelReceiver } from '../../src/worker/channel-receiver.ts';
-import { ChannelSender } from '../../src/worker/channel-sender.ts';
+import { ChannelReceiver } from '../../src/worker/channels/channel-receiver.ts';
+import { ChannelSender } from '../../src/worker/channels/channel-sender.ts';
 
 const CREDIT = 40;
 const STEPS_MAX = 20_000;

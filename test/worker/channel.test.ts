@@ -1,6 +1,6 @@
 import test from 'ava';
-import { ChannelReceiver } from '../../src/worker/channel-receiver.ts';
-import { ChannelSender } from '../../src/worker/channel-sender.ts';
+import { ChannelReceiver } from '../../src/worker/channels/channel-receiver.ts';
+import { ChannelSender } from '../../src/worker/channels/channel-sender.ts';
 import { collectGarbage } from '../helpers/collect-garbage.ts';
 import { type Outcome, type Plants, simulateChannel } from './channel-simulation.ts';
 

@@ -1,7 +1,7 @@
 import test from 'ava';
 import fc from 'fast-check';
-import { ConsumedInputs } from '../../src/worker/consumed-inputs.ts';
-import type { ConsumedInput } from '../../src/worker/staged-batch.ts';
+import { ConsumedInputs } from '../../src/worker/commits/consumed-inputs.ts';
+import type { ConsumedInput } from '../../src/worker/commits/staged-batch.ts';
 
 /** A batch of blocks and ends of three producers, as an inbox gives it. */
 const batch = fc

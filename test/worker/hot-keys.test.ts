@@ -1,7 +1,7 @@
 import test from 'ava';
 import { seededRandom, unit } from '../../src/core/index.ts';
 import { evenSlots, slotOf } from '../../src/tuples/index.ts';
-import { HotKeys } from '../../src/worker/hot-keys.ts';
+import { HotKeys } from '../../src/worker/tasks/hot-keys.ts';
 
 test('a key with a tenth of the inputs is found among ten thousand others, with its share', (t) => {
   const random = seededRandom(4);

@@ -1,7 +1,7 @@
 import test from 'ava';
 import fc from 'fast-check';
 import { BLOCK_BYTES } from '../../src/tuples/index.ts';
-import { type InboundLink, Inbox, type InputBatch } from '../../src/worker/inbox.ts';
+import { type InboundLink, Inbox, type InputBatch } from '../../src/worker/channels/inbox.ts';
 import { collectGarbage } from '../helpers/collect-garbage.ts';
 
 /** A link that records what it was told. */

@@ -2,10 +2,10 @@
 import test from 'ava';
 import type { FileSystem } from '../../src/hydfs/index.ts';
 import { parseJobFile, planJob, walFileName } from '../../src/job/index.ts';
-import { CHECKPOINT_RECORDS } from '../../src/worker/log-commit.ts';
-import type { StagedBatch } from '../../src/worker/staged-batch.ts';
-import type { TaskContext } from '../../src/worker/task-context.ts';
-import { openOutputs, type TaskOutputs } from '../../src/worker/task-outputs.ts';
+import { CHECKPOINT_RECORDS } from '../../src/worker/commits/log-commit.ts';
+import type { StagedBatch } from '../../src/worker/commits/staged-batch.ts';
+import type { TaskContext } from '../../src/worker/tasks/task-context.ts';
+import { openOutputs, type TaskOutputs } from '../../src/worker/tasks/task-outputs.ts';
 import { microtasks, openFiles, simDisk } from '../hydfs/helpers.ts';
 
 const job = `

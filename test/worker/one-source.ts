@@ -6,10 +6,10 @@ import { parseJobFile, planJob } from '../../src/job/index.ts';
 import { decodeRecord, KernelPool } from '../../src/kernels/index.ts';
 import { nodeDisk } from '../../src/storage/index.ts';
 import { evenSlots } from '../../src/tuples/index.ts';
-import type { ChannelPort } from '../../src/worker/output-port.ts';
-import type { SourceState } from '../../src/worker/source-state.ts';
-import { SourceTask } from '../../src/worker/source-task.ts';
-import { TaskJournal } from '../../src/worker/task-journal.ts';
+import type { ChannelPort } from '../../src/worker/channels/output-port.ts';
+import type { SourceState } from '../../src/worker/sources/source-state.ts';
+import { SourceTask } from '../../src/worker/sources/source-task.ts';
+import { TaskJournal } from '../../src/worker/tasks/task-journal.ts';
 import { tmpDir } from '../helpers/tmp-dir.ts';
 import { stillClock } from '../hydfs/helpers.ts';
 

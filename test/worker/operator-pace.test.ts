@@ -1,6 +1,6 @@
 import test from 'ava';
 import { systemClock } from '../../src/core/index.ts';
-import { OperatorPace } from '../../src/worker/operator-pace.ts';
+import { OperatorPace } from '../../src/worker/tasks/operator-pace.ts';
 
 /** Gives an operator as much as its pace allows, for some rounds; returns the last sizes. */
 function run(options: { tupleMs: (place: number) => number; processes: number; rounds: number }) {

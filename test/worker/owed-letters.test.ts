@@ -4,8 +4,8 @@ import { seededRandom, silentLog } from '../../src/core/index.ts';
 import { type FileSystem, LocalFileSystem } from '../../src/hydfs/index.ts';
 import { deadLettersFileName, parseJobFile, planJob, TaskRetries } from '../../src/job/index.ts';
 import { nodeDisk } from '../../src/storage/index.ts';
-import type { TaskContext } from '../../src/worker/task-context.ts';
-import { openOutputs } from '../../src/worker/task-outputs.ts';
+import type { TaskContext } from '../../src/worker/tasks/task-context.ts';
+import { openOutputs } from '../../src/worker/tasks/task-outputs.ts';
 import { Workshop } from '../crash/program.ts';
 import { tmpDir } from '../helpers/tmp-dir.ts';
 import { stillClock } from '../hydfs/helpers.ts';
@@ -72,12 +72,12 @@ test('planted bug: the log says that letters are written which the task still ow
   t.teardown(() => workshop.close());
   const patches = [
     {
-      file: 'worker/task-outputs.ts',
+      file: 'worker/tasks/task-outputs.ts',
       from: '  const states =\n',
       to: '  if (isReopened) await strategy.reopened();\n  const states =\n',
     },
   ];
-  const entry = 'src/worker/task-outputs.ts';
+  const entry = 'src/worker/tasks/task-outputs.ts';
   const planted = await workshop.load<{ openOutputs: typeof openOutputs }>(entry, patches);
   t.is(await lettersAfter(t, planted.openOutputs), '');
 });

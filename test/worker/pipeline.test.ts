@@ -1,5 +1,5 @@
 import test from 'ava';
-import { Pipeline } from '../../src/worker/pipeline.ts';
+import { Pipeline } from '../../src/worker/tasks/pipeline.ts';
 import { stillClock } from '../hydfs/helpers.ts';
 
 const staged = {

@@ -1,8 +1,8 @@
 import test from 'ava';
 import { sleep, systemClock } from '../../src/core/index.ts';
 import type { FileSystem, FileWriter, LocalFileSystem } from '../../src/hydfs/index.ts';
-import { ChannelSender } from '../../src/worker/channel-sender.ts';
-import type { ChannelPort } from '../../src/worker/output-port.ts';
+import { ChannelSender } from '../../src/worker/channels/channel-sender.ts';
+import type { ChannelPort } from '../../src/worker/channels/output-port.ts';
 import { until } from '../helpers/poll.ts';
 import { CREDIT, filesWith, job, sourceStates, startSource } from './one-source.ts';
 

@@ -7,10 +7,10 @@ import type { FileSystem, FileWriter } from '../../src/hydfs/index.ts';
 import { parseJobFile, planJob } from '../../src/job/index.ts';
 import type { Operator } from '../../src/operator/index.ts';
 import { movedSlots, slotOf } from '../../src/tuples/index.ts';
-import { SlotDrain } from '../../src/worker/slot-drain.ts';
-import type { TaskContext } from '../../src/worker/task-context.ts';
-import { openOutputs, type TaskOutputs } from '../../src/worker/task-outputs.ts';
-import { firstSlots } from '../../src/worker/tuple-routes.ts';
+import { SlotDrain } from '../../src/worker/channels/slot-drain.ts';
+import { firstSlots } from '../../src/worker/channels/tuple-routes.ts';
+import type { TaskContext } from '../../src/worker/tasks/task-context.ts';
+import { openOutputs, type TaskOutputs } from '../../src/worker/tasks/task-outputs.ts';
 import { openFiles, simDisk } from '../hydfs/helpers.ts';
 
 const spec = parseJobFile(

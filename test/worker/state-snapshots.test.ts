@@ -5,9 +5,9 @@ import { type FileSystem, type FileWriter, LocalFileSystem } from '../../src/hyd
 import { parseJobFile, planJob, statesFileName, walFileName } from '../../src/job/index.ts';
 import { decodeRecord } from '../../src/kernels/index.ts';
 import { nodeDisk } from '../../src/storage/index.ts';
-import type { StateSnapshots } from '../../src/worker/state-snapshots.ts';
-import type { TaskContext } from '../../src/worker/task-context.ts';
-import { openOutputs, type TaskOutputs } from '../../src/worker/task-outputs.ts';
+import type { StateSnapshots } from '../../src/worker/state/state-snapshots.ts';
+import type { TaskContext } from '../../src/worker/tasks/task-context.ts';
+import { openOutputs, type TaskOutputs } from '../../src/worker/tasks/task-outputs.ts';
 import { until } from '../helpers/poll.ts';
 import { tmpDir } from '../helpers/tmp-dir.ts';
 import { stillClock } from '../hydfs/helpers.ts';

@@ -5,8 +5,8 @@ import test, { type ExecutionContext } from 'ava';
 import { silentLog } from '../../src/core/index.ts';
 import type { OutputLogging } from '../../src/job/index.ts';
 import { encodeBlock } from '../../src/tuples/index.ts';
-import { Inbox } from '../../src/worker/inbox.ts';
-import { DUPLICATE_LINES, SAMPLE_LINES, TaskJournal } from '../../src/worker/task-journal.ts';
+import { Inbox } from '../../src/worker/channels/inbox.ts';
+import { DUPLICATE_LINES, SAMPLE_LINES, TaskJournal } from '../../src/worker/tasks/task-journal.ts';
 import { tmpDir } from '../helpers/tmp-dir.ts';
 import { ManualClock } from '../transport/helpers/manual-clock.ts';
 

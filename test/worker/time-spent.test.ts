@@ -4,7 +4,7 @@ import test from 'ava';
 import { parseJobFile } from '../../src/job/index.ts';
 import { describeLimit } from '../../src/leader/index.ts';
 import { Node } from '../../src/node/index.ts';
-import { TimeSpent } from '../../src/worker/time-spent.ts';
+import { TimeSpent } from '../../src/worker/tasks/time-spent.ts';
 import { FakeClock } from '../cli/format/helpers/fake-screen.ts';
 import { until } from '../helpers/poll.ts';
 import { tmpDir } from '../helpers/tmp-dir.ts';

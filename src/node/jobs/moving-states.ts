@@ -1,6 +1,6 @@
 /**
  * Decides whether several tasks can share the keys of a stream with an aggregate, and its states go with them
- * (`worker/state-moves.ts`). Results must be those of one task, so:
+ * (`worker/state/state-moves.ts`). Results must be those of one task, so:
  *
  * 1. The engine has to find the key in the records as they come: it is named by fields, and only filters are in front
  *    of the aggregate.

@@ -1,6 +1,6 @@
 /**
  * Decides where the state of a stream with an aggregate comes back from. It can tell the engine what changes in it
- * (`worker/state-snapshots.ts`): where there are as many keys as records, that costs a third more processor time. A
+ * (`worker/state/state-snapshots.ts`): where there are as many keys as records, that costs a third more processor time. A
  * stream that has a short file to itself is rebuilt from that file instead, and pays nothing as long as nobody dies. Only
  * states that are told can go to other tasks. What a function remembers outside of an aggregate it cannot tell: there the
  * records are taken in again in any case.

@@ -1,0 +1,243 @@
+/**
+ * Moves blocks between the tasks of this node and those of others.
+ *
+ * Outgoing: every `ChannelPort` given to `connect` is kept connected to the task that the routes
+ * name, over one connection per address, until the port is closed. Incoming: channels that peers
+ * open are handed to the inbox of the task they name.
+ *
+ * Invariants
+ *   H1  A channel belongs to one connection and dies with it; opening again starts at the consumer's
+ *       watermark, so nothing depends on what a dead connection may have delivered.
+ *   H2  Every frame names both attempts. What is not addressed to the present attempt of a task
+ *       never reaches its inbox.
+ *   H3  Only an attempt that is not fenced replaces the channel of its task: one that comes back
+ *       after it was replaced disturbs nothing.
+ */
+import type { Clock, Logger } from '../../core/index.ts';
+import type { Attempt } from '../../job/index.ts';
+import type { Connection } from '../../transport/index.ts';
+import type {
+  Ack,
+  ChannelOpen,
+  ChannelReady,
+  ChannelRefused,
+  ChannelTaken,
+  ChannelTurn,
+  ChannelTurned,
+  Data,
+  End,
+  EndAck,
+  Fenced,
+  Message,
+} from '../../wire/index.ts';
+import type { InboundLink, Inbox } from './inbox.ts';
+import { OutboundChannel, type Route } from './outbound-channel.ts';
+import type { ChannelPort } from './output-port.ts';
+import type { Peers } from './peers.ts';
+
+/** The consumer that a channel names, as this node knows it. */
+export type Consumer =
+  | { readonly kind: 'unknown' }
+  /** its inputs are complete: nothing is owed to it */
+  | { readonly kind: 'finished' }
+  | { readonly kind: 'starting' }
+  | {
+      readonly kind: 'ready';
+      readonly inbox: Inbox;
+      readonly epoch: number;
+      /** index of the producer in the inbox, or -1 */
+      readonly producer: number;
+    };
+
+export interface ChannelHubOptions {
+  readonly peers: Peers;
+  readonly clock: Clock;
+  readonly log: Logger;
+  consumer(open: ChannelOpen): Consumer;
+  route(from: Attempt, port: ChannelPort): Route;
+}
+
+interface Inbound {
+  readonly inbox: Inbox;
+  readonly producer: number;
+  readonly epoch: number;
+  readonly link: InboundLink;
+}
+
+/** Messages that belong to channels. */
+export type ChannelMessage =
+  | ChannelOpen
+  | ChannelReady
+  | ChannelRefused
+  | ChannelTaken
+  | ChannelTurn
+  | ChannelTurned
+  | Data
+  | Ack
+  | End
+  | EndAck
+  | Fenced;
+
+export function isChannelMessage(message: Message): message is ChannelMessage {
+  switch (message.kind) {
+    case 'channel-open':
+    case 'channel-ready':
+    case 'channel-refused':
+    case 'channel-taken':
+    case 'channel-turn':
+    case 'channel-turned':
+    case 'data':
+    case 'ack':
+    case 'end':
+    case 'end-ack':
+    case 'fenced':
+      return true;
+    default:
+      return false;
+  }
+}
+
+export class ChannelHub {
+  readonly #options: ChannelHubOptions;
+  readonly #outbound = new Map<Connection, Map<number, OutboundChannel>>();
+  readonly #inbound = new Map<Connection, Map<number, Inbound>>();
+  readonly #channels = new Set<OutboundChannel>();
+  #nextChannel = 1;
+
+  constructor(options: ChannelHubOptions) {
+    this.#options = options;
+  }
+
+  /** Keeps `port` of the attempt `from` connected until it is closed. */
+  connect(from: Attempt, port: ChannelPort): void {
+    const channel = new OutboundChannel(from, port, {
+      ...this.#options,
+      attach: (connection, made) => this.#attach(connection, made),
+      detach: (connection, number) => this.#outbound.get(connection)?.delete(number),
+    });
+    this.#channels.add(channel);
+    port.detach = () => {
+      channel.close();
+      this.#channels.delete(channel);
+    };
+    port.wake = () => channel.pump();
+    port.tell = () => channel.tellTurn();
+    channel.open();
+  }
+
+  /** Routes have changed: channels that wait try again now. */
+  routesChanged(): void {
+    for (const channel of this.#channels) channel.retryNow();
+  }
+
+  /** Forgets the channels into `inbox`, whose task is over, and has their producers open them again. */
+  disconnect(inbox: Inbox): void {
+    for (const channels of this.#inbound.values()) {
+      for (const [number, inbound] of channels) {
+        if (inbound.inbox !== inbox) continue;
+        channels.delete(number);
+        inbound.link.reset();
+      }
+    }
+  }
+
+  /** A channel message that came over `connection`, in either direction. */
+  receive(connection: Connection, message: ChannelMessage): void {
+    switch (message.kind) {
+      case 'channel-open':
+        return this.#accept(connection, message);
+      case 'data':
+      case 'end':
+      case 'channel-turn':
+        return this.#consume(connection, message);
+      default:
+        this.#outbound.get(connection)?.get(message.channel)?.receive(message);
+    }
+  }
+
+  /** `connection` is gone, and its channels with it (H1). */
+  lost(connection: Connection): void {
+    for (const { inbox, producer, link } of this.#inbound.get(connection)?.values() ?? []) {
+      inbox.lost(producer, link);
+    }
+    this.#inbound.delete(connection);
+    const channels = this.#outbound.get(connection);
+    this.#outbound.delete(connection);
+    for (const channel of channels?.values() ?? []) channel.lost();
+  }
+
+  #attach(connection: Connection, channel: OutboundChannel): number {
+    const number = this.#nextChannel;
+    this.#nextChannel = (this.#nextChannel % 0xffff_ffff) + 1;
+    mapIn(this.#outbound, connection).set(number, channel);
+    return number;
+  }
+
+  #accept(connection: Connection, open: ChannelOpen): void {
+    const { channel } = open;
+    const consumer = this.#options.consumer(open);
+    const refuse = (reason: ChannelRefused['reason'], newest = open.fromEpoch): void =>
+      connection.send({ kind: 'channel-refused', channel, reason, newest });
+    if (consumer.kind === 'finished') return refuse('finished');
+    if (consumer.kind === 'starting') return refuse('busy');
+    if (consumer.kind === 'unknown' || consumer.producer < 0) return refuse('unknown-task');
+    const { inbox, epoch, producer } = consumer;
+    const link: InboundLink = {
+      ready: (watermark, credit, taken) => {
+        const toEpoch = epoch;
+        if (taken > watermark) {
+          connection.send({ kind: 'channel-taken', channel, toEpoch, seq: taken });
+        }
+        connection.send({ kind: 'channel-ready', channel, toEpoch, watermark, credit });
+      },
+      ack: (seq, credit) => connection.send({ kind: 'ack', channel, toEpoch: epoch, seq, credit }),
+      endAck: () => connection.send({ kind: 'end-ack', channel }),
+      turned: (version) =>
+        connection.send({ kind: 'channel-turned', channel, toEpoch: epoch, version }),
+      fenced: (newest) => connection.send({ kind: 'fenced', channel, newest }),
+      reset: () => {
+        this.#inbound.get(connection)?.delete(channel);
+        refuse('busy');
+      },
+    };
+    // (H3) a fenced attempt must not take the channel of its successor away
+    if (!inbox.open(producer, open.fromEpoch, link)) return;
+    this.#replaced(inbox, producer);
+    mapIn(this.#inbound, connection).set(channel, { inbox, producer, epoch, link });
+  }
+
+  /**
+   * A producer opens its channel anew: the one before is not used any more. Its producer hears so, since an opening
+   * may come late, over a connection that was given up, and take the channel away that is in use.
+   */
+  #replaced(inbox: Inbox, producer: number): void {
+    for (const channels of this.#inbound.values()) {
+      for (const [number, inbound] of channels) {
+        if (inbound.inbox !== inbox || inbound.producer !== producer) continue;
+        channels.delete(number);
+        inbound.link.reset();
+      }
+    }
+  }
+
+  #consume(connection: Connection, message: Data | End | ChannelTurn): void {
+    const inbound = this.#inbound.get(connection)?.get(message.channel);
+    if (inbound === undefined || inbound.epoch !== message.toEpoch) return; // (H2) of before a reset
+    const { inbox, producer, link } = inbound;
+    try {
+      if (message.kind === 'data') inbox.data(producer, link, message);
+      else if (message.kind === 'channel-turn') inbox.turn(producer, message);
+      else inbox.end(producer, link, message.fromEpoch, message.lastSeq);
+    } catch (error) {
+      inbox.broken(error);
+    }
+  }
+}
+
+function mapIn<K, V>(maps: Map<K, Map<number, V>>, key: K): Map<number, V> {
+  const found = maps.get(key);
+  if (found !== undefined) return found;
+  const made = new Map<number, V>();
+  maps.set(key, made);
+  return made;
+}

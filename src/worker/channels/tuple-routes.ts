@@ -1,0 +1,59 @@
+/**
+ * Which tasks get the outputs of a stage, in the order of `consumerTasks`.
+ *
+ * A slot table says which task of a stage has which keys. The first one of each stage follows from its plan; a
+ * later one is in the log of whoever deals by it, from the moment in which it begins to.
+ */
+import { consumersOf, type JobPlan, stageOf, stageSpecOf } from '../../job/index.ts';
+import type { TupleRoutes } from '../../kernels/index.ts';
+import { decodeSlots, evenSlots } from '../../tuples/index.ts';
+
+/** By stage, the table that is not its first one. */
+export type SlotTables = ReadonlyMap<number, Uint16Array>;
+
+/** A later slot table of a consumer stage, as the log of a task has it. */
+export interface DealtSlots {
+  readonly stage: number;
+  readonly version: number;
+  /** as `encodeSlots` writes it */
+  readonly table: Uint8Array;
+  /** the table in force until then */
+  readonly before: Uint8Array;
+  /** for each task of the stage, the number of the last tuple that went by the table before */
+  readonly after: readonly number[];
+  /** of a source: its first record that goes by `table` */
+  readonly line?: number;
+}
+
+/** The routes of stage `stage`, which is not the last one. */
+export function tupleRoutes(plan: JobPlan, stage: number, tables: SlotTables): TupleRoutes {
+  const [first, ...also] = consumersOf(plan, stage).map((consumer) => {
+    const { tasks: consumers } = stageOf(plan, consumer);
+    const slots = tables.get(consumer) ?? firstSlots(plan, consumer);
+    const { keyBy, movesState: isPython } = stageSpecOf(plan, consumer);
+    return { consumers, slots, keyBy, ...(isPython ? { isPython } : {}) };
+  });
+  return also.length === 0 ? first : { ...first, also };
+}
+
+/** The table that stage `stage` begins with. */
+export function firstSlots(plan: JobPlan, stage: number): Uint16Array {
+  return evenSlots(stageOf(plan, stage).tasksAtFirst, 1).tasks;
+}
+
+export interface TablesOfRecord {
+  readonly tables: SlotTables;
+  /** the next record that goes by other tables; infinite when there is none */
+  readonly until: number;
+}
+
+/** The tables by which record `line` of a source goes. */
+export function tablesAt(dealt: readonly DealtSlots[], line: number): TablesOfRecord {
+  const tables = new Map<number, Uint16Array>();
+  let until = Number.POSITIVE_INFINITY;
+  for (const { stage, table, before, line: from = 0 } of dealt) {
+    tables.set(stage, decodeSlots(line < from ? before : table));
+    if (line < from) until = Math.min(until, from);
+  }
+  return { tables, until };
+}

@@ -1,0 +1,284 @@
+/**
+ * Commit by the task's own write-ahead log.
+ *
+ * Invariants
+ *   C1  Nothing of a batch is acked or sent before its record is durable.
+ *   C2  Records are placed in batch order, so numbers in the log grow with it.
+ *   C3  A successor reads the log from a checkpoint all of whose earlier outputs are acked; every record
+ *       says beside it from which. Up to there the log is trimmed, but never when its inputs are
+ *       needed to rebuild an operator's state, nor beyond the newest snapshot of that state when the log has
+ *       its changes (`state-snapshots.ts`). Only a durable checkpoint counts: what it repeats is
+ *       nowhere else once the log before it is gone.
+ *   C4  What a durable record keeps of its inputs is repeated in few blocks (`replay-file.ts`).
+ *   C6  That the task takes inputs in again is in a checkpoint before anything else, and in every later one.
+ *   C7  So are the moves of states between tasks, and every record says which of them are owed (`state-moves.ts`).
+ *   C5  Another slot table is in a checkpoint before anything is placed by it, and in every later one.
+ */
+import { failpoint } from '../../core/index.ts';
+import type { FileSystem, FileWriter } from '../../hydfs/index.ts';
+import { encodeRecord, type WalRecord } from '../../kernels/index.ts';
+import type { OutputPort } from '../channels/output-port.ts';
+import type { OutputSlots } from '../channels/output-slots.ts';
+import type { DurableCounts } from '../counts.ts';
+import { type MovedStates, nothingMoved } from '../state/moved-states.ts';
+import type { ReplayFile } from '../state/replay-file.ts';
+import { type CommitStrategy, countsAfter, stagedBytes } from './commit-strategy.ts';
+import type { DeadLetterPort } from './dead-letters.ts';
+import { encodeLogMeta } from './log-meta.ts';
+import type { RecordState, RecoveredTask, StateSnapshot } from './recovered-task.ts';
+import type { StagedBatch, StagedDeath, StagedOutput } from './staged-batch.ts';
+
+/** A checkpoint is written, and the log before it may go, after this much log. */
+const CHECKPOINT_BYTES = 8 * 1024 * 1024;
+/** Or after this many records: where they are small, it is they that take time to read. */
+export const CHECKPOINT_RECORDS = 1024;
+
+interface Checkpoint {
+  readonly offset: number;
+  readonly placed: readonly number[];
+  readonly deaths: number;
+}
+
+export interface LogCommitOptions {
+  readonly fs: FileSystem;
+  readonly writer: FileWriter;
+  /** bytes in the log when `writer` was opened */
+  readonly length: number;
+  readonly recovered: RecoveredTask;
+  /** where in the log `recovered` begins */
+  readonly from: number;
+  readonly ports: readonly OutputPort[];
+  /** null: a last stage, which has no consumers */
+  readonly slots: Pick<OutputSlots, 'dealt'> | null;
+  readonly deadLetters: DeadLetterPort;
+  /** Where the log's inputs are an operator's state: what repeats them. Such a log is not trimmed. */
+  readonly kept: ReplayFile | null;
+  /** The log has the changes of an operator's state: it is trimmed to the newest snapshot. */
+  readonly logsState: boolean;
+  /** a checkpoint is due after this many records */
+  readonly checkpointRecords: number;
+  /** trimming is a background job; its failure ends the attempt */
+  readonly broken: (error: unknown) => void;
+}
+
+export class LogCommit implements CommitStrategy {
+  readonly #options: LogCommitOptions;
+  readonly #watermarks: number[];
+  readonly #ended: boolean[];
+  #counts: DurableCounts;
+  #seq: number;
+  #offset: number;
+  #bytesSince: number;
+  #recordsSince: number;
+  /** Where a successor has to begin (C3). */
+  #from: number;
+  #pendingBytes = 0;
+  /** The snapshot that the newest checkpoint names, and the newest that a durable one does. */
+  #snapshot: StateSnapshot | null;
+  #durableSnapshot: StateSnapshot | null;
+  /** C7. */
+  #moved: MovedStates;
+  #owed: number;
+  #trimmedTo = 0;
+  /** They follow each other: each looks at what the one before has left. */
+  #lastTrim: Promise<void> = Promise.resolve();
+  /** Durable checkpoints that still have outputs owed before them (C3). */
+  #checkpoints: Checkpoint[] = [];
+
+  constructor(options: LogCommitOptions) {
+    this.#options = options;
+    this.#watermarks = [...options.recovered.watermarks];
+    this.#ended = [...options.recovered.ended];
+    this.#counts = options.recovered.counts;
+    this.#seq = options.writer.position.seq;
+    this.#offset = options.length;
+    this.#from = options.from;
+    this.#snapshot = this.#durableSnapshot = options.recovered.snapshot;
+    this.#moved = options.recovered.moved;
+    this.#owed = options.recovered.owed;
+    this.#bytesSince = options.length - options.recovered.checkpointAt;
+    this.#recordsSince = options.recovered.recordsSince;
+  }
+
+  get counts(): DurableCounts {
+    return this.#counts;
+  }
+
+  get pendingBytes(): number {
+    return this.#pendingBytes;
+  }
+
+  /** The newest snapshot that a successor would know of. */
+  get snapshot(): StateSnapshot | null {
+    return this.#durableSnapshot;
+  }
+
+  /** Where the next record goes. */
+  get end(): Pick<StateSnapshot, 'offset' | 'seq'> {
+    return { offset: this.#offset, seq: this.#seq + 1 };
+  }
+
+  /** Puts `snapshot` in the place of all changes before it; resolves when they are not needed any more. */
+  async snapshotMade(snapshot: StateSnapshot): Promise<void> {
+    this.#snapshot = snapshot;
+    await this.#checkpoint();
+    failpoint('task.snapshot-logged');
+    this.#durableSnapshot = snapshot;
+    this.#trim();
+  }
+
+  async commit(batch: StagedBatch): Promise<void> {
+    const { checkpointRecords } = this.#options;
+    const isDue = this.#recordsSince >= checkpointRecords || this.#bytesSince >= CHECKPOINT_BYTES;
+    if (isDue) this.#checkpoint().catch(this.#options.broken);
+    this.#counts = countsAfter(this.#counts, batch);
+    const firstSeqs = batch.outputs.map(({ port, count }) =>
+      this.#options.ports[port].place(count),
+    );
+    for (const { producer, lastSeq, ended } of batch.inputs) {
+      this.#watermarks[producer] = lastSeq;
+      if (ended) this.#ended[producer] = true;
+    }
+    const bytes = stagedBytes(batch);
+    this.#pendingBytes += bytes;
+    failpoint('task.before-log');
+    await this.#append(this.#record(batch, firstSeqs));
+    this.#pendingBytes -= bytes;
+    failpoint('task.logged-not-acked');
+    this.#deliver(batch.outputs, firstSeqs, batch.deaths);
+  }
+
+  progressed(): void {
+    const free = this.#checkpoints.findLastIndex((checkpoint) => this.#passed(checkpoint));
+    if (free < 0) return;
+    const { offset } = this.#checkpoints[free];
+    this.#checkpoints = this.#checkpoints.slice(free + 1);
+    this.#from = offset;
+    this.#trim();
+  }
+
+  /** C3. */
+  #trim(): void {
+    const { kept, logsState } = this.#options;
+    if (kept !== null || (logsState && this.#durableSnapshot === null)) return;
+    const free = Math.min(this.#from, this.#durableSnapshot?.offset ?? Number.POSITIVE_INFINITY);
+    if (free <= this.#trimmedTo) return;
+    this.#trimmedTo = free;
+    failpoint('task.before-trim');
+    const { fs, writer, broken } = this.#options;
+    this.#lastTrim = this.#lastTrim.then(() => fs.trim(writer.name, free)).catch(broken);
+  }
+
+  /** C6. */
+  reopened(): Promise<void> {
+    return this.#checkpoint();
+  }
+
+  /** C7. Resolves when a successor knows it. */
+  moved(moved: MovedStates): Promise<void> {
+    this.#moved = moved;
+    return this.#checkpoint();
+  }
+
+  /** A producer deals by slot table `version` of the stage (C7). */
+  owes(version: number): void {
+    this.#owed = version;
+  }
+
+  /** C5. */
+  turned(): Promise<void> {
+    return this.#checkpoint();
+  }
+
+  #deliver(
+    outputs: readonly StagedOutput[],
+    firstSeqs: readonly number[],
+    deaths: readonly StagedDeath[],
+  ): void {
+    outputs.forEach(({ port, count, bytes }, i) => {
+      this.#options.ports[port].deliver(firstSeqs[i], count, bytes);
+    });
+    for (const death of deaths) this.#options.deadLetters.write(death);
+  }
+
+  #passed(checkpoint: Checkpoint): boolean {
+    return (
+      this.#options.deadLetters.ackedSeq >= checkpoint.deaths &&
+      this.#options.ports.every((port, i) => port.ackedSeq >= checkpoint.placed[i])
+    );
+  }
+
+  async #checkpoint(): Promise<void> {
+    const { ports, slots, recovered } = this.#options;
+    failpoint('task.before-checkpoint');
+    this.#bytesSince = 0;
+    this.#recordsSince = 0;
+    const placed = ports.map((port) => port.placedSeq);
+    const checkpoint = { offset: this.#offset, placed, deaths: this.#counts.dead };
+    const record: WalRecord = {
+      kind: 'checkpoint',
+      inputs: [],
+      outputs: [],
+      dead: [],
+      keep: [],
+      state: this.#state([], {
+        watermarks: [...this.#watermarks],
+        ended: [...this.#ended],
+        placed,
+        ...(slots === null || slots.dealt.length === 0 ? {} : { slots: slots.dealt }),
+        ...(this.#snapshot === null ? {} : { snapshot: this.#snapshot }),
+        ...(this.#moved === nothingMoved ? {} : { moved: this.#moved }),
+        ...(recovered.retry === 0 ? {} : { retry: recovered.retry }),
+      }),
+    };
+    await this.#append(record);
+    this.#checkpoints.push(checkpoint);
+  }
+
+  #record(batch: StagedBatch, firstSeqs: readonly number[]): WalRecord {
+    const ended = batch.inputs.filter((input) => input.ended).map(({ producer }) => producer);
+    return {
+      kind: 'batch',
+      inputs: batch.inputs.map(({ producer, lastSeq }) => ({ producer, seq: lastSeq })),
+      outputs: batch.outputs.map(({ port, count, bytes }, i) => ({
+        consumer: port,
+        firstSeq: firstSeqs[i],
+        count: this.#options.ports[port].numbersFor(count),
+        block: bytes,
+      })),
+      dead: batch.deaths,
+      keep:
+        batch.keep === null ? [] : [{ block: batch.keep.block, skip: 0, dead: batch.keep.dead }],
+      ...(batch.changes === undefined ? {} : { changes: batch.changes }),
+      state: {
+        ...this.#state(ended, null),
+        ...(batch.isLast === true ? { last: true } : {}),
+      },
+    };
+  }
+
+  #state(ended: readonly number[], full: RecordState['full']): RecordState {
+    return {
+      acked: this.#options.ports.map((port) => port.ackedSeq),
+      deadAcked: this.#options.deadLetters.ackedSeq,
+      counts: this.#counts,
+      ended,
+      full,
+      ...(this.#owed === 1 ? {} : { owed: this.#owed }),
+    };
+  }
+
+  async #append(record: WalRecord): Promise<void> {
+    const parts = encodeRecord(record);
+    let bytes = 0;
+    for (const part of parts) bytes += part.length;
+    this.#offset += bytes;
+    this.#bytesSince += bytes;
+    this.#recordsSince += 1;
+    this.#seq += 1;
+    const end = this.#offset;
+    const meta = encodeLogMeta(this.#from);
+    await this.#options.writer.append({ seq: this.#seq, parts, meta });
+    this.#options.kept?.add(record.keep, end);
+  }
+}

@@ -1,0 +1,194 @@
+/**
+ * What a task's write-ahead log says about it: a fold over its records.
+ *
+ * Invariants
+ *   L1  A record is the only trace of a batch: inputs consumed, outputs placed, dead letters written, all
+ *       or nothing.
+ *   L2  Watermarks, ends and placed numbers never fall; outputs of a port continue one another.
+ *   L3  A checkpoint repeats everything that the records before it established, so a log trimmed up
+ *       to a checkpoint says the same as a whole one. Before the first checkpoint of a trimmed log
+ *       outputs may begin anywhere.
+ *   L5  A task that takes inputs in again (`job/retries.ts`) says so in a checkpoint before anything else: the
+ *       ends that it does not repeat hold no more.
+ *   L4  Only outputs above what their receiver was known to hold are kept in memory.
+ */
+import { assert } from '../../core/index.ts';
+import type { DeadLetter, WalRecord } from '../../kernels/index.ts';
+import type { DealtSlots } from '../channels/tuple-routes.ts';
+import { type DurableCounts, noCounts } from '../counts.ts';
+import { type MovedStates, nothingMoved } from '../state/moved-states.ts';
+
+/** An output that may have to be delivered again. */
+export interface UnackedOutput {
+  readonly firstSeq: number;
+  readonly count: number;
+  readonly bytes: Uint8Array;
+}
+
+/** A whole snapshot of an operator's state (`state-snapshots.ts`). */
+export interface StateSnapshot {
+  /** its bytes in the file of the task's snapshots */
+  readonly from: number;
+  readonly to: number;
+  /** The byte of the task's log, and the number of the record there, from which on changes are put on top of it. */
+  readonly offset: number;
+  readonly seq: number;
+}
+
+/** The numbers that every record repeats; plain data, written as CBOR into `WalRecord.state`. */
+export interface RecordState {
+  /** per port: everything up to this was durable at the receiver when the record was made */
+  readonly acked: readonly number[];
+  readonly deadAcked: number;
+  readonly counts: DurableCounts;
+  /** producers whose end this record makes durable */
+  readonly ended: readonly number[];
+  /** this is the last batch of the task; a log of the first format never says so */
+  readonly last?: boolean;
+  /** the newest slot table of its stage by which a producer was dealing, where states go with their keys */
+  readonly owed?: number;
+  /** in checkpoints: per producer the watermark, per port the last number placed */
+  readonly full: null | {
+    readonly watermarks: readonly number[];
+    readonly ended: readonly boolean[];
+    readonly placed: readonly number[];
+    /** slot tables of consumer stages that are not their first ones */
+    readonly slots?: readonly DealtSlots[];
+    /** the newest snapshot of its operator's state */
+    readonly snapshot?: StateSnapshot;
+    /** which states have gone to and come from other tasks of its stage */
+    readonly moved?: MovedStates;
+    /** the newest retry by which the task has taken inputs in again */
+    readonly retry?: number;
+  };
+}
+
+export class RecoveredTask {
+  readonly watermarks: number[];
+  readonly ended: boolean[];
+  readonly placed: number[];
+  readonly acked: number[];
+  readonly unacked: UnackedOutput[][];
+  deadLetters: { readonly seq: number; readonly letter: DeadLetter }[] = [];
+  counts: DurableCounts = noCounts;
+  /** Later slot tables of the stages that consume its outputs. */
+  slots: readonly DealtSlots[] = [];
+  snapshot: StateSnapshot | null = null;
+  moved: MovedStates = nothingMoved;
+  /** See `RecordState.owed`. */
+  owed = 1;
+  /** What the operator answered after the end of its input is in the log. */
+  hasLast = false;
+  /** The newest retry that the log knows of; 0: none. */
+  retry = 0;
+  records = 0;
+  /** Where in the log the last checkpoint is; where the fold began while there was none. */
+  checkpointAt: number;
+  /** Records behind it. */
+  recordsSince = 0;
+  #anchored: boolean;
+
+  /** @param from byte of the log at which the fold begins: 0, or a checkpoint (L3) */
+  constructor(options: { producers: number; ports: number; from: number }) {
+    this.watermarks = new Array<number>(options.producers).fill(0);
+    this.ended = new Array<boolean>(options.producers).fill(false);
+    this.placed = new Array<number>(options.ports).fill(0);
+    this.acked = new Array<number>(options.ports).fill(0);
+    this.unacked = Array.from({ length: options.ports }, () => []);
+    this.#anchored = options.from === 0;
+    this.checkpointAt = options.from;
+  }
+
+  /** True when every producer's end has been recorded. */
+  get complete(): boolean {
+    return this.ended.every(Boolean);
+  }
+
+  /** Takes in the next record of the log, which begins at byte `offset`. */
+  fold(record: WalRecord, offset: number): void {
+    const state = recordState(record);
+    this.records += 1;
+    if (record.kind === 'checkpoint') {
+      this.checkpointAt = offset;
+      this.recordsSince = 0;
+    } else this.recordsSince += 1;
+    for (const { producer, seq } of record.inputs) this.#consumed(Number(producer), seq);
+    for (const producer of state.ended) this.ended[producer] = true;
+    for (const output of record.outputs) this.#placed(output);
+    record.dead.forEach((letter, i) => {
+      this.deadLetters.push({ seq: state.counts.dead - record.dead.length + i + 1, letter });
+    });
+    if (state.last === true) this.hasLast = true;
+    if (state.owed !== undefined) this.owed = state.owed;
+    if (state.full !== null) this.#checkpoint(state.full);
+    this.#acknowledged(state);
+    this.counts = state.counts;
+  }
+
+  /** Retry number `retry` brings inputs again: these producers have not ended, nor has the operator (L5). */
+  reopen(retry: number, again: readonly number[]): void {
+    this.retry = retry;
+    this.hasLast = false;
+    for (const producer of again) this.ended[producer] = false;
+  }
+
+  #consumed(producer: number, seq: number): void {
+    assert(seq >= this.watermarks[producer], 'a watermark in a task log never falls (L2)');
+    this.watermarks[producer] = seq;
+  }
+
+  #placed(output: WalRecord['outputs'][number]): void {
+    const port = output.consumer;
+    assert(
+      !this.#anchored || output.firstSeq === this.placed[port] + 1,
+      'the outputs of a port continue one another (L2)',
+    );
+    this.placed[port] = output.firstSeq + output.count - 1;
+    this.unacked[port].push({
+      firstSeq: output.firstSeq,
+      count: output.count,
+      bytes: output.block,
+    });
+  }
+
+  #checkpoint(full: NonNullable<RecordState['full']>): void {
+    full.watermarks.forEach((seq, producer) => {
+      this.#consumed(producer, seq);
+    });
+    if (full.retry !== undefined && full.retry > this.retry) {
+      this.reopen(full.retry, [...this.ended.keys()]);
+    }
+    full.ended.forEach((ended, producer) => {
+      if (ended) this.ended[producer] = true;
+    });
+    full.placed.forEach((seq, port) => {
+      assert(!this.#anchored || seq === this.placed[port], 'a checkpoint repeats the log (L3)');
+      this.placed[port] = seq;
+    });
+    if (full.slots !== undefined) this.slots = full.slots;
+    if (full.snapshot !== undefined) this.snapshot = full.snapshot;
+    if (full.moved !== undefined) this.moved = full.moved;
+    this.#anchored = true;
+  }
+
+  #acknowledged(state: RecordState): void {
+    state.acked.forEach((seq, port) => {
+      this.acked[port] = Math.max(this.acked[port], seq);
+      const queue = this.unacked[port];
+      let drop = 0;
+      while (drop < queue.length && lastSeqOf(queue[drop]) <= this.acked[port]) drop += 1;
+      if (drop > 0) queue.splice(0, drop);
+    });
+    this.deadLetters = this.deadLetters.filter(({ seq }) => seq > state.deadAcked);
+  }
+}
+
+function lastSeqOf(output: UnackedOutput): number {
+  return output.firstSeq + output.count - 1;
+}
+
+/** The state that a task wrote into `record`. */
+export function recordState(record: WalRecord): RecordState {
+  assert(record.state !== undefined && record.state !== null, 'a task record carries its state');
+  return record.state as RecordState;
+}

@@ -1,0 +1,138 @@
+/**
+ * Commit by the append to the destination itself: the last stage of an exactly-once job, when its
+ * operator has no state, keeps no log of its own.
+ *
+ * Invariants
+ *   K1  One append carries a batch's lines and, as its progress, everything a successor needs: watermarks
+ *       and ends of all producers, counts, the dead letters of this batch. Effect and progress are one
+ *       write.
+ *   K2  An append with dead letters is followed by the next one only when the dead letters are in the dead
+ *       letter file, so only the newest progress can hold dead letters that are not there. That goes for the
+ *       dead letters of an earlier attempt as well.
+ */
+import type { Sink } from '../../connectors/index.ts';
+import { failpoint } from '../../core/index.ts';
+import { decodeCbor, encodeCbor } from '../../wire/index.ts';
+import { type DurableCounts, noCounts } from '../counts.ts';
+import { type CommitStrategy, countsAfter, stagedBytes } from './commit-strategy.ts';
+import type { DeadLetterPort } from './dead-letters.ts';
+import type { StagedBatch, StagedDeath } from './staged-batch.ts';
+
+/** The progress that each append to the destination carries (K1), as CBOR. */
+export interface SinkMeta {
+  readonly watermarks: readonly number[];
+  readonly ended: readonly boolean[];
+  readonly counts: DurableCounts;
+  readonly deaths: readonly StagedDeath[];
+  /** The last append of the task; meta of the first format never says so. */
+  readonly last?: boolean;
+  /** The newest retry by which the task has taken inputs in again (`job/retries.ts`). */
+  readonly retry?: number;
+}
+
+/** What the newest append of this task says; the beginning when there is none. */
+export function sinkMetaOf({ held }: Sink, producers: number): SinkMeta {
+  if (held.seq === 0) {
+    return {
+      watermarks: new Array<number>(producers).fill(0),
+      ended: new Array<boolean>(producers).fill(false),
+      counts: noCounts,
+      deaths: [],
+    };
+  }
+  return decodeCbor(held.progress) as SinkMeta;
+}
+
+interface HeldBatch {
+  readonly batch: StagedBatch;
+  readonly resolve: () => void;
+  readonly reject: (error: unknown) => void;
+}
+
+export class SinkCommit implements CommitStrategy {
+  readonly #sink: Sink;
+  readonly #deadLetters: DeadLetterPort;
+  readonly #watermarks: number[];
+  readonly #ended: boolean[];
+  readonly #retry: number | undefined;
+  #counts: DurableCounts;
+  #seq: number;
+  #pendingBytes = 0;
+  /** Letters up to this number must be in the file before the next append (K2). */
+  #lettersDue = 0;
+  readonly #held: HeldBatch[] = [];
+
+  constructor(options: { sink: Sink; meta: SinkMeta; deadLetters: DeadLetterPort }) {
+    this.#sink = options.sink;
+    this.#deadLetters = options.deadLetters;
+    this.#watermarks = [...options.meta.watermarks];
+    this.#ended = [...options.meta.ended];
+    this.#retry = options.meta.retry;
+    this.#counts = options.meta.counts;
+    this.#lettersDue = options.meta.counts.dead;
+    this.#seq = options.sink.held.seq;
+  }
+
+  get counts(): DurableCounts {
+    return this.#counts;
+  }
+
+  get pendingBytes(): number {
+    return this.#pendingBytes;
+  }
+
+  commit(batch: StagedBatch): Promise<void> {
+    this.#pendingBytes += stagedBytes(batch);
+    if (!this.#holding && this.#held.length === 0) return this.#place(batch);
+    const { promise, resolve, reject } = Promise.withResolvers<void>();
+    this.#held.push({ batch, resolve, reject });
+    return promise;
+  }
+
+  /** The dead letter file has acknowledged (K2). */
+  progressed(): void {
+    while (!this.#holding) {
+      const next = this.#held.shift();
+      if (next === undefined) return;
+      this.#place(next.batch).then(next.resolve, next.reject);
+    }
+  }
+
+  /** The last stage has no consumers whose slots could change. */
+  async turned(): Promise<void> {}
+
+  get #holding(): boolean {
+    return this.#deadLetters.ackedSeq < this.#lettersDue;
+  }
+
+  async #place(batch: StagedBatch): Promise<void> {
+    this.#counts = countsAfter(this.#counts, batch);
+    for (const { producer, lastSeq, ended } of batch.inputs) {
+      this.#watermarks[producer] = lastSeq;
+      if (ended) this.#ended[producer] = true;
+    }
+    failpoint('sink.before-append');
+    if (batch.deaths.length > 0) this.#lettersDue = this.#counts.dead;
+    await this.#append(batch);
+    this.#pendingBytes -= stagedBytes(batch);
+    failpoint('sink.appended-not-acked');
+    for (const death of batch.deaths) this.#deadLetters.write(death);
+  }
+
+  #append(batch: StagedBatch): Promise<void> {
+    const meta: SinkMeta = {
+      watermarks: this.#watermarks,
+      ended: this.#ended,
+      counts: this.#counts,
+      deaths: batch.deaths,
+      ...(batch.isLast === true ? { last: true } : {}),
+      ...(this.#retry === undefined ? {} : { retry: this.#retry }),
+    };
+    this.#seq += 1;
+    return this.#sink.append({
+      seq: this.#seq,
+      lines: batch.outputs.map(({ bytes }) => bytes),
+      progress: encodeCbor(meta),
+    });
+  }
+}

@@ -1,0 +1,53 @@
+/** What one run of a batch through the operator leaves behind, before it is made durable. */
+import type { NamedCount } from '../../operator/index.ts';
+
+/** The part of a batch that came from one producer. */
+export interface ConsumedInput {
+  /** index in the list of this task's producers */
+  readonly producer: number;
+  readonly fromEpoch: number;
+  /** everything up to this number is consumed with the batch */
+  readonly lastSeq: number;
+  /** how many tuples of it are in the batch; none where it only ended */
+  readonly tuples: number;
+  /** the producer ended here */
+  readonly ended: boolean;
+}
+
+/** Output tuples for one consumer, as the bytes of one block (or of sink lines). */
+export interface StagedOutput {
+  /** index in the list of this task's output ports */
+  readonly port: number;
+  readonly count: number;
+  readonly bytes: Uint8Array;
+}
+
+/** An input that its operator could not survive. */
+export interface StagedDeath {
+  readonly id: string;
+  readonly key: Uint8Array;
+  readonly value: Uint8Array;
+  readonly reason: string;
+  readonly trace: string;
+  /** when it was staged, in milliseconds since 1970; a letter that is written again keeps it */
+  readonly at?: number | undefined;
+}
+
+export interface StagedBatch {
+  readonly inputs: readonly ConsumedInput[];
+  readonly outputs: readonly StagedOutput[];
+  readonly deaths: readonly StagedDeath[];
+  /** the input block to keep for the replay of a stateful operator, and which of it to leave out */
+  readonly keep: { readonly block: Uint8Array; readonly dead: readonly number[] } | null;
+  /** what it has changed in the operator's state, where the log keeps that */
+  readonly changes?: readonly Uint8Array[];
+  /** what a stream has counted */
+  readonly counted?: readonly NamedCount[];
+  readonly tuplesIn: number;
+  readonly tuplesOut: number;
+  readonly filtered: number;
+  /** for each field of the next stage's `keyBy`, how many outputs lacked it */
+  readonly missing?: readonly number[];
+  /** The last batch of the task: what its operator answered after the end of its input. */
+  readonly isLast?: boolean;
+}

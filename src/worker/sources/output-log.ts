@@ -1,0 +1,138 @@
+/**
+ * The log of a source that cannot be read again, as a file that is rotated or truncated. It holds the
+ * records that were sent, each batch in one write with the place behind it.
+ *
+ * Invariants
+ *   O1  A batch is sent when it is durable. So what was sent once is sent again by every later attempt,
+ *       whatever has become of the source, and nothing is taken from it twice.
+ *   O2  Each record says everything about the source. A successor begins with the newest one that every
+ *       consumer has acknowledged (`log-meta.ts`), and sends what is behind it again.
+ */
+import { failpoint } from '../../core/index.ts';
+import type { FileSystem, FileWriter } from '../../hydfs/index.ts';
+import { encodeRecord, type WalOutput } from '../../kernels/index.ts';
+import type { DealtSlots } from '../channels/tuple-routes.ts';
+import { encodeLogMeta } from '../commits/log-meta.ts';
+import type { SourceBatch, SourceLog } from './source-log.ts';
+import { encodeSourceState, type SourceLogState, type SourceProgress } from './source-state.ts';
+
+/** The log before the newest acknowledged record is freed after so much. */
+const TRIM_BYTES = 4 * 1024 * 1024;
+
+interface LoggedBatch {
+  readonly placed: readonly number[];
+  /** of its record in the log */
+  readonly offset: number;
+}
+
+export interface OutputLogOptions {
+  readonly fs: FileSystem;
+  readonly writer: FileWriter;
+  /** bytes that the log has */
+  readonly length: number;
+  /** where its newest acknowledged record begins */
+  readonly from: number;
+  readonly state: SourceLogState;
+}
+
+export class OutputLog implements SourceLog {
+  current: SourceProgress;
+  isStopping = false;
+  isOver: boolean;
+  readonly isLogging = false;
+  readonly hasRepeatedAll = true;
+  pendingBytes = 0;
+  readonly #fs: FileSystem;
+  readonly #writer: FileWriter;
+  #stopAt: SourceProgress | null;
+  #slots: readonly DealtSlots[];
+  /** Not acknowledged, oldest first. */
+  #sent: LoggedBatch[] = [];
+  #from: number;
+  #trimmedTo: number;
+  #seq: number;
+  #length: number;
+
+  constructor({ fs, writer, length, from, state }: OutputLogOptions) {
+    this.#fs = fs;
+    this.#writer = writer;
+    this.#stopAt = state.stopAt;
+    this.#slots = state.slots;
+    this.isOver = state.isOver;
+    this.#from = from;
+    this.#trimmedTo = from;
+    this.#seq = writer.position.seq;
+    this.#length = length;
+    this.current = state.progress;
+  }
+
+  get stopAt(): SourceProgress | null {
+    return this.#stopAt;
+  }
+
+  begin(): Promise<void> {
+    return this.#append([]);
+  }
+
+  async reserved(): Promise<number> {
+    return Number.MAX_SAFE_INTEGER;
+  }
+
+  async record({ outputs, progress, bytes }: SourceBatch): Promise<void> {
+    this.current = progress;
+    this.#sent.push({ placed: progress.placed, offset: this.#length });
+    this.pendingBytes += bytes;
+    failpoint('source.before-log');
+    await this.#append(outputs);
+    this.pendingBytes -= bytes;
+    failpoint('source.logged-not-sent');
+  }
+
+  acknowledged(acked: readonly number[]): Promise<void> | null {
+    const owed = this.#sent.findIndex(({ placed }) => !placed.every((seq, i) => acked[i] >= seq));
+    const passed = owed < 0 ? this.#sent.length : owed;
+    if (passed === 0) return null;
+    this.#from = this.#sent[passed - 1].offset;
+    this.#sent.splice(0, passed);
+    if (this.#from - this.#trimmedTo < TRIM_BYTES) return null;
+    this.#trimmedTo = this.#from;
+    return this.#fs.trim(this.#writer.name, this.#from);
+  }
+
+  async stopHere(): Promise<void> {
+    this.#stopAt = this.current;
+    this.isStopping = true;
+    await this.#append([]);
+    this.isStopping = false;
+  }
+
+  /** What is in front of the present record is in the log, with the tasks that it went to. */
+  turn(slots: readonly DealtSlots[]): Promise<void> {
+    this.#slots = slots;
+    return this.#append([]);
+  }
+
+  finish(): Promise<void> {
+    this.isOver = true;
+    return this.#append([]);
+  }
+
+  #append(outputs: readonly WalOutput[]): Promise<void> {
+    this.#seq += 1;
+    const state: SourceLogState = {
+      ...{ progress: this.current, stopAt: this.#stopAt, reach: 0 },
+      ...{ slots: this.#slots, isOver: this.isOver },
+    };
+    const parts = encodeRecord({
+      kind: 'source',
+      inputs: [],
+      outputs,
+      dead: [],
+      keep: [],
+      state: encodeSourceState(state),
+    });
+    for (const part of parts) this.#length += part.length;
+    const meta = encodeLogMeta(this.#from);
+    return this.#writer.append({ seq: this.#seq, parts, meta });
+  }
+}

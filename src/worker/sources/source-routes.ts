@@ -1,0 +1,56 @@
+/**
+ * Which tasks get the next records of a source.
+ *
+ * An attempt that reads records again deals them as the one before did: up to the record where the newest slot
+ * table came into force by the table before it, from there on by that table.
+ */
+import type { JobPlan } from '../../job/index.ts';
+import type { TupleRoutes } from '../../kernels/index.ts';
+import { type DealtSlots, tablesAt, tupleRoutes } from '../channels/tuple-routes.ts';
+
+export class SourceRoutes {
+  readonly #plan: JobPlan;
+  readonly #stage: number;
+  #dealt: readonly DealtSlots[];
+  #current: TupleRoutes;
+  /** The next record that goes by other tables. */
+  #until = 0;
+
+  constructor(plan: JobPlan, stage: number, dealt: readonly DealtSlots[]) {
+    this.#plan = plan;
+    this.#stage = stage;
+    this.#dealt = dealt;
+    this.#current = tupleRoutes(plan, stage, new Map());
+  }
+
+  /** The routes in force, whenever somebody looks at them: they are copied for each piece that is cut. */
+  get routes(): TupleRoutes {
+    const current = (): TupleRoutes => this.#current;
+    const routes: TupleRoutes = {
+      consumers: current().consumers,
+      keyBy: current().keyBy ?? [],
+      isPython: current().isPython ?? false,
+      get slots() {
+        return current().slots;
+      },
+    };
+    if (current().also === undefined) return routes;
+    return Object.defineProperty(routes, 'also', { enumerable: true, get: () => current().also });
+  }
+
+  /** Another table is in force from a record on that was not read yet. */
+  deal(dealt: readonly DealtSlots[]): void {
+    this.#dealt = dealt;
+    this.#until = 0;
+  }
+
+  /** Chooses the tables for record `line`; gives how many records go by them, from that one on. */
+  seek(line: number): number {
+    if (line >= this.#until) {
+      const { tables, until } = tablesAt(this.#dealt, line);
+      this.#current = tupleRoutes(this.#plan, this.#stage, tables);
+      this.#until = until;
+    }
+    return this.#until - line;
+  }
+}

@@ -1,0 +1,223 @@
+/** What a running source task works with: its source, its log and its channels. */
+import { openSource, type Source, type SourceRecords } from '../../connectors/index.ts';
+import { failpoint, spareBytes } from '../../core/index.ts';
+import type { FileWriter } from '../../hydfs/index.ts';
+import { consumerTasks, walFileName } from '../../job/index.ts';
+import type { WalOutput } from '../../kernels/index.ts';
+import { ChannelPort, type PortEvents } from '../channels/output-port.ts';
+import { OutputSlots, type SlotChange } from '../channels/output-slots.ts';
+import { decodeLogMeta } from '../commits/log-meta.ts';
+import { rebuildingFrom } from '../state/replay-source.ts';
+import type { TaskContext } from '../tasks/task-context.ts';
+import { OutputLog } from './output-log.ts';
+import { Pacer, sourceRates } from './pacer.ts';
+import { PositionLog } from './position-log.ts';
+import type { SourceLog } from './source-log.ts';
+import { SourceRoutes } from './source-routes.ts';
+import { readSourceLog, type SourceLogState } from './source-state.ts';
+
+export interface SourceSideEvents extends PortEvents {
+  /** `release` runs when the attempt is over. */
+  own(release: () => void | Promise<void>): void;
+  /** The source may have more. */
+  arrived(): void;
+}
+
+/** Numbers that the consumers know from earlier attempts. */
+interface Numbered {
+  readonly placed: readonly number[];
+  /** records of the log that may lack at a consumer */
+  readonly outputs: readonly WalOutput[];
+}
+
+/**
+ * Opens the log of a source task, which fences every older attempt, then the source where the log says.
+ * @throws FENCED, SOURCE_MISSING, SOURCE_UNREADABLE, SOURCE_CHANGED
+ */
+export async function openSourceSide(
+  context: TaskContext,
+  events: SourceSideEvents,
+): Promise<SourceSide> {
+  const { plan, attempt, services } = context;
+  const { fs, clock } = services;
+  const name = walFileName(attempt);
+  const writer = await fs.openWriter(name, 'task', attempt.epoch, { create: true });
+  failpoint('source.recovering');
+  const from = decodeLogMeta(writer.position.meta);
+  const { state: known, outputs } = await readSourceLog(fs, name, from);
+  const routes = new SourceRoutes(plan, attempt.stage, known?.slots ?? []);
+  const source = await openSourceAt(context, { known, routes, arrived: events.arrived });
+  events.own(() => source.close());
+  const state = known ?? beginningOf(context, source);
+  const log = await openLog(context, { source, writer, from, state });
+  if (known === null) await log.begin();
+  const { placed } = state.progress;
+  const { isReplayable } = source;
+  const ports = openPorts(context, { placed, outputs, isReplayable }, events);
+  const slots = new OutputSlots({ plan, stage: attempt.stage, ports, dealt: state.slots });
+  events.own(() => {
+    for (const port of ports) port.close();
+  });
+  const pacer = new Pacer(clock, sourceRates(plan.spec)[attempt.index]);
+  const { broken } = events;
+  return new SourceSide({ source, log, ports, slots, routes, pacer, outputs, broken });
+}
+
+interface SourceStart {
+  readonly known: SourceLogState | null;
+  readonly routes: SourceRoutes;
+  readonly arrived: () => void;
+}
+
+function openSourceAt(
+  { plan, attempt, services, log }: TaskContext,
+  { known, routes, arrived }: SourceStart,
+): Promise<Source> {
+  const { fs, kernels, clock } = services;
+  const from = known?.progress.position ?? null;
+  const until = known?.stopAt?.position ?? null;
+  return openSource({
+    ...{ plan, index: attempt.index, fs, kernels, clock, log },
+    ...{ routes: routes.routes, from, until, arrived, epoch: attempt.epoch },
+  });
+}
+
+function beginningOf({ plan, attempt }: TaskContext, { position }: Source): SourceLogState {
+  const consumers = consumerTasks(plan, attempt.stage);
+  const placed = new Array<number>(consumers.length).fill(0);
+  const progress = { position, line: 0, placed };
+  return { progress, stopAt: null, reach: 0, slots: [], isOver: false };
+}
+
+interface LogParts {
+  readonly source: Source;
+  readonly writer: FileWriter;
+  readonly from: number;
+  readonly state: SourceLogState;
+}
+
+async function openLog(
+  { services: { fs } }: TaskContext,
+  { source, writer, from, state }: LogParts,
+): Promise<SourceLog> {
+  const { length } = await fs.stat(writer.name);
+  return source.isReplayable
+    ? new PositionLog({ fs, writer, length, state })
+    : new OutputLog({ fs, writer, length, from, state });
+}
+
+function openPorts(
+  { plan, attempt }: TaskContext,
+  { placed, outputs, isReplayable }: Numbered & Pick<Source, 'isReplayable'>,
+  events: PortEvents,
+): ChannelPort[] {
+  const done = (bytes: Uint8Array): void => spareBytes.give(bytes);
+  return consumerTasks(plan, attempt.stage).map(({ stage: toStage, index: toIndex }, port) => {
+    const placedSeq = placed[port];
+    const first = outputs.find(({ consumer }) => consumer === port);
+    return new ChannelPort({
+      toStage,
+      toIndex,
+      deliveredSeq: first === undefined ? placedSeq : first.firstSeq - 1,
+      placedSeq,
+      consumerRemembers: plan.spec.exactlyOnce,
+      replayable: true,
+      // a log that holds them may still be read from memory
+      done: isReplayable && rebuildingFrom(plan, toStage) !== 'log' ? done : undefined,
+      events,
+    });
+  });
+}
+
+interface SourceSideParts {
+  readonly source: Source;
+  readonly log: SourceLog;
+  readonly ports: readonly ChannelPort[];
+  readonly slots: OutputSlots;
+  readonly routes: SourceRoutes;
+  readonly pacer: Pacer;
+  readonly outputs: readonly WalOutput[];
+  readonly broken: (error: unknown) => void;
+}
+
+export class SourceSide {
+  readonly source: Source;
+  readonly log: SourceLog;
+  readonly ports: readonly ChannelPort[];
+  readonly slots: OutputSlots;
+  readonly pacer: Pacer;
+  readonly #routes: SourceRoutes;
+  /** Resolves when all that was taken was given to the channels. */
+  sent: Promise<void> = Promise.resolve();
+  readonly #broken: (error: unknown) => void;
+  #outputs: readonly WalOutput[];
+
+  constructor(parts: SourceSideParts) {
+    const { source, log, ports, slots, routes, pacer, outputs, broken } = parts;
+    this.source = source;
+    this.log = log;
+    this.ports = ports;
+    this.slots = slots;
+    this.#routes = routes;
+    this.pacer = pacer;
+    this.#outputs = outputs;
+    this.#broken = broken;
+  }
+
+  /** Bytes that were taken and that not every consumer has acknowledged. */
+  get queuedBytes(): number {
+    return this.ports.reduce((sum, port) => sum + port.keptBytes, this.log.pendingBytes);
+  }
+
+  /** Sends again what the log holds and consumers may lack. */
+  redeliver(): void {
+    this.#deliver(this.#outputs);
+    this.#outputs = [];
+  }
+
+  /** How many records go by the same slot tables, from the next one on. */
+  get recordsAlike(): number {
+    return this.#routes.seek(this.log.current.line);
+  }
+
+  /** Deals the records from the next one on by another slot table; null: not now. */
+  turn(change: SlotChange): Promise<void> | null {
+    const { log, slots, ports } = this;
+    const { line } = log.current;
+    const dealt = slots.after(change, line);
+    const acked = ports.map((port) => port.ackedSeq);
+    const logged = log.turn(dealt, acked);
+    if (logged === null) return null;
+    return logged.then(() => {
+      slots.turn(change, line);
+      slots.tell();
+      this.#routes.deal(slots.dealt);
+    });
+  }
+
+  /** Numbers the records, and sends them when the log allows it. */
+  send({ blocks, count: records, missing, bytes }: SourceRecords): void {
+    const { ports, log, source } = this;
+    const outputs = blocks.map(({ consumer, count, bytes: block }) => {
+      return { consumer, firstSeq: ports[consumer].place(count), count, block };
+    });
+    const before = log.current;
+    const progress = {
+      position: source.position,
+      line: before.line + records,
+      placed: ports.map((port) => port.placedSeq),
+      missing: missing.map((count, i) => (before.missing?.[i] ?? 0) + count),
+    };
+    const logged = log.record({ outputs, progress, bytes });
+    if (logged === null) return this.#deliver(outputs);
+    this.sent = Promise.all([this.sent, logged]).then(() => this.#deliver(outputs));
+    this.sent.catch(this.#broken);
+  }
+
+  #deliver(outputs: readonly WalOutput[]): void {
+    for (const { consumer, firstSeq, count, block } of outputs) {
+      failpoint('source.before-send');
+      this.ports[consumer].deliver(firstSeq, count, block);
+    }
+  }
+}

@@ -1,0 +1,112 @@
+/** What a source task writes into its log, in the layout of format 1. */
+import type { SourceIdentity, SourcePosition, TextPosition } from '../../connectors/index.ts';
+import type { FileSystem } from '../../hydfs/index.ts';
+import { type TaskRef, walFileName } from '../../job/index.ts';
+import { decodeRecord, type WalOutput } from '../../kernels/index.ts';
+import type { DealtSlots } from '../channels/tuple-routes.ts';
+
+/** A place in the stream: where the source was, and what the channels had been given by then. */
+export interface SourceProgress {
+  readonly position: SourcePosition;
+  /** records in front of it */
+  readonly line: number;
+  /** per channel the last number placed */
+  readonly placed: readonly number[];
+  /** for each field of the first stage's `keyBy`, how many of the records lacked it */
+  readonly missing?: readonly number[];
+}
+
+/** A place as it is stored; the identity of the source stands beside it. */
+interface StoredPlace extends Omit<SourceProgress, 'position'> {
+  readonly offset: number;
+  readonly crc: number;
+}
+
+/** `WalRecord.state` of a source task's records. */
+export interface SourceState {
+  readonly identity: SourceIdentity;
+  readonly position: StoredPlace;
+  /** where the stream was ended by hand; null while it goes on */
+  readonly stopAt: StoredPlace | null;
+  /** at least once: no attempt has sent more records than these */
+  readonly reach?: number;
+  /** slot tables of the first stages that are not their first ones */
+  readonly slots?: readonly DealtSlots[];
+  /** all was read: nothing is dealt by another table any more */
+  readonly over?: boolean;
+}
+
+/** What the newest record of a source task's log says. */
+export interface SourceLogState {
+  readonly progress: SourceProgress;
+  readonly stopAt: SourceProgress | null;
+  readonly reach: number;
+  readonly slots: readonly DealtSlots[];
+  readonly isOver: boolean;
+}
+
+export function encodeSourceState(state: SourceLogState): SourceState {
+  const { progress, stopAt, reach, slots, isOver } = state;
+  return {
+    identity: (progress.position as TextPosition).identity,
+    position: stored(progress),
+    stopAt: stopAt === null ? null : stored(stopAt),
+    ...(reach === 0 ? {} : { reach }),
+    ...(slots.length === 0 ? {} : { slots }),
+    ...(isOver ? { over: true } : {}),
+  };
+}
+
+function decodeSourceState(state: SourceState): SourceLogState {
+  const { identity, position, stopAt, reach = 0, slots = [], over: isOver = false } = state;
+  const place = (at: StoredPlace): SourceProgress => {
+    const { line, placed, missing, ...rest } = at;
+    const known = missing === undefined ? {} : { missing };
+    return { position: { identity, ...rest }, line, placed, ...known };
+  };
+  const end = stopAt === null ? null : place(stopAt);
+  return { progress: place(position), stopAt: end, reach, slots, isOver };
+}
+
+function stored({ position, ...progress }: SourceProgress): StoredPlace {
+  const { identity: _, offset, crc, ...more } = position as TextPosition;
+  const { line, placed, missing } = progress;
+  return { offset, line, placed, crc, ...(missing === undefined ? {} : { missing }), ...more };
+}
+
+/** What is in the log of a source task. */
+export interface StoredSourceLog {
+  readonly state: SourceLogState | null;
+  /** records that were logged before they were sent, and may lack at a consumer */
+  readonly outputs: readonly WalOutput[];
+}
+
+/** @param from where the newest record begins that every consumer has acknowledged */
+export async function readSourceLog(
+  fs: FileSystem,
+  name: string,
+  from: number,
+): Promise<StoredSourceLog> {
+  let state: SourceState | null = null;
+  const outputs: WalOutput[] = [];
+  const { trimmedTo } = await fs.stat(name);
+  for await (const entry of fs.entries(name, { fromOffset: Math.max(from, trimmedTo) })) {
+    if (entry.kind !== 'append') continue;
+    const record = decodeRecord(entry.data);
+    state = record.state as SourceState;
+    if (entry.offset > from) outputs.push(...record.outputs);
+  }
+  return { state: state === null ? null : decodeSourceState(state), outputs };
+}
+
+/**
+ * The beginning of the source that a job reads, by the log of its source task: a source opened there is known
+ * to be the same. Null when no task has opened it.
+ */
+export async function beginningOf(fs: FileSystem, source: TaskRef): Promise<SourcePosition | null> {
+  const { state } = await readSourceLog(fs, walFileName(source), 0);
+  if (state === null) return null;
+  const { identity } = state.progress.position as TextPosition;
+  const beginning: TextPosition = { identity, offset: 0, crc: 0 };
+  return beginning;
+}

@@ -1,0 +1,344 @@
+/**
+ * A source task: takes the records of one source, numbers them and sends them to the first stage.
+ *
+ * Its log holds positions and no tuples where the source and the slot table give the same tuples again
+ * (`position-log.ts`). Of a source that cannot be read again it holds the tuples as well
+ * (`output-log.ts`); then F1, F2 and F5 are not needed. `source-side.ts` opens everything.
+ *
+ * Invariants
+ *   F1  A position is logged only when the consumers have acknowledged everything in front of it. The
+ *       next attempt reads on from there and makes the same tuples with the same numbers; consumers drop
+ *       those that they have.
+ *   F2  What is read again is what was read before: a source that has changed is an error, never a guess.
+ *   F3  A stop that ends the stream is logged, with its place, before the end is sent, so every later
+ *       attempt ends at the same record. That place is never in front of what a consumer has taken from
+ *       an earlier attempt, nor in front of a position that is being logged.
+ *   F4  Reading stops while the channels keep more than `SOURCE_QUEUE_BYTES`.
+ *   F5  With at-least-once a consumer does not remember what it has taken. So the log says, before
+ *       anything is sent, how far an attempt may get. A stop ends the stream only when that much has been
+ *       sent again: a record before it may have been lost.
+ *   F6  Another slot table is taken between two records, when all that consumers have taken was sent again, and
+ *       its place is logged before anything goes by it. So every attempt deals a record to the same task: that
+ *       one may have ended, and to another one the record would be new. When the end was logged, no table is taken.
+ *   F7  In front of stages that can grow, about a second's work waits (`queue-pace.ts`).
+ */
+import { type Fault, failpoint, type Timer } from '../../core/index.ts';
+import { feedsElastic, type SlotChange } from '../channels/output-slots.ts';
+import { QueuePace, sentTo } from '../channels/queue-pace.ts';
+import {
+  addMissing,
+  countsFrom,
+  type Doing,
+  noCounts,
+  type SlotVersions,
+  type TaskCounts,
+} from '../counts.ts';
+import type { HotKey } from '../tasks/hot-keys.ts';
+import type { Task, TaskContext, TaskState } from '../tasks/task-context.ts';
+import { TaskLife } from '../tasks/task-life.ts';
+import { TimeSpent } from '../tasks/time-spent.ts';
+import { openSourceSide, type SourceSide } from './source-side.ts';
+
+/** Bytes that the channels of one source keep before it stops reading. */
+const SOURCE_QUEUE_BYTES = 8 * 1024 * 1024;
+/** How often the size of the source is looked at. */
+const LOOK_MS = 1000;
+/** How long a pause waits for the consumers: what they have not taken by then is sent again later. */
+const PAUSE_MS = 1000;
+
+interface ReadSoFar {
+  readonly records: number;
+  readonly bytes: number;
+  readonly missing: readonly number[];
+}
+
+export class SourceTask implements Task {
+  readonly #context: TaskContext;
+  readonly #life: TaskLife<SourceSide>;
+  /** For `counts`, also when the attempt is over. */
+  #read: ReadSoFar = { records: 0, bytes: 0, missing: [] };
+  #isReading = false;
+  /** The source has nothing more now, and will say when it has. */
+  #isWaiting = false;
+  #hasEnded = false;
+  /** All that the source had was read once; earlier attempts cannot have read more. */
+  #sawEnd = false;
+  /** What would be the last record is still being written. */
+  #isUnfinished = false;
+  /** The ports have been told that nothing follows; before that, settled means nothing. */
+  #endsGiven = false;
+  #asked: 'nothing' | 'pause' | 'drain' = 'nothing';
+  #timer: Timer | null = null;
+  /** By stage, the newest slot table that the leader has told of. */
+  readonly #told = new Map<number, SlotChange>();
+  #isTurning = false;
+  /** Null where no stage behind it can grow. */
+  readonly #pace: QueuePace | null;
+  readonly #time: TimeSpent;
+  #unread = 0;
+  #lookedAt = Number.NEGATIVE_INFINITY;
+  readonly operator = 'source';
+
+  constructor(context: TaskContext) {
+    this.#context = context;
+    this.#pace = feedsElastic(context) ? new QueuePace() : null;
+    this.#time = new TimeSpent(context.services.clock);
+    this.#life = new TaskLife(context);
+  }
+
+  get state(): TaskState {
+    return this.#life.state;
+  }
+
+  get fault(): Fault | null {
+    return this.#life.fault;
+  }
+
+  get counts(): TaskCounts {
+    const { phase, live } = this.#life;
+    if (phase.kind === 'finished') return phase.counts;
+    const ports = live?.ports ?? [];
+    return {
+      ...countsFrom(noCounts),
+      in: this.#read.records,
+      out: this.#read.records,
+      ...addMissing({}, this.#read.missing),
+      resent: ports.reduce((sum, port) => sum + port.resent, 0),
+      bytes: this.#read.bytes,
+      unread: this.#unread,
+      ...this.#time.counts,
+      ...(live === null ? {} : this.#slotVersions(live)),
+    };
+  }
+
+  #slotVersions({ slots, log }: SourceSide): SlotVersions {
+    return slots.versions(this.#told, this.#life.phase.kind === 'ending' || log.isOver);
+  }
+
+  /** A missing source is reported by the read itself. */
+  look(): void {
+    const { phase } = this.#life;
+    const now = this.#context.services.clock.now();
+    if (phase.kind !== 'running' || now - this.#lookedAt < LOOK_MS) return;
+    this.#lookedAt = now;
+    phase.live.source.unreadBytes().then(
+      (bytes) => {
+        this.#unread = bytes;
+      },
+      () => undefined,
+    );
+  }
+
+  pids(): readonly number[] {
+    return [];
+  }
+
+  hotKeys(): readonly HotKey[] {
+    return [];
+  }
+
+  async start(): Promise<void> {
+    this.#life.own(() => this.#timer?.cancel());
+    try {
+      this.#life.enter({ kind: 'recovering' });
+      const live = await openSourceSide(this.#context, {
+        own: (release) => this.#life.own(release),
+        arrived: () => {
+          this.#isWaiting = false;
+          this.#resume();
+        },
+        progressed: () => this.#resume(),
+        broken: (error) => this.#life.fail(error),
+      });
+      this.#countRead(live);
+      if (this.#life.over) return;
+      live.redeliver();
+      for (const port of live.ports) this.#context.connect(port);
+      await Promise.all(live.ports.map((port) => port.ready));
+      if (this.#life.over) return;
+      live.pacer.begin();
+      this.#life.enter({ kind: 'running', live });
+      this.#logStart(live);
+      this.#resume();
+    } catch (error) {
+      this.#life.fail(error);
+    }
+  }
+
+  pause(): void {
+    if (this.#asked === 'nothing') this.#asked = 'pause';
+    this.#life.drainWithin(this.#context.services.clock, PAUSE_MS);
+    this.#resume();
+  }
+
+  drain(): void {
+    this.#asked = 'drain';
+    this.#resume();
+  }
+
+  deal(change: SlotChange): void {
+    this.#told.set(change.stage, change);
+    this.#resume();
+  }
+
+  stop(): Promise<void> {
+    return this.#life.stop();
+  }
+
+  #logStart({ source, pacer, log }: SourceSide): void {
+    const { clock } = this.#context.services;
+    this.#context.log.info('reading begins', {
+      source: source.name,
+      line: log.current.line,
+      dueAt: Math.round(clock.wall() - (clock.now() - pacer.origin)),
+    });
+  }
+
+  /** The one place that decides what happens next; called after every event. */
+  #resume(): void {
+    const { phase } = this.#life;
+    if (phase.kind === 'running') {
+      this.#resumeRunning(phase.live);
+      this.#time.enter(this.#doing(phase.live));
+    } else if (phase.kind === 'ending') {
+      phase.live.slots.progressed();
+      if (this.#endsGiven && phase.live.ports.every((port) => port.settled)) {
+        this.#life.enter({ kind: 'finished', counts: this.counts });
+      }
+    }
+  }
+
+  #resumeRunning(live: SourceSide): void {
+    const { log, ports } = live;
+    const now = this.#context.services.clock.now();
+    const acked = ports.map((port) => port.ackedSeq);
+    this.#resumeAfter(log.acknowledged(acked, now));
+    live.slots.progressed();
+    if (this.#isTurning || this.#turns(live)) return;
+    if (log.isStopping) return; // the place is being logged: nothing is read beyond it (F3)
+    const ends = this.#asked === 'drain' || this.#isUnfinished;
+    if (ends && log.stopAt === null && this.#hasCaughtUp(live)) return this.#stopHere(live);
+    if (this.#asked === 'pause') {
+      if (!this.#isReading && ports.every((port) => port.settled)) this.#life.drained();
+      return;
+    }
+    if (this.#hasEnded) return this.#endStream(live);
+    if (this.#isReading || this.#isWaiting || this.#timer !== null) return;
+    if (live.queuedBytes > SOURCE_QUEUE_BYTES) return; // F4
+    const room = this.#pace?.room(sentTo(ports), now) ?? Number.MAX_SAFE_INTEGER;
+    if (room === 0) return; // F7
+    this.#isReading = true;
+    this.#resumeAfter(
+      this.#step(live, room).finally(() => {
+        this.#isReading = false;
+      }),
+    );
+  }
+
+  #doing({ log }: SourceSide): Doing {
+    if (this.#timer !== null || this.#isWaiting || this.#hasEnded) return 'waiting';
+    if (this.#isReading) return 'working';
+    return this.#isTurning || log.isStopping ? 'syncing' : 'heldBack';
+  }
+
+  /** F6. True when nothing else may happen now. */
+  #turns(live: SourceSide): boolean {
+    const { log, slots } = live;
+    const next = [...this.#told.values()].find(
+      ({ stage, version }) => version > slots.version(stage),
+    );
+    if (next === undefined || log.isStopping || log.isOver) return false;
+    const { exactlyOnce } = this.#context.plan.spec;
+    if (exactlyOnce && !this.#hasCaughtUp(live)) return false;
+    if (this.#isReading || log.isLogging) return true; // what is under way resumes here
+    const turning = live.turn(next);
+    if (turning === null) return false;
+    this.#isTurning = true;
+    const turned = turning.then(() => {
+      this.#isTurning = false;
+      this.#context.changed();
+    });
+    this.#resumeAfter(turned);
+    return true;
+  }
+
+  #resumeAfter(work: Promise<void> | null): void {
+    work?.then(
+      () => this.#resume(),
+      (error: unknown) => this.#life.fail(error),
+    );
+  }
+
+  /** True when this attempt has sent again what earlier ones had sent (F3, F5). */
+  #hasCaughtUp({ ports, log }: SourceSide): boolean {
+    if (!this.#context.plan.spec.exactlyOnce) return this.#sawEnd || log.hasRepeatedAll;
+    return ports.every((port) => port.placedSeq >= port.takenSeq);
+  }
+
+  /** One step: wait until a record is due, or send some, or learn that there is none. */
+  async #step(live: SourceSide, room: number): Promise<void> {
+    const { source, log, pacer } = live;
+    const due = pacer.due();
+    if (due === 0) return this.#wakeIn(pacer.wait());
+    const most = Math.min(due, room, live.recordsAlike, await this.#allowed(live));
+    const step = await source.take(log.current.line, most);
+    if (this.#life.phase.kind !== 'running') return;
+    if (step.kind === 'records') {
+      live.send(step);
+      this.#countRead(live);
+      return pacer.emitted(step.count);
+    }
+    this.#sawEnd = true;
+    this.#unread = 0;
+    if (step.kind === 'waiting') this.#isWaiting = true;
+    else if (step.kind === 'unfinished') this.#isUnfinished = true;
+    else this.#hasEnded = true;
+  }
+
+  /** F5. */
+  async #allowed({ log }: SourceSide): Promise<number> {
+    const { plan, services } = this.#context;
+    return plan.spec.exactlyOnce ? Number.MAX_SAFE_INTEGER : log.reserved(services.clock.now());
+  }
+
+  #wakeIn(delayMs: number): void {
+    this.#timer = this.#context.services.clock.timer(delayMs, () => {
+      this.#timer = null;
+      this.#resume();
+    });
+  }
+
+  #countRead({ source, log }: SourceSide): void {
+    const { line, missing = [] } = log.current;
+    this.#read = { records: line, bytes: source.bytesRead, missing };
+  }
+
+  /** Ends the stream at the present record (F3). */
+  #stopHere({ log }: SourceSide): void {
+    if (this.#isReading || log.isLogging) return; // what is under way resumes here
+    this.#timer?.cancel();
+    this.#timer = null;
+    this.#resumeAfter(
+      log.stopHere().then(() => {
+        this.#hasEnded = true;
+      }),
+    );
+  }
+
+  /** Everything has been sent: proves that the source is what it was, then sends the ends. */
+  #endStream(live: SourceSide): void {
+    if (this.#isReading) return;
+    this.#life.enter({ kind: 'ending', live });
+    failpoint('source.end');
+    this.#resumeAfter(
+      Promise.all([
+        live.source.confirm(),
+        live.sent,
+        ...(feedsElastic(this.#context) ? [live.log.finish()] : []),
+      ]).then(() => {
+        for (const port of live.ports) port.end();
+        this.#endsGiven = true;
+      }),
+    );
+  }
+}

@@ -1,0 +1,101 @@
+/**
+ * Rebuilds the state of a stream from its source: nothing of the input has to be written down again.
+ *
+ *   S1  The stage takes all records of one source, so the order in which it took them is that of the
+ *       source, and its watermark says how many they were. A log that may be rotated away is no such source.
+ *   S2  Records that were given up are left out. Their dead letters say which they are.
+ */
+import { isFollowedLog, openSource } from '../../connectors/index.ts';
+import { fault, isFault } from '../../core/index.ts';
+import {
+  deadLettersFileName,
+  isStateful,
+  type JobPlan,
+  readDeadLetters,
+  stageOf,
+  stageSpecOf,
+} from '../../job/index.ts';
+import type { InputBatch } from '../../operator/index.ts';
+import { evenSlots, type TextForm } from '../../tuples/index.ts';
+import { beginningOf } from '../sources/source-state.ts';
+import type { TaskContext } from '../tasks/task-context.ts';
+
+/** Whether the state of `stage` is rebuilt from the source of the job (S1), and not from its log. */
+export function replaysSource(plan: JobPlan, stage: number): boolean {
+  if (stage !== 1 || !isStateful(plan, stage) || isFollowedLog(plan, 0)) return false;
+  if (plan.spec.sources[0].pattern === true) return false; // numbers of records begin anew in each file
+  const isStream = stageSpecOf(plan, stage).protocol === 'batch';
+  return isStream && plan.spec.sources.length === 1 && stageOf(plan, stage).tasks === 1;
+}
+
+/** Where the inputs are that rebuild the state of a stage, or that state itself; null: it has none. */
+export function rebuildingFrom(plan: JobPlan, stage: number): 'log' | 'source' | 'states' | null {
+  if (!isStateful(plan, stage)) return null;
+  if (stageSpecOf(plan, stage).logsState) return 'states';
+  return replaysSource(plan, stage) ? 'source' : 'log';
+}
+
+export interface ReplaySourceOptions {
+  readonly form: TextForm;
+  /** Resolves, with the number of records that were taken, when all that is durable. */
+  readonly taken: () => Promise<number>;
+}
+
+/** The text of all records whose answers have been handed over. @throws SOURCE_CHANGED */
+export async function* replaySource(
+  context: TaskContext,
+  { form, taken }: ReplaySourceOptions,
+): AsyncGenerator<InputBatch> {
+  const { plan, attempt, services } = context;
+  const { kernels } = services;
+  const records = await taken();
+  if (records === 0) return;
+  const dead = await deadRecords(context);
+  const source = await openSource({
+    plan,
+    index: 0,
+    fs: services.fs,
+    kernels,
+    clock: services.clock,
+    log: context.log,
+    routes: { consumers: 1, slots: evenSlots(1, 1).tasks, keyBy: [] },
+    from: await beginningOf(services.fs, { job: attempt.job, stage: 0, index: 0 }),
+    until: null,
+    arrived: () => undefined,
+  });
+  try {
+    for (let first = 0; first < records; ) {
+      const step = await source.take(first, records - first);
+      if (step.kind === 'unfinished') continue;
+      if (step.kind !== 'records') {
+        throw fault('SOURCE_CHANGED', { source: source.name, how: `it lost record ${first}` });
+      }
+      for (const { bytes: block, count } of step.blocks) {
+        const lost = dead.filter((record) => record >= first && record < first + count);
+        const left = { skip: 0, dead: lost.map((record) => record - first) };
+        const input = await kernels.run('ingest', { block, ...left, form });
+        if (input.count > 0) yield { text: input.text, count: input.count };
+        first += count;
+      }
+    }
+    await source.confirm();
+  } finally {
+    await source.close();
+  }
+}
+
+/** S2: numbers of records, rising. */
+async function deadRecords({ plan, attempt, services }: TaskContext): Promise<number[]> {
+  const { name } = stageOf(plan, attempt.stage);
+  const found = new Set<number>();
+  try {
+    for await (const { stage, id } of readDeadLetters(
+      services.fs.read(deadLettersFileName(attempt.job)),
+    )) {
+      if (stage === name) found.add(Number(id.slice(id.lastIndexOf(':') + 1)));
+    }
+  } catch (error) {
+    if (!isFault(error, 'FILE_MISSING')) throw error;
+  }
+  return [...found].sort((a, b) => a - b);
+}

@@ -1,0 +1,176 @@
+/**
+ * The state of an operator that tells it: changes are in the log of its task, and snapshots, in a file beside it, stand
+ * for all that is older. So a job comes back as soon after a year as after a minute, and its log stays short.
+ *
+ *   N1  A snapshot is made part by part between batches, while the log grows. It belongs to the byte of the log at which
+ *       it was begun: changes from there on are put on top of it. Those that it has already do no harm, since
+ *       each says what is true behind it, and all that follow are there.
+ *   N2  It counts when the process that made it is the one that has answered all batches before the checkpoint that
+ *       names it. After a death batches are answered again, perhaps otherwise, and it may know the first answers.
+ *   N3  The log is trimmed to the newest snapshot that a durable checkpoint names (`log-commit.ts`), and
+ *       the file of the snapshots to the beginning of that one.
+ *   N5  One that was begun before states moved to or from other tasks was over does not count (`state-moves.ts`).
+ *   N4  One is due when the log behind the last one takes as long to read as it does, so a state is written twice at
+ *       most, and not before that is worth a moment.
+ */
+import { failpoint } from '../../core/index.ts';
+import type { FileSystem, FileWriter } from '../../hydfs/index.ts';
+import { statesFileName, walFileName } from '../../job/index.ts';
+import { decodeRecord } from '../../kernels/index.ts';
+import type { KeptState, Operator } from '../../operator/index.ts';
+import type { LogCommit } from '../commits/log-commit.ts';
+import type { StateSnapshot } from '../commits/recovered-task.ts';
+import type { TaskContext } from '../tasks/task-context.ts';
+
+/** To read a record takes as long as so many bytes more. */
+const RECORD_COST = 1000;
+/** What is read in a moment (N4). */
+const COST_MIN = 8 * 1024 * 1024;
+
+export interface StateSnapshotsOptions {
+  readonly context: TaskContext;
+  readonly log: LogCommit;
+  readonly writer: FileWriter;
+  /** bytes in the file when `writer` was opened */
+  readonly length: number;
+  readonly broken: (error: unknown) => void;
+}
+
+/** What a snapshot is taken from. */
+interface Maker {
+  readonly operator: Operator;
+  /** Calls back when all batches so far are in the log, and before the next one is. */
+  between(change: () => void): void;
+}
+
+export class StateSnapshots {
+  readonly #options: StateSnapshotsOptions;
+  readonly #costMin: number;
+  #seq: number;
+  #length: number;
+  #isMaking = false;
+  /** States are moving. */
+  #isSuspended = false;
+  /** How often they have. */
+  #moves = 0;
+  /** Settles when the newest snapshot is named and older ones are gone. */
+  #naming: Promise<void> = Promise.resolve();
+
+  constructor(options: StateSnapshotsOptions) {
+    this.#options = options;
+    this.#seq = options.writer.position.seq;
+    this.#length = options.length;
+    const { checkpointRecords } = options.context.services;
+    this.#costMin = checkpointRecords === undefined ? COST_MIN : checkpointRecords * RECORD_COST;
+  }
+
+  /** Begins a snapshot when one is due; called after each commit. */
+  progressed(maker: Maker): void {
+    if (this.#isMaking || this.#isSuspended || !this.#isDue) return;
+    this.#isMaking = true;
+    this.#make(maker)
+      .catch(this.#options.broken)
+      .finally(() => {
+        this.#isMaking = false;
+      });
+  }
+
+  /** None is begun, and none that was begun counts, until the result is called (N5). */
+  suspend(): () => void {
+    this.#isSuspended = true;
+    this.#moves += 1;
+    return () => {
+      this.#isSuspended = false;
+    };
+  }
+
+  /**
+   * The newest snapshot, and what the log says behind it.
+   * @param settled resolves when all that the operator has answered is in the log
+   */
+  async *read(settled: () => Promise<void>): AsyncGenerator<KeptState> {
+    const { context, log } = this.#options;
+    await settled();
+    const { fs } = context.services;
+    await this.#naming; // what is read now is not trimmed: no other snapshot counts before the operator is back
+    const { snapshot } = log;
+    for await (const state of snapshot === null ? [] : snapshotParts(context, snapshot)) {
+      yield { state };
+    }
+    const fromOffset = snapshot?.offset ?? 0;
+    for await (const entry of fs.entries(walFileName(context.attempt), { fromOffset })) {
+      if (entry.kind !== 'append' || entry.offset < fromOffset) continue;
+      for (const state of decodeRecord(entry.data).changes ?? []) yield { state };
+    }
+  }
+
+  /** N4. */
+  get #isDue(): boolean {
+    const { end, snapshot } = this.#options.log;
+    const since = snapshot ?? { offset: 0, seq: 1, from: 0, to: 0 };
+    const cost = end.offset - since.offset + RECORD_COST * (end.seq - since.seq);
+    return cost >= Math.max(this.#costMin, since.to - since.from);
+  }
+
+  async #make({ operator, between }: Maker): Promise<void> {
+    const { log } = this.#options;
+    const { restarts } = operator;
+    const moves = this.#moves;
+    const begun = log.end;
+    const from = this.#length;
+    for (let written = Promise.resolve(); ; ) {
+      const part = (await operator.states?.()) ?? null;
+      await written;
+      if (part === null) return; // its process has died: the next one begins anew
+      if (part.length === 0) break;
+      failpoint('task.snapshot-part');
+      written = this.#append(part);
+      written.catch(() => {}); // heard with the next part
+    }
+    const snapshot: StateSnapshot = { ...begun, from, to: this.#length };
+    await new Promise<void>((resolve, reject) => {
+      between(() => {
+        if (operator.restarts !== restarts || this.#moves !== moves)
+          resolve(); // N2, N5
+        else {
+          this.#naming = this.#name(snapshot);
+          this.#naming.then(resolve, reject);
+        }
+      });
+    });
+  }
+
+  /** N3. */
+  async #name(snapshot: StateSnapshot): Promise<void> {
+    const { context, log, writer } = this.#options;
+    await log.snapshotMade(snapshot);
+    await context.services.fs.trim(writer.name, snapshot.from);
+  }
+
+  #append(part: Uint8Array): Promise<void> {
+    this.#seq += 1;
+    this.#length += part.length;
+    return this.#options.writer.append({ seq: this.#seq, parts: [part] });
+  }
+}
+
+async function* snapshotParts(
+  { services, attempt }: TaskContext,
+  { from, to }: StateSnapshot,
+): AsyncGenerator<Uint8Array> {
+  const parts = services.fs.entries(statesFileName(attempt), { fromOffset: from });
+  for await (const { kind, offset, data } of parts) {
+    if (offset >= to) return;
+    if (kind === 'append' && offset >= from) yield data;
+  }
+}
+
+/** Opens the file of the snapshots with the epoch of the attempt. */
+export async function openStatesFile(
+  fs: FileSystem,
+  { attempt }: Pick<TaskContext, 'attempt'>,
+): Promise<Pick<StateSnapshotsOptions, 'writer' | 'length'>> {
+  const name = statesFileName(attempt);
+  const writer = await fs.openWriter(name, 'task', attempt.epoch, { create: true });
+  return { writer, length: (await fs.stat(name)).length };
+}

@@ -1,0 +1,241 @@
+/**
+ * The middle of a stage task: blocks in, through the operator, staged batches out to the commit.
+ *
+ * Invariants
+ *   P1  Batches are submitted to the operator in the order they were taken, and committed in that
+ *       order, however long their kernels take and whichever process answers first.
+ *   P2  What is between `run` and durability is bounded by `PIPELINE_BYTES`, and what an operator has
+ *       ahead by its pace (`operator-pace.ts`); the owner asks `full`.
+ *   P3  The first error stops the pipeline for good; nothing is committed after it.
+ *   P4  A batch that is answered at once is one log entry; a slow one is committed part by part, as its
+ *       answers come. An operator that makes much of little gets fewer tuples a batch, and outputs that
+ *       are staged but not durable count as what is between `run` and durability.
+ *   P5  A part counts as ours in the moment in which the operator gives it away: whoever rebuilds its
+ *       state waits until that is durable.
+ */
+import { assert, type Clock } from '../../core/index.ts';
+import type { BatchAnswer, LastWords, Operator } from '../../operator/index.ts';
+import type { InputBatch } from '../channels/inbox.ts';
+import type { CommitStrategy } from '../commits/commit-strategy.ts';
+import { ConsumedInputs } from '../commits/consumed-inputs.ts';
+import type { ConsumedInput, StagedBatch, StagedOutput } from '../commits/staged-batch.ts';
+import type { BatchWork, PreparedBatch } from './batch-work.ts';
+import { OperatorPace } from './operator-pace.ts';
+
+/** Input bytes of batches that are in the operator or on their way to the log. */
+export const PIPELINE_BYTES = 6 * 1024 * 1024;
+/** What the answers of one batch should come to: far below what one log entry can hold. */
+const ANSWER_BYTES = 8 * 1024 * 1024;
+/** Outputs that wait for their log entry before no more inputs are taken. */
+const STAGED_BYTES_MAX = 64 * 1024 * 1024;
+/** Tuples of the batches before any answer has been seen. */
+const FIRST_TUPLES = 256;
+/** Batches with which a process has enough to do: one that it works on, and the next. */
+const SUPPLY_BATCHES = 2;
+
+export interface PipelineOptions {
+  readonly work: BatchWork;
+  readonly operator: Operator;
+  /** how many processes the operator has */
+  readonly processes: number;
+  readonly clock: Clock;
+  readonly strategy: CommitStrategy;
+  /** these inputs are durable, and so are their outputs */
+  readonly committed: (inputs: readonly ConsumedInput[], outputs: readonly StagedOutput[]) => void;
+  /** there may be room for another batch */
+  readonly answered: () => void;
+  readonly broken: (error: unknown) => void;
+}
+
+export class Pipeline {
+  readonly #options: PipelineOptions;
+  readonly #pace: OperatorPace;
+  #lastSubmit: Promise<unknown> = Promise.resolve();
+  #lastPlaced: Promise<void> = Promise.resolve();
+  #running = 0;
+  #bytes = 0;
+  /** Batches that the operator has not answered whole. */
+  #unanswered = 0;
+  /** bytes of answers per input, by the batches so far */
+  #answerBytes = 0;
+  #broken = false;
+  /** Parts that the operator has given away and that are not durable yet (P5). */
+  #givenNotDurable = 0;
+  #durableWaiters: (() => void)[] = [];
+
+  constructor(options: PipelineOptions) {
+    this.#options = options;
+    const { clock, processes, operator } = options;
+    const { firstTuples, beginsAnew } = operator;
+    this.#pace = new OperatorPace({ clock, processes, firstTuples, beginsAnew });
+  }
+
+  /** No room for another batch now (P2). */
+  get full(): boolean {
+    const { strategy } = this.#options;
+    const isLarge = this.#bytes >= PIPELINE_BYTES || strategy.pendingBytes >= STAGED_BYTES_MAX;
+    return isLarge || this.#pace.full;
+  }
+
+  /**
+   * The operator does not wait for more before it has answered a batch. Until then inputs gather: a few large
+   * batches cost less than many small ones.
+   */
+  get isSupplied(): boolean {
+    return this.#unanswered >= SUPPLY_BATCHES * this.#options.processes;
+  }
+
+  /**
+   * How many tuples the next batch may have: as many as take a moment, and as few as keep their answers
+   * near `ANSWER_BYTES`, by the longest answers lately (P4).
+   */
+  get tuplesMax(): number {
+    const fitting =
+      this.#answerBytes === 0
+        ? (this.#options.operator.firstTuples ?? FIRST_TUPLES)
+        : Math.floor(ANSWER_BYTES / this.#answerBytes);
+    return Math.max(1, Math.min(fitting, this.#pace.tuplesMax));
+  }
+
+  /** The operator has something to do. */
+  get isOperating(): boolean {
+    return this.#pace.isBusy;
+  }
+
+  /** Milliseconds in which the operator had something to do. */
+  get busyMs(): number {
+    return Math.round(this.#pace.busyMs);
+  }
+
+  /** Nothing between `run` and durability. */
+  get idle(): boolean {
+    return this.#running === 0;
+  }
+
+  /** Resolves when everything that the operator has given away is durable; needs nothing from it. */
+  whenGivenIsDurable(): Promise<void> {
+    if (this.#givenNotDurable === 0) return Promise.resolve();
+    return new Promise((resolve) => this.#durableWaiters.push(resolve));
+  }
+
+  /**
+   * Takes `batch` in; `committed` or `broken` follows.
+   * @param ready when the operator may be given the batch, and those behind it
+   */
+  run(batch: InputBatch, ready: Promise<void> | null = null): void {
+    this.#running += 1;
+    this.#bytes += batch.bytes;
+    this.#pace.given(batch.tuples);
+    const before = this.#lastPlaced;
+    this.#lastPlaced =
+      batch.tuples === 0 ? this.#end(batch, before) : this.#operate(batch, before, ready);
+    this.#lastPlaced.catch((error: unknown) => this.#fail(error));
+  }
+
+  /** Calls `change` when all batches so far have been given to the log, and before the next one is. */
+  between(change: () => void): void {
+    this.#lastPlaced = this.#lastPlaced.then(change);
+    this.#lastPlaced.catch((error: unknown) => this.#fail(error));
+  }
+
+  /** Commits what the operator answered after the end of its input: nothing follows it. */
+  async finish(last: LastWords): Promise<void> {
+    assert(this.idle, 'the last batch follows all others');
+    await this.#lastPlaced;
+    const { work, strategy, committed } = this.#options;
+    const staged = await work.stageLast(last);
+    await strategy.commit(staged);
+    committed(staged.inputs, staged.outputs);
+  }
+
+  /** An end of a producer has no tuples, but keeps its place behind the batches before it. */
+  async #end(batch: InputBatch, before: Promise<void>): Promise<void> {
+    const { inputs } = batch;
+    const counts = { tuplesIn: 0, tuplesOut: 0, filtered: 0 };
+    await before;
+    this.#commit({ inputs, outputs: [], deaths: [], keep: null, ...counts }, batch);
+  }
+
+  async #operate(
+    batch: InputBatch,
+    before: Promise<void>,
+    ready: Promise<void> | null,
+  ): Promise<void> {
+    const { work } = this.#options;
+    this.#unanswered += 1;
+    const consumed = new ConsumedInputs(batch.inputs);
+    const preparing = work.prepare(batch);
+    const submitted = this.#submit(preparing, ready);
+    let { part } = await submitted;
+    const prepared = await preparing;
+    for (let from = 0; ; ) {
+      const { count, rest } = await part;
+      const staged = await work.stage(prepared, await part, from, consumed.take(count));
+      await before;
+      this.#commit(staged, rest === null ? batch : null);
+      from += count;
+      if (rest === null) break;
+      part = rest;
+    }
+    work.release(prepared);
+  }
+
+  /** P1. The answer is wrapped, since to wait for the submission is not to wait for that. */
+  #submit(
+    preparing: Promise<PreparedBatch>,
+    ready: Promise<void> | null,
+  ): Promise<{ part: Promise<BatchAnswer> }> {
+    const before = [this.#lastSubmit, ready];
+    const submitted = Promise.all([preparing, ...before]).then(([{ text, tuples, marks }]) => {
+      const given = marks === undefined ? {} : { marks };
+      return { part: this.#take(this.#options.operator.submit({ text, count: tuples, ...given })) };
+    });
+    this.#lastSubmit = submitted;
+    return submitted;
+  }
+
+  /** Counts each part as soon as it is given (P5). */
+  #take(given: Promise<BatchAnswer>): Promise<BatchAnswer> {
+    const taken = given.then((part): BatchAnswer => {
+      this.#givenNotDurable += 1;
+      const { answers, count, rest } = part;
+      this.#answerBytes = Math.max(answers.length / Math.max(1, count), this.#answerBytes / 2);
+      this.#pace.answered(count);
+      if (rest === null) this.#unanswered -= 1;
+      this.#options.answered();
+      return rest === null ? part : { ...part, rest: this.#take(rest) };
+    });
+    taken.catch(() => {}); // who works on the part before hears it later
+    return taken;
+  }
+
+  /** @param finished the batch, when nothing of it follows */
+  #commit(staged: StagedBatch, finished: InputBatch | null): void {
+    if (this.#broken) throw new StoppedPipeline();
+    this.#options.strategy.commit(staged).then(
+      () => this.#durable(staged, finished),
+      (error: unknown) => this.#fail(error),
+    );
+  }
+
+  #durable({ inputs, outputs, tuplesIn }: StagedBatch, finished: InputBatch | null): void {
+    if (tuplesIn > 0) this.#givenNotDurable -= 1;
+    if (finished !== null) {
+      this.#running -= 1;
+      this.#bytes -= finished.bytes;
+    }
+    if (this.#broken) return;
+    this.#options.committed(inputs, outputs);
+    if (this.#givenNotDurable > 0) return;
+    for (const resolve of this.#durableWaiters.splice(0)) resolve();
+  }
+
+  #fail(error: unknown): void {
+    if (this.#broken) return;
+    this.#broken = true;
+    this.#options.broken(error);
+  }
+}
+
+/** Rejects what stood behind the batch that broke; the cause has been reported with that one. */
+class StoppedPipeline extends Error {}

@@ -1,0 +1,433 @@
+/**
+ * A task of an operator stage: receive, run, commit, acknowledge, send.
+ *
+ * Invariants
+ *   T1  The log (or destination) is opened with this attempt's epoch before it is read, so what is
+ *       read is final: an older attempt cannot add to it any more.
+ *   T2  Channels are accepted only after recovery, with the recovered watermarks, and when the task's
+ *       own channels are open: readiness spreads from the last stage to the sources.
+ *   T3  Inputs are acknowledged only by `Inbox.committed`, which only the commit's promise calls.
+ *   T4  The task is finished when every producer's end is durable, then what the operator answered
+ *       after the end of its input, and every output is acknowledged by its receiver.
+ *   T6  What an operator answers at the end counts when it is known to stand for all inputs: those of a
+ *       stateful one are kept; another one must have had them all in this attempt.
+ *   T7  A pause lasts a moment: what has arrived is worked off for `DRAIN_MS`, then only what the
+ *       operator has been given is awaited, for `GIVEN_MS`. The rest is for the next attempt.
+ *   T8  Where states go with the keys of a stage, a batch waits for those that it needs, and the end for what the task
+ *       has to give up and to take in (`state-moves.ts`).
+ *   T5  `stop` ends everything this attempt owns: operators, ports, pipeline. It is the only way out,
+ *       also after a failure or a fence.
+ */
+import { InputNames } from '../../connectors/index.ts';
+import { type Fault, failpoint, fault } from '../../core/index.ts';
+import { stageSpecOf, type TaskRetries, taskName } from '../../job/index.ts';
+import type {
+  InputBatch,
+  KeptState,
+  Operator,
+  OperatorCommand,
+  OperatorPoolOptions,
+} from '../../operator/index.ts';
+import { Inbox, type InputBatch as InboxBatch } from '../channels/inbox.ts';
+import { feedsElastic, type SlotChange } from '../channels/output-slots.ts';
+import { QueuePace, sentTo } from '../channels/queue-pace.ts';
+import { SlotDrain } from '../channels/slot-drain.ts';
+import { countsFrom, type Doing, noCounts, type TaskCounts } from '../counts.ts';
+import { replayInputs } from '../state/replay-inputs.ts';
+import { replaySource } from '../state/replay-source.ts';
+import type { StateMoves } from '../state/state-moves.ts';
+import { BatchWork } from './batch-work.ts';
+import { type HotKey, HotKeys } from './hot-keys.ts';
+import { LateOperator } from './late-operator.ts';
+import { Pipeline } from './pipeline.ts';
+import { takesInOrder } from './producers.ts';
+import { makeStageOperator } from './stage-operator.ts';
+import { StageSlots } from './stage-slots.ts';
+import type { Task, TaskContext, TaskState } from './task-context.ts';
+import { TaskLife } from './task-life.ts';
+import { openOutputs, type TaskOutputs } from './task-outputs.ts';
+import { leastEpochs, openRetries, RetryFeed } from './task-retry.ts';
+import { TimeSpent } from './time-spent.ts';
+
+/** Output bytes that wait for their receivers before the task stops taking inputs. */
+const OUTPUT_BYTES_MAX = 6 * 1024 * 1024;
+
+/** How long a paused task goes on taking what has arrived, and then awaits its operator (T7). */
+const DRAIN_MS = 500;
+const GIVEN_MS = 1000;
+
+/** What a running attempt works with. */
+interface Live {
+  readonly inbox: Inbox;
+  readonly outputs: TaskOutputs;
+  readonly operator: Operator | null;
+  readonly pipeline: Pipeline | null;
+  readonly slots: StageSlots;
+}
+
+/** The same while it is made. */
+interface Begun {
+  readonly operator: Operator;
+  readonly inbox: Inbox | null;
+  readonly pipeline: Pipeline | null;
+}
+
+export class StageTask implements Task {
+  readonly #context: TaskContext;
+  readonly #life: TaskLife<Live>;
+  /** What the attempt had done when it failed; the leader judges the job by it. */
+  #countsAtFailure: TaskCounts | null = null;
+  #pause: 'none' | 'draining' | 'waiting' = 'none';
+  /** The ports have been told that nothing follows. */
+  #endsGiven = false;
+  /** The newest slot table of its own stage. */
+  #share: SlotChange | null = null;
+  #moves: StateMoves | null = null;
+  /** By stage, the newest slot table of those that consume its outputs. */
+  readonly #told = new Map<number, SlotChange>();
+  /** Null where no stage behind it can grow. */
+  readonly #pace: QueuePace | null;
+  readonly #hotKeys = new HotKeys();
+  readonly #time: TimeSpent;
+  #retries: TaskRetries | null = null;
+  operator = '';
+
+  constructor(context: TaskContext) {
+    this.#context = context;
+    this.#pace = feedsElastic(context) ? new QueuePace() : null;
+    this.#time = new TimeSpent(context.services.clock);
+    this.#life = new TaskLife(context);
+  }
+
+  get state(): TaskState {
+    return this.#life.state;
+  }
+
+  get fault(): Fault | null {
+    return this.#life.fault;
+  }
+
+  get counts(): TaskCounts {
+    const { phase, live } = this.#life;
+    if (phase.kind === 'finished') return phase.counts;
+    if (live === null) return this.#countsAtFailure ?? countsFrom(noCounts);
+    const { inbox, outputs, operator, slots } = live;
+    return {
+      ...countsFrom(outputs.strategy.counts),
+      duplicates: inbox.duplicates,
+      resent: outputs.ports.reduce((sum, port) => sum + port.resent, 0),
+      restarts: operator?.restarts ?? 0,
+      busy: live.pipeline?.busyMs ?? 0,
+      ...this.#time.counts,
+      ...slots.versions(phase.kind === 'ending'),
+    };
+  }
+
+  /** The inbox, once channels may open (T2); null before and after. */
+  get inbox(): Inbox | null {
+    return this.#life.live?.inbox ?? null;
+  }
+
+  /** Every producer's end is durable; a producer that asks again is told so. */
+  get inputsFinished(): boolean {
+    const { phase, live } = this.#life;
+    if (live === null) return phase.kind === 'finished';
+    return live.inbox.finished && live.slots.isOver;
+  }
+
+  pids(): readonly number[] {
+    return this.#life.live?.operator?.pids() ?? [];
+  }
+
+  hotKeys(): readonly HotKey[] {
+    return this.#hotKeys.top();
+  }
+
+  async start(): Promise<void> {
+    try {
+      this.#life.enter({ kind: 'recovering' });
+      const { plan, attempt, services } = this.#context;
+      // may have to be fetched and tried: that takes no longer than opening the log
+      const command = services.resolveOperator(plan, attempt.stage);
+      command.catch(() => {}); // told by whoever needs it
+      this.#retries = await openRetries(this.#context);
+      const outputs = await this.#openOutputs();
+      if (this.#life.over) return;
+      outputs.redeliver();
+      const live = outputs.recovered.isOver
+        ? this.#ended(outputs)
+        : await this.#startOperator(outputs, await command);
+      await outputs.ready();
+      if (this.#life.over) return;
+      this.#life.enter({ kind: 'running', live });
+      this.#resume();
+      await this.#takeLetters(live);
+    } catch (error) {
+      this.#fail(error);
+    }
+  }
+
+  pause(): void {
+    if (this.#pause === 'none') this.#beginPause();
+    this.#resume();
+  }
+
+  drain(): void {
+    this.#resume();
+  }
+
+  deal(change: SlotChange): void {
+    this.#told.set(change.stage, change);
+    this.#resume();
+  }
+
+  /** Another table says which keys the tasks of the stage have. */
+  share(change: SlotChange): void {
+    this.#share = change;
+    this.#moves?.tell(change);
+    if (change.table.includes(this.#context.attempt.index)) this.#wake();
+  }
+
+  /** The task has keys from now on. */
+  #wake(): void {
+    const operator = this.#life.live?.operator;
+    if (operator instanceof LateOperator) operator.wake().catch((error) => this.#fail(error));
+  }
+
+  /** T7. */
+  #beginPause(): void {
+    const { clock } = this.#context.services;
+    this.#pause = 'draining';
+    const timer = clock.timer(DRAIN_MS, () => {
+      this.#pause = 'waiting';
+      this.#resume();
+    });
+    this.#life.own(() => timer.cancel());
+    this.#life.drainWithin(clock, DRAIN_MS + GIVEN_MS);
+  }
+
+  stop(): Promise<void> {
+    return this.#life.stop();
+  }
+
+  #fail(error: unknown): void {
+    this.#countsAtFailure ??= this.counts;
+    this.#life.fail(error);
+  }
+
+  /** Dead letters that are to be taken in again. */
+  async #takeLetters({ inbox }: Live): Promise<void> {
+    if (this.#retries === null || this.#retries.letters === 0) return;
+    const feed = new RetryFeed(this.#context, this.#retries, inbox);
+    this.#life.own(() => feed.close());
+    await feed.run();
+  }
+
+  async #openOutputs(): Promise<TaskOutputs> {
+    const events = {
+      progressed: () => this.#resume(),
+      broken: (error: unknown) => this.#fail(error),
+    };
+    const outputs = await openOutputs(this.#context, events, this.#retries);
+    this.#life.own(() => outputs.close());
+    this.#moves = outputs.moves;
+    if (this.#share !== null) this.#moves?.tell(this.#share);
+    return outputs;
+  }
+
+  /** Everything was consumed by an earlier attempt; only outputs are owed. */
+  #ended(outputs: TaskOutputs): Live {
+    return { ...this.#receive(outputs), outputs, operator: null, pipeline: null };
+  }
+
+  async #startOperator(outputs: TaskOutputs, command: OperatorCommand): Promise<Live> {
+    const { plan, attempt, services } = this.#context;
+    this.operator = command.argv.join(' ');
+    let [inbox, pipeline]: [Inbox | null, Pipeline | null] = [null, null];
+    const { moves, recovered } = outputs;
+    const operator: Operator = makeStageOperator(this.#context, {
+      command,
+      isFresh: recovered.isFresh && moves?.hasTaken !== true,
+      memory: this.#memory(outputs, () => ({ operator, inbox, pipeline })),
+    });
+    this.#life.own(() => operator.kill());
+    await operator.start();
+    moves?.use(operator);
+    const { inbox: opened, slots } = this.#receive(outputs);
+    inbox = opened;
+    pipeline = new Pipeline({
+      work: this.#makeWork(outputs, operator),
+      operator,
+      processes: stageSpecOf(plan, attempt.stage).processes,
+      clock: services.clock,
+      strategy: outputs.strategy,
+      answered: () => this.#resume(),
+      committed: (inputs, staged) => {
+        opened.committed(inputs);
+        this.#context.journal.emitted(staged, outputs.shape.kind);
+        outputs.states?.progressed({ operator, between: (change) => pipeline?.between(change) });
+        failpoint('task.acked-not-sent');
+        this.#resume();
+      },
+      broken: (error) => this.#fail(error),
+    });
+    return { inbox: opened, outputs, operator, pipeline, slots };
+  }
+
+  #makeWork(outputs: TaskOutputs, { form }: Operator): BatchWork {
+    const { plan, attempt, services } = this.#context;
+    return new BatchWork({
+      clock: services.clock,
+      kernels: services.kernels,
+      shape: () => outputs.shape,
+      form,
+      keepsInputs: outputs.rebuildsFrom === 'log',
+      marks: stageSpecOf(plan, attempt.stage).times === 'given',
+      names: new InputNames(plan, services.fs),
+      taskName: taskName(plan, attempt),
+      stage: attempt.stage,
+      index: attempt.index,
+    });
+  }
+
+  /** What a fresh process of a stateful operator has to know: its inputs, or the state that they have made. */
+  #memory(
+    outputs: TaskOutputs,
+    present: () => Begun,
+  ): Pick<OperatorPoolOptions, 'rebuild' | 'restore'> {
+    const { rebuildsFrom, states } = outputs;
+    if (rebuildsFrom === null) return {};
+    const settled = async (): Promise<void> => present().pipeline?.whenGivenIsDurable();
+    if (states !== null) return { restore: () => this.#reading(() => states.read(settled)) };
+    const taken = async (): Promise<number> => {
+      await settled();
+      await outputs.lettersSettled();
+      return present().inbox?.watermark(0) ?? outputs.recovered.watermarks[0];
+    };
+    const rebuild = (): AsyncIterable<InputBatch> => {
+      const form = present().operator.form;
+      return rebuildsFrom === 'log'
+        ? replayInputs(this.#context, { form, settled })
+        : replaySource(this.#context, { form, taken });
+    };
+    return { rebuild: () => this.#reading(rebuild) };
+  }
+
+  /** What cannot be read is no fault of the operator that waits for it: it ends the task as it is. */
+  async *#reading<T extends InputBatch | KeptState>(
+    read: () => AsyncIterable<T>,
+  ): AsyncGenerator<T> {
+    try {
+      yield* read();
+    } catch (error) {
+      this.#fail(error);
+      throw error;
+    }
+  }
+
+  #receive(outputs: TaskOutputs): Pick<Live, 'inbox' | 'slots'> {
+    const { moves } = outputs;
+    const drain = new SlotDrain(outputs.recovered.watermarks.length, moves?.owed);
+    const inbox = new Inbox({
+      watermarks: outputs.recovered.watermarks,
+      ended: outputs.recovered.ended,
+      inOrder: takesInOrder(this.#context.plan, this.#context.attempt.stage),
+      restartOnNewEpoch: !this.#context.plan.spec.exactlyOnce,
+      leastEpochs: leastEpochs(this.#context, this.#retries),
+      arrived: () => this.#resume(),
+      rejected: (block, count) => this.#context.journal.rejected(block, count),
+      turned: (producer, turn) => {
+        drain.hear(producer, turn);
+        moves?.hear(turn.version);
+      },
+      broken: (error) => this.#fail(error),
+    });
+    this.#life.own(() => this.#context.disconnect(inbox));
+    const { slots, strategy, ports } = outputs;
+    const { changed } = this.#context;
+    return {
+      inbox,
+      slots: new StageSlots({
+        ...{ told: this.#told, slots, strategy, ports, drain, moves, changed },
+        moved: () => this.#resume(),
+        broken: (error) => this.#fail(error),
+      }),
+    };
+  }
+
+  /** The one place that decides what happens next; called after every event. */
+  #resume(): void {
+    const { phase } = this.#life;
+    if (phase.kind !== 'running' && phase.kind !== 'ending') return;
+    const { inbox, outputs, pipeline, slots } = phase.live;
+    outputs.strategy.progressed();
+    slots.progressed(inbox);
+    if (phase.kind === 'running' && pipeline !== null) slots.takeNewest(pipeline);
+    const takes = this.#pause !== 'waiting';
+    while (takes && pipeline !== null && !pipeline.full && !this.#choked(outputs)) {
+      if (pipeline.isSupplied && !inbox.hasLargeBatch) break;
+      const batch = inbox.take(pipeline.tuplesMax);
+      if (batch === null) break;
+      failpoint('task.first-block');
+      this.#look(batch);
+      pipeline.run(batch, slots.arrival(batch));
+    }
+    this.#time.enter(this.#doing(phase.live));
+    const worked = (inbox.empty || !takes) && (pipeline?.idle ?? true);
+    const isOver = inbox.finished && slots.isOver;
+    if (phase.kind === 'running' && takes && worked && isOver) this.#end(phase.live);
+    else if (phase.kind === 'ending') {
+      if (!this.#endsGiven || !outputs.settled) return;
+      this.#life.enter({ kind: 'finished', counts: this.counts });
+    } else if (this.#pause !== 'none' && worked && outputs.settled) this.#life.drained();
+  }
+
+  #doing({ inbox, outputs, pipeline }: Live): Doing {
+    if (pipeline?.isOperating) return 'working';
+    if (!inbox.empty && this.#choked(outputs)) return 'heldBack';
+    return pipeline?.idle === false ? 'syncing' : 'waiting';
+  }
+
+  /** Records that go to a stream as text have no keys. */
+  #look({ blocks }: InboxBatch): void {
+    const { operator } = this.#life.live ?? {};
+    if (blocks.length === 0 || operator?.form === 'records') return;
+    this.#hotKeys.take(blocks[0].bytes, this.#context.services.clock.now());
+  }
+
+  #choked(outputs: TaskOutputs): boolean {
+    let kept = 0;
+    for (const port of outputs.ports) kept += port.keptBytes;
+    if (kept > OUTPUT_BYTES_MAX) return true;
+    const now = this.#context.services.clock.now();
+    return this.#pace !== null && this.#pace.room(sentTo(outputs.ports), now) === 0;
+  }
+
+  /** All inputs are in and durable: the operator is asked for its last answer, then the ends follow. */
+  #end(live: Live): void {
+    this.#life.enter({ kind: 'ending', live });
+    failpoint('task.end-recorded');
+    this.#commitLast(live)
+      .then(() => {
+        for (const port of live.outputs.ports) port.end();
+        this.#endsGiven = true;
+        this.#resume();
+      })
+      .catch((error: unknown) => this.#fail(error));
+  }
+
+  /** T6. */
+  async #commitLast({ operator, pipeline, outputs }: Live): Promise<void> {
+    if (operator === null || pipeline === null) return;
+    await outputs.moves?.arrive(); // T8
+    const last = await operator.finish();
+    const { plan, attempt } = this.#context;
+    const knowsAll = outputs.rebuildsFrom !== null || (outputs.recovered.isFresh && last.sawAll);
+    if (last.outputs.length + last.failed.length > 0 && !knowsAll) {
+      throw fault('OPERATOR_END_PARTIAL', { task: taskName(plan, attempt) });
+    }
+    failpoint('task.last-answered');
+    await pipeline.finish(last);
+    failpoint('task.last-committed');
+  }
+}

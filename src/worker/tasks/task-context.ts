@@ -1,0 +1,82 @@
+/** What every task is given: who it is, the services of its node, and whom to tell. */
+import type { Clock, Fault, Logger, Random } from '../../core/index.ts';
+import type { FileSystem } from '../../hydfs/index.ts';
+import type { Attempt, JobPlan } from '../../job/index.ts';
+import type { KernelPool } from '../../kernels/index.ts';
+import type { Operator, OperatorCommand, OperatorPoolOptions } from '../../operator/index.ts';
+import type { Inbox } from '../channels/inbox.ts';
+import type { ChannelPort } from '../channels/output-port.ts';
+import type { SlotChange } from '../channels/output-slots.ts';
+import type { TaskCounts } from '../counts.ts';
+import type { HotKey } from './hot-keys.ts';
+import type { TaskJournal } from './task-journal.ts';
+
+/** States that a task reports; the leader moves the job by them. */
+export type TaskState =
+  | 'starting'
+  | 'recovering'
+  | 'running'
+  | 'drained'
+  | 'finished'
+  | 'failed'
+  | 'fenced'
+  | 'stopped';
+
+/** Services of the node that tasks stand on. */
+export interface TaskServices {
+  readonly fs: FileSystem;
+  readonly kernels: KernelPool;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly log: Logger;
+  /** Makes the operator command of a stage. */
+  resolveOperator(plan: JobPlan, stage: number): Promise<OperatorCommand>;
+  /** Opens the operator of an attempt; default `openOperator`. A simulation has no processes. */
+  openOperator?(options: OperatorPoolOptions): Operator;
+  /** Records of a task log between two checkpoints; default `CHECKPOINT_RECORDS`, less in simulations. */
+  readonly checkpointRecords?: number;
+  /** Path of the log file of a task: its operator's stderr and what happened to it. */
+  taskLogPath(attempt: Attempt): string;
+  /** File that lists live operator process groups. */
+  readonly groupsFile: string;
+  /** Who runs the tasks, for their logs. */
+  readonly node: string;
+}
+
+export interface TaskContext {
+  readonly plan: JobPlan;
+  readonly attempt: Attempt;
+  readonly services: TaskServices;
+  readonly log: Logger;
+  /** The log of the task, as its node keeps it. */
+  readonly journal: TaskJournal;
+  /** Connects a channel; the hub keeps trying until the port is closed. */
+  connect(port: ChannelPort): void;
+  /** Lets go of every channel into `inbox`; producers open them again, to whoever comes next. */
+  disconnect(inbox: Inbox): void;
+  /** The state has changed. */
+  changed(): void;
+}
+
+/** The face that the worker sees. */
+export interface Task {
+  readonly state: TaskState;
+  readonly fault: Fault | null;
+  readonly counts: TaskCounts;
+  readonly operator: string;
+  pids(): readonly number[];
+  /** Called a few times a second, for values that change without an event. */
+  look?(): void;
+  /** The keys that it gets most often; none of a source. */
+  hotKeys(): readonly HotKey[];
+  /** Recovers and runs; never rejects: a failure is a state. */
+  start(): Promise<void>;
+  /** Takes nothing more; the state becomes `drained` when nothing is awaited (see each task). */
+  pause(): void;
+  /** A source ends the stream at its present record; other tasks end when their producers do. */
+  drain(): void;
+  /** Deals its outputs by another slot table as soon as it can. */
+  deal(change: SlotChange): void;
+  /** Ends at once and releases everything. Idempotent. */
+  stop(): Promise<void>;
+}

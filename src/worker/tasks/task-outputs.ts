@@ -1,0 +1,403 @@
+/**
+ * The output side of a stage task, opened and recovered: its commit strategy, its ports, and what
+ * earlier attempts left undelivered.
+ */
+import { openSink, type Sink } from '../../connectors/index.ts';
+import { failpoint } from '../../core/index.ts';
+import type { FileWriter } from '../../hydfs/index.ts';
+import {
+  canMoveState,
+  consumerTasks,
+  deadLettersFileName,
+  isLastStage,
+  isStateful,
+  replayFileName,
+  stageOf,
+  type TaskRetries,
+  taskWriterName,
+  walFileName,
+} from '../../job/index.ts';
+import { decodeRecord } from '../../kernels/index.ts';
+import {
+  ChannelPort,
+  type OutputPort,
+  type PortEvents,
+  SinkPort,
+} from '../channels/output-port.ts';
+import { OutputSlots } from '../channels/output-slots.ts';
+import { type DealtSlots, firstSlots } from '../channels/tuple-routes.ts';
+import { AtLeastOnceCommit, endsOf, hasLast } from '../commits/at-least-once-commit.ts';
+import type { CommitStrategy } from '../commits/commit-strategy.ts';
+import { DeadLetterPort } from '../commits/dead-letters.ts';
+import { CHECKPOINT_RECORDS, LogCommit } from '../commits/log-commit.ts';
+import { decodeLogMeta } from '../commits/log-meta.ts';
+import { RecoveredTask } from '../commits/recovered-task.ts';
+import { SinkCommit, type SinkMeta, sinkMetaOf } from '../commits/sink-commit.ts';
+import { PART_RECORDS, partOf, ReplayFile } from '../state/replay-file.ts';
+import { rebuildingFrom } from '../state/replay-source.ts';
+import { StateMoves } from '../state/state-moves.ts';
+import { openStatesFile, StateSnapshots } from '../state/state-snapshots.ts';
+import type { OutputShape } from './batch-work.ts';
+import { producerCount } from './producers.ts';
+import type { TaskContext } from './task-context.ts';
+import { producersAgain } from './task-retry.ts';
+
+/** So much more of a log is read so that what it keeps can be repeated; else it stays unrepeated. */
+const UNREPEATED_BYTES = 2 * 1024 * 1024;
+
+/** The watermarks that a task goes on from. */
+export interface RecoveredInputs {
+  readonly watermarks: readonly number[];
+  readonly ended: readonly boolean[];
+  /** nothing is left to be done but to deliver: the last batch is committed */
+  readonly isOver: boolean;
+  /** no earlier attempt has taken anything in */
+  readonly isFresh: boolean;
+}
+
+export interface TaskOutputs {
+  readonly recovered: RecoveredInputs;
+  readonly strategy: CommitStrategy;
+  readonly ports: readonly OutputPort[];
+  /** where the next outputs go */
+  readonly shape: OutputShape;
+  /** null: a last stage, which has no consumers */
+  readonly slots: OutputSlots | null;
+  /** where the inputs are that rebuild the operator's state, or that state itself; null: it has none */
+  readonly rebuildsFrom: 'log' | 'source' | 'states' | null;
+  /** With `states`. */
+  readonly states: StateSnapshots | null;
+  /** Null where no states go with the keys of the stage. */
+  readonly moves: StateMoves | null;
+  /** Resolves when the job's file has all dead letters of the task. */
+  lettersSettled(): Promise<void>;
+  /** nothing is owed to any receiver */
+  readonly settled: boolean;
+  /** Resolves when every port has been connected once: from then on inputs flow straight through. */
+  ready(): Promise<unknown>;
+  /** Hands out what earlier attempts committed and receivers may lack. */
+  redeliver(): void;
+  close(): void;
+}
+
+/** Writer name of a task in files that it shares with others. */
+export function writerName(context: Pick<TaskContext, 'attempt'>): string {
+  return taskWriterName(context.attempt);
+}
+
+/**
+ * Opens the outputs of a task with its epoch, which fences every older attempt, then reads what
+ * they left.
+ * @param retries what the task takes in again: their producers count as not ended, whatever the log says
+ * @throws FENCED when a newer attempt has already opened them
+ */
+export function openOutputs(
+  context: TaskContext,
+  events: PortEvents,
+  retries: TaskRetries | null = null,
+): Promise<TaskOutputs> {
+  const { plan, attempt } = context;
+  if (!plan.spec.exactlyOnce) return openAtLeastOnce(context, events);
+  const last = isLastStage(plan, attempt.stage);
+  return last && !isStateful(plan, attempt.stage)
+    ? openSinkCommit(context, events, retries)
+    : openLog(context, events, retries);
+}
+
+async function openLog(
+  context: TaskContext,
+  events: PortEvents,
+  retries: TaskRetries | null,
+): Promise<TaskOutputs> {
+  const { plan, attempt, services } = context;
+  const name = walFileName(attempt);
+  const open = (file: string): Promise<FileWriter> =>
+    services.fs.openWriter(file, 'task', attempt.epoch, { create: true });
+  const rebuildsFrom = rebuildingFrom(plan, attempt.stage);
+  const [writer, repeater, statesFile] = await Promise.all([
+    open(name),
+    rebuildsFrom === 'log' ? open(replayFileName(attempt)) : null,
+    rebuildsFrom === 'states' ? openStatesFile(services.fs, context) : null,
+  ]);
+  failpoint('task.recovering');
+  const [info, ports] = await Promise.all([services.fs.stat(name), openPorts(context, events)]);
+  const from = Math.max(info.trimmedTo, decodeLogMeta(writer.position.meta));
+  const repeated = repeater === null ? from : partOf(repeater.position.meta).to;
+  const begin = from - repeated <= UNREPEATED_BYTES ? Math.min(from, repeated) : from;
+  const { broken } = events;
+  const { checkpointRecords = CHECKPOINT_RECORDS } = services;
+  const keptFrom = Math.max(begin, repeated);
+  const kept =
+    repeater &&
+    new ReplayFile({
+      writer: repeater,
+      from: keptFrom,
+      partRecords: services.checkpointRecords ?? PART_RECORDS,
+      broken,
+    });
+  const recovered = new RecoveredTask({
+    producers: producerCount(context) + (retries?.letters ? 1 : 0),
+    ports: ports.count,
+    from: begin,
+  });
+  for await (const { kind, offset, data } of services.fs.entries(name, { fromOffset: begin })) {
+    if (kind !== 'append') continue;
+    const record = decodeRecord(data);
+    recovered.fold(record, offset);
+    if (offset >= repeated) kept?.add(record.keep, offset + data.length);
+  }
+  const isReopened = retries !== null && retries.newest > recovered.retry;
+  if (isReopened) {
+    recovered.reopen(retries.newest, producersAgain(context, retries, recovered.retry));
+  }
+  const opened = ports.open((port) => lastBeforeUnacked(recovered, port), recovered.placed);
+  const slots = outputSlots(context, opened, recovered.slots);
+  const deadLetters = openDeadLetters(context, events, recovered.counts.dead);
+  const strategy = new LogCommit({
+    fs: services.fs,
+    writer,
+    length: info.length,
+    recovered,
+    from,
+    ports: opened,
+    slots,
+    deadLetters,
+    kept,
+    logsState: statesFile !== null,
+    checkpointRecords,
+    broken,
+  });
+  const states =
+    statesFile && new StateSnapshots({ ...statesFile, context, log: strategy, broken });
+  const moves = states && openMoves(context, strategy, states, recovered);
+  return makeOutputs(context, opened, strategy, deadLetters, {
+    slots,
+    moves,
+    recovered: {
+      watermarks: recovered.watermarks,
+      ended: recovered.ended,
+      isOver: recovered.hasLast,
+      isFresh: recovered.counts.in === 0,
+    },
+    rebuildsFrom,
+    states,
+    redeliver: () => {
+      recovered.unacked.forEach((outputs, port) => {
+        for (const { firstSeq, count, bytes } of outputs) {
+          opened[port].deliver(firstSeq, count, bytes);
+        }
+      });
+      deadLetters.rewrite(recovered.deadLetters);
+      // behind what is owed: a checkpoint says what is not
+      if (isReopened) strategy.reopened().catch(broken);
+    },
+  });
+}
+
+function openMoves(
+  context: TaskContext,
+  log: LogCommit,
+  snapshots: StateSnapshots,
+  { moved, owed }: RecoveredTask,
+): StateMoves | null {
+  const { plan, attempt } = context;
+  if (!canMoveState(plan, attempt.stage)) return null;
+  const first = firstSlots(plan, attempt.stage);
+  return new StateMoves({ context, log, snapshots, moved, owed, first });
+}
+
+function openDestination({ plan, attempt, services }: TaskContext): Promise<Sink> {
+  return openSink({ plan, attempt, fs: services.fs });
+}
+
+async function openSinkCommit(
+  context: TaskContext,
+  events: PortEvents,
+  retries: TaskRetries | null,
+): Promise<TaskOutputs> {
+  const sink = await openDestination(context);
+  failpoint('sink.recovering');
+  const held = sinkMetaOf(sink, producerCount(context));
+  const meta = retries === null ? held : reopenedMeta(context, held, retries);
+  const deadLetters = openDeadLetters(context, events, meta.counts.dead);
+  const strategy = new SinkCommit({ sink, meta, deadLetters });
+  const { watermarks, ended } = meta;
+  const firstLetter = meta.counts.dead - meta.deaths.length + 1;
+  return makeOutputs(context, [], strategy, deadLetters, {
+    slots: null,
+    recovered: {
+      watermarks,
+      ended,
+      isOver: meta.last === true,
+      isFresh: meta.counts.in === 0,
+    },
+    rebuildsFrom: null,
+    redeliver: () =>
+      deadLetters.rewrite(meta.deaths.map((letter, i) => ({ seq: firstLetter + i, letter }))),
+  });
+}
+
+/** What the next append says besides what is new (K1). */
+function reopenedMeta(context: TaskContext, held: SinkMeta, retries: TaskRetries): SinkMeta {
+  const { retry = 0, last: _, ...meta } = held;
+  if (retries.newest <= retry) return held;
+  const again = new Set(producersAgain(context, retries, retry));
+  const producers = Math.max(meta.ended.length, ...[...again].map((producer) => producer + 1));
+  return {
+    ...meta,
+    watermarks: Array.from({ length: producers }, (_, i) => meta.watermarks.at(i) ?? 0),
+    ended: Array.from({ length: producers }, (_, i) => !again.has(i) && meta.ended[i]),
+    retry: retries.newest,
+  };
+}
+
+async function openAtLeastOnce(context: TaskContext, events: PortEvents): Promise<TaskOutputs> {
+  const { attempt, services } = context;
+  const producers = producerCount(context);
+  const [writer, ports] = await Promise.all([
+    services.fs.openWriter(walFileName(attempt), 'task', attempt.epoch, { create: true }),
+    openPorts(context, events),
+  ]);
+  const ended = endsOf(writer, producers);
+  const fresh = ports.fresh();
+  const opened = ports.open((port) => fresh[port], fresh);
+  const deadLetters = openDeadLetters(context, events, null);
+  const strategy = new AtLeastOnceCommit({ ports: opened, deadLetters, writer, ended });
+  return makeOutputs(context, opened, strategy, deadLetters, {
+    slots: outputSlots(context, opened, []),
+    recovered: {
+      watermarks: new Array<number>(producers).fill(0),
+      ended,
+      isOver: hasLast(writer, producers),
+      isFresh: attempt.epoch === 1, // what was acknowledged later is not sent again
+    },
+    rebuildsFrom: null,
+    redeliver: () => {},
+  });
+}
+
+function makeOutputs(
+  context: TaskContext,
+  ports: readonly OutputPort[],
+  strategy: CommitStrategy,
+  deadLetters: DeadLetterPort,
+  own: Pick<TaskOutputs, 'recovered' | 'rebuildsFrom' | 'redeliver' | 'slots'> &
+    Partial<Pick<TaskOutputs, 'states' | 'moves'>>,
+): TaskOutputs {
+  return {
+    recovered: own.recovered,
+    rebuildsFrom: own.rebuildsFrom,
+    states: own.states ?? null,
+    moves: own.moves ?? null,
+    lettersSettled: () => deadLetters.whenSettled(),
+    redeliver: () => {
+      own.redeliver();
+      for (const port of ports) if (port instanceof ChannelPort) context.connect(port);
+    },
+    ready: () => Promise.all(ports.map((port) => port.ready)),
+    strategy,
+    ports,
+    slots: own.slots,
+    get shape() {
+      return outputShape(context, own.slots);
+    },
+    get settled() {
+      return deadLetters.settled && ports.every((port) => port.settled);
+    },
+    close: () => {
+      for (const port of ports) port.close();
+    },
+  };
+}
+
+function outputShape({ plan }: TaskContext, slots: OutputSlots | null): OutputShape {
+  if (slots !== null) return { kind: 'partition', routes: slots.routes };
+  const { format, columns, keep, keyBy } = plan.spec.sink;
+  return { kind: 'lines', format, columns, keyed: keep === 'last', keyBy };
+}
+
+function outputSlots(
+  { plan, attempt: { stage } }: TaskContext,
+  ports: readonly OutputPort[],
+  dealt: readonly DealtSlots[],
+): OutputSlots | null {
+  const channels = ports.filter((port) => port instanceof ChannelPort);
+  return isLastStage(plan, stage) ? null : new OutputSlots({ plan, stage, ports: channels, dealt });
+}
+
+/** Number of the output before the first that must be delivered again. */
+function lastBeforeUnacked(recovered: RecoveredTask, port: number): number {
+  const first = recovered.unacked[port].at(0);
+  return first === undefined ? recovered.placed[port] : first.firstSeq - 1;
+}
+
+interface PortOpener {
+  readonly count: number;
+  /** Numbers that a task without a log goes on from. */
+  fresh(): number[];
+  open(delivered: (port: number) => number, placed: readonly number[]): OutputPort[];
+}
+
+async function openPorts(context: TaskContext, events: PortEvents): Promise<PortOpener> {
+  const { plan, attempt } = context;
+  return isLastStage(plan, attempt.stage)
+    ? openSinkPort(context, events)
+    : openChannelPorts(context, events);
+}
+
+function openChannelPorts({ plan, attempt }: TaskContext, events: PortEvents): PortOpener {
+  // Connected only after `redeliver`: a consumer may hold more than the log knows it holds.
+  const consumers = consumerTasks(plan, attempt.stage);
+  const count = consumers.length;
+  return {
+    count,
+    fresh: () => new Array<number>(count).fill(0),
+    open: (delivered, placed) =>
+      consumers.map(
+        ({ stage: toStage, index: toIndex }, port) =>
+          new ChannelPort({
+            toStage,
+            toIndex,
+            deliveredSeq: delivered(port),
+            placedSeq: placed[port],
+            consumerRemembers: plan.spec.exactlyOnce,
+            events,
+          }),
+      ),
+  };
+}
+
+async function openSinkPort(context: TaskContext, events: PortEvents): Promise<PortOpener> {
+  const sink = await openDestination(context);
+  return {
+    count: 1,
+    fresh: () => [sink.held.seq],
+    open: (_delivered, placed) => [
+      new SinkPort({
+        sink,
+        placedSeq: placed[0],
+        events,
+        failpointName: 'sink.before-redelivery',
+      }),
+    ],
+  };
+}
+
+function openDeadLetters(
+  context: TaskContext,
+  events: PortEvents,
+  placedSeq: number | null,
+): DeadLetterPort {
+  const { plan, attempt, services } = context;
+  return new DeadLetterPort({
+    fs: services.fs,
+    fileName: deadLettersFileName(attempt.job),
+    writer: writerName(context),
+    epoch: attempt.epoch,
+    stage: stageOf(plan, attempt.stage).name,
+    index: attempt.index,
+    placedSeq,
+    progressed: events.progressed,
+    broken: events.broken,
+  });
+}

@@ -1,0 +1,237 @@
+/**
+ * The dead letters that a stage task takes in again (`job/retries.ts`), as one more producer of it.
+ *
+ * Invariants
+ *   F1  What the task has consumed of them is read from its log, as for any other producer, and the feed begins
+ *       behind that: a letter takes effect once, whatever dies.
+ *   F2  What is on its way is bounded by the credit of the inbox, however many letters there are.
+ *   F3  They end when the last one is in, so the task cannot end without them.
+ */
+import { InputNames } from '../../connectors/index.ts';
+import { assert, isFault } from '../../core/index.ts';
+import {
+  type DeadLetterLine,
+  deadLettersFileName,
+  isRetried,
+  producersOf,
+  readDeadLetters,
+  readRetries,
+  retriesFileName,
+  stageOf,
+  TaskRetries,
+  tasksOf,
+} from '../../job/index.ts';
+import { bytesOfText } from '../../kernels/index.ts';
+import {
+  BLOCK_BYTES,
+  BLOCK_TUPLES,
+  encodeBlock,
+  FAN_STEP_BYTES_MAX,
+  writeFanStep,
+} from '../../tuples/index.ts';
+import type { InboundLink, Inbox } from '../channels/inbox.ts';
+import type { TaskContext } from './task-context.ts';
+
+/** What was ever taken in again at the stage of an attempt; null for most. */
+export async function openRetries({
+  attempt,
+  services,
+}: Pick<TaskContext, 'attempt' | 'services'>): Promise<TaskRetries | null> {
+  if (attempt.epoch === 1) return null;
+  try {
+    const entries = await readRetries(services.fs.read(retriesFileName(attempt.job)));
+    const retries = new TaskRetries(entries, attempt);
+    return retries.newest === 0 ? null : retries;
+  } catch (error) {
+    if (isFault(error, 'FILE_MISSING')) return null;
+    throw error;
+  }
+}
+
+/** The producers of a task that have not ended any more, by retries behind number `since`. */
+export function producersAgain(
+  { plan, attempt }: Pick<TaskContext, 'plan' | 'attempt'>,
+  retries: TaskRetries,
+  since: number,
+): number[] {
+  const producers = producersOf(plan, attempt.stage).flatMap((stage) => tasksOf(plan, stage));
+  const again = producers.flatMap(({ stage }, i) => (retries.reopens(stage, since) ? [i] : []));
+  return retries.letters === 0 ? again : [...again, producers.length];
+}
+
+/** Per producer the first attempt that may be heard. */
+export function leastEpochs(
+  { plan, attempt }: Pick<TaskContext, 'plan' | 'attempt'>,
+  retries: TaskRetries | null,
+): number[] {
+  if (retries === null) return [];
+  const producers = producersOf(plan, attempt.stage).flatMap((stage) => tasksOf(plan, stage));
+  return producers.map((task) => retries.leastEpoch(task));
+}
+
+interface Batch {
+  readonly block: Uint8Array;
+  readonly count: number;
+}
+
+export class RetryFeed implements InboundLink {
+  readonly #context: TaskContext;
+  readonly #retries: TaskRetries;
+  readonly #inbox: Inbox;
+  readonly #producer: number;
+  readonly #names: InputNames;
+  /** Blocks that are not durable yet. */
+  #underway: { readonly lastSeq: number; readonly bytes: number }[] = [];
+  #credit = 0;
+  #acked = Promise.withResolvers<void>();
+  #isClosed = false;
+
+  constructor(context: TaskContext, retries: TaskRetries, inbox: Inbox) {
+    const { plan, attempt, services } = context;
+    this.#context = context;
+    this.#retries = retries;
+    this.#inbox = inbox;
+    this.#producer = producersOf(plan, attempt.stage).flatMap((from) => tasksOf(plan, from)).length;
+    this.#names = new InputNames(plan, services.fs);
+  }
+
+  /** Gives the inbox what the task has not consumed; resolves when all of it is there. */
+  async run(): Promise<void> {
+    const [inbox, producer] = [this.#inbox, this.#producer];
+    const { epoch } = this.#context.attempt;
+    if (inbox.hasEnded(producer)) return;
+    inbox.open(producer, epoch, this);
+    let last = inbox.watermark(producer);
+    for await (const { block, count } of this.#blocks(last)) {
+      await this.#room();
+      if (this.#isClosed) return;
+      const firstSeq = last + 1;
+      last += count;
+      this.#underway.push({ lastSeq: last, bytes: block.length });
+      inbox.data(producer, this, { fromEpoch: epoch, firstSeq, count, block });
+    }
+    assert(last === this.#retries.letters, 'the dead letter file has the letters of its retries');
+    inbox.end(producer, this, epoch, last);
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#acked.resolve();
+  }
+
+  ready(_watermark: number, credit: number): void {
+    this.#credit = credit;
+  }
+
+  ack(seq: number): void {
+    this.#underway = this.#underway.filter(({ lastSeq }) => lastSeq > seq);
+    this.#acked.resolve();
+  }
+
+  endAck(): void {}
+
+  turned(): void {}
+
+  fenced(newest: number): void {
+    assert(false, `nobody else feeds the letters of this attempt: ${newest}`);
+  }
+
+  reset(): void {
+    assert(false, 'letters are fed in their order');
+  }
+
+  /** F2. */
+  async #room(): Promise<void> {
+    const bytes = (): number => this.#underway.reduce((sum, each) => sum + each.bytes, 0);
+    while (!this.#isClosed && this.#underway.length > 0 && bytes() >= this.#credit) {
+      this.#acked = Promise.withResolvers();
+      await this.#acked.promise;
+    }
+  }
+
+  /** The letters behind number `consumed`, in blocks. */
+  async *#blocks(consumed: number): AsyncGenerator<Batch> {
+    let batch = new LetterBlock();
+    for await (const letter of this.#letters(consumed)) {
+      if (batch.isFull) {
+        yield batch.encode();
+        batch = new LetterBlock();
+      }
+      await batch.add(letter, this.#names);
+    }
+    if (!batch.isEmpty) yield batch.encode();
+  }
+
+  async *#letters(consumed: number): AsyncGenerator<DeadLetterLine> {
+    const { plan, attempt, services } = this.#context;
+    const { name } = stageOf(plan, attempt.stage);
+    for (const { first, count, entry } of this.#retries.shares) {
+      let number = 0;
+      let seq = first - 1;
+      if (first + count - 1 <= consumed) continue;
+      for await (const letter of readDeadLetters(
+        services.fs.read(deadLettersFileName(attempt.job)),
+      )) {
+        number += 1;
+        if (letter.stage !== name || letter.task !== attempt.index) continue;
+        if (!isRetried([entry], number)) continue;
+        seq += 1;
+        if (seq > consumed) yield letter;
+      }
+    }
+  }
+}
+
+/** A block while it is put together. */
+class LetterBlock {
+  readonly #his: number[] = [];
+  readonly #los: number[] = [];
+  readonly #fans: Uint8Array[] = [];
+  readonly #keys: Uint8Array[] = [];
+  readonly #values: Uint8Array[] = [];
+  #bytes = 0;
+
+  get isEmpty(): boolean {
+    return this.#keys.length === 0;
+  }
+
+  get isFull(): boolean {
+    return this.#bytes >= BLOCK_BYTES || this.#keys.length >= BLOCK_TUPLES;
+  }
+
+  async add({ id, key, value }: DeadLetterLine, names: InputNames): Promise<void> {
+    const { hi, lo, path } = await names.wordsOf(id);
+    const fan = new Uint8Array(path.length * FAN_STEP_BYTES_MAX);
+    const length = path.reduce((at, step) => writeFanStep(fan, at, step), 0);
+    this.#his.push(hi);
+    this.#los.push(lo);
+    this.#fans.push(fan.subarray(0, length));
+    this.#keys.push(bytesOfText(key));
+    this.#values.push(bytesOfText(value));
+    this.#bytes += key.length + value.length;
+  }
+
+  encode(): Batch {
+    const count = this.#keys.length;
+    const isPlain = this.#fans.every(({ length }) => length === 0);
+    const block = encodeBlock({
+      count,
+      idHi: Uint32Array.from(this.#his),
+      idLo: Uint32Array.from(this.#los),
+      fan: isPlain ? null : { ends: endsOf(this.#fans), bytes: Buffer.concat(this.#fans) },
+      keyEnds: endsOf(this.#keys),
+      valueEnds: endsOf(this.#values),
+      keys: Buffer.concat(this.#keys),
+      values: Buffer.concat(this.#values),
+    });
+    return { block, count };
+  }
+}
+
+function endsOf(pieces: readonly Uint8Array[]): Uint32Array {
+  let end = 0;
+  return Uint32Array.from(pieces, ({ length }) => {
+    end += length;
+    return end;
+  });
+}
