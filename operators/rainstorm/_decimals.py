@@ -14,7 +14,6 @@ if TYPE_CHECKING:
 NUMBER_LENGTH = 64
 # Texts of a column without any number that make it one of words.
 WORDS = 100
-OWN_RUN = '; files that write numbers in another way need a run of their own'
 # Characters that a sentence shows of names and texts.
 SHOWN = 80
 
@@ -71,26 +70,6 @@ def undecided(names: Sequence[str], records: Sequence[Sequence[str]], delimiter:
     is_german = sure or delimiter[0] == ';' and 'point' not in kinds
     wanted = ('open', 'millions', 'thousands') if is_german else ('open', 'millions')
     return sure, [name for name, kind in zip(names, kinds) if kind in wanted]
-
-
-def misread(floats: set[str], names: Sequence[str], records: Sequence[Sequence[str]], delimiter: str) -> str:
-    """Why a function that makes numbers of the columns `floats`, and knows no comma, would go wrong; '' if it would not."""
-    if not may_have_commas('\n'.join(map('\n'.join, records))):
-        return ''
-    sure, open_ = undecided(names, records, delimiter)
-    commas = ', '.join(map(repr, filter(floats.__contains__, sure)))
-    for column in (*sure, *open_):
-        if column in floats:
-            place, telling = names.index(column), ',' if column in sure else '.,'
-            example = next(row[place].strip() for row in records if len(row) > place and not set(telling).isdisjoint(row[place]))
-            if column in sure:
-                return f"decimal commas in {column} ({example}), of which the script makes numbers; set csv(decimal=[{commas}])" + OWN_RUN
-            remedy = "csv(decimal=',') for decimals, or .replace(',', '') for thousands"
-            if ',' not in example:
-                remedy = "csv(decimal=',') or csv(decimal='.')"
-            return (f'numbers in {column} that can be thousands or decimals ({example}), and the script reads them; '
-                    f'choose {remedy}' + OWN_RUN)
-    return ''
 
 
 def decimals_of(decimal: str | Sequence[str] | None, names: Sequence[str], rows: Sequence[Sequence[str]],

@@ -152,8 +152,7 @@ def doubts_of(dialect: Dialect, first: Sequence[str], names: Sequence[str], is_h
         elif dialect.found and {name.lower() for name in dialect.found}.isdisjoint(map(str.lower, names)):
             yield (f"the header ({line}) has other names than the first file ({', '.join(dialect.found)[:SHOWN]}); if it is "
                    'a record, name the columns with csv(header=[...])')
-    if not dialect.by_hand:
-        yield from decimal_doubts(dialect.decimal, names, records, fields, delimiter)
+    yield from decimal_doubts(dialect.decimal, names, records, fields, delimiter)
 
 
 def names_of(first: Sequence[str], rest: Sequence[Sequence[str]]) -> tuple[str, ...]:

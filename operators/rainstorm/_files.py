@@ -50,7 +50,7 @@ class Format:
                                   'encoding': self.encoding or 'auto', 'skip': self.skip}
         if self.dialect is not None:
             source.update(delimiter=self.dialect.delimiter or 'auto', header=self.dialect.header or 'auto',
-                          decimal=self.dialect.decimal, floats=sorted(self.dialect.floats), byHand=self.dialect.by_hand)
+                          decimal=self.dialect.decimal)
         return source
 
     def afresh(self, names: Sequence[str] | None = None) -> Format:

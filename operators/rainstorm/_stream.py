@@ -134,11 +134,6 @@ class Stream:
             for step in self._steps:
                 if isinstance(step, Aggregate):
                     dialect.needed.update(dict.fromkeys(step.columns(), step.name))
-                if not isinstance(dialect.decimal, str):
-                    from ._floats import float_columns, knows_no_comma
-
-                    dialect.floats.update(set(float_columns(step.fn)).difference(dialect.decimal or ()))
-                    dialect.by_hand = dialect.by_hand or not knows_no_comma(step.fn, set(), set())
                 if not isinstance(step, Filter):
                     break
         return self._form

@@ -47,13 +47,11 @@ class Dialect:
         self.header = header
         self.decimal = decimal
         self.needed: dict[str, str] = {}  # columns, and which step cannot do without
-        self.floats: set[str] = set()  # names in functions that make numbers and know no decimal comma
-        self.by_hand = False  # whether a function may read numbers with a decimal comma itself
         self.found: tuple[str, ...] = ()  # names in the first file that has any, for parts without a header
 
     def afresh(self, names: Sequence[str] | None) -> Dialect:
         dialect = Dialect(self.delimiter, names or self.header, self.decimal)
-        dialect.needed, dialect.floats, dialect.by_hand = self.needed, self.floats, self.by_hand
+        dialect.needed = self.needed
         return dialect
 
 
@@ -69,7 +67,6 @@ class TableReader:
         self.decimals: Sequence[int] = ()
         self.header: list[str] = []  # as it may stand again further down
         self.rest = ''
-        self.floats: set[str] = set()  # columns that functions make numbers of, as long as none has a point in it
         self.has_backslashes: bool | None = None  # in front of quotes inside quotes; None: in single rows
 
     def take(self, text: str, final: bool) -> Piece | None:
@@ -104,12 +101,6 @@ class TableReader:
             if any(header in rows for header in headers):
                 rows = [[] if row in headers else row for row in rows]
                 has_blank = True
-        if self.floats and '.' in text:
-            from ._further_numbers import misread_further
-
-            why = misread_further(self.floats, self.names, rows, self.delimiter)
-            if why:
-                raise Unreadable(f'{self.source} has {why}')
         for place in self.decimals:
             with_points(rows, place)
         made: Callable[[Iterator[Any]], Iterator[Any]] = partial(map, partial(tuple.__new__, row_type(self.names)))
@@ -151,7 +142,7 @@ class TableReader:
 
     def settle(self, text: str, final: bool) -> str:
         """Finds out how the table is written, if there is enough of it; the text behind its header."""
-        from ._decimals import decimals_of, misread
+        from ._decimals import decimals_of
         from ._dialect import delimiter_of, doubts_of, has_needed, is_above_figures, names_for, rows_in, titles_in, told_delimiter
 
         dialect = self.dialect
@@ -198,10 +189,6 @@ class TableReader:
                                  'give the files that it was made of')
         elif dialect.header is not None and len(dialect.header) > 1:
             self.header = list(dialect.header)
-        if dialect.floats.intersection(names):
-            why = misread(dialect.floats, names, rest if is_header else [first, *rest], self.delimiter)
-            if why:
-                raise Unreadable(f'{self.source} has {why}')
         if '\\"' in text or ' "' in text:
             from ._quotes import quote_doubts
 
@@ -224,8 +211,6 @@ class TableReader:
                 raise Unreadable(f"{self.source} has no column {name!r}, which {step} needs; "
                                  f"its columns are {', '.join(names)}")
         self.names = names
-        if not self.decimals and self.delimiter[:1] == ';':  # with other delimiters 1.234 has three decimals
-            self.floats = self.dialect.floats.intersection(names)
 
 
 def headers_of(header: list[str]) -> tuple[list[str], list[str]]:

@@ -52,16 +52,6 @@ export const sourceFaults = {
     exit: 2,
     says: 'the first line of {source} ({line}) can be a record or a header with other names than those of the first file ({names}); name the columns, as in csv(header=[...])',
   },
-  SOURCE_DECIMALS_COMMA: {
-    domain: 'user',
-    exit: 2,
-    says: '{source} has decimal commas in {column} ({example}), of which the script makes numbers; set csv(decimal=[{columns}]); files that write numbers in another way need a run of their own',
-  },
-  SOURCE_DECIMALS_UNCLEAR: {
-    domain: 'user',
-    exit: 2,
-    says: '{source} has numbers in {column} that can be thousands or decimals ({example}), and the script reads them; choose {remedy}; files that write numbers in another way need a run of their own',
-  },
   SOURCE_SETTING_CHANGED: {
     domain: 'user',
     exit: 2,

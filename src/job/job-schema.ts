@@ -378,7 +378,8 @@ const saidOfTables = z.strictObject({
     .strictObject({
       stage: name,
       columns: z.array(z.string()),
-      floats: z.array(z.string()).default([]),
+      /** Unused. Jobs stored by earlier releases have it. */
+      floats: z.array(z.string()).optional(),
     })
     .nullable(),
 });

@@ -62,8 +62,6 @@ export interface SaidOfTables {
     readonly stage: string;
     /** columns that it cannot do without */
     readonly columns: readonly string[];
-    /** columns, among other names, of which it makes numbers without a word about decimals */
-    readonly floats: readonly string[];
   } | null;
 }
 

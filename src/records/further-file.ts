@@ -14,7 +14,6 @@ import { type SaidOfTables, type SourceSpec, suggest } from '../job/index.ts';
 import { type FoundColumns, isAboveFigures, uniqueNames } from './columns.ts';
 import { commaColumns, decimalsOf, hasPoint } from './decimals.ts';
 import { delimiterOf, withBlank } from './delimiter.ts';
-import { checkFloats } from './float-columns.ts';
 import { doubledQuotes } from './quotes.ts';
 import { isBlankRow, type SampleRow, sampleRows, usualWidth } from './sample-rows.ts';
 import { columnsFor, escapesQuotes, recordsOf, type TableFields } from './settle-table.ts';
@@ -55,7 +54,7 @@ export function hasNamedColumns({
  * @param text the beginning of another file, in UTF-8
  * @param isAll whether that is the whole file
  * @returns null when there is no whole row yet
- * @throws FIELD_UNKNOWN, SOURCE_HEADER_UNCLEAR (3), and what `checkFloats` throws
+ * @throws FIELD_UNKNOWN, SOURCE_HEADER_UNCLEAR (3)
  */
 export function fieldsOfFurtherFile(
   source: SourceSpec,
@@ -81,13 +80,6 @@ export function fieldsOfFurtherFile(
   }
   const columns = ownColumns(source, said, cut);
   checkNeeded(source, said, columns.header);
-  checkFloats(recordsOf(cut.rows, columns.skip), {
-    source: source.file,
-    floats: said.stream?.floats ?? [],
-    names: columns.header,
-    delimiter: cut.delimiter,
-    readsCommas: found.includes('decimal'),
-  });
   const decimal = decimalIn(source, sample, cut, columns);
   const isAlike = columns.header.join('\n') === names.join('\n');
   const headerRow = isAlike ? source.headerRow : undefined;

@@ -12,7 +12,6 @@ import {
 } from './columns.ts';
 import { commaColumns, decimalsOf, type LeftColumn } from './decimals.ts';
 import { delimiterOf } from './delimiter.ts';
-import { checkFloats } from './float-columns.ts';
 import { LeadingLines } from './leading-lines.ts';
 import { doubledQuotes, escapesIn, quoteDoubts } from './quotes.ts';
 import { isBlankRow, type SampleRow, sampleRows } from './sample-rows.ts';
@@ -35,10 +34,6 @@ export interface StreamTable {
   readonly columns: readonly string[];
   /** whether it, or the job file, says how decimals are written */
   readonly saysDecimal: boolean;
-  /** names in functions that make numbers and know no decimal comma */
-  readonly floats: readonly string[];
-  /** whether a function may read numbers with a decimal comma itself */
-  readonly readsCommas: boolean;
 }
 
 /** Names that are told one by one. */
@@ -52,7 +47,7 @@ const TEXT_TOLD = 40;
  * @param text the beginning of the source, in UTF-8
  * @param isAll whether that is the whole source, and nothing will follow
  * @param stream of the Python file that reads it, if one does
- * @throws SOURCE_COLUMNS_UNKNOWN, SOURCE_HEADERS_DIFFER, and what `checkFloats` throws
+ * @throws SOURCE_COLUMNS_UNKNOWN, SOURCE_HEADERS_DIFFER
  */
 export function settleTable(
   source: SourceSpec,
@@ -80,12 +75,6 @@ export function settleTable(
   const skipsHeaders =
     isNamed && names.length > 1 && (isCertain || isAboveFigures(names, ownRecords(names, records)));
   if (skipsHeaders) refuseOtherOrder(source, names, records);
-  if (stream !== null && !stream.saysDecimal) {
-    const readsCommas = source.decimal === 'auto';
-    const { floats } = stream;
-    const name = isPipe(source.file) ? 'stdin' : source.file;
-    checkFloats(records, { source: name, floats, names, delimiter, readsCommas });
-  }
   const decimals = decimalsFor(source, records, names, delimiter);
   const fields: TableFields = {
     delimiter,
@@ -187,7 +176,7 @@ function doubtsOf(
       `that line looks like a record, because '${again}' stands again below; if it is one, name the columns with csv(header=[...])`,
     );
   }
-  if (decimal !== '.' || stream.saysDecimal || stream.readsCommas) return doubts;
+  if (decimal !== '.' || stream.saysDecimal) return doubts;
   const { sure, open } = decimalsOf(records, names.length, stream.delimiter);
   if (sure.length > 0) {
     doubts.push(

@@ -75,7 +75,7 @@ test('another file of a folder that lacks what a Python file needs is refused', 
     const source = first({
       found: ['encoding', 'delimiter'],
       header: known,
-      said: { ...said, stream: { stage: 's', columns, floats: ['v'] } },
+      said: { ...said, stream: { stage: 's', columns } },
     });
     return fieldsOfFurtherFile(source, Buffer.from(text), true);
   };
@@ -86,7 +86,6 @@ test('another file of a folder that lacks what a Python file needs is refused', 
     message: /field 'k', but the columns of in are A, K, V;/,
   };
   t.throws(() => read('A,K,V\nM,S,10\n', ['k']), unknown);
-  t.throws(() => read('k;v\nS;2,5\n', ['k']), { code: 'SOURCE_DECIMALS_COMMA' });
   const unclear = { code: 'SOURCE_HEADER_UNCLEAR', message: /of in \(M, S, b\) can be a record/ };
   t.throws(() => read('M,S,b\nM,T,c\n', []), unclear);
 });

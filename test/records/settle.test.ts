@@ -54,7 +54,7 @@ for (const [table, header, skip, told] of streams) {
       skip: 'auto',
       decimal: '.',
     } as const;
-    const stream = { columns: ['land'], saysDecimal: false, readsCommas: false, floats: ['id'] };
+    const stream = { columns: ['land'], saysDecimal: false };
     const { fields, found } = settleTable(open, Buffer.from(table), true, stream);
     t.like(fields, { header, skip, decimal: '.' });
     t.regex(found.join('; '), told);
@@ -136,27 +136,6 @@ test('a column whose decimals begin far down has them where the job file says so
     (await readSource(t, table, `format: csv${settings}`)).values.at(-1);
   t.is(await last(', decimal: ","'), '{"price":"1.5","discount":"0.5","note":"2.5"}');
   t.is(await last(''), '{"price":"1.5","discount":"0,5","note":"2,5"}');
-});
-
-test('a table whose numbers a Python file would take for others is refused', async (t) => {
-  const settled = async (text: string, decimal: '.' | 'auto', floats = ['v']): Promise<unknown> => {
-    const { source } = await settle(t, text);
-    const open = { ...source, delimiter: 'auto', header: 'auto', skip: 'auto', decimal } as const;
-    const stream = { columns: ['k'], saysDecimal: false, readsCommas: false, floats };
-    return settleTable(open, Buffer.from(text), true, stream).fields.decimal;
-  };
-  const commas = 'k;v\nDE;1.000\nDE;2.500,50\n';
-  const message = /in\.csv has decimal commas in v \(2\.500,50\), .*set csv\(decimal=\['v'\]\)/;
-  await t.throwsAsync(settled(commas, '.'), { code: 'SOURCE_DECIMALS_COMMA', message });
-  t.deepEqual(await settled(commas, 'auto'), ['v'], 'a job file with `format: csv` reads them');
-  t.is(await settled(commas, '.', ['k']), '.');
-  const unclear = { code: 'SOURCE_DECIMALS_UNCLEAR', message: /in v that can be .* \(1\.234\)/ };
-  for (const decimal of ['.', 'auto'] as const) {
-    await t.throwsAsync(settled('k;v\nDE;1.234\nDE;2.500\n', decimal), unclear);
-  }
-  const american = settled('k,v\nUS,"1,234"\nUS,999\n', '.');
-  await t.throwsAsync(american, { message: /\.replace\(',', ''\) for thousands/ });
-  t.is(await settled('k;v\nDE;1.234\nDE;2.5\n', '.'), '.');
 });
 
 /** What a column holds, what is read of it where `decimal: ','` is said, and what is pointed out. */

@@ -159,33 +159,6 @@ class Tables(unittest.TestCase):
         self.assertIn("the numbers of units stay as they are, because of '3.50'", said.getvalue())
         self.assertEqual(rows(rainstorm.csv(decimal=','), b'litre;lat\n1,759;52.51\n'), [{'litre': '1.759', 'lat': '52.51'}])
 
-    def test_columns_that_decimal_does_not_name_are_guarded(self):
-        stream = rainstorm.csv(decimal=['price'])
-        stream.transform(lambda row: float(row.units) * float(row.price))
-        with self.assertRaisesRegex(Unreadable, r'numbers in units that can be thousands or decimals \(1\.200\)'):
-            rows(stream, b'units;price\n1.200;3,50\n')
-
-    def test_thousands_may_begin_further_down_than_anybody_looks(self):
-        towns = [f'{100 + i // 4}' for i in range(3000)] + ['1.234', '2.500']
-        for last, decimal, told in (('9.100', None, r'can be thousands or decimals \(1.234\)'), ('9.5', None, None), ('9.100', ',', None)):
-            stream = rainstorm.csv(decimal=decimal)
-            stream.transform(lambda town: float(town.people))
-            data = ''.join(['name;people\n', *(f'St. Ort;{people}\n' for people in [*towns, last])]).encode()
-            with self.subTest(last=last, decimal=decimal):
-                if told:
-                    with self.assertRaisesRegex(Unreadable, told):
-                        rows(stream, data)
-                else:
-                    self.assertEqual(len(rows(stream, data)), len(towns) + 1)
-
-    def test_commas_are_not_pointed_out_to_a_function_that_reads_them(self):
-        for read, is_told in ((lambda row: row.price, True), (lambda row: float(row.price.replace(',', '.')), False)):
-            stream = rainstorm.csv()
-            stream.transform(read)
-            with mock.patch('sys.stderr', io.StringIO()) as said:
-                rows(stream, b'id;price\n1;2,5\n2;12,50\n')
-            self.assertEqual('decimal comma in price' in said.getvalue(), is_told)
-
     def test_decimals_may_begin_further_down_than_anybody_looks(self):
         data = b'price;discount\n' + b'1,5;0\n' * 2100 + b'1,5;0,5\n'
         self.assertEqual(rows(rainstorm.csv(decimal=','), data)[-1], {'price': '1.5', 'discount': '0.5'})

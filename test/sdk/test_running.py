@@ -108,9 +108,7 @@ class Running(unittest.TestCase):
 
     def test_a_decimal_comma_is_named_with_its_remedy(self):
         for price, told in (
-                ('1.680,86', "stdin has decimal commas in price (1.680,86), of which the script makes numbers; set csv(decimal=['price'])"),
-                ('1.234', "stdin has numbers in price that can be thousands or decimals (1.234), and the script reads them;"),
-                ('1,234', "choose csv(decimal=',') for decimals, or .replace(',', '') for thousands"),
+                ('1.680,86', "decimal comma in price"),
                 ('a,5', "ValueError: could not convert string to float: 'a,5'\n")):
             said = self.run_file('revenue.py', given=f'country;status;price\nDE;paid;{price}\n', code=1).stderr
             self.assertIn(told, said)

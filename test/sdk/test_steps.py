@@ -2,21 +2,8 @@
 import functools
 import operator
 import unittest
-from decimal import Decimal
 
 import rainstorm
-from rainstorm._floats import float_columns
-
-POINTS = str.maketrans(',', '.', '.')
-
-
-def number(text):
-    """A number, as it is."""
-    return Decimal(text)
-
-
-def by_hand(text):
-    return float(text.replace('.', '').replace(',', '.'))
 
 
 class Steps(unittest.TestCase):
@@ -138,12 +125,6 @@ class Aggregates(unittest.TestCase):
         orders.aggregate(key='contry')(count)
         with self.assertRaisesRegex(ValueError, "no column 'contry', which count needs; its columns are id, country"):
             orders.test('id,country', '1,DE')
-
-    def test_functions_that_may_know_commas_are_left_alone(self):
-        for fn, expected in ((lambda row: float(row.price), ['price']), (lambda row: number(row['price']), ['price']),
-                             (lambda row: row.price, []), (lambda row: by_hand(row.price), []), (len, []),
-                             (lambda row: float(row.price.translate(POINTS)), [])):
-            self.assertEqual([name for name in float_columns(fn) if name == 'price'], expected)
 
     def test_a_batch_that_fails_costs_only_the_records_that_fail_alone(self):
         stream, seen = rainstorm.jsonl(), []

@@ -53,12 +53,10 @@ export async function settleJob(
   const usesColumns = keys.stages.some((stage, i) => takesColumns(stage, bundled[i]));
   const { exactlyOnce, notes: deliveryNotes } = settleDelivery(spec);
   const options = { id, spec, fs, usesColumns, isStream, readsJson, ahead };
-  const tableOf = ({ decimal }: SourceSpec): StreamTable | null => {
-    if (table === null || decimal === 'auto') return table;
-    if (typeof decimal === 'string') return { ...table, saysDecimal: true };
-    const said = new Set(decimal.map(String));
-    return { ...table, floats: table.floats.filter((name) => !said.has(name)) };
-  };
+  const tableOf = ({ decimal }: SourceSpec): StreamTable | null =>
+    table !== null && (decimal === '.' || decimal === ',')
+      ? { ...table, saysDecimal: true }
+      : table;
   const each = await Promise.all(
     written.sources.map((source, i) => settleSource({ ...options, table: tableOf(source) }, i)),
   );

@@ -108,9 +108,7 @@ function saidOfTables({ spec, table }: SettleSourceOptions, index: number): Said
   const { pattern, follow, format, header, skip, decimal } = spec.sources[index];
   if (pattern !== true || follow || (format !== 'csv' && format !== 'tsv')) return null;
   const stage = spec.stages[0].name;
-  const stream = table
-    ? { stage, columns: table.columns, floats: table.saysDecimal ? [] : table.floats }
-    : null;
+  const stream = table ? { stage, columns: table.columns } : null;
   const isFound = typeof header !== 'object';
   return { header: isFound && header, skip, comma: decimal === ',', stream };
 }

@@ -60,8 +60,6 @@ export async function settleStreams(
       ? {
           columns: columnsOf(first),
           saysDecimal: typeof first.source.decimal === 'string',
-          floats: first.source.floats,
-          readsCommas: first.source.byHand,
         }
       : null;
   const readsJson = first?.source.format.startsWith('json') === true;

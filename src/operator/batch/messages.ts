@@ -21,9 +21,6 @@ const stream = z.object({
       .union([text, z.array(text)])
       .nullable()
       .default('auto'),
-    /** names in functions that make numbers and know no decimal comma; none where `decimal` is said */
-    floats: z.array(text).default([]),
-    byHand: z.boolean().default(false),
   }),
   steps: z.array(
     z.object({
