@@ -17,6 +17,7 @@ import { availableParallelism, tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { readTally } from './lib/ava-tally.mjs';
 import { leftovers, run } from './lib/children.mjs';
+import { filesToCheck, pythonChecks } from './lib/python-checks.mjs';
 import { environment, root, setUp, withComplaints } from './lib/setup.mjs';
 import { selectTests } from './lib/test-files.mjs';
 import { groupsOf } from './lib/test-groups.mjs';
@@ -41,6 +42,9 @@ await withComplaints(async () => {
     await gate('format and lint', 'biome', ['check', '--error-on-warnings', '.']);
     await gate('types', 'tsc', ['-p', '.']);
     await gate('types of the page', 'tsc', ['-p', 'src/page/browser']);
+    for (const { name, command, args, env } of pythonChecks(filesToCheck(root))) {
+      await gate(name, command, args, env);
+    }
   }
   await ava(selection);
   for (const failure of failures) console.log(`failed: ${failure}`);
@@ -49,9 +53,9 @@ await withComplaints(async () => {
 });
 
 /** Runs a check whose output matters only when it fails. */
-async function gate(name, command, args) {
+async function gate(name, command, args, env = SELDOM) {
   const started = process.hrtime.bigint();
-  const ended = await run(command, args, { cwd: root, env: environment(SELDOM) });
+  const ended = await run(command, args, { cwd: root, env: environment(env) });
   if (ended.code !== 0) process.stdout.write(ended.output);
   report(name, ended.code === 0, seconds(started));
   await reportLeftovers(name, ended.session);
