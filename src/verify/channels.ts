@@ -29,26 +29,26 @@ export interface ChannelOptions {
 
 /** Compares both ends (V8, V9). */
 export function checkChannel({ findings, from, to, complete, atWork }: ChannelOptions): void {
-  const watermark = to.rules.watermarks[to.producer];
+  const committedSeq = to.rules.committedSeqs[to.producer];
   const channel = `${from.name} -> ${to.name}`;
-  if (watermark === null || watermark === undefined) {
+  if (committedSeq === null || committedSeq === undefined) {
     findings.note('outputs', `${channel}: what was consumed is in no part of the log that is left`);
     return;
   }
   findings.examined('outputs', 'channels');
   const { placed } = from;
   if (placed !== null) {
-    findings.expect('outputs', watermark <= placed, () => {
-      return `${channel}: ${watermark} was consumed, of ${placed} placed`;
+    findings.expect('outputs', committedSeq <= placed, () => {
+      return `${channel}: ${committedSeq} was consumed, of ${placed} placed`;
     });
-    findings.expect('outputs', !complete || watermark >= placed, () => {
-      return `${channel}: ${placed} were placed, only ${watermark} were consumed`;
+    findings.expect('outputs', !complete || committedSeq >= placed, () => {
+      return `${channel}: ${placed} were placed, only ${committedSeq} were consumed`;
     });
   }
   findings.expect('outputs', !complete || to.rules.ended[to.producer], () => {
     return `${channel}: the job is complete, but the end was never consumed`;
   });
-  findings.expect('outputs', atWork || from.acked <= watermark, () => {
-    return `${channel}: ${from.acked} was acknowledged, of ${watermark} consumed`;
+  findings.expect('outputs', atWork || from.acked <= committedSeq, () => {
+    return `${channel}: ${from.acked} was acknowledged, of ${committedSeq} consumed`;
   });
 }

@@ -7,8 +7,7 @@
  */
 import { crc32 } from '../core/index.ts';
 import type { FileEntry, FileSystem } from '../hydfs/index.ts';
-import { decodeCbor } from '../wire/index.ts';
-import type { SinkMeta } from '../worker/index.ts';
+import { decodeSinkMeta } from '../worker/index.ts';
 import { type CutFile, eachEntry } from './cut.ts';
 import type { Findings } from './findings.ts';
 import type { Batch } from './task-rules.ts';
@@ -129,11 +128,11 @@ export class Destination {
   }
 
   #committed(entry: FileEntry, standing: Standing, lines: number): void {
-    const meta = decodeCbor(entry.meta) as SinkMeta;
+    const meta = decodeSinkMeta(entry.meta);
     this.#options.committed(entry.writer, {
       where: `${this.#options.name}: append ${entry.seq} of ${entry.writer}`,
       continues: standing === 'next',
-      inputs: meta.watermarks.map((seq, producer) => ({ producer, seq })),
+      inputs: meta.committedSeqs.map((seq, producer) => ({ producer, seq })),
       absolute: true,
       ended: meta.ended.flatMap((ended, producer) => (ended ? [producer] : [])),
       outputs: [],

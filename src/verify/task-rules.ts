@@ -77,7 +77,7 @@ export interface TaskRulesOptions {
 
 export class TaskRules {
   /** Per producer the highest number consumed; null when it is not known. */
-  readonly watermarks: (number | null)[];
+  readonly committedSeqs: (number | null)[];
   readonly ended: boolean[];
   /** Per port the last number placed; null when it is not known. */
   readonly placed: (number | null)[];
@@ -94,7 +94,7 @@ export class TaskRules {
   constructor(options: TaskRulesOptions) {
     this.#options = options;
     const start = options.fromStart ? 0 : null;
-    this.watermarks = new Array<number | null>(options.producers).fill(start);
+    this.committedSeqs = new Array<number | null>(options.producers).fill(start);
     this.ended = new Array<boolean>(options.producers).fill(false);
     if (options.hasLetters) this.ended[options.producers - 1] = true;
     this.placed = new Array<number | null>(options.ports).fill(start);
@@ -124,7 +124,7 @@ export class TaskRules {
   }
 
   #forget(): void {
-    this.watermarks.fill(null);
+    this.committedSeqs.fill(null);
     this.placed.fill(null);
     this.counts = null;
   }
@@ -149,12 +149,12 @@ export class TaskRules {
     let consumed: number | null = 0;
     for (const { producer, seq } of batch.inputs) {
       findings.examined('inputs', 'ranges');
-      const before = this.watermarks[producer];
+      const before = this.committedSeqs[producer];
       if (before === undefined) {
         findings.expect('inputs', false, () => `${batch.where}: there is no producer ${producer}`);
         continue;
       }
-      this.watermarks[producer] = Math.max(seq, before ?? 0);
+      this.committedSeqs[producer] = Math.max(seq, before ?? 0);
       if (before === null) {
         consumed = null;
         continue;
@@ -235,12 +235,12 @@ export class TaskRules {
   /** V5. */
   #checkpoint(batch: Batch, full: NonNullable<RecordState['full']>): void {
     const { findings } = this.#options;
-    full.watermarks.forEach((seq, producer) => {
-      const known = this.watermarks[producer];
+    full.committedSeqs.forEach((seq, producer) => {
+      const known = this.committedSeqs[producer];
       findings.expect('inputs', known === null || known === seq, () => {
         return `${batch.where}: the checkpoint has producer ${producer} at ${seq}, the log at ${known}`;
       });
-      this.watermarks[producer] = known ?? seq;
+      this.committedSeqs[producer] = known ?? seq;
     });
     full.placed.forEach((seq, port) => {
       const known = this.placed[port];

@@ -28,8 +28,7 @@ import {
   walFileName,
 } from '../job/index.ts';
 import { type DeadLetter, decodeRecord, type WalRecord } from '../kernels/index.ts';
-import { decodeCbor } from '../wire/index.ts';
-import { recordState, type SinkMeta } from '../worker/index.ts';
+import { decodeSinkMeta, recordState } from '../worker/index.ts';
 import { countLines } from './destination.ts';
 import {
   type Arrival,
@@ -149,10 +148,10 @@ class Trace {
         went.push(...arrivalsIn(record.outputs, consumers, { wanted: this.#wanted, producer }));
       }
       const { full } = recordState(record);
-      const isBefore = batch === null && full !== null && hasTaken(full.watermarks, own);
+      const isBefore = batch === null && full !== null && hasTaken(full.committedSeqs, own);
       if (isBefore && record.inputs.length === 0) isOlder = true;
       if (batch !== null) linesSince += linesOf(record);
-      if (batch === null && hasTaken(watermarksOf(record), own)) batch = record;
+      if (batch === null && hasTaken(committedSeqsOf(record), own)) batch = record;
     }
     const name = this.#nameOf(task);
     for (const { reason } of dead) this.#say(name, `dead letter: its operator ${reason}`);
@@ -193,10 +192,10 @@ class Trace {
     const name = this.#nameOf(task);
     for await (const entry of this.#entries(destinationFileName(this.#plan))) {
       if (entry.writer !== writer) continue;
-      const { watermarks, deaths } = decodeCbor(entry.meta) as SinkMeta;
+      const { committedSeqs, deaths } = decodeSinkMeta(entry.meta);
       const [death] = this.#deathsIn(deaths);
       if (death !== undefined) return this.#say(name, `dead letter: its operator ${death.reason}`);
-      if (!hasTaken(watermarks, own)) continue;
+      if (!hasTaken(committedSeqs, own)) continue;
       this.#say(name, 'took it');
       const lines = countLines(entry.data);
       const place = `${linesText(lines)} for its batch, behind byte ${humanCount(entry.offset)}`;
@@ -236,14 +235,14 @@ class Trace {
 }
 
 /** Per producer the last number that a record has taken. */
-function watermarksOf({ inputs }: WalRecord): readonly number[] {
-  const watermarks: number[] = [];
-  for (const { producer, seq } of inputs) watermarks[Number(producer)] = seq;
-  return watermarks;
+function committedSeqsOf({ inputs }: WalRecord): readonly number[] {
+  const committedSeqs: number[] = [];
+  for (const { producer, seq } of inputs) committedSeqs[Number(producer)] = seq;
+  return committedSeqs;
 }
 
-function hasTaken(watermarks: readonly number[], own: readonly Arrival[] | null): boolean {
-  return own?.some(({ producer, seq }) => (watermarks[producer] ?? 0) >= seq) ?? false;
+function hasTaken(committedSeqs: readonly number[], own: readonly Arrival[] | null): boolean {
+  return own?.some(({ producer, seq }) => (committedSeqs[producer] ?? 0) >= seq) ?? false;
 }
 
 /** Lines that a task of the last stage gave in one commit. */

@@ -7,15 +7,15 @@
  *   await worker.close();
  *
  * Exactly-once lives here, in three numbers per channel: what the producer has numbered, what the
- * consumer has made durable (its watermark), and the epoch of each attempt. `tasks/` runs stage
- * tasks and `sources/` source tasks, `channels/` is the protocol between tasks, `commits/` holds the
- * three ways to make a batch durable, and `state/` restores and moves operator state.
+ * consumer has made durable (its committed sequence number), and the epoch of each attempt.
+ * `tasks/` runs stage tasks and `sources/` source tasks, `channels/` is the protocol between tasks,
+ * `commits/` holds the three ways to make a batch durable, and `state/` restores and moves operator state.
  */
 
 export { firstSlots } from './channels/tuple-routes.ts';
 export type { RecordState } from './commits/recovered-task.ts';
-export { recordState } from './commits/recovered-task.ts';
-export type { SinkMeta } from './commits/sink-commit.ts';
+export { recordState, storedRecordState } from './commits/recovered-task.ts';
+export { decodeSinkMeta, encodeSinkMeta, type SinkMeta } from './commits/sink-commit.ts';
 export type { TaskCounts } from './counts.ts';
 export { SourceRoutes } from './sources/source-routes.ts';
 export type { SourceState } from './sources/source-state.ts';

@@ -42,7 +42,7 @@ export const plants: readonly Plant[] = [
     job: 'words',
     kills: [['task.logged-not-acked', 2]],
     setting: [
-      patch('worker/channels/inbox.ts', 'link.ready(entry.receiver.watermark,', 'link.ready(0,'),
+      patch('worker/channels/inbox.ts', 'link.ready(entry.receiver.committedSeq,', 'link.ready(0,'),
     ],
     patches: [
       patch(
@@ -64,7 +64,7 @@ export const plants: readonly Plant[] = [
     noticed: ORACLE,
   },
   {
-    guard: 'watermarks come back from the log',
+    guard: 'committed sequence numbers come back from the log',
     isSimulated: true,
     way: 4,
     job: 'count',
@@ -72,14 +72,14 @@ export const plants: readonly Plant[] = [
     patches: [
       patch(
         'worker/commits/recovered-task.ts',
-        'this.watermarks[producer] = seq;',
+        'this.committedSeqs[producer] = seq;',
         'void producer;',
       ),
     ],
     noticed: /the oracle refutes|holds \d+ of the \d+ tuples/,
   },
   {
-    guard: 'watermarks come back from the destination',
+    guard: 'committed sequence numbers come back from the destination',
     way: 10,
     job: 'identity',
     kills: [['sink.appended-not-acked', 2]],
@@ -96,8 +96,8 @@ export const plants: readonly Plant[] = [
     patches: [
       patch(
         'worker/commits/sink-commit.ts',
-        'this.#watermarks[producer] = lastSeq;',
-        'queueMicrotask(() => { this.#watermarks[producer] = lastSeq; });',
+        'this.#committedSeqs[producer] = lastSeq;',
+        'queueMicrotask(() => { this.#committedSeqs[producer] = lastSeq; });',
       ),
     ],
     noticed: ORACLE,

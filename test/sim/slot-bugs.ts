@@ -56,8 +56,8 @@ export const slotBugs = {
               function (this: SlotDrain, inputs, ports) {
                 const hasEnded = (producer: number): boolean =>
                   producer !== (spoken.get(this) ?? producer) || inputs.hasEnded(producer);
-                const watermark = (producer: number): number => inputs.watermark(producer);
-                return progress.call(this, { watermark, hasEnded }, ports);
+                const committedSeq = (producer: number): number => inputs.committedSeq(producer);
+                return progress.call(this, { committedSeq, hasEnded }, ports);
               },
           ),
       )();

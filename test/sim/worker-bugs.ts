@@ -11,7 +11,11 @@ import { ChannelReceiver } from '../../src/worker/channels/channel-receiver.ts';
 import { Inbox } from '../../src/worker/channels/inbox.ts';
 import { ChannelPort } from '../../src/worker/channels/output-port.ts';
 import { DeadLetterPort } from '../../src/worker/commits/dead-letters.ts';
-import { RecoveredTask, recordState } from '../../src/worker/commits/recovered-task.ts';
+import {
+  RecoveredTask,
+  recordState,
+  storedRecordState,
+} from '../../src/worker/commits/recovered-task.ts';
 import { patched } from './patched.ts';
 import type { Wish } from './worker-jobs.ts';
 import { SimOperator } from './worker-operators.ts';
@@ -115,7 +119,10 @@ export const bugs = {
   },
   'a successor does not know which producers have ended': {
     from: 45,
-    patch: misread((record) => ({ ...record, state: { ...recordState(record), ended: [] } })),
+    patch: misread((record) => ({
+      ...record,
+      state: storedRecordState({ ...recordState(record), ended: [] }),
+    })),
   },
   'an attempt that was replaced may still write': {
     from: 57,

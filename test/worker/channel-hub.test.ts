@@ -80,7 +80,7 @@ function data(fromEpoch: number, firstSeq: number): Data {
 
 test('an attempt that was replaced and comes back does not take the channel of its successor', (t) => {
   const inbox = new Inbox({
-    watermarks: [0],
+    committedSeqs: [0],
     ended: [false],
     restartOnNewEpoch: false,
     arrived: () => {},
@@ -103,7 +103,7 @@ test('an attempt that was replaced and comes back does not take the channel of i
 
 test('an attempt hears what was taken in from the one before it, durable or not', (t) => {
   const inbox = new Inbox({
-    watermarks: [0],
+    committedSeqs: [0],
     ended: [false],
     restartOnNewEpoch: false,
     arrived: () => {},
@@ -125,7 +125,7 @@ test('an attempt hears what was taken in from the one before it, durable or not'
 
 test('a producer whose channel an opening takes away that comes late is told to open it again', (t) => {
   const inbox = new Inbox({
-    watermarks: [0],
+    committedSeqs: [0],
     ended: [false],
     restartOnNewEpoch: false,
     arrived: () => {},

@@ -1,6 +1,6 @@
 /**
  * A seeded world around one channel: the shipped sender and receiver, a producer with a log, a
- * consumer with a durable watermark, and a wire that delays and breaks. Either end may crash at any
+ * consumer with a durable committed sequence number, and a wire that delays and breaks. Either end may crash at any
  * step and come back from what was durable.
  *
  * The oracle is the list of numbers whose effect the consumer has made durable: it must be 1, 2, 3,
@@ -15,7 +15,7 @@ const STEPS_MAX = 20_000;
 
 type Frame =
   | { kind: 'open'; fromEpoch: number }
-  | { kind: 'ready'; toEpoch: number; watermark: number }
+  | { kind: 'ready'; toEpoch: number; committedSeq: number }
   | { kind: 'data'; fromEpoch: number; toEpoch: number; firstSeq: number; payload: Uint8Array }
   | { kind: 'end'; fromEpoch: number; toEpoch: number; lastSeq: number }
   | { kind: 'ack'; toEpoch: number; seq: number }
@@ -23,8 +23,8 @@ type Frame =
 
 /** Deliberate mistakes, to show that the oracle would notice them. */
 export interface Plants {
-  /** the consumer forgets its watermark when it restarts */
-  readonly forgetWatermark?: boolean;
+  /** the consumer forgets its committed sequence number when it restarts */
+  readonly forgetCommittedSeq?: boolean;
   /** the consumer acks what it has accepted, before it is durable */
   readonly ackBeforeDurable?: boolean;
   /** the consumer takes repeated tuples again */
@@ -75,7 +75,7 @@ class World {
   // consumer
   #consumerEpoch = 1;
   #receiver = this.#newReceiver(0, false);
-  #durableWatermark = 0;
+  #durableCommittedSeq = 0;
   #durableEnd = false;
   #pending: { last: number; values: number[]; end: boolean }[] = [];
   readonly #effects: number[] = [];
@@ -155,8 +155,8 @@ class World {
   #consume(frame: Frame): void {
     if (frame.kind === 'open') {
       if (this.#receiver.open(frame.fromEpoch) === 'fenced') return;
-      const { watermark } = this.#receiver;
-      this.#backward.push({ kind: 'ready', toEpoch: this.#consumerEpoch, watermark });
+      const { committedSeq } = this.#receiver;
+      this.#backward.push({ kind: 'ready', toEpoch: this.#consumerEpoch, committedSeq });
     } else if (frame.kind === 'data' && frame.toEpoch === this.#consumerEpoch) {
       this.#take(frame.fromEpoch, frame.firstSeq, frame.payload);
     } else if (frame.kind === 'end' && frame.toEpoch === this.#consumerEpoch) {
@@ -187,12 +187,12 @@ class World {
     }
   }
 
-  /** One write makes some of what waits durable: effects and watermark together. */
+  /** One write makes some of what waits durable: effects and committed sequence number together. */
   #makeDurable(): void {
     const batch = this.#pending.splice(0, between(this.#random, 1, 4));
     for (const { last, values, end } of batch) {
       this.#effects.push(...values);
-      this.#durableWatermark = Math.max(this.#durableWatermark, last);
+      this.#durableCommittedSeq = Math.max(this.#durableCommittedSeq, last);
       this.#receiver.committed(this.#receiver.fromEpoch, last);
       if (end && !this.#durableEnd) {
         this.#durableEnd = true;
@@ -201,13 +201,13 @@ class World {
       }
     }
     if (batch.length === 0) return;
-    const seq = this.#receiver.watermark;
+    const seq = this.#receiver.committedSeq;
     this.#backward.push({ kind: 'ack', toEpoch: this.#consumerEpoch, seq });
   }
 
   #hear(frame: Frame): void {
     if (frame.kind === 'ready') {
-      if (this.#sender.opened(frame.toEpoch, frame.watermark, CREDIT))
+      if (this.#sender.opened(frame.toEpoch, frame.committedSeq, CREDIT))
         this.#heardEpoch = frame.toEpoch;
     } else if (frame.kind === 'ack') {
       this.#sender.acked(frame.toEpoch, frame.seq, CREDIT);
@@ -228,8 +228,8 @@ class World {
     this.#crashes += 1;
     this.#consumerEpoch += 1;
     this.#pending = [];
-    const watermark = this.#plants.forgetWatermark ? 0 : this.#durableWatermark;
-    this.#receiver = this.#newReceiver(watermark, this.#durableEnd);
+    const committedSeq = this.#plants.forgetCommittedSeq ? 0 : this.#durableCommittedSeq;
+    this.#receiver = this.#newReceiver(committedSeq, this.#durableEnd);
     this.#breakWire();
   }
 
@@ -255,7 +255,7 @@ class World {
     this.#breakWire();
   }
 
-  #newReceiver(watermark: number, ended: boolean): ChannelReceiver {
-    return new ChannelReceiver({ watermark, ended, restartOnNewEpoch: false });
+  #newReceiver(committedSeq: number, ended: boolean): ChannelReceiver {
+    return new ChannelReceiver({ committedSeq, ended, restartOnNewEpoch: false });
   }
 }

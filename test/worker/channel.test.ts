@@ -30,7 +30,7 @@ test('the same seed gives the same run', (t) => {
 });
 
 const plants: Record<string, Plants> = {
-  'a consumer that forgets its watermark': { forgetWatermark: true },
+  'a consumer that forgets its committed sequence number': { forgetCommittedSeq: true },
   'an ack before durability': { ackBeforeDurable: true },
   'a consumer without dedup': { noDedup: true },
   'a producer that numbers anew': { renumber: true },
@@ -72,20 +72,20 @@ test('an ack of an older consumer attempt changes nothing', (t) => {
 });
 
 test('a frame of an older producer attempt is fenced after a newer one opened', (t) => {
-  const receiver = new ChannelReceiver({ watermark: 0, ended: false, restartOnNewEpoch: false });
+  const receiver = new ChannelReceiver({ committedSeq: 0, ended: false, restartOnNewEpoch: false });
   receiver.open(3);
   t.is(receiver.open(2), 'fenced');
   t.deepEqual(receiver.admit(2, 1, 1), { kind: 'fenced', newest: 3 });
 });
 
 test('with at-least-once a new producer attempt numbers from one again', (t) => {
-  const receiver = new ChannelReceiver({ watermark: 0, ended: false, restartOnNewEpoch: true });
+  const receiver = new ChannelReceiver({ committedSeq: 0, ended: false, restartOnNewEpoch: true });
   receiver.open(1);
   receiver.admit(1, 1, 10);
   receiver.open(2);
   t.deepEqual(receiver.admit(2, 1, 4), { kind: 'accept', skip: 0 });
   receiver.committed(1, 10);
-  t.is(receiver.watermark, 0);
+  t.is(receiver.committedSeq, 0);
 });
 
 test('a source that reads again for a consumer that has finished owes it nothing', (t) => {

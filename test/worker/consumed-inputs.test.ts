@@ -23,7 +23,7 @@ test('parts of a batch consume together what the batch does, each just its own t
     fc.property(batch, fc.array(fc.nat(7)), (inputs, sizes) => {
       const total = inputs.reduce((sum, { tuples }) => sum + tuples, 0);
       const consumed = new ConsumedInputs(inputs);
-      const watermarks = new Map<number, number>();
+      const committedSeqs = new Map<number, number>();
       const ended: number[] = [];
       let left = total;
       for (const size of [...sizes, total]) {
@@ -35,10 +35,10 @@ test('parts of a batch consume together what the batch does, each just its own t
           taken,
         );
         for (const { producer, lastSeq, tuples, ended: isEnd } of part) {
-          const before = watermarks.get(producer) ?? [10, 20, 30][producer];
+          const before = committedSeqs.get(producer) ?? [10, 20, 30][producer];
           t.is(lastSeq, before + tuples);
           t.false(ended.includes(producer));
-          watermarks.set(producer, lastSeq);
+          committedSeqs.set(producer, lastSeq);
           if (isEnd) ended.push(producer);
         }
       }

@@ -9,7 +9,7 @@ function recordingLink(): InboundLink & { readonly said: string[] } {
   const said: string[] = [];
   return {
     said,
-    ready: (watermark) => said.push(`ready ${watermark}`),
+    ready: (committedSeq) => said.push(`ready ${committedSeq}`),
     ack: (seq) => said.push(`ack ${seq}`),
     endAck: () => said.push('end-ack'),
     fenced: (newest) => said.push(`fenced ${newest}`),
@@ -23,7 +23,7 @@ function inboxOf(
   inOrder = false,
 ): Inbox {
   return new Inbox({
-    watermarks: new Array<number>(producers).fill(0),
+    committedSeqs: new Array<number>(producers).fill(0),
     ended,
     inOrder,
     restartOnNewEpoch: false,

@@ -66,6 +66,6 @@ test('a power cut while a checkpoint is written loses nothing of what the log sa
 
   const { recovered } = await attempt(await openFiles(disk.mount(), { segmentBytes }), 2);
   t.deepEqual(recovered.ended, [false, true]);
-  t.is(recovered.watermarks[1], 500, 'the end of the other producer is known');
-  t.true(recovered.watermarks[0] >= seq - 3);
+  t.is(recovered.committedSeqs[1], 500, 'the end of the other producer is known');
+  t.true(recovered.committedSeqs[0] >= seq - 3);
 });

@@ -293,7 +293,7 @@ test('a task whose producers have all ended still owes what they dealt to others
   await first.count(keys[0], 1000);
   const { moves } = await Attempt.open(fs, 0, 2);
   t.false(moves.isOver);
-  const ended = { hasEnded: () => true, watermark: () => 0 };
+  const ended = { hasEnded: () => true, committedSeq: () => 0 };
   t.is(new SlotDrain(1, moves.owed).progress(ended, []), 2);
   await moves.leave(2);
   t.true(moves.isOver);

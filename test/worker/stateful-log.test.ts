@@ -178,7 +178,7 @@ test('a successor reads on from a checkpoint and stands where one stands that re
   await commit(first, 1500, 2000);
   const { recovered, strategy, ports } = await attempt(fs, 2);
   t.true(from[1] > 0, 'it did not begin at the beginning');
-  t.deepEqual([...recovered.watermarks], [4000]);
+  t.deepEqual([...recovered.committedSeqs], [4000]);
   const deaths = Array.from({ length: 2000 }, (_, i) => i).filter(isDeadly).length;
   const counts = { in: 4000, out: 4000 - deaths, filtered: deaths, dead: 0 };
   t.like(strategy.counts, counts);

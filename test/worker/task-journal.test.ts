@@ -70,7 +70,7 @@ test('a first attempt starts, a later one restarts, with node, pid and operator'
 test('each tuple that an inbox has taken before has a line with its id', (t) => {
   const { journal, lines } = open(t);
   const inbox = new Inbox({
-    watermarks: [0],
+    committedSeqs: [0],
     ended: [false],
     restartOnNewEpoch: false,
     arrived: () => undefined,

@@ -27,8 +27,7 @@ import {
 import { decodeRecord } from '../../kernels/index.ts';
 import type { JobView } from '../../leader/index.ts';
 import { sourceLines } from '../../verify/index.ts';
-import { decodeCbor } from '../../wire/index.ts';
-import { recordState, replaysSource, type SinkMeta } from '../../worker/index.ts';
+import { decodeSinkMeta, recordState, replaysSource } from '../../worker/index.ts';
 import { type AcceptedDestination, acceptDestination } from '../results/accept-destination.ts';
 import { isExported } from '../results/export.ts';
 import { readLeft } from '../results/left-results.ts';
@@ -95,7 +94,7 @@ async function hasAppendedLast(fs: FileSystem, plan: JobPlan, stage: number): Pr
     const missing = new Set(tasksOf(plan, stage).map(taskWriterName));
     for await (const entry of fs.entries(name, { fromOffset: Math.max(0, length - tail) })) {
       if (entry.kind !== 'append' || !missing.has(entry.writer)) continue;
-      const { last = false } = decodeCbor(entry.meta) as SinkMeta;
+      const { last = false } = decodeSinkMeta(entry.meta);
       if (!last) continue;
       if (entry.data.length > 0) return true;
       missing.delete(entry.writer);

@@ -2,7 +2,8 @@ import { defineMessage, type MessageOf } from '../definition.ts';
 import { epoch, u32, u53 } from '../fields.ts';
 
 /**
- * The consumer takes tuples above its watermark.
+ * The consumer accepts records above its committed sequence number. The protocol calls that field
+ * `watermark`; it has nothing to do with event time.
  *
  * ```cddl
  * channel-ready = {

@@ -7,7 +7,7 @@
  *
  * Invariants
  *   H1  A channel belongs to one connection and dies with it; opening again starts at the consumer's
- *       watermark, so nothing depends on what a dead connection may have delivered.
+ *       committed sequence number, so nothing depends on what a dead connection may have delivered.
  *   H2  Every frame names both attempts. What is not addressed to the present attempt of a task
  *       never reaches its inbox.
  *   H3  Only an attempt that is not fenced replaces the channel of its task: one that comes back
@@ -183,12 +183,18 @@ export class ChannelHub {
     if (consumer.kind === 'unknown' || consumer.producer < 0) return refuse('unknown-task');
     const { inbox, epoch, producer } = consumer;
     const link: InboundLink = {
-      ready: (watermark, credit, taken) => {
+      ready: (committedSeq, credit, taken) => {
         const toEpoch = epoch;
-        if (taken > watermark) {
+        if (taken > committedSeq) {
           connection.send({ kind: 'channel-taken', channel, toEpoch, seq: taken });
         }
-        connection.send({ kind: 'channel-ready', channel, toEpoch, watermark, credit });
+        connection.send({
+          kind: 'channel-ready',
+          channel,
+          toEpoch,
+          watermark: committedSeq,
+          credit,
+        });
       },
       ack: (seq, credit) => connection.send({ kind: 'ack', channel, toEpoch: epoch, seq, credit }),
       endAck: () => connection.send({ kind: 'end-ack', channel }),

@@ -4,7 +4,7 @@
  * Invariants
  *   R1  `accepted` never runs ahead of what arrived in order: a block either continues it, lies
  *       below it (a repeat) or is refused as a gap.
- *   R2  `watermark`, what the producer is told, is only what this task has made durable.
+ *   R2  `committedSeq`, what the producer is told, is only what this task has made durable.
  *   R3  Frames of an attempt older than the newest producer attempt ever heard are fenced.
  *   R4  Dedup memory is these two numbers. It is never expired by time or by size.
  *   R5  The end counts when everything before it has been accepted.
@@ -28,7 +28,7 @@ export type Admission =
 export class ChannelReceiver {
   readonly #restartOnNewEpoch: boolean;
   #fromEpoch = 0;
-  #watermark: number;
+  #committedSeq: number;
   #accepted: number;
   #lastSeq: number | null = null;
   #endRecorded: boolean;
@@ -38,15 +38,15 @@ export class ChannelReceiver {
 
   /** @param options.leastEpoch older attempts of the producer are fenced from the beginning */
   constructor(options: {
-    watermark: number;
+    committedSeq: number;
     ended: boolean;
     restartOnNewEpoch: boolean;
     leastEpoch?: number;
   }) {
-    this.#watermark = options.watermark;
-    this.#accepted = options.watermark;
+    this.#committedSeq = options.committedSeq;
+    this.#accepted = options.committedSeq;
     this.#endRecorded = options.ended;
-    if (options.ended) this.#lastSeq = options.watermark;
+    if (options.ended) this.#lastSeq = options.committedSeq;
     this.#restartOnNewEpoch = options.restartOnNewEpoch;
     this.#fromEpoch = options.leastEpoch ?? 0;
     this.#anchored = !options.restartOnNewEpoch;
@@ -58,8 +58,8 @@ export class ChannelReceiver {
   }
 
   /** Highest number made durable by this task. */
-  get watermark(): number {
-    return this.#watermark;
+  get committedSeq(): number {
+    return this.#committedSeq;
   }
 
   /** Highest number taken in, durable or not. */
@@ -87,7 +87,7 @@ export class ChannelReceiver {
     if (fromEpoch < this.#fromEpoch) return 'fenced';
     if (fromEpoch > this.#fromEpoch && this.#restartOnNewEpoch) {
       this.#endRecorded = false;
-      this.#watermark = 0;
+      this.#committedSeq = 0;
       this.#accepted = 0;
       this.#lastSeq = null;
       this.#anchored = false;
@@ -134,7 +134,7 @@ export class ChannelReceiver {
   committed(fromEpoch: number, seq: number): void {
     if (this.#startedOverSince(fromEpoch)) return;
     assert(seq <= this.#accepted, 'only what was accepted is committed');
-    if (seq > this.#watermark) this.#watermark = seq;
+    if (seq > this.#committedSeq) this.#committedSeq = seq;
   }
 
   /** The end of what `fromEpoch` sent is durable now. */
@@ -148,7 +148,7 @@ export class ChannelReceiver {
   #anchor(before: number): void {
     if (this.#anchored) return;
     this.#anchored = true;
-    this.#watermark = before;
+    this.#committedSeq = before;
     this.#accepted = before;
   }
 

@@ -9,8 +9,8 @@
  *   S1  Blocks are kept in order of sequence number, without gaps, from the first one not acked.
  *   S2  A block leaves only through `take` while the channel is open, and never beyond the credit,
  *       except that one block may always be under way: a block larger than the window must pass.
- *   S3  Opening the channel again starts over at the consumer's watermark: everything above it is
- *       sent again, with the same numbers and the same bytes.
+ *   S3  Opening the channel again starts over at the consumer's committed sequence number:
+ *       everything above it is sent again, with the same numbers and the same bytes.
  *   S4  What an older attempt of the consumer says after a newer one opened changes nothing.
  *   S5  The end follows the last block, is sent again after each opening, and is done only when
  *       the consumer said so. One without a memory has to say so again when the channel is opened again.
@@ -154,21 +154,21 @@ export class ChannelSender {
   }
 
   /**
-   * The consumer's attempt `toEpoch` accepts blocks above `watermark` (S3).
+   * The consumer's attempt `toEpoch` accepts blocks above `committedSeq` (S3).
    * False when a newer attempt has been heard: this one is to be left alone (S4).
    * @throws CHANNEL_DIVERGED when it has consumed what was never produced
    * @throws CHANNEL_FORGOTTEN when it has lost what it had acknowledged (S6)
    */
-  opened(toEpoch: number, watermark: number, credit: number): boolean {
+  opened(toEpoch: number, committedSeq: number, credit: number): boolean {
     if (toEpoch < this.#newestConsumer) return false;
-    this.#mustKnow(watermark);
-    if (this.#consumerRemembers && watermark < this.#ackedSeq) {
-      throw fault('CHANNEL_FORGOTTEN', { consumed: watermark, acked: this.#ackedSeq });
+    this.#mustKnow(committedSeq);
+    if (this.#consumerRemembers && committedSeq < this.#ackedSeq) {
+      throw fault('CHANNEL_FORGOTTEN', { consumed: committedSeq, acked: this.#ackedSeq });
     }
     this.#newestConsumer = toEpoch;
     this.#openings += 1;
     this.#takenSeq = this.#announced.byEpoch === toEpoch ? this.#announced.seq : 0;
-    this.#drop(watermark);
+    this.#drop(committedSeq);
     this.#next = this.#head;
     this.#flyingBytes = 0;
     this.#phase = { kind: 'open', toEpoch, credit, endSent: false };

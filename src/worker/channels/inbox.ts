@@ -26,7 +26,7 @@ const CREDIT_BYTES_MIN = BLOCK_BYTES;
 /** How the inbox answers one producer; made by the hub for each opening of the channel. */
 export interface InboundLink {
   /** `taken`: what was taken in, durable or not. */
-  ready(watermark: number, credit: number, taken: number): void;
+  ready(committedSeq: number, credit: number, taken: number): void;
   ack(seq: number, credit: number): void;
   endAck(): void;
   /** All that came by slot tables before `version` has taken effect. */
@@ -75,7 +75,7 @@ interface Producer {
 }
 
 export interface InboxOptions {
-  readonly watermarks: readonly number[];
+  readonly committedSeqs: readonly number[];
   readonly ended: readonly boolean[];
   /** at-least-once: a new producer attempt numbers from 1 again */
   readonly restartOnNewEpoch: boolean;
@@ -111,9 +111,9 @@ export class Inbox {
   #firstBlockSeen = false;
 
   constructor(options: InboxOptions) {
-    this.#producers = options.watermarks.map((watermark, i) => ({
+    this.#producers = options.committedSeqs.map((committedSeq, i) => ({
       receiver: new ChannelReceiver({
-        watermark,
+        committedSeq,
         ended: options.ended[i],
         restartOnNewEpoch: options.restartOnNewEpoch,
         leastEpoch: options.leastEpochs?.[i] ?? 0,
@@ -151,8 +151,8 @@ export class Inbox {
   }
 
   /** Everything up to this number is durable of producer `producer`. */
-  watermark(producer: number): number {
-    return this.#producers[producer].receiver.watermark;
+  committedSeq(producer: number): number {
+    return this.#producers[producer].receiver.committedSeq;
   }
 
   /** The end of producer `producer` is durable. */
@@ -182,7 +182,7 @@ export class Inbox {
       return false;
     }
     entry.link = link;
-    link.ready(entry.receiver.watermark, this.#credit, entry.receiver.accepted);
+    link.ready(entry.receiver.committedSeq, this.#credit, entry.receiver.accepted);
     if (this.#turnedTo > 1) link.turned(this.#turnedTo);
     return true;
   }
@@ -310,7 +310,7 @@ export class Inbox {
     for (const entry of this.#producers) {
       if (!entry.ackDue) continue;
       entry.ackDue = false;
-      entry.link?.ack(entry.receiver.watermark, this.#credit);
+      entry.link?.ack(entry.receiver.committedSeq, this.#credit);
       if (entry.receiver.endRecorded) entry.link?.endAck();
     }
   }

@@ -111,6 +111,7 @@ export class OutboundChannel {
     const { sender } = this.#port;
     switch (message.kind) {
       case 'channel-ready':
+        // `watermark` is the protocol's name for the committed sequence number
         if (!sender.opened(message.toEpoch, message.watermark, message.credit)) {
           return this.#tryAgain();
         }

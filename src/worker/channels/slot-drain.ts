@@ -14,7 +14,7 @@ import type { OutputPort } from './output-port.ts';
 /** What the inbox of the task knows. */
 export interface DurableInputs {
   /** Everything up to this number is durable. */
-  watermark(producer: number): number;
+  committedSeq(producer: number): number;
   /** Its end is durable. */
   hasEnded(producer: number): boolean;
 }
@@ -76,7 +76,7 @@ export class SlotDrain {
     let least = Number.POSITIVE_INFINITY;
     for (const [producer, { version, after }] of this.#heard.entries()) {
       if (inputs.hasEnded(producer)) continue;
-      least = Math.min(least, inputs.watermark(producer) >= after ? version : 1);
+      least = Math.min(least, inputs.committedSeq(producer) >= after ? version : 1);
     }
     if (Number.isFinite(least)) return least;
     if (this.#owed === null) return this.#passed;

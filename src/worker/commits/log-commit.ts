@@ -25,7 +25,13 @@ import type { ReplayFile } from '../state/replay-file.ts';
 import { type CommitStrategy, countsAfter, stagedBytes } from './commit-strategy.ts';
 import type { DeadLetterPort } from './dead-letters.ts';
 import { encodeLogMeta } from './log-meta.ts';
-import type { RecordState, RecoveredTask, StateSnapshot } from './recovered-task.ts';
+import {
+  type RecordState,
+  type RecoveredTask,
+  type StateSnapshot,
+  type StoredRecordState,
+  storedRecordState,
+} from './recovered-task.ts';
 import type { StagedBatch, StagedDeath, StagedOutput } from './staged-batch.ts';
 
 /** A checkpoint is written, and the log before it may go, after this much log. */
@@ -63,7 +69,7 @@ export interface LogCommitOptions {
 
 export class LogCommit implements CommitStrategy {
   readonly #options: LogCommitOptions;
-  readonly #watermarks: number[];
+  readonly #committedSeqs: number[];
   readonly #ended: boolean[];
   #counts: DurableCounts;
   #seq: number;
@@ -87,7 +93,7 @@ export class LogCommit implements CommitStrategy {
 
   constructor(options: LogCommitOptions) {
     this.#options = options;
-    this.#watermarks = [...options.recovered.watermarks];
+    this.#committedSeqs = [...options.recovered.committedSeqs];
     this.#ended = [...options.recovered.ended];
     this.#counts = options.recovered.counts;
     this.#seq = options.writer.position.seq;
@@ -136,7 +142,7 @@ export class LogCommit implements CommitStrategy {
       this.#options.ports[port].place(count),
     );
     for (const { producer, lastSeq, ended } of batch.inputs) {
-      this.#watermarks[producer] = lastSeq;
+      this.#committedSeqs[producer] = lastSeq;
       if (ended) this.#ended[producer] = true;
     }
     const bytes = stagedBytes(batch);
@@ -222,7 +228,7 @@ export class LogCommit implements CommitStrategy {
       dead: [],
       keep: [],
       state: this.#state([], {
-        watermarks: [...this.#watermarks],
+        committedSeqs: [...this.#committedSeqs],
         ended: [...this.#ended],
         placed,
         ...(slots === null || slots.dealt.length === 0 ? {} : { slots: slots.dealt }),
@@ -257,15 +263,15 @@ export class LogCommit implements CommitStrategy {
     };
   }
 
-  #state(ended: readonly number[], full: RecordState['full']): RecordState {
-    return {
+  #state(ended: readonly number[], full: RecordState['full']): StoredRecordState {
+    return storedRecordState({
       acked: this.#options.ports.map((port) => port.ackedSeq),
       deadAcked: this.#options.deadLetters.ackedSeq,
       counts: this.#counts,
       ended,
       full,
       ...(this.#owed === 1 ? {} : { owed: this.#owed }),
-    };
+    });
   }
 
   async #append(record: WalRecord): Promise<void> {

@@ -4,7 +4,7 @@
  * Invariants
  *   L1  A record is the only trace of a batch: inputs consumed, outputs placed, dead letters written, all
  *       or nothing.
- *   L2  Watermarks, ends and placed numbers never fall; outputs of a port continue one another.
+ *   L2  Committed sequence numbers, ends and placed numbers never fall; outputs of a port continue one another.
  *   L3  A checkpoint repeats everything that the records before it established, so a log trimmed up
  *       to a checkpoint says the same as a whole one. Before the first checkpoint of a trimmed log
  *       outputs may begin anywhere.
@@ -47,9 +47,9 @@ export interface RecordState {
   readonly last?: boolean;
   /** the newest slot table of its stage by which a producer was dealing, where states go with their keys */
   readonly owed?: number;
-  /** in checkpoints: per producer the watermark, per port the last number placed */
+  /** in checkpoints: per producer the committed sequence number, per port the last number placed */
   readonly full: null | {
-    readonly watermarks: readonly number[];
+    readonly committedSeqs: readonly number[];
     readonly ended: readonly boolean[];
     readonly placed: readonly number[];
     /** slot tables of consumer stages that are not their first ones */
@@ -64,7 +64,7 @@ export interface RecordState {
 }
 
 export class RecoveredTask {
-  readonly watermarks: number[];
+  readonly committedSeqs: number[];
   readonly ended: boolean[];
   readonly placed: number[];
   readonly acked: number[];
@@ -90,7 +90,7 @@ export class RecoveredTask {
 
   /** @param from byte of the log at which the fold begins: 0, or a checkpoint (L3) */
   constructor(options: { producers: number; ports: number; from: number }) {
-    this.watermarks = new Array<number>(options.producers).fill(0);
+    this.committedSeqs = new Array<number>(options.producers).fill(0);
     this.ended = new Array<boolean>(options.producers).fill(false);
     this.placed = new Array<number>(options.ports).fill(0);
     this.acked = new Array<number>(options.ports).fill(0);
@@ -133,8 +133,11 @@ export class RecoveredTask {
   }
 
   #consumed(producer: number, seq: number): void {
-    assert(seq >= this.watermarks[producer], 'a watermark in a task log never falls (L2)');
-    this.watermarks[producer] = seq;
+    assert(
+      seq >= this.committedSeqs[producer],
+      'a committed sequence number in a task log never falls (L2)',
+    );
+    this.committedSeqs[producer] = seq;
   }
 
   #placed(output: WalRecord['outputs'][number]): void {
@@ -152,7 +155,7 @@ export class RecoveredTask {
   }
 
   #checkpoint(full: NonNullable<RecordState['full']>): void {
-    full.watermarks.forEach((seq, producer) => {
+    full.committedSeqs.forEach((seq, producer) => {
       this.#consumed(producer, seq);
     });
     if (full.retry !== undefined && full.retry > this.retry) {
@@ -187,8 +190,27 @@ function lastSeqOf(output: UnackedOutput): number {
   return output.firstSeq + output.count - 1;
 }
 
+/** The stored form keeps the key of format 1 for the committed sequence numbers. */
+export interface StoredRecordState extends Omit<RecordState, 'full'> {
+  readonly full:
+    | null
+    | (Omit<NonNullable<RecordState['full']>, 'committedSeqs'> & {
+        readonly watermarks: readonly number[];
+      });
+}
+
+/** `state` as it is written into `WalRecord.state`; the inverse of `recordState`. */
+export function storedRecordState(state: RecordState): StoredRecordState {
+  if (state.full === null) return { ...state, full: null };
+  const { committedSeqs, ...full } = state.full;
+  return { ...state, full: { watermarks: committedSeqs, ...full } };
+}
+
 /** The state that a task wrote into `record`. */
 export function recordState(record: WalRecord): RecordState {
   assert(record.state !== undefined && record.state !== null, 'a task record carries its state');
-  return record.state as RecordState;
+  const stored = record.state as StoredRecordState;
+  if (stored.full === null) return { ...stored, full: null };
+  const { watermarks: committedSeqs, ...full } = stored.full;
+  return { ...stored, full: { committedSeqs, ...full } };
 }

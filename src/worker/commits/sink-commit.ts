@@ -3,9 +3,9 @@
  * operator has no state, keeps no log of its own.
  *
  * Invariants
- *   K1  One append carries a batch's lines and, as its progress, everything a successor needs: watermarks
- *       and ends of all producers, counts, the dead letters of this batch. Effect and progress are one
- *       write.
+ *   K1  One append carries a batch's lines and, as its progress, everything a successor needs:
+ *       committed sequence numbers and ends of all producers, counts, the dead letters of this batch.
+ *       Effect and progress are one write.
  *   K2  An append with dead letters is followed by the next one only when the dead letters are in the dead
  *       letter file, so only the newest progress can hold dead letters that are not there. That goes for the
  *       dead letters of an earlier attempt as well.
@@ -20,7 +20,7 @@ import type { StagedBatch, StagedDeath } from './staged-batch.ts';
 
 /** The progress that each append to the destination carries (K1), as CBOR. */
 export interface SinkMeta {
-  readonly watermarks: readonly number[];
+  readonly committedSeqs: readonly number[];
   readonly ended: readonly boolean[];
   readonly counts: DurableCounts;
   readonly deaths: readonly StagedDeath[];
@@ -30,17 +30,29 @@ export interface SinkMeta {
   readonly retry?: number;
 }
 
+/** The stored form keeps the key of format 1 for the committed sequence numbers. */
+type StoredSinkMeta = Omit<SinkMeta, 'committedSeqs'> & { readonly watermarks: readonly number[] };
+
+export function encodeSinkMeta({ committedSeqs, ...rest }: SinkMeta): Uint8Array {
+  return encodeCbor({ watermarks: committedSeqs, ...rest } satisfies StoredSinkMeta);
+}
+
+export function decodeSinkMeta(bytes: Uint8Array): SinkMeta {
+  const { watermarks: committedSeqs, ...rest } = decodeCbor(bytes) as StoredSinkMeta;
+  return { committedSeqs, ...rest };
+}
+
 /** What the newest append of this task says; the beginning when there is none. */
 export function sinkMetaOf({ held }: Sink, producers: number): SinkMeta {
   if (held.seq === 0) {
     return {
-      watermarks: new Array<number>(producers).fill(0),
+      committedSeqs: new Array<number>(producers).fill(0),
       ended: new Array<boolean>(producers).fill(false),
       counts: noCounts,
       deaths: [],
     };
   }
-  return decodeCbor(held.progress) as SinkMeta;
+  return decodeSinkMeta(held.progress);
 }
 
 interface HeldBatch {
@@ -52,7 +64,7 @@ interface HeldBatch {
 export class SinkCommit implements CommitStrategy {
   readonly #sink: Sink;
   readonly #deadLetters: DeadLetterPort;
-  readonly #watermarks: number[];
+  readonly #committedSeqs: number[];
   readonly #ended: boolean[];
   readonly #retry: number | undefined;
   #counts: DurableCounts;
@@ -65,7 +77,7 @@ export class SinkCommit implements CommitStrategy {
   constructor(options: { sink: Sink; meta: SinkMeta; deadLetters: DeadLetterPort }) {
     this.#sink = options.sink;
     this.#deadLetters = options.deadLetters;
-    this.#watermarks = [...options.meta.watermarks];
+    this.#committedSeqs = [...options.meta.committedSeqs];
     this.#ended = [...options.meta.ended];
     this.#retry = options.meta.retry;
     this.#counts = options.meta.counts;
@@ -108,7 +120,7 @@ export class SinkCommit implements CommitStrategy {
   async #place(batch: StagedBatch): Promise<void> {
     this.#counts = countsAfter(this.#counts, batch);
     for (const { producer, lastSeq, ended } of batch.inputs) {
-      this.#watermarks[producer] = lastSeq;
+      this.#committedSeqs[producer] = lastSeq;
       if (ended) this.#ended[producer] = true;
     }
     failpoint('sink.before-append');
@@ -121,7 +133,7 @@ export class SinkCommit implements CommitStrategy {
 
   #append(batch: StagedBatch): Promise<void> {
     const meta: SinkMeta = {
-      watermarks: this.#watermarks,
+      committedSeqs: this.#committedSeqs,
       ended: this.#ended,
       counts: this.#counts,
       deaths: batch.deaths,
@@ -132,7 +144,7 @@ export class SinkCommit implements CommitStrategy {
     return this.#sink.append({
       seq: this.#seq,
       lines: batch.outputs.map(({ bytes }) => bytes),
-      progress: encodeCbor(meta),
+      progress: encodeSinkMeta(meta),
     });
   }
 }

@@ -2,7 +2,8 @@
  * Rebuilds the state of a stream from its source: nothing of the input has to be written down again.
  *
  *   S1  The stage takes all records of one source, so the order in which it took them is that of the
- *       source, and its watermark says how many they were. A log that may be rotated away is no such source.
+ *       source, and its committed sequence number says how many they were.
+ *       A log that may be rotated away is no such source.
  *   S2  Records that were given up are left out. Their dead letters say which they are.
  */
 import { isFollowedLog, openSource } from '../../connectors/index.ts';

@@ -4,7 +4,7 @@
  * Invariants
  *   T1  The log (or destination) is opened with this attempt's epoch before it is read, so what is
  *       read is final: an older attempt cannot add to it any more.
- *   T2  Channels are accepted only after recovery, with the recovered watermarks, and when the task's
+ *   T2  Channels are accepted only after recovery, with the recovered committed sequence numbers, and when the task's
  *       own channels are open: readiness spreads from the last stage to the sources.
  *   T3  Inputs are acknowledged only by `Inbox.committed`, which only the commit's promise calls.
  *   T4  The task is finished when every producer's end is durable, then what the operator answered
@@ -302,7 +302,7 @@ export class StageTask implements Task {
     const taken = async (): Promise<number> => {
       await settled();
       await outputs.lettersSettled();
-      return present().inbox?.watermark(0) ?? outputs.recovered.watermarks[0];
+      return present().inbox?.committedSeq(0) ?? outputs.recovered.committedSeqs[0];
     };
     const rebuild = (): AsyncIterable<InputBatch> => {
       const form = present().operator.form;
@@ -327,9 +327,9 @@ export class StageTask implements Task {
 
   #receive(outputs: TaskOutputs): Pick<Live, 'inbox' | 'slots'> {
     const { moves } = outputs;
-    const drain = new SlotDrain(outputs.recovered.watermarks.length, moves?.owed);
+    const drain = new SlotDrain(outputs.recovered.committedSeqs.length, moves?.owed);
     const inbox = new Inbox({
-      watermarks: outputs.recovered.watermarks,
+      committedSeqs: outputs.recovered.committedSeqs,
       ended: outputs.recovered.ended,
       inOrder: takesInOrder(this.#context.plan, this.#context.attempt.stage),
       restartOnNewEpoch: !this.#context.plan.spec.exactlyOnce,
@@ -364,7 +364,7 @@ export class StageTask implements Task {
     slots.progressed(inbox);
     if (phase.kind === 'running' && pipeline !== null) slots.takeNewest(pipeline);
     const takes = this.#pause !== 'waiting';
-    while (takes && pipeline !== null && !pipeline.full && !this.#choked(outputs)) {
+    while (takes && pipeline !== null && !pipeline.full && !this.#isBackpressured(outputs)) {
       if (pipeline.isSupplied && !inbox.hasLargeBatch) break;
       const batch = inbox.take(pipeline.tuplesMax);
       if (batch === null) break;
@@ -384,7 +384,7 @@ export class StageTask implements Task {
 
   #doing({ inbox, outputs, pipeline }: Live): Doing {
     if (pipeline?.isOperating) return 'working';
-    if (!inbox.empty && this.#choked(outputs)) return 'heldBack';
+    if (!inbox.empty && this.#isBackpressured(outputs)) return 'heldBack';
     return pipeline?.idle === false ? 'syncing' : 'waiting';
   }
 
@@ -395,7 +395,7 @@ export class StageTask implements Task {
     this.#hotKeys.take(blocks[0].bytes, this.#context.services.clock.now());
   }
 
-  #choked(outputs: TaskOutputs): boolean {
+  #isBackpressured(outputs: TaskOutputs): boolean {
     let kept = 0;
     for (const port of outputs.ports) kept += port.keptBytes;
     if (kept > OUTPUT_BYTES_MAX) return true;

@@ -45,9 +45,9 @@ import { producersAgain } from './task-retry.ts';
 /** So much more of a log is read so that what it keeps can be repeated; else it stays unrepeated. */
 const UNREPEATED_BYTES = 2 * 1024 * 1024;
 
-/** The watermarks that a task goes on from. */
+/** The committed sequence numbers that a task goes on from. */
 export interface RecoveredInputs {
-  readonly watermarks: readonly number[];
+  readonly committedSeqs: readonly number[];
   readonly ended: readonly boolean[];
   /** nothing is left to be done but to deliver: the last batch is committed */
   readonly isOver: boolean;
@@ -174,7 +174,7 @@ async function openLog(
     slots,
     moves,
     recovered: {
-      watermarks: recovered.watermarks,
+      committedSeqs: recovered.committedSeqs,
       ended: recovered.ended,
       isOver: recovered.hasLast,
       isFresh: recovered.counts.in === 0,
@@ -221,12 +221,12 @@ async function openSinkCommit(
   const meta = retries === null ? held : reopenedMeta(context, held, retries);
   const deadLetters = openDeadLetters(context, events, meta.counts.dead);
   const strategy = new SinkCommit({ sink, meta, deadLetters });
-  const { watermarks, ended } = meta;
+  const { committedSeqs, ended } = meta;
   const firstLetter = meta.counts.dead - meta.deaths.length + 1;
   return makeOutputs(context, [], strategy, deadLetters, {
     slots: null,
     recovered: {
-      watermarks,
+      committedSeqs,
       ended,
       isOver: meta.last === true,
       isFresh: meta.counts.in === 0,
@@ -245,7 +245,7 @@ function reopenedMeta(context: TaskContext, held: SinkMeta, retries: TaskRetries
   const producers = Math.max(meta.ended.length, ...[...again].map((producer) => producer + 1));
   return {
     ...meta,
-    watermarks: Array.from({ length: producers }, (_, i) => meta.watermarks.at(i) ?? 0),
+    committedSeqs: Array.from({ length: producers }, (_, i) => meta.committedSeqs.at(i) ?? 0),
     ended: Array.from({ length: producers }, (_, i) => !again.has(i) && meta.ended[i]),
     retry: retries.newest,
   };
@@ -266,7 +266,7 @@ async function openAtLeastOnce(context: TaskContext, events: PortEvents): Promis
   return makeOutputs(context, opened, strategy, deadLetters, {
     slots: outputSlots(context, opened, []),
     recovered: {
-      watermarks: new Array<number>(producers).fill(0),
+      committedSeqs: new Array<number>(producers).fill(0),
       ended,
       isOver: hasLast(writer, producers),
       isFresh: attempt.epoch === 1, // what was acknowledged later is not sent again

@@ -101,7 +101,7 @@ export class RetryFeed implements InboundLink {
     const { epoch } = this.#context.attempt;
     if (inbox.hasEnded(producer)) return;
     inbox.open(producer, epoch, this);
-    let last = inbox.watermark(producer);
+    let last = inbox.committedSeq(producer);
     for await (const { block, count } of this.#blocks(last)) {
       await this.#room();
       if (this.#isClosed) return;
@@ -119,7 +119,7 @@ export class RetryFeed implements InboundLink {
     this.#acked.resolve();
   }
 
-  ready(_watermark: number, credit: number): void {
+  ready(_committedSeq: number, credit: number): void {
     this.#credit = credit;
   }
 

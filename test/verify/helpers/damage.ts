@@ -2,8 +2,14 @@
 import { present } from '../../../src/core/index.ts';
 import type { FileEntry } from '../../../src/hydfs/index.ts';
 import { decodeRecord, encodeRecord, type WalRecord } from '../../../src/kernels/index.ts';
-import { decodeCbor, encodeCbor } from '../../../src/wire/index.ts';
-import type { RecordState, SinkMeta } from '../../../src/worker/index.ts';
+import {
+  decodeSinkMeta,
+  encodeSinkMeta,
+  type RecordState,
+  recordState,
+  type SinkMeta,
+  storedRecordState,
+} from '../../../src/worker/index.ts';
 import type { Tamper } from './tampered-files.ts';
 
 export function inFile(name: RegExp, tamper: (entries: FileEntry[]) => FileEntry[]): Tamper {
@@ -67,7 +73,7 @@ export function restate(
 ): FileEntry[] {
   return changeRecord(entries, at, (record) => ({
     ...record,
-    state: how(record.state as RecordState),
+    state: storedRecordState(how(recordState(record))),
   }));
 }
 
@@ -95,6 +101,6 @@ export function remeta(
   how: (meta: SinkMeta) => SinkMeta,
 ): FileEntry[] {
   return change(entries, at, (entry) => {
-    return { ...entry, meta: encodeCbor(how(decodeCbor(entry.meta) as SinkMeta)) };
+    return { ...entry, meta: encodeSinkMeta(how(decodeSinkMeta(entry.meta))) };
   });
 }

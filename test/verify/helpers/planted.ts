@@ -258,7 +258,7 @@ export const planted: readonly Planted[] = [
     tamper: () => inFile(/^out\.txt$/, (entries) => repeated(entries, middle(entries))),
   },
   {
-    what: 'a watermark in the destination that falls',
+    what: 'a committed sequence number in the destination that falls',
     refutes: 'inputs',
     of: 'fanned',
     tamper: ({ record }) =>
@@ -268,7 +268,7 @@ export const planted: readonly Planted[] = [
         );
         return remeta(entries, entries.indexOf(mine[1]), (meta) => ({
           ...meta,
-          watermarks: meta.watermarks.map(() => 0),
+          committedSeqs: meta.committedSeqs.map(() => 0),
         }));
       }),
   },
