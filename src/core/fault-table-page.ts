@@ -5,31 +5,31 @@ export const pageFaults = {
   PAGE_NOT_SERVED: {
     domain: 'environment',
     exit: 3,
-    says: 'the page cannot be served at {address} ({reason}); give another address with --ui-bind',
+    says: 'cannot serve the web UI on {address} ({reason}); choose another address with --ui-bind',
   },
   PAGE_NEVER_SERVED: {
     domain: 'user',
     exit: 2,
-    says: 'no page was ever served from {dir}, so it has no token; give the folder of the node or run with --data, or the key of its cluster with --key-file',
+    says: 'the data directory {dir} has no web UI token because it has never served the web UI; pass the data directory of the node or run with --data, or the cluster key with --key-file',
   },
   PAGE_CERTIFICATE_UNUSABLE: {
     domain: 'user',
     exit: 2,
-    says: 'the file of --ui-cert cannot be used ({reason}); give one PEM file with the certificate and its private key',
+    says: 'cannot use the --ui-cert file ({reason}); pass one PEM file that contains both the certificate and its private key',
   },
   PAGE_REQUEST_INVALID: {
     domain: 'user',
     exit: 2,
-    says: 'the page was asked for something else than it can answer ({problem}); load it again',
+    says: 'the web UI received an invalid request ({problem}); reload the page, or check the request parameters',
   },
   PAGE_ONLY_LOOKS: {
     domain: 'user',
     exit: 2,
-    says: 'nothing can be stopped from this page; run `rainstorm stop {job}`, or start the page with --ui-actions',
+    says: 'this web UI is read-only; run `rainstorm stop {job}`, or restart the web UI with --ui-actions',
   },
   PAGE_NAME_WRONG: {
     domain: 'user',
     exit: 2,
-    says: 'the job is called {name}; type that name to stop it',
+    says: 'the name does not match this job; type {name} to confirm that you want to stop it',
   },
 } as const satisfies Readonly<Record<string, FaultRow>>;

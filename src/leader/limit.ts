@@ -84,14 +84,14 @@ export function tuplesOfOne(stages: readonly StageView[], stage: number): number
   }, 1);
 }
 
-/** `match works all the time; 5 tasks would keep up, it has 4`; null without a limit. */
+/** `match is the bottleneck; it needs 5 tasks to keep up and has 4`; null without a limit. */
 export function describeLimit(stages: readonly StageView[]): string | null {
   const limit = limitOf(stages);
   if (limit === null) return null;
   const { isOneTask, tasks, needed } = limit;
   const { name } = stages[limit.stage];
   if (isOneTask)
-    return `one of the ${tasks} tasks of ${name} works all the time: it has the most frequent keys`;
-  const more = needed === null ? '' : `; ${needed} tasks would keep up, it has ${tasks}`;
-  return `${name} works all the time${more}`;
+    return `${name} is the bottleneck: one of its ${tasks} tasks receives the most frequent keys`;
+  const more = needed === null ? '' : `; it needs ${needed} tasks to keep up and has ${tasks}`;
+  return `${name} is the bottleneck${more}`;
 }

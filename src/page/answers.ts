@@ -17,9 +17,9 @@ type Says = Omit<Answer, 'question'>;
 
 export function answersOf(facts: Facts): Answer[] {
   return [
-    { question: 'Is it alive?', ...alive(facts) },
-    { question: 'Does it keep up?', ...ofJobs(facts, keepsUp) },
-    { question: 'Did every tuple get through?', ...ofJobs(facts, gotThrough) },
+    { question: 'Is it running?', ...alive(facts) },
+    { question: 'Is it keeping up?', ...ofJobs(facts, keepsUp) },
+    { question: 'Were all records processed?', ...ofJobs(facts, gotThrough) },
     { question: 'Is the data safe?', ...safe(facts) },
   ];
 }
@@ -38,16 +38,16 @@ export function jobsProblemOf({ jobsMissing, cluster, at }: Facts): string {
   const { lastAt, reason } = jobsMissing;
   const what =
     lastAt === null
-      ? 'The jobs are not known'
-      : `The jobs are shown as they were ${roughDuration(at - lastAt)} ago`;
+      ? 'Job status is unavailable'
+      : `Showing job status from ${roughDuration(at - lastAt)} ago`;
   if (cluster === null || cluster.control.leader !== null) {
-    return `${what}: ${reason || 'the node that leads does not answer'}.`;
+    return `${what}: ${reason || 'the leader is not responding'}.`;
   }
   const isMinority = livingVoters(cluster) < majorityOf(cluster);
   const then = isMinority
-    ? ` Start dead nodes again until ${majorityOf(cluster)} voters live.`
+    ? ` Restart failed nodes until ${majorityOf(cluster)} voters are up.`
     : '';
-  return `${what}: no node leads.${then}`;
+  return `${what}: the cluster has no leader.${then}`;
 }
 
 /** What `answer` says of the jobs, if they are known. */
@@ -57,27 +57,27 @@ function ofJobs(facts: Facts, answer: (facts: Facts) => Says): Says {
   const { lastAt } = jobsMissing;
   const more =
     lastAt === null
-      ? 'Only a node that leads can tell'
+      ? 'Job status comes from the leader'
       : `${roughDuration(at - lastAt)} ago: ${answer(facts).says}`;
-  return { says: 'Not known', isBad: false, more, about: 'jobs' };
+  return { says: 'Unknown', isBad: false, more, about: 'jobs' };
 }
 
 function alive({ cluster, jobs, jobsMissing, at }: Facts): Says {
   const live = jobs.filter(isLive);
   const more = runningText(live, at);
   if (cluster === null) {
-    return { says: live.length === 0 ? 'Nothing runs' : 'Yes', isBad: false, more, about: 'jobs' };
+    return { says: live.length === 0 ? 'Idle' : 'Yes', isBad: false, more, about: 'jobs' };
   }
   const about = 'nodes';
   const { members, control } = cluster;
   const present = members.filter(({ status }) => status !== 'left');
   const living = present.filter(({ status }) => status === 'alive');
   if (control.leader === null) {
-    return { says: 'No, no node leads', isBad: true, more: leaderlessText(cluster), about };
+    return { says: 'No, there is no leader', isBad: true, more: leaderlessText(cluster), about };
   }
   if (jobsMissing !== null) {
-    const more = `${control.leader} does not tell the jobs`;
-    return { says: 'Not known', isBad: true, more, about };
+    const more = `The leader ${control.leader} is not reporting job status`;
+    return { says: 'Unknown', isBad: true, more, about };
   }
   const gone = present.filter(({ status }) => status === 'dead');
   const all = living.length === present.length;
@@ -95,11 +95,11 @@ function isLive({ view }: JobFacts): boolean {
 }
 
 function runningText(live: readonly JobFacts[], at: number): string {
-  if (live.length === 0) return 'No job is at work';
-  if (live.length > 1) return `${live.length} jobs are at work`;
+  if (live.length === 0) return 'No jobs are running';
+  if (live.length > 1) return `${live.length} jobs are running`;
   const [{ view }] = live;
   const { name, startedAt, submittedAt } = view;
-  return `${name} ${view.state === 'running' ? `runs for ${roughDuration(at - (startedAt ?? submittedAt))}` : `is ${view.state}`}`;
+  return `${name} ${view.state === 'running' ? `has been running for ${roughDuration(at - (startedAt ?? submittedAt))}` : `is ${view.state}`}`;
 }
 
 function goneText(
@@ -116,7 +116,8 @@ function goneText(
   const atWork = tasks.every(
     ({ state }) => !['waiting', 'assigned', 'ordered', 'starting', 'recovering'].includes(state),
   );
-  const rest = tasks.length === 0 ? '' : atWork ? ', its tasks went on' : ', its tasks move';
+  const rest =
+    tasks.length === 0 ? '' : atWork ? '; its tasks have recovered' : '; its tasks are being moved';
   return `${newest.address} died${when}${rest}`;
 }
 
@@ -130,15 +131,16 @@ function keepsUp({ jobs }: Facts): Says {
     const left = live.flatMap((facts) => backlogOf(facts).leftMs ?? []);
     const more =
       live.length === 0
-        ? 'Nothing waits'
+        ? 'No backlog'
         : left.length === 0
-          ? 'What came was taken'
-          : `All is done in about ${roughDuration(Math.max(...left))}`;
+          ? 'All input so far is processed'
+          : `About ${roughDuration(Math.max(...left))} remaining`;
     return { says: 'Yes', isBad: false, more, about: 'jobs' };
   }
   const [{ name, job, behindMs, isGrowing }, ...others] = behind;
-  const more = `${roughDuration(behindMs)} behind, ${isGrowing ? 'and growing' : 'catching up'}`;
-  const says = others.length === 0 ? `Not ${name}` : `Not ${behind.length} jobs`;
+  const more = `${roughDuration(behindMs)} behind, ${isGrowing ? 'lag increasing' : 'catching up'}`;
+  const says =
+    others.length === 0 ? `No, ${name} is behind` : `No, ${behind.length} jobs are behind`;
   return {
     says,
     isBad: true,
@@ -161,7 +163,7 @@ function gotThrough({ jobs }: Facts): Says {
     const stage = view.stages.find(({ counts }) => (counts.dead ?? 0) > 0)?.name;
     const about = { job: view.job, tab: 'letters' } as const;
     return {
-      says: `All but ${humanCount(sum)}`,
+      says: `No, ${humanCount(sum)} failed`,
       isBad: true,
       more: `${view.name}: stage ${stage}`,
       about,
@@ -172,19 +174,24 @@ function gotThrough({ jobs }: Facts): Says {
     .flatMap(({ tasks }) => tasks)
     .find(({ counts }) => (counts.restarts ?? 0) > RESTARTS_MANY);
   if (loop !== undefined) {
-    const more = `its operator was started again ${humanCount(loop.counts.restarts)} times`;
-    return { says: `Not at ${loop.name}`, isBad: true, more, about: { job: loop.job, tab: 'log' } };
+    const more = `Its operator has restarted ${humanCount(loop.counts.restarts)} times`;
+    return {
+      says: `No, ${loop.name} keeps crashing`,
+      isBad: true,
+      more,
+      about: { job: loop.job, tab: 'log' },
+    };
   }
-  return { says: 'Yes', isBad: false, more: 'There are no dead letters', about: 'jobs' };
+  return { says: 'Yes', isBad: false, more: 'No dead letters', about: 'jobs' };
 }
 
 function safe({ cluster, diskFree }: Facts): Says {
   if (cluster === null) {
-    const free = diskFree === null ? '' : `; ${humanBytes(diskFree)} are free`;
+    const free = diskFree === null ? '' : `; ${humanBytes(diskFree)} free`;
     return {
-      says: 'Yes, while this disk lives',
+      says: 'Yes, on one disk',
       isBad: false,
-      more: `One copy, synced${free}`,
+      more: `No replication${free}`,
       about: 'jobs',
     };
   }
@@ -193,34 +200,34 @@ function safe({ cluster, diskFree }: Facts): Says {
   if (control.leader === null) return leaderlessFiles(cluster);
   const { health, points: all } = points;
   if (health.lost > 0) {
-    const more = 'Nobody who has them lives; start their nodes again';
+    const more = 'All of their replicas are down; restart the failed nodes';
     return {
-      says: `No, ${share(health.lost, all)} of the files are out of reach`,
+      says: `No, ${share(health.lost, all)} of files are unavailable`,
       isBad: true,
       more,
       about,
     };
   }
   if (members.length === 1) {
-    return { says: 'Yes, while this disk lives', isBad: false, more: 'One copy, synced', about };
+    return { says: 'Yes, on one disk', isBad: false, more: 'No replication', about };
   }
   const { copies, voters } = spareNodes(cluster);
   const spare = Math.min(copies, voters);
-  const votes = `${votersText(cluster)}; decisions need ${majorityOf(cluster)}`;
+  const votes = `${votersText(cluster)}; a quorum is ${majorityOf(cluster)}`;
   const more = voters < copies ? votes : copiesText(points);
-  if (spare <= 0) return { says: 'Yes, but no node may die', isBad: true, more, about };
-  const says = spare === 1 ? 'Yes, one more node may die' : `Yes, any ${spare} nodes may die`;
+  if (spare <= 0) return { says: 'Yes, but no node may fail', isBad: true, more, about };
+  const says = spare === 1 ? 'Yes, even if a node fails' : `Yes, even if ${spare} nodes fail`;
   return { says, isBad: false, more, about };
 }
 
 function copiesText({ health, copies, least = copies, points }: ClusterFacts['points']): string {
   if (health.short > 0) {
-    return `Copies are made anew: ${share(health.complete + health.moving, points)} are complete`;
+    return `Re-replicating: ${share(health.complete + health.moving, points)} complete`;
   }
-  if (copies === 1) return 'One copy of each file is wanted';
+  if (copies === 1) return 'Configured for one replica per file';
   return least < copies
-    ? `${least} copies of each file, as many as nodes live`
-    : `All ${copies} copies are there`;
+    ? `${least} ${least === 1 ? 'replica' : 'replicas'} per file, one on each live node`
+    : `All ${copies} replicas are available`;
 }
 
 /** How many nodes may die at once: files need a copy of each point, decisions a majority of the voters. */

@@ -35,23 +35,35 @@ export function refusalOf({ method, path, headers }: Asked, guard: Guard): Refus
   if (typeof host !== 'string' || !guard.hosts.has(hostName(host))) {
     return {
       status: 421,
-      problem: `${host ?? 'no name'} is not served here; use the printed link`,
+      problem: `the web UI is not served under the host name ${host ?? '(none)'}; open the link that rainstorm printed`,
     };
   }
   if (origin !== undefined && !isOwn(origin, host)) {
-    return { status: 403, problem: 'other sites may not ask this page; open its link' };
+    return {
+      status: 403,
+      problem: 'cross-origin requests are not allowed; open the link that rainstorm printed',
+    };
   }
   if (path === '/') return null;
   const token = path === '/metrics' ? guard.metricsToken : guard.token;
   if (token === null) {
-    return { status: 404, problem: 'metrics are served by each node; start it with --ui' };
+    return {
+      status: 404,
+      problem: 'this server has no metrics; start each node with --ui and scrape the nodes',
+    };
   }
   if (!isSame(authorization, `Bearer ${token}`)) {
-    return { status: 401, problem: 'the token is missing or wrong; open the printed link again' };
+    return {
+      status: 401,
+      problem: 'the access token is missing or invalid; open the full link that rainstorm printed',
+    };
   }
   const type = headers['content-type'];
   if (method === 'POST' && !/^application\/json\b/.test(String(type))) {
-    return { status: 415, problem: 'a change is asked for with JSON; send application/json' };
+    return {
+      status: 415,
+      problem: 'POST requests must be JSON; send Content-Type: application/json',
+    };
   }
   return null;
 }

@@ -44,7 +44,7 @@ export function jobCard(facts: JobFacts, at: number): JobCard {
 }
 
 function stateText({ state, submittedAt, startedAt, endedAt }: JobView, at: number): string {
-  if (state === 'running') return `runs for ${roughDuration(at - (startedAt ?? submittedAt))}`;
+  if (state === 'running') return `running for ${roughDuration(at - (startedAt ?? submittedAt))}`;
   return endedAt === null ? state : `${state} ${roughDuration(at - endedAt)} ago`;
 }
 
@@ -52,7 +52,7 @@ function warningOf({ state, reason }: JobView, backlog: Backlog, dead: number): 
   const texts: string[] = [];
   if (state === 'failed') texts.push(reason?.split('\n', 1)[0] ?? 'failed');
   else if (!isResting(state) && backlog.isBehind) {
-    const how = backlog.isGrowing ? 'and growing' : 'catching up';
+    const how = backlog.isGrowing ? 'lag increasing' : 'catching up';
     texts.push(`${roughDuration(backlog.behindMs)} behind, ${how}`);
   }
   if (dead > 0) texts.push(`${humanCount(dead)} dead ${dead === 1 ? 'letter' : 'letters'}`);
@@ -66,20 +66,24 @@ function liveTexts({ view, spec }: JobFacts, backlog: Backlog): string[] {
   const limit = describeLimit(view.stages);
   const isFollowed = spec?.sources.some(({ follow }) => follow) ?? false;
   const pace =
-    !isFollowed && source.wanted !== undefined ? `, paced at ${humanRate(source.wanted)}` : '';
+    !isFollowed && source.wanted !== undefined
+      ? `, rate-limited to ${humanRate(source.wanted)}`
+      : '';
   if (limit !== null) return [...leftTexts(backlog, ''), limit];
-  if (isFollowed) return backlog.isBehind ? [] : ['Keeps up'];
+  if (isFollowed) return backlog.isBehind ? [] : ['Keeping up with the source'];
   return leftTexts(backlog, pace);
 }
 
 function leftTexts({ leftMs }: Backlog, pace: string): string[] {
-  return leftMs === null ? [] : [`Done in about ${roughDuration(leftMs)}${pace}`];
+  return leftMs === null ? [] : [`About ${roughDuration(leftMs)} remaining${pace}`];
 }
 
 function endedTexts({ stages }: JobView): string[] {
   const [taken, given] = [stages.at(0)?.counts.in, stages.at(-1)?.counts.out];
   if (taken === undefined || given === undefined) return [];
-  return [`${humanCount(taken)} tuples in, ${humanCount(given)} out`];
+  return [
+    `${humanCount(taken)} ${taken === 1 ? 'record' : 'records'} in, ${humanCount(given)} out`,
+  ];
 }
 
 function sentences(texts: readonly string[]): string {
@@ -105,7 +109,7 @@ function flowOf(facts: JobFacts, backlog: Backlog, isLive: boolean): FlowPart[] 
   const rate = isLive && last.speed !== undefined ? outRate(last) : '';
   parts.push({ kind: 'pipe', rate, waiting: '', isFull: false });
   const name = spec?.sink.file ?? 'results';
-  const lines = [`${humanCount(out)} results`];
+  const lines = [`${humanCount(out)} ${out === 1 ? 'result' : 'results'}`];
   return [...parts, { kind: 'end', name: endName(name), lines, isBad: false }];
 }
 
@@ -133,8 +137,8 @@ function sourceEnd(source: StageView, { spec, backlog, isLive }: SourceFacts): F
   const isFollowed = spec?.sources.some(({ follow }) => follow) ?? false;
   const lines = isFollowed
     ? [
-        `${humanRate(source.wanted ?? 0)} new`,
-        unread === 0 ? 'all read' : `${shortCount(backlog.tuples)} wait`,
+        `${humanRate(source.wanted ?? 0)} arriving`,
+        unread === 0 ? 'caught up' : `${shortCount(backlog.tuples)} unread`,
       ]
     : [
         `${humanPercent(bytes, bytes + unread)} of ${humanBytes(bytes + unread)}`,
@@ -161,7 +165,7 @@ function pipe(
   return {
     kind: 'pipe',
     rate: isLive ? humanRate(speed) : '',
-    waiting: isWorth ? `${shortCount(waiting)} wait` : '',
+    waiting: isWorth ? `${shortCount(waiting)} queued` : '',
     isFull,
   };
 }
@@ -176,8 +180,8 @@ function cellOf(stage: StageView, isLimit: boolean, isLive: boolean): FlowPart {
     name,
     tasks: sharing ?? tasks,
     ...shares,
-    says: isLive ? cellText({ working, heldBack, syncing }) : `${shortCount(counts.in ?? 0)} taken`,
-    cost: cost === null || !isLive ? '' : `${costText(cost)} each`,
+    says: isLive ? cellText({ working, heldBack, syncing }) : `${shortCount(counts.in ?? 0)} in`,
+    cost: cost === null || !isLive ? '' : `${costText(cost)}/record`,
     dead: counts.dead ?? 0,
     isLimit,
   };
@@ -186,9 +190,9 @@ function cellOf(stage: StageView, isLimit: boolean, isLive: boolean): FlowPart {
 /** What it mostly does, beside waiting. */
 function cellText(shares: Record<'working' | 'heldBack' | 'syncing', number>): string {
   const { working, heldBack, syncing } = shares;
-  if (heldBack > 0.5) return `held back ${percent(heldBack)}%`;
-  if (syncing > 0.5) return `syncs ${percent(syncing)}%`;
-  return `works ${percent(working)}%`;
+  if (heldBack > 0.5) return `${percent(heldBack)}% backpressured`;
+  if (syncing > 0.5) return `${percent(syncing)}% disk sync`;
+  return `${percent(working)}% busy`;
 }
 
 function percent(share: number): number {

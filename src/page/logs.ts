@@ -98,7 +98,7 @@ export async function searchText(
     }
   } catch (error) {
     if (!isFault(error, 'PATTERN_UNUSABLE')) throw error;
-    problems.push('this text is too long to be searched');
+    problems.push('the search text is too long; shorten it');
   } finally {
     enough.abort();
   }

@@ -38,19 +38,19 @@ export async function metricsText({ service, cluster }: Answering): Promise<stri
     metrics.push(
       gauge(
         'rainstorm_members',
-        'Nodes as this one sees them.',
+        'Cluster members by status, as seen by this node.',
         statuses.map((status) => {
           return [{ status }, members.filter((member) => member.status === status).length];
         }),
       ),
       gauge(
         'rainstorm_points',
-        'Parts of the files by how their copies are.',
+        'HyDFS ring points (storage partitions) by replication health.',
         healths.map((name) => {
           return [{ health: name }, health[name]];
         }),
       ),
-      gauge('rainstorm_has_leader', 'Whether this node knows the one that leads.', [
+      gauge('rainstorm_has_leader', '1 if this node knows the current leader, otherwise 0.', [
         [{}, leader === null ? 0 : 1],
       ]),
     );
@@ -82,27 +82,39 @@ function workMetrics({ stages, unread }: NodeFigures): Metric[] {
     return names.map(([name, state]) => [{ job, stage, state }, totals[name] / 1000]);
   });
   return [
-    counter('rainstorm_tuples_in_total', 'Tuples taken whose effect is durable.', count('in')),
+    counter(
+      'rainstorm_tuples_in_total',
+      'Input records whose effects have been committed.',
+      count('in'),
+    ),
     counter(
       'rainstorm_tuples_out_total',
-      'Tuples given to the next stage or the results.',
+      'Records emitted to the next stage or to the sink.',
       count('out'),
     ),
-    counter('rainstorm_tuples_filtered_total', 'Tuples that gave no output.', count('filtered')),
+    counter(
+      'rainstorm_tuples_filtered_total',
+      'Input records that produced no output.',
+      count('filtered'),
+    ),
     counter(
       'rainstorm_dead_letters_total',
-      'Tuples that operators could not process.',
+      'Records that failed and were sent to the dead-letter queue.',
       count('dead'),
     ),
     counter(
       'rainstorm_operator_restarts_total',
-      'Operators that were started again.',
+      'Restarts of operator processes.',
       count('restarts'),
     ),
-    counter('rainstorm_stage_seconds_total', 'What tasks spent their time with.', seconds),
+    counter(
+      'rainstorm_stage_seconds_total',
+      'Task time by state: working (busy), held_back (backpressured), waiting (idle), syncing (disk).',
+      seconds,
+    ),
     gauge(
       'rainstorm_source_unread_bytes',
-      'Bytes of the sources that were not read yet.',
+      'Source backlog: bytes that have not been read yet.',
       unread.map(({ job, bytes }) => [{ job }, bytes]),
     ),
   ];
@@ -111,16 +123,20 @@ function workMetrics({ stages, unread }: NodeFigures): Metric[] {
 function processMetrics({ diskFreeBytes, cpuSeconds, memoryBytes }: NodeFigures): Metric[] {
   const build = { version: releaseVersion() };
   return [
-    gauge('rainstorm_disk_free_bytes', 'Free bytes where this node keeps its data.', [
+    gauge('rainstorm_disk_free_bytes', 'Free space on the disk that holds the data directory.', [
       [{}, diskFreeBytes],
     ]),
-    gauge('rainstorm_build_info', 'The release that runs.', [[build, 1]]),
-    counter('process_cpu_seconds_total', 'Processor time of the node without operators.', [
-      [{}, cpuSeconds],
-    ]),
-    gauge('process_resident_memory_bytes', 'Memory of the node without operators.', [
-      [{}, memoryBytes],
-    ]),
+    gauge('rainstorm_build_info', 'The running RainStorm version, as a label.', [[build, 1]]),
+    counter(
+      'process_cpu_seconds_total',
+      'CPU time of the node process, excluding operator processes.',
+      [[{}, cpuSeconds]],
+    ),
+    gauge(
+      'process_resident_memory_bytes',
+      'Resident memory of the node process, excluding operator processes.',
+      [[{}, memoryBytes]],
+    ),
   ];
 }
 

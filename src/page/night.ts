@@ -139,14 +139,14 @@ export function turnsOf(name: string, minutes: readonly MinuteLine[]): NightEven
     if (before.dead === 0 && line.dead > 0) {
       events.push({
         at,
-        text: `${name}: first dead letters, ${humanCount(line.dead)}`,
+        text: `${name}: first failed records (${humanCount(line.dead)})`,
         isBad: true,
       });
     }
     const arrived = line.bytes + line.unread - before.bytes - before.unread;
     const isBehind = arrived > line.bytes - before.bytes && line.unread > arrived * BEHIND_MINUTES;
     if (isBehind && !wasBehind)
-      events.push({ at, text: `${name} began to fall behind`, isBad: true });
+      events.push({ at, text: `${name} started falling behind`, isBad: true });
     wasBehind = isBehind || (wasBehind && line.unread > 0);
   });
   return events;
@@ -166,12 +166,12 @@ const told: Told = {
   },
   'stage-scaled': ([{ text }]) => ({ text: factsLeftOut(text), isBad: false }),
   'task-lost': (events, name) => ({
-    text: `${countOf(events, 'task')} of ${name} lost ${events.length === 1 ? 'its' : 'their'} node and went on`,
+    text: `${countOf(events, 'task')} of ${name} ${events.length === 1 ? 'was' : 'were'} rescheduled after a node was lost`,
     isBad: false,
   }),
   'task-failed': ([{ text }]) => ({ text: factsLeftOut(text), isBad: true }),
   'operator-restarted': (events, name) => ({
-    text: `${countOf(events, 'operator')} of ${name} ${events.length === 1 ? 'was' : 'were'} started again`,
+    text: `${countOf(events, 'operator')} of ${name} ${events.length === 1 ? 'was' : 'were'} restarted`,
     isBad: false,
   }),
 };
@@ -215,10 +215,10 @@ export function eventsTold(events: readonly JobEvent[], name: string): NightEven
 
 const happened: Readonly<Record<NodeEvent['kind'], string>> = {
   came: 'joined the cluster',
-  returned: 'was started again',
+  returned: 'restarted',
   left: 'left the cluster',
   died: 'died',
-  leads: 'leads',
+  leads: 'became the leader',
 };
 
 function nodeEvent({ at, kind, node }: NodeEvent): NightEvent {

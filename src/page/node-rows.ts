@@ -12,9 +12,9 @@ export function nodeRows({ members, control, goneSince }: ClusterFacts, at: numb
     const since = roughDuration(at - (goneSince.get(id) ?? at));
     if (status === 'dead') return `died ${since} ago`;
     if (status === 'left') return `left ${since} ago`;
-    if (status === 'suspect') return 'does not answer';
-    if (address === control.leader) return 'leads';
-    return voters.has(address) ? 'votes' : 'works';
+    if (status === 'suspect') return 'not responding';
+    if (address === control.leader) return 'leader';
+    return voters.has(address) ? 'voter' : 'worker';
   };
   const newest = new Map(members.toSorted(byLife).map((member) => [member.address, member]));
   const rows = [...newest.values()].map((member) => {
@@ -35,7 +35,7 @@ export function nodeRows({ members, control, goneSince }: ClusterFacts, at: numb
   const admitted = new Set([...control.nodes.map((id) => id.split('#')[0]), ...voters]);
   const forgotten = [...admitted].filter((address) => !newest.has(address));
   const gone = forgotten.map((address) => {
-    return { address, part: 'does not answer', isGone: true, tasks: '', cpu: '', diskFree: '' };
+    return { address, part: 'not responding', isGone: true, tasks: '', cpu: '', diskFree: '' };
   });
   return [...rows, ...gone].sort(byAddress);
 }

@@ -77,7 +77,7 @@ export async function openPage(options: PageOptions): Promise<OpenPage> {
     new Exchange({ request, response, guard, answers, html, policy })
       .answer()
       .catch((error: unknown) => {
-        options.log.debug('an answer of the page was not sent', { reason: reasonOf(error) });
+        options.log.debug('failed to send a web UI response', { reason: reasonOf(error) });
         response.destroy();
       });
   });
@@ -177,12 +177,12 @@ class Exchange {
     if (refusal !== null) return this.#refuse(refusal.status, refusal.problem);
     if (path === '/') {
       if (method !== 'GET' && method !== 'HEAD')
-        return this.#refuse(405, 'only GET is answered here');
+        return this.#refuse(405, 'this path accepts only GET and HEAD requests');
       const type = { 'Content-Type': 'text/html; charset=utf-8' };
       return this.#send(200, html, { ...type, 'Content-Security-Policy': policy });
     }
     const route = Object.hasOwn(routes, `${method} ${path}`) ? routes[`${method} ${path}`] : null;
-    if (route === null) return this.#refuse(404, `there is no ${method} ${path}`);
+    if (route === null) return this.#refuse(404, `no such endpoint: ${method} ${path}`);
     const gone = new AbortController();
     response.once('close', () => gone.abort()); // its connection may answer further requests
     let answered: object;
@@ -203,7 +203,7 @@ class Exchange {
     for await (const piece of this.#options.request) {
       length += piece.length;
       if (length > BODY_BYTES_MAX)
-        throw fault('PAGE_REQUEST_INVALID', { problem: 'it is too long' });
+        throw fault('PAGE_REQUEST_INVALID', { problem: 'the request body is too large' });
       pieces.push(piece);
     }
     try {

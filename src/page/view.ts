@@ -41,7 +41,7 @@ export interface JobCard {
   readonly job: string;
   readonly name: string;
   readonly isLive: boolean;
-  /** `runs for 14 h` */
+  /** `running for 14 h` */
   readonly state: string;
   /** What needs somebody; empty when nothing does. */
   readonly warning: string;
@@ -96,7 +96,7 @@ export interface TaskRow {
 
 export interface NodeRow {
   readonly address: string;
-  /** `leads`, `votes`, `died 40 s ago` */
+  /** `leader`, `voter`, `died 40 s ago` */
   readonly part: string;
   readonly isGone: boolean;
   readonly tasks: string;

@@ -122,7 +122,7 @@ export class Viewer {
       const told = await this.#jobs.ask(service, false);
       return { ...shared, ...told, jobsMissing: null, cluster: null };
     }
-    const reason = `no answer in ${NODE_LIMIT_MS} ms`;
+    const reason = `no response within ${NODE_LIMIT_MS} ms`;
     const late = (): Fault => fault('PEER_UNREACHABLE', { address: name, reason });
     const [told, about] = await Promise.all([
       this.#jobsOf(service),

@@ -13,10 +13,10 @@ export function majorityOf({ control }: Deciding): number {
   return Math.floor(control.voters.length / 2) + 1;
 }
 
-/** `1 of 3 voters lives` */
+/** `1 of 3 voters is up` */
 export function votersText(cluster: Deciding): string {
   const living = livingVoters(cluster);
-  return `${living} of ${cluster.control.voters.length} voters ${living === 1 ? 'lives' : 'live'}`;
+  return `${living} of ${cluster.control.voters.length} voters ${living === 1 ? 'is' : 'are'} up`;
 }
 
 /** Why no node leads. */
@@ -24,8 +24,8 @@ export function leaderlessText(cluster: Deciding): string {
   const voters = votersText(cluster);
   const needed = majorityOf(cluster);
   return livingVoters(cluster) < needed
-    ? `Nobody decides: ${voters}, ${needed} are needed`
-    : `${voters} and elect one`;
+    ? `No quorum: ${voters}, ${needed} are needed`
+    : `${voters}; electing a leader`;
 }
 
 /**
@@ -41,10 +41,10 @@ export function leaderlessFiles({ points, members }: ClusterFacts): Omit<Answer,
   const { least = 1 } = points;
   const sure = least - gone;
   if (sure > 0) {
-    const copies = sure === 1 ? 'One copy' : `${sure} copies`;
-    const more = `${copies} of each file at least; none is made anew before a node leads`;
-    return { says: 'Yes, but no node may die', isBad: true, more, about: 'nodes' };
+    const copies = sure === 1 ? 'one replica' : `${sure} replicas`;
+    const more = `Every file has at least ${copies}; re-replication needs a leader`;
+    return { says: 'Yes, but no node may fail', isBad: true, more, about: 'nodes' };
   }
-  const more = `${gone} of ${holders.length} nodes with files are dead, and some files have ${least} copies`;
-  return { says: 'Not known', isBad: true, more, about: 'nodes' };
+  const more = `${gone} of ${holders.length} storage nodes are down, and some files have only ${least} ${least === 1 ? 'replica' : 'replicas'}`;
+  return { says: 'Unknown', isBad: true, more, about: 'nodes' };
 }

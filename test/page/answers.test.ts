@@ -63,28 +63,32 @@ test('a job that keeps up gets four calm answers', (t) => {
     stage('clean', { in: 900, out: 900 }, { speed: 840, ...works(0.2) }),
   ];
   t.deepEqual(saysOf([job(stages)]), [
-    'Yes | parking runs for 14 min',
-    'Yes | What came was taken',
-    'Yes | There are no dead letters',
-    'Yes, while this disk lives | One copy, synced; 212.0 GiB are free',
+    'Yes | parking has been running for 14 min',
+    'Yes | All input so far is processed',
+    'Yes | No dead letters',
+    'Yes, on one disk | No replication; 212.0 GiB free',
   ]);
   const [{ says, warning }] = see([job(stages)]).jobs;
-  t.deepEqual([says, warning], ['Keeps up.', '']);
+  t.deepEqual([says, warning], ['Keeping up with the source.', '']);
   t.is(see([job(stages)]).alarm, '');
 });
 
 test('a job that falls behind is told with its limit and what it needs', (t) => {
   const view = see([job(late)]);
-  t.like(view.answers[1], { says: 'Not parking', isBad: true, more: '6 min behind, and growing' });
+  t.like(view.answers[1], {
+    says: 'No, parking is behind',
+    isBad: true,
+    more: '6 min behind, lag increasing',
+  });
   const [{ says, warning, flow }] = view.jobs;
-  t.is(warning, '6 min behind, and growing.');
-  t.is(says, 'match works all the time; 5 tasks would keep up, it has 4.');
+  t.is(warning, '6 min behind, lag increasing.');
+  t.is(says, 'match is the bottleneck; it needs 5 tasks to keep up and has 4.');
   t.deepEqual(
     flow.map((part) => ('name' in part ? part.name : part.isFull)),
     ['meters.csv', true, 'match', false, 'revenue', false, 'revenue.txt'],
   );
-  t.like(flow[2], { isLimit: true, working: 99, says: 'works 99%', cost: '1.3 ms each' });
-  t.is(view.alarm, 'Not parking');
+  t.like(flow[2], { isLimit: true, working: 99, says: '99% busy', cost: '1.3 ms/record' });
+  t.is(view.alarm, 'No, parking is behind');
 });
 
 test('a finite job says when it is done', (t) => {
@@ -95,12 +99,12 @@ test('a finite job says when it is done', (t) => {
       false,
     ),
   ]).jobs;
-  t.is(says, 'Done in about 8 min. match works all the time.');
+  t.is(says, 'About 8 min remaining. match is the bottleneck.');
 });
 
 test('dead letters and failed jobs are named', (t) => {
   const dead = [late[0], stage('clean', { in: 9, dead: 37 })];
-  t.is(saysOf([job(dead)])[2], '! All but 37 | parking: stage clean');
+  t.is(saysOf([job(dead)])[2], '! No, 37 failed | parking: stage clean');
   const mended = see([{ ...job(dead), retaken: 37 }]);
   t.is(mended.answers[2].says, 'Yes');
   t.like(mended.jobs[0].flow[2], { name: 'clean', dead: 0 });
@@ -147,16 +151,16 @@ test('a cluster says how many nodes may still die: files need copies, decisions 
   const safe = (...of: Parameters<typeof cluster>): string =>
     saysOf([], { cluster: cluster(...of) })[3];
   const five = ['alive', 'alive', 'alive', 'alive', 'alive'];
-  t.is(safe(five), 'Yes, any 2 nodes may die | All 3 copies are there');
+  t.is(safe(five), 'Yes, even if 2 nodes fail | All 3 replicas are available');
   const short = { least: 2, health: { lost: 0, short: 600, moving: 0, complete: 424 } };
   t.is(
     safe(five.with(3, 'dead'), short),
-    'Yes, one more node may die | Copies are made anew: 41% are complete',
+    'Yes, even if a node fails | Re-replicating: 41% complete',
   );
-  t.regex(safe(five.with(3, 'dead').with(4, 'dead')), /^! Yes, but no node may die/);
+  t.regex(safe(five.with(3, 'dead').with(4, 'dead')), /^! Yes, but no node may fail/);
   const lost = { health: { lost: 3, short: 0, moving: 0, complete: 1021 } };
-  t.regex(safe(five, lost), /^! No, 1% of the files are out of reach/);
-  t.regex(safe(['alive']), /^Yes, while this disk lives/);
+  t.regex(safe(five, lost), /^! No, 1% of files are unavailable/);
+  t.regex(safe(['alive']), /^Yes, on one disk/);
 });
 
 test('a dead node is told with its time, and the cluster lives on', (t) => {
@@ -165,7 +169,7 @@ test('a dead node is told with its time, and the cluster lives on', (t) => {
   t.like(see([], facts).nodes?.[3], { part: 'died 40 s ago', isGone: true });
   const { control, ...rest } = facts.cluster;
   const headless = { cluster: { ...rest, control: { ...control, leader: null } } };
-  t.regex(saysOf([], headless)[0], /^! No, no node leads/);
+  t.regex(saysOf([], headless)[0], /^! No, there is no leader/);
 });
 
 test('without a leader the page says who is missing, and what the jobs did last', (t) => {
@@ -178,21 +182,21 @@ test('without a leader the page says who is missing, and what the jobs did last'
   };
   const never = { cluster: leaderless, jobsMissing: { lastAt: null, reason: '' } };
   t.deepEqual(saysOf([], never), [
-    '! No, no node leads | Nobody decides: 1 of 3 voters lives, 2 are needed',
-    'Not known | Only a node that leads can tell',
-    'Not known | Only a node that leads can tell',
-    '! Yes, but no node may die | One copy of each file at least; none is made anew before a node leads',
+    '! No, there is no leader | No quorum: 1 of 3 voters is up, 2 are needed',
+    'Unknown | Job status comes from the leader',
+    'Unknown | Job status comes from the leader',
+    '! Yes, but no node may fail | Every file has at least one replica; re-replication needs a leader',
   ]);
   t.is(
     see([], never).jobsProblem,
-    'The jobs are not known: no node leads. Start dead nodes again until 2 voters live.',
+    'Job status is unavailable: the cluster has no leader. Restart failed nodes until 2 voters are up.',
   );
   const old = { ...never, jobsMissing: { lastAt: NOW - 3 * MINUTE, reason: '' } };
-  t.is(saysOf([job(late)], old)[1], 'Not known | 3 min ago: Not parking');
-  t.regex(see([job(late)], old).jobsProblem, /^The jobs are shown as they were 3 min ago: /);
+  t.is(saysOf([job(late)], old)[1], 'Unknown | 3 min ago: No, parking is behind');
+  t.regex(see([job(late)], old).jobsProblem, /^Showing job status from 3 min ago: /);
   const thin = { ...leaderless, points: { ...leaderless.points, least: 2 } };
   t.regex(
     saysOf([], { ...never, cluster: thin })[3],
-    /^! Not known \| 2 of 3 nodes with files are dead/,
+    /^! Unknown \| 2 of 3 storage nodes are down/,
   );
 });

@@ -90,12 +90,12 @@ testUnless(
     const args = ['ui', '--cluster', second.address];
     const { program, strange } = await openPage(t, page, args, place);
     await sees(page, 'Yes, on all 3 nodes');
-    await page.getByRole('button', { name: 'All but 3' }).click({ timeout });
+    await page.getByRole('button', { name: 'No, 3 failed' }).click({ timeout });
     await sees(page, "ValueError: could not convert string to float: '<img'");
     await sees(page, 'reading = float(line.split()[1])');
     await sees(page, BAD);
     const saved = page.waitForEvent('download', { timeout });
-    await page.getByRole('button', { name: 'Save the 3 inputs' }).click();
+    await page.getByRole('button', { name: 'Download 3 failed records' }).click();
     t.is(readFileSync(await (await saved).path(), 'utf8'), `${BAD}\n`.repeat(3));
 
     await page.keyboard.press('/');
@@ -117,7 +117,7 @@ testUnless(
     t.deepEqual(strange, []);
 
     await program.kill('SIGKILL');
-    await sees(page, /^No answer since /);
+    await sees(page, /^No response since /);
   },
 );
 
@@ -133,7 +133,7 @@ testUnless(whyNoBrowser(), 'the page of a run says how it has ended', async (t) 
   const page = await browser.newPage({ viewport: { width: 800, height: 900 } });
   const args = ['run', 'job.yaml', '--ui', '--quiet'];
   const { program, strange } = await openPage(t, page, args, { cwd, ...built });
-  await sees(page, 'Yes, while this disk lives');
+  await sees(page, 'Yes, on one disk');
   await sees(page, '9,997 results');
   t.is((await command(cwd, ['stop', 'sensors'])).code, 0);
   await sees(page, /the run has ended$/);

@@ -138,7 +138,7 @@ test('the settings for Prometheus have the token of the node, which stays the sa
   const scrape = () => command(cwd, ['metrics', 'scrape', '10.0.0.1:7080']);
   const early = await scrape();
   t.is(early.code, 2);
-  t.regex(early.stderr, /no page was ever served from .*--data.*--key-file/);
+  t.regex(early.stderr, /has no web UI token .*--data.*--key-file/);
   t.deepEqual([early.stdout, readdirSync(cwd)], ['', []]);
   mkdirSync(join(cwd, '.rainstorm'));
   await makeKeyFile(join(cwd, '.rainstorm', 'page.key')); // as whoever serves a page does

@@ -34,8 +34,8 @@ test('the minute in which a job fell behind is told once, and so are its first d
   t.deepEqual(
     late.map(({ at, text }) => [at / MINUTE, text]),
     [
-      [3, 'parking: first dead letters, 37'],
-      [3, 'parking began to fall behind'],
+      [3, 'parking: first failed records (37)'],
+      [3, 'parking started falling behind'],
     ],
   );
 });
@@ -54,8 +54,8 @@ test('what happened to many tasks within a minute is one line', (t) => {
     eventsTold(events, 'parking').map(({ text, isBad }) => `${isBad ? '! ' : ''}${text}`),
     [
       'parking was submitted',
-      '3 tasks of parking lost their node and went on',
-      'One task of parking lost its node and went on',
+      '3 tasks of parking were rescheduled after a node was lost',
+      'One task of parking was rescheduled after a node was lost',
       '! parking failed: no space',
     ],
   );

@@ -106,7 +106,7 @@ test.serial('a job is stopped only with --ui-actions, by POST, with its name', a
   t.is(refused.status, 403);
   t.regex(
     (await refused.json()).problem,
-    /run `rainstorm stop a1b2c3d4`, or start the page with --ui-actions/,
+    /run `rainstorm stop a1b2c3d4`, or restart the web UI with --ui-actions/,
   );
   const page = await serve(t, { mayStop: true });
   t.is((await ask(page, '/api/stop?job=a1b2c3d4&name=parking')).status, 404);
@@ -124,7 +124,7 @@ test.serial('what is asked wrongly is refused in a sentence', async (t) => {
   t.is((await ask(page, '/api/log?job=a&from=-1')).status, 400);
   t.is((await ask(page, '/constructor')).status, 404);
   t.is((await post('{')).status, 400);
-  t.regex((await (await post('x'.repeat(20_000))).json()).problem, /too long/);
+  t.regex((await (await post('x'.repeat(20_000))).json()).problem, /too large/);
 });
 
 test.serial(
@@ -137,10 +137,10 @@ test.serial(
     const page = await serve(t, { port });
     t.true(Number(new URL(page.link).port) > port);
     await t.throwsAsync(serve(t, { port, isPortFixed: true }), {
-      message: /cannot be served at 127\.0\.0\.1/,
+      message: /cannot serve the web UI on 127\.0\.0\.1/,
     });
     await t.throwsAsync(serve(t, { certificate: Buffer.from('no PEM') }), {
-      message: /--ui-cert cannot be used/,
+      message: /cannot use the --ui-cert file/,
     });
   },
 );

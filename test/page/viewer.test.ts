@@ -44,7 +44,7 @@ test('members are told while nobody tells the jobs, and late jobs come with the 
   };
   const viewer = new Viewer({ place, clock: hastyClock(), mayStop: false });
   const early = await viewer.view();
-  t.regex(early.jobsProblem, /^The jobs are not known: no node leads/);
+  t.regex(early.jobsProblem, /^Job status is unavailable: the cluster has no leader/);
   t.like(early.nodes?.[1], { address: '10.0.0.2:7070', part: 'died 1 min ago' });
   await viewer.view();
   t.is(asked, 1); // one question at a time, however long it takes

@@ -47,7 +47,7 @@ sink: { file: out.txt }
   t.teardown(() => node.close());
   const spec = parseJobFile(job, 'job.yaml', cwd);
   const { job: id } = await node.service.submit({ spec, overwrite: false, restart: false });
-  const limit = /^match works all the time; \d+ tasks would keep up, it has 1$/;
+  const limit = /^match is the bottleneck; it needs \d+ tasks to keep up and has 1$/;
   const isFound = async (): Promise<boolean> => {
     const { stages } = await node.service.job(id);
     const [isHeld, isBusy] = [stages[1].time?.heldBack ?? 0, stages[2].time?.working ?? 0];

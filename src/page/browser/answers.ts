@@ -11,7 +11,7 @@ interface AnswersProps {
 export function Answers({ answers, show }: AnswersProps): ComponentChild {
   return h(
     'section',
-    { class: 'answers', 'aria-label': 'How it is' },
+    { class: 'answers', 'aria-label': 'Health' },
     answers.map(({ question, says, isBad, more, about }) => {
       const go = (): void => {
         if (typeof about !== 'string') show(about.job, about.tab);

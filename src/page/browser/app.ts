@@ -38,7 +38,7 @@ export function App(): ComponentChild {
     document.title = alarm === '' ? 'RainStorm' : `${alarm} - RainStorm`;
   }, [alarm]);
   if (link.token === '' || isRefused) return h(Entrance, { isWrong: isRefused });
-  if (view === null) return h('p', { class: 'alone' }, problem || 'Asking for the jobs');
+  if (view === null) return h('p', { class: 'alone' }, problem || 'Loading jobs…');
   const shown = view.jobs.find(({ job }) => job === link.job) ?? view.jobs.at(0);
   const follow = (tuple: string): void => {
     if (shown !== undefined) show(shown.job, 'way', tuple);
@@ -46,7 +46,7 @@ export function App(): ComponentChild {
   return h(
     'div',
     { class: problem === '' ? '' : 'old' },
-    h('a', { class: 'skip', href: '#jobs', onClick: toJobs }, 'To the jobs'),
+    h('a', { class: 'skip', href: '#jobs', onClick: toJobs }, 'Skip to jobs'),
     h(Header, { api, view, problem, follow }),
     h(Answers, { answers: view.answers, show }),
     h(
@@ -58,7 +58,13 @@ export function App(): ComponentChild {
         view.jobsProblem === '' ? null : h('p', { class: 'none warn' }, view.jobsProblem),
         view.jobs.length === 0 && view.jobsProblem === '' ? h(NoJobs, {}) : null,
         view.jobs.map((card) => h(JobSection, { key: card.job, card, show })),
-        view.more === 0 ? null : h('p', { class: 'none soft' }, `${view.more} more have ended.`),
+        view.more === 0
+          ? null
+          : h(
+              'p',
+              { class: 'none soft' },
+              `${view.more} more finished ${view.more === 1 ? 'job is' : 'jobs are'} not shown.`,
+            ),
         shown === undefined
           ? null
           : h(Panel, {
@@ -89,8 +95,8 @@ function NoJobs(): ComponentChild {
   return h(
     'p',
     { class: 'none soft' },
-    'No jobs yet. ',
+    'No jobs yet. Start one with ',
     h('code', {}, 'rainstorm run JOB.yaml'),
-    ' starts one.',
+    '.',
   );
 }

@@ -17,11 +17,11 @@ export function Entrance({ isWrong }: { readonly isWrong: boolean }): ComponentC
       'p',
       {},
       isWrong
-        ? 'This link is not the one of this page: it was started again, or its end was cut off.'
-        : 'The end of the link is missing, which opens this page.',
-      ' Paste the whole link that ',
+        ? 'The access token in this link is not valid: the link is incomplete, or the web UI was restarted.'
+        : 'This link has no access token, which is the part after the #.',
+      ' Paste the full link that ',
       h('code', {}, 'rainstorm'),
-      ' has printed.',
+      ' printed.',
     ),
     h(
       'form',

@@ -37,7 +37,7 @@ function freshness({ at, from, isLast }: PageView, problem: string): ComponentCh
   const time = new Date(at).toLocaleTimeString();
   if (problem !== '') return [`${problem} since ${time}`];
   if (isLast) return [`${time}, the run has ended`];
-  return [time, h('span', { class: 'wide' }, `, from ${from}`)];
+  return [time, h('span', { class: 'wide' }, `, served by ${from}`)];
 }
 
 /** A source and a record, perhaps with the steps that say which of several tuples is meant. */
@@ -66,7 +66,7 @@ function Search({ api, setFound, follow }: SearchProps): ComponentChild {
     setFound(null);
     if (text === '') return;
     if (TUPLE.test(text)) return follow(text);
-    setFound('Searching the logs');
+    setFound('Searching the logs…');
     const found = api.get<FoundLog>('/api/search', { text });
     setFound(await found.catch((error: Error) => error.message));
   };
@@ -76,8 +76,8 @@ function Search({ api, setFound, follow }: SearchProps): ComponentChild {
     h('input', {
       ref: field,
       type: 'search',
-      'aria-label': 'Find a tuple or a log line',
-      placeholder: 'Find a tuple, as in.txt:17, or a log line',
+      'aria-label': 'Search for a record ID or log text',
+      placeholder: 'Record ID (in.txt:17) or log text',
     }),
   );
 }
@@ -88,11 +88,11 @@ function Found({ found, close }: { found: FoundLog | string; close: () => void }
   const { lines, isPart, problems } = found;
   const count =
     lines.length === 0
-      ? 'No line has this text.'
-      : `${lines.length} lines${isPart ? ', the first ones' : ''}`;
+      ? 'No matching log lines.'
+      : `${lines.length} matching ${lines.length === 1 ? 'line' : 'lines'}${isPart ? ' (more not shown)' : ''}`;
   return h(
     'section',
-    { class: 'found', 'aria-label': 'Found lines' },
+    { class: 'found', 'aria-label': 'Search results' },
     h('p', { class: 'soft' }, count, ' ', button),
     problems.map((problem) => h('p', { class: 'warn' }, problem)),
     h(

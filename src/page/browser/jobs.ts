@@ -41,7 +41,7 @@ function Part({ part, card, show }: JobProps & { readonly part: FlowPart }): Com
   if (part.kind === 'pipe') return h(Pipe, part);
   if (part.kind === 'end') return h(End, part);
   const { name, tasks, working, heldBack, says, cost, dead, isLimit } = part;
-  const deadText = dead > 0 ? `${dead.toLocaleString('en')} dead` : '';
+  const deadText = dead > 0 ? `${dead.toLocaleString('en')} failed` : '';
   return h(
     'button',
     {
@@ -57,7 +57,7 @@ function Part({ part, card, show }: JobProps & { readonly part: FlowPart }): Com
         h('b', { title: name }, name),
         h('span', { class: 'soft' }, ` ×${tasks}`),
       ),
-      h('span', { class: 'warn' }, isLimit ? 'limit' : ''),
+      h('span', { class: 'warn' }, isLimit ? 'slowest' : ''),
     ),
     h(
       'span',

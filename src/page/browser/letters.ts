@@ -10,7 +10,7 @@ interface LettersProps extends TabProps {
 
 /** Inputs that operators could not process, with what these wrote before they gave up. */
 export function LettersTab({ api, card, follow }: LettersProps): ComponentChild {
-  const [letters, setLetters] = useState<Letters | string>('Reading the dead letters');
+  const [letters, setLetters] = useState<Letters | string>('Loading the dead-letter queue…');
   const [chosen, setChosen] = useState(0);
   useEffect(() => {
     const read = api.get<Letters>('/api/letters', { job: card.job });
@@ -21,15 +21,16 @@ export function LettersTab({ api, card, follow }: LettersProps): ComponentChild 
   if (groups.length === 0) {
     const says =
       retaken === 0
-        ? 'No dead letters: every tuple got through.'
-        : `No dead letters are left: ${retaken.toLocaleString('en')} were taken in again.`;
+        ? 'The dead-letter queue is empty: no record has failed.'
+        : `The dead-letter queue is empty: ${retaken.toLocaleString('en')} failed ${retaken === 1 ? 'record was' : 'records were'} retried.`;
     return h('p', { class: 'none soft' }, says);
   }
   const group = groups[Math.min(chosen, groups.length - 1)];
   const save = async (): Promise<void> => {
     download(`${card.name}-dead-inputs.txt`, await api.text('/api/inputs', { job: card.job }));
   };
-  const count = card.dead === 1 ? 'the input' : `the ${card.dead.toLocaleString('en')} inputs`;
+  const count =
+    card.dead === 1 ? '1 failed record' : `${card.dead.toLocaleString('en')} failed records`;
   return h(
     'div',
     { class: 'letters' },
@@ -48,15 +49,15 @@ export function LettersTab({ api, card, follow }: LettersProps): ComponentChild 
           );
         }),
       ),
-      h('p', { class: 'none' }, h('button', { class: 'act', onClick: save }, `Save ${count}`)),
+      h('p', { class: 'none' }, h('button', { class: 'act', onClick: save }, `Download ${count}`)),
       h(
         'p',
         { class: 'soft' },
-        'After the script was mended, ',
+        'After fixing the script, run ',
         h('code', {}, `rainstorm dlq retry ${card.job.slice(0, 8)}`),
-        ' takes them in again.',
+        ' to reprocess them.',
       ),
-      isPart ? h('p', { class: 'soft' }, 'There are more; these are the newest.') : null,
+      isPart ? h('p', { class: 'soft' }, 'Only the most recent failures are shown.') : null,
     ),
     h(Letter, { group, follow }),
   );
@@ -78,7 +79,7 @@ function GroupButton({ group, isChosen, choose }: GroupProps): ComponentChild {
     h(
       'span',
       { class: 'soft' },
-      `${count} ${count === 1 ? 'tuple' : 'tuples'} in ${stage}${times}`,
+      `${count} ${count === 1 ? 'record' : 'records'} in ${stage}${times}`,
     ),
   );
 }
@@ -95,13 +96,13 @@ function Letter({
     h(
       'div',
       { class: 'soft' },
-      group.count === 1 ? 'Its input, ' : 'Its newest input, ',
+      group.count === 1 ? 'Failed record: ' : 'Latest failed record: ',
       result ?? h('button', { class: 'act', onClick: () => follow(id) }, id),
     ),
     h('pre', { tabIndex: 0 }, value),
     key === id ? null : h('div', { class: 'soft' }, 'Key ', h('code', {}, key)),
-    h('div', { class: 'soft' }, `What ${stage} wrote before it ${reason}`),
-    h('pre', { tabIndex: 0 }, trace.trimEnd() || 'nothing'),
+    h('div', { class: 'soft' }, `Error output of ${stage}, which ${reason}`),
+    h('pre', { tabIndex: 0 }, trace.trimEnd() || '(none)'),
   );
 }
 

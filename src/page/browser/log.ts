@@ -50,7 +50,7 @@ export function LogTab({ api, card }: TabProps): ComponentChild {
     h(
       'label',
       { class: 'soft' },
-      'Log of ',
+      'Show the log of ',
       h(
         'select',
         { value: chosen, onChange: choose },
@@ -60,6 +60,6 @@ export function LogTab({ api, card }: TabProps): ComponentChild {
         ),
       ),
     ),
-    h('pre', { ref: box, tabIndex: 0, 'aria-label': 'Log' }, text || 'Nothing yet'),
+    h('pre', { ref: box, tabIndex: 0, 'aria-label': 'Log' }, text || 'The log is empty.'),
   );
 }

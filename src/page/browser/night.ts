@@ -33,11 +33,11 @@ export function NightPart({ api }: { readonly api: Api }): ComponentChild {
   const jobs = night.jobs.filter(({ rates }) => rates.some((rate) => rate !== null));
   return h(
     'section',
-    { 'aria-label': 'What happened' },
-    h('h2', {}, `Since ${clock(from)}`),
+    { 'aria-label': 'Recent activity' },
+    h('h2', {}, `Activity since ${clock(from)}`),
     jobs.length === 0 ? null : h(Curves, { night: { ...night, jobs } }),
-    isPart ? h('p', { class: 'none soft' }, 'What the jobs did is not known.') : null,
-    events.length === 0 && !isPart ? h('p', { class: 'none soft' }, 'Nothing has happened.') : null,
+    isPart ? h('p', { class: 'none soft' }, 'Job history is unavailable.') : null,
+    events.length === 0 && !isPart ? h('p', { class: 'none soft' }, 'No events.') : null,
     h(
       'ol',
       { class: 'events' },
@@ -66,7 +66,7 @@ function Curves({ night }: { readonly night: Night }): ComponentChild {
   const foot = jobs.length * ROW;
   const placeOf = (at: number): number => ((at - from) / (to - from)) * WIDTH;
   const hours = [2, 5, 8].map((hour) => Math.ceil(from / HOUR_MS) * HOUR_MS + hour * HOUR_MS);
-  const label = `Tuples a second since ${clock(from)}: ${jobs.map(({ name }) => name).join(', ')}`;
+  const label = `Records per second since ${clock(from)}: ${jobs.map(({ name }) => name).join(', ')}`;
   return h(
     'svg',
     { class: 'curves', viewBox: `0 0 ${WIDTH} ${foot + 20}`, role: 'img', 'aria-label': label },
@@ -95,7 +95,7 @@ function Curve({ name, rates, base }: CurveProps): ComponentChild {
       ? ''
       : `M${(i * step).toFixed(1)} ${base}v${-height.toFixed(1)}h${step.toFixed(1)}V${base}z`;
   });
-  const top = `${Math.round(most).toLocaleString('en')}/s at most`;
+  const top = `peak ${Math.round(most).toLocaleString('en')}/s`;
   return h(
     'g',
     {},

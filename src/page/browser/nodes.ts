@@ -5,7 +5,7 @@ import { Table } from './table.ts';
 export function Nodes({ nodes }: { readonly nodes: readonly NodeRow[] }): ComponentChild {
   const columns = [
     { title: 'Node' },
-    { title: 'Part' },
+    { title: 'Role' },
     { title: 'Tasks', isNumber: true },
     { title: 'CPU', isNumber: true },
     { title: 'Disk free', isNumber: true, isSpare: true },

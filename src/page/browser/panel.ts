@@ -23,9 +23,9 @@ interface PanelProps extends TabProps {
 const tabs: Readonly<Record<Tab, string>> = {
   tasks: 'Tasks',
   letters: 'Dead letters',
-  way: 'A tuple’s way',
+  way: 'Trace',
   log: 'Log',
-  proof: 'Proof',
+  proof: 'Verify',
 };
 
 /** One job in detail. */
@@ -35,7 +35,7 @@ export function Panel({ api, card, tab, tuple, show, mayStop }: PanelProps): Com
   const follow = (id: string): void => show(card.job, 'way', id);
   return h(
     'section',
-    { id: 'panel', class: 'panel', tabIndex: -1, 'aria-label': `${card.name} in detail` },
+    { id: 'panel', class: 'panel', tabIndex: -1, 'aria-label': `Details of ${card.name}` },
     h(
       'div',
       { class: 'tabs' },
@@ -61,13 +61,13 @@ function TasksTab({
   const columns = [
     { title: 'Task' },
     { title: 'Node' },
-    { title: 'Process', isSpare: true },
+    { title: 'PID', isSpare: true },
     { title: 'State' },
     { title: 'Rate', isNumber: true },
-    { title: 'Works', isNumber: true },
-    { title: 'Starts', isNumber: true, isSpare: true },
-    { title: 'Taken', isNumber: true, isSpare: true },
-    { title: 'Dead', isNumber: true },
+    { title: 'Busy', isNumber: true },
+    { title: 'Attempt', isNumber: true, isSpare: true },
+    { title: 'Records in', isNumber: true, isSpare: true },
+    { title: 'Failed', isNumber: true },
   ];
   const rows = card.tasks.map((task) => {
     const { name, node, pids, state, rate, works, starts, taken, dead } = task;
@@ -83,7 +83,7 @@ function TasksTab({
 
 function HowToStop({ card }: TabProps): ComponentChild {
   const command = `rainstorm stop ${card.job.slice(0, 8)}`;
-  return h('p', { class: 'none soft' }, 'To end this job: ', h('code', {}, command));
+  return h('p', { class: 'none soft' }, 'To stop this job, run ', h('code', {}, command));
 }
 
 /** The name is typed, so that the right job ends. */
@@ -106,13 +106,13 @@ function Stop({ api, card }: TabProps): ComponentChild {
     h(
       'label',
       {},
-      'Type the name of the job to end it ',
+      'To stop this job, type its name: ',
       h('input', {
         value: name,
         onInput: (event: Event) => setName((event.target as HTMLInputElement).value),
       }),
     ),
-    h('button', { class: 'act', disabled: name !== card.name }, 'End it'),
+    h('button', { class: 'act', disabled: name !== card.name }, 'Stop job'),
     h('span', { role: 'status' }, says),
   );
 }
@@ -120,7 +120,7 @@ function Stop({ api, card }: TabProps): ComponentChild {
 function ProofTab({ api, card }: TabProps): ComponentChild {
   const [proof, setProof] = useState<Proof | string | null>(null);
   const prove = async (): Promise<void> => {
-    setProof('Reading the logs of the job');
+    setProof('Verifying the job’s logs…');
     const proved = api.post<Proof>('/api/verify', { job: card.job });
     setProof(await proved.catch((error: Error) => error.message));
   };
@@ -131,9 +131,9 @@ function ProofTab({ api, card }: TabProps): ComponentChild {
     h(
       'p',
       {},
-      'Reads all logs of the job again and proves or refutes that each tuple took effect once. ',
+      'Rereads all of the job’s logs to check that every record was processed exactly once. ',
     ),
-    h('button', { class: 'act', onClick: prove }, 'Prove it now'),
+    h('button', { class: 'act', onClick: prove }, 'Verify now'),
     h(
       'p',
       { role: 'status', class: isProof && !proof.isProved ? 'warn' : '' },
@@ -144,7 +144,7 @@ function ProofTab({ api, card }: TabProps): ComponentChild {
 }
 
 function Checks({ checks }: Proof): ComponentChild {
-  const columns = [{ title: 'Claim' }, { title: 'Outcome' }, { title: 'First counter-example' }];
+  const columns = [{ title: 'Check' }, { title: 'Result' }, { title: 'First violation' }];
   const rows = checks.map(({ claim, outcome, first }) => {
     return { key: claim, isBad: outcome === 'refuted', cells: [claim, outcome, first] };
   });

@@ -29,7 +29,7 @@ export function poll(api: Api, show: (change: (seen: Seen) => Seen) => void): ()
     clearTimeout(timer);
     if (isOver || document.hidden) return;
     old ||= window.setTimeout(() => {
-      show((seen) => ({ ...seen, problem: seen.problem || 'No answer' }));
+      show((seen) => ({ ...seen, problem: seen.problem || 'No response' }));
     }, OLD_MS);
     try {
       const view = await api.get<PageView>('/api/view');
@@ -39,7 +39,7 @@ export function poll(api: Api, show: (change: (seen: Seen) => Seen) => void): ()
       if (view.isLast) isOver = true;
     } catch (error) {
       const isRefused = error instanceof Refused && error.status === 401;
-      const problem = error instanceof Refused ? error.message : 'No answer';
+      const problem = error instanceof Refused ? error.message : 'No response';
       if (!isOver) show((seen) => ({ ...seen, problem, isRefused }));
       if (isRefused) isOver = true;
     }

@@ -17,7 +17,7 @@ export function WayTab({ api, card, tuple, follow }: WayProps): ComponentChild {
     setTyped(tuple);
     if (tuple === '') return setWay('');
     let isOver = false;
-    setWay('Reading the logs of the job');
+    setWay('Searching the job’s logs…');
     const read = api.get<readonly WayStep[]>('/api/trace', { job: card.job, tuple });
     void read
       .catch((error: Error) => error.message)
@@ -40,11 +40,11 @@ export function WayTab({ api, card, tuple, follow }: WayProps): ComponentChild {
       { class: 'ask', onSubmit: ask },
       h('input', {
         value: typed,
-        'aria-label': 'Id of a tuple',
-        placeholder: 'A source and a record, as in.txt:17',
+        'aria-label': 'Record ID',
+        placeholder: 'Record ID, such as in.txt:17',
         onInput: (event: Event) => setTyped((event.target as HTMLInputElement).value),
       }),
-      h('button', { class: 'act' }, 'Follow it'),
+      h('button', { class: 'act' }, 'Trace record'),
     ),
     typeof way === 'string'
       ? h('p', { class: 'soft', role: 'status' }, way)

@@ -9,34 +9,34 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: 'The job {{ $labels.job }} has not kept up with its source for 10 minutes'
-          description: '{{ $value | humanize1024 }}B wait. `rainstorm tasks` names the stage that it waits for.'
+          summary: 'Job {{ $labels.job }} has been lagging behind its source for 10 minutes'
+          description: 'The backlog is {{ $value | humanize1024 }}B. Run `rainstorm tasks` to find the bottleneck.'
       - alert: RainStormDeadLetters
         expr: sum by (job, stage) (increase(rainstorm_dead_letters_total[5m])) > 0
         labels: { severity: warning }
         annotations:
-          summary: 'Inputs of {{ $labels.job }} failed in the stage {{ $labels.stage }}'
-          description: 'See them with `rainstorm dlq ls {{ $labels.job }}`.'
+          summary: 'Records of job {{ $labels.job }} failed in stage {{ $labels.stage }}'
+          description: 'They are in the dead-letter queue. List them with `rainstorm dlq ls {{ $labels.job }}`.'
       - alert: RainStormCopiesMissing
         expr: max(sum by (instance) (rainstorm_points{health=~"short|lost"})) > 0
         for: 10m
         labels: { severity: critical }
         annotations:
-          summary: 'Files have lacked copies for 10 minutes'
+          summary: 'Files have been under-replicated for 10 minutes'
           description: >-
-            `rainstorm members` shows which nodes are dead; start them again or add others. Where fewer copies are
-            enough, start one node again with `--copies N`.
+            Run `rainstorm members` to find the dead nodes, then restart or replace them. If fewer replicas are
+            enough, restart one node with `--copies N`.
       - alert: RainStormNodeDead
         expr: max(rainstorm_members{status="dead"}) > 0
         for: 2m
         labels: { severity: warning }
         annotations:
-          summary: 'Nodes that have been dead for 2 minutes: {{ $value }}'
-          description: '`rainstorm members` names them until they have been dead for 10 minutes. Start them again.'
+          summary: '{{ $value }} node(s) have been down for 2 minutes'
+          description: 'Restart them. `rainstorm members` lists a dead node for 10 minutes.'
       - alert: RainStormNoLeader
         expr: max(rainstorm_has_leader) == 0
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: 'No node has led the cluster for a minute, so nothing is decided'
-          description: 'More than half of the voters must live: `rainstorm voters` names them. Start those that are dead.'
+          summary: 'The cluster has had no leader for a minute and cannot schedule or recover jobs'
+          description: 'A majority of the voters must be up. List them with `rainstorm voters` and restart the dead ones.'
