@@ -3,7 +3,7 @@ import test, { type ExecutionContext } from 'ava';
 import { checkCalls, checkEscapes } from './helpers/tidy/calls.ts';
 import { checkLinks } from './helpers/tidy/docs.ts';
 import { checkFaultCodes, checkFaultSentences } from './helpers/tidy/faults.ts';
-import { checkLayers } from './helpers/tidy/layers.ts';
+import { checkCycles, checkLayers } from './helpers/tidy/layers.ts';
 import {
   checkFileLength,
   checkFileNames,
@@ -55,6 +55,27 @@ test('an import of a higher layer, or past an index.ts, is noticed', (t) => {
     /worker may not import leader/,
     /src\/extra is not in the list/,
     /cli\/f\.ts:2: imports test\/t\.ts, which is not in src/,
+  );
+});
+
+test('an import cycle is detected, and two paths to one file are not a cycle', (t) => {
+  const files = [
+    sourceOf('src/job/entry.ts', "import { a } from './a.ts';"),
+    sourceOf('src/job/a.ts', "import { b } from './sub/b.ts';"),
+    sourceOf('src/job/sub/b.ts', "export { c } from '../c.ts';"),
+    sourceOf('src/job/c.ts', "import { x } from 'node:fs';\nimport { a } from './a.ts';"),
+    sourceOf('src/wire/d.ts', "const e = await import('./e.ts');"),
+    sourceOf('src/wire/e.ts', "import type { D } from './d.ts';"),
+    sourceOf('src/core/top.ts', "import './left.ts'; import './right.ts';"),
+    sourceOf('src/core/left.ts', "import './bottom.ts';"),
+    sourceOf('src/core/right.ts', "import './bottom.ts';"),
+    sourceOf('src/core/bottom.ts', "// import './top.ts';"),
+  ];
+  problemsOf(
+    t,
+    checkCycles(files),
+    /c\.ts:2: import cycle src\/job\/a\.ts -> src\/job\/sub\/b\.ts -> src\/job\/c\.ts -> src\/job\/a\.ts$/,
+    /e\.ts:1: import cycle src\/wire\/d\.ts -> src\/wire\/e\.ts -> src\/wire\/d\.ts$/,
   );
 });
 

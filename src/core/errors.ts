@@ -1,5 +1,6 @@
 /** Faults: errors with a code and one finished sentence for a person; the rows are in `fault-table.ts`. */
-import { type FaultDomain, faultTable } from './fault-table.ts';
+import type { FaultDomain } from './fault-row.ts';
+import { faultTable } from './fault-table.ts';
 
 export type FaultCode = keyof typeof faultTable;
 

@@ -1,5 +1,5 @@
 /** Rows of the table of faults that are about jobs of a cluster; see `fault-table.ts`. */
-import type { FaultRow } from './fault-table.ts';
+import type { FaultRow } from './fault-row.ts';
 
 export const clusterFaults = {
   SOURCE_NOT_STORED: {

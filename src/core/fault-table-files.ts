@@ -1,5 +1,5 @@
 /** Rows of the table of faults that are about a data directory or files of a cluster; see `fault-table.ts`. */
-import type { FaultRow } from './fault-table.ts';
+import type { FaultRow } from './fault-row.ts';
 
 export const fileFaults = {
   OPEN_FILES_EXHAUSTED: {

@@ -1,5 +1,5 @@
 /** Rows of the table of faults: what can go wrong with the machines that a cluster is put on. */
-import type { FaultRow } from './fault-table.ts';
+import type { FaultRow } from './fault-row.ts';
 
 export const provisionFaults = {
   HOSTS_UNREADABLE: {

@@ -1,5 +1,5 @@
 /** Rows of the table of faults that are about destinations and pipes; see `fault-table.ts`. */
-import type { FaultRow } from './fault-table.ts';
+import type { FaultRow } from './fault-row.ts';
 
 export const resultFaults = {
   RESULTS_WITHOUT_KEY: {

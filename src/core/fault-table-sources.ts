@@ -1,5 +1,5 @@
 /** Rows of the table of faults that are about the content of sources; see `fault-table.ts`. */
-import type { FaultRow } from './fault-table.ts';
+import type { FaultRow } from './fault-row.ts';
 
 export const sourceFaults = {
   SOURCE_DAMAGED: {

@@ -6,6 +6,7 @@
  * wrong), `environment` (disk, network, another process), `internal` (the program refused its own
  * state). Exit codes: 1 the job failed, 2 usage, 3 the cluster or data directory cannot be reached.
  */
+import type { FaultRow } from './fault-row.ts';
 import { clusterFaults } from './fault-table-cluster.ts';
 import { fileFaults } from './fault-table-files.ts';
 import { operatorFaults } from './fault-table-operators.ts';
@@ -14,15 +15,6 @@ import { provisionFaults } from './fault-table-provision.ts';
 import { resultFaults } from './fault-table-results.ts';
 import { sourceFaults } from './fault-table-sources.ts';
 import { stageFaults } from './fault-table-stages.ts';
-
-export type FaultDomain = 'user' | 'environment' | 'internal';
-
-/** A row; see the head of this file. */
-export interface FaultRow {
-  readonly domain: FaultDomain;
-  readonly exit: 1 | 2 | 3;
-  readonly says: string;
-}
 
 export const faultTable = {
   ...clusterFaults,

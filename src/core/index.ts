@@ -25,7 +25,8 @@ export {
   reasonOf,
 } from './errors.ts';
 export { failpoint, failpointDuring, failpointsArmed } from './failpoint.ts';
-export { type FaultDomain, faultTable } from './fault-table.ts';
+export type { FaultDomain } from './fault-row.ts';
+export { faultTable } from './fault-table.ts';
 export { leaveFirstProcess } from './first-process.ts';
 export {
   type FileLogOptions,

@@ -9,7 +9,6 @@
  * least of what they have reached waits for each that has nothing to read, and loses other records as late in each run.
  * When the job waits for the task, other processes do the steps for it (`operator/batch/helpers.ts`).
  */
-import type { DeadLetterLine } from './dead-letter.ts';
 import { NAME_MAX } from './job-schema.ts';
 import type { StageSpec } from './job-spec.ts';
 
@@ -41,7 +40,7 @@ export function writtenStage(stages: readonly Pick<StageSpec, 'times'>[], stage:
 }
 
 /** `letter` with the record that the user's function got, where its input was a line with times; pickled ones stay. */
-export function withoutTimes<T extends Pick<DeadLetterLine, 'stage' | 'key' | 'value'>>(
+export function withoutTimes<T extends Readonly<Record<'stage' | 'key' | 'value', string>>>(
   letter: T,
   stages: readonly Partial<Pick<StageSpec, 'name' | 'times'>>[],
 ): T {

@@ -5,8 +5,20 @@ import type { RoutedBlock } from './block-writer.ts';
 import type { Bytes } from './growable.ts';
 import { KeyFields, type TupleKey } from './key-fields.ts';
 import { LineKey } from './line-key.ts';
-import { partitioner } from './partitioner.ts';
-import type { SplitSourceArgs } from './split-source.ts';
+import { partitioner, type TupleRoutes } from './partitioner.ts';
+
+/** Which records one call numbers, and where they go. */
+export interface RouterArgs extends TupleRoutes {
+  readonly sourceIndex: number;
+  /** number of the file, where the source has many; lines are counted in each */
+  readonly file?: number;
+  /** `<file>:` */
+  readonly keyPrefix: Uint8Array;
+  /** number of the chunk's first line */
+  readonly firstLine: number;
+  /** lines to take at most */
+  readonly maxTuples: number;
+}
 
 /** What came of the records of one call. */
 export interface RoutedRecords {
@@ -33,7 +45,7 @@ export class RecordRouter {
   readonly #idHi: number | null;
   readonly #routes: readonly Route[];
 
-  constructor(args: SplitSourceArgs) {
+  constructor(args: RouterArgs) {
     const { file } = args;
     assert(args.sourceIndex < SOURCES_MAX, 'a source index fits its bits');
     const most = file === undefined ? LINES_MAX : FILE_LINES_MAX;

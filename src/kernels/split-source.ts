@@ -11,22 +11,12 @@
 import { LINE_BYTES_MAX, newlineFrom } from '../tuples/index.ts';
 import type { RoutedBlock } from './block-writer.ts';
 import { bytesOf } from './growable.ts';
-import type { TupleRoutes } from './partitioner.ts';
-import { RecordRouter } from './record-router.ts';
+import { RecordRouter, type RouterArgs } from './record-router.ts';
 
-export interface SplitSourceArgs extends TupleRoutes {
+export interface SplitSourceArgs extends RouterArgs {
   readonly chunk: Uint8Array;
   /** no bytes follow this chunk */
   readonly final: boolean;
-  readonly sourceIndex: number;
-  /** number of the file, where the source has many; lines are counted in each */
-  readonly file?: number;
-  /** `<file>:` */
-  readonly keyPrefix: Uint8Array;
-  /** number of the chunk's first line */
-  readonly firstLine: number;
-  /** lines to take at most */
-  readonly maxTuples: number;
 }
 
 export interface SplitSourceResult {

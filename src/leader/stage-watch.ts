@@ -7,15 +7,10 @@
  * 4. A new leader begins to look anew.
  */
 import { type AutoscaleSpec, isElastic, parseDuration, stageOf, tasksOf } from '../job/index.ts';
-import {
-  autoscale,
-  freshMemory,
-  type ScaleMemory,
-  type ScaleRule,
-  type StageLoad,
-} from './autoscale.ts';
+import { autoscale, freshMemory, type ScaleRule, type StageLoad } from './autoscale.ts';
 import type { JobTurn } from './job-turn.ts';
 import { inTasks, tasksIn } from './rescale.ts';
+import type { Look } from './stage-history.ts';
 import type { LeaderState } from './state.ts';
 
 /** Between two looks. */
@@ -23,20 +18,6 @@ export const LOOK_MS = 250;
 /** Looks that are remembered: three seconds. */
 const LOOKS = 12;
 const COOLDOWN_MS = 10_000;
-
-interface Look {
-  readonly at: number;
-  readonly rate: number;
-  /** For each task, the milliseconds in which its operator had something to do since the attempt began. */
-  readonly busy: readonly number[];
-}
-
-/** What the leader has seen of a stage. */
-export interface StageWatch {
-  /** Oldest first. */
-  readonly looks: readonly Look[];
-  readonly memory: ScaleMemory;
-}
 
 type Asked = Exclude<AutoscaleSpec, false>;
 

@@ -8,7 +8,7 @@ import type { Applied, Command, ControlState, Counts } from '../control/index.ts
 import type { Attempt, DeadLetterLine, JobPlan } from '../job/index.ts';
 import type { TaskReport, TaskRoutes, TaskSlots, TaskStart, TaskStop } from '../wire/index.ts';
 import { type Gauge, newGauge } from './gauge.ts';
-import type { StageWatch } from './stage-watch.ts';
+import type { StageWatch } from './stage-history.ts';
 
 /** What a node says of an attempt; `assigned` and `ordered` come before its first word. */
 export type AttemptPhase =

@@ -2,7 +2,7 @@
 
 import { type Claim, keyOf, type Status } from './claim.ts';
 import type { LoadClaim } from './load.ts';
-import type { ScheduledTimer } from './timer-queue.ts';
+import type { TimerHandle } from './timer-handle.ts';
 
 /** A member's status with what belongs to it. */
 export type Standing =
@@ -12,10 +12,10 @@ export type Standing =
       since: number;
       /** keys of the first-hand accusers that count, the first one first */
       readonly accusers: number[];
-      end: ScheduledTimer;
+      end: TimerHandle;
     }
-  | { readonly kind: 'dead'; readonly since: number; readonly forget: ScheduledTimer }
-  | { readonly kind: 'left'; readonly since: number; readonly forget: ScheduledTimer };
+  | { readonly kind: 'dead'; readonly since: number; readonly forget: TimerHandle }
+  | { readonly kind: 'left'; readonly since: number; readonly forget: TimerHandle };
 
 export class Member {
   readonly address: string;

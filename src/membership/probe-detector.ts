@@ -13,27 +13,10 @@
 import { unit } from '../core/index.ts';
 import type { ClaimProcessor } from './claim-processor.ts';
 import type { CoreContext } from './core-context.ts';
-import type { Member } from './member.ts';
 import type { Ack, Nack, Ping, PingRequest } from './messages/index.ts';
 import type { Sender } from './packet.ts';
+import type { Probe, Relay } from './probe.ts';
 import type { ScheduledTimer } from './timer-queue.ts';
-
-export interface Probe {
-  readonly seq: number;
-  readonly member: Member;
-  readonly factor: number;
-  asked: number;
-  nacks: number;
-  next: ScheduledTimer | null;
-}
-
-/** A probe on behalf of another member. */
-export interface Relay {
-  readonly seq: number;
-  readonly origin: string;
-  readonly originSeq: number;
-  nack: ScheduledTimer | null;
-}
 
 /** The share of the time that is left in which a nack is sent. */
 const NACK_SHARE = 0.8;

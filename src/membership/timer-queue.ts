@@ -2,7 +2,8 @@
  * What is to be done when: a heap of deadlines. A cancelled one stays in the heap until its time.
  */
 import type { Member } from './member.ts';
-import type { Probe, Relay } from './probe-detector.ts';
+import type { Probe, Relay } from './probe.ts';
+import type { TimerHandle } from './timer-handle.ts';
 
 export type TimerKind =
   | { readonly kind: 'probe-period' }
@@ -18,12 +19,10 @@ export type TimerKind =
   | { readonly kind: 'leave' };
 
 /** A timerKind and its time; `cancelled` ones are passed over. */
-export interface ScheduledTimer {
-  at: number;
+export interface ScheduledTimer extends TimerHandle {
   /** of two at the same time, the one made first */
   readonly order: number;
   readonly timerKind: TimerKind;
-  cancelled: boolean;
 }
 
 export class TimerQueue {

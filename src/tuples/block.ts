@@ -23,6 +23,7 @@
  *    read like any other.
  */
 import { assert, fault, unsetBytes } from '../core/index.ts';
+import type { Block, Fan } from './block-columns.ts';
 import { BlockReader } from './block-reader.ts';
 import { decodeTextBlock, TEXT_BLOCK_HEAD } from './text-block.ts';
 import { FAN_STEP_BYTES_MAX } from './tuple-id.ts';
@@ -40,24 +41,6 @@ const VERSION = 1;
 const FIELDS = 10;
 /** CBOR major type of byte strings. */
 const BSTR = 2;
-
-/** Fan-out paths of a block's tuples: varints in `bytes`, cut by cumulative `ends`. */
-export interface Fan {
-  readonly ends: Uint32Array;
-  readonly bytes: Uint8Array;
-}
-
-/** A columnar batch of tuples; see the head of the file. */
-export interface Block {
-  readonly count: number;
-  readonly idHi: Uint32Array;
-  readonly idLo: Uint32Array;
-  readonly fan: Fan | null;
-  readonly keyEnds: Uint32Array;
-  readonly valueEnds: Uint32Array;
-  readonly keys: Uint8Array;
-  readonly values: Uint8Array;
-}
 
 /** Payload bytes of a block: what BLOCK_BYTES limits and windows count. */
 export function payloadBytes(block: Block): number {

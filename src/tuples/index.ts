@@ -27,13 +27,12 @@ export {
   BLOCK_BYTES,
   BLOCK_TUPLES,
   BLOCK_TUPLES_MAX,
-  type Block,
   decodeBlock,
   encodeBlock,
-  type Fan,
   LINE_BYTES_MAX,
   payloadBytes,
 } from './block.ts';
+export type { Block, Fan } from './block-columns.ts';
 export { withDoubledRows } from './escaped-rows.ts';
 export { lastBlock } from './last-block.ts';
 export {

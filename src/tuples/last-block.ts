@@ -1,4 +1,5 @@
-import { type Block, encodeBlock } from './block.ts';
+import { encodeBlock } from './block.ts';
+import type { Block } from './block-columns.ts';
 import { FAN_STEP_BYTES_MAX, idOfEnd, writeFanStep } from './tuple-id.ts';
 
 /**

@@ -9,7 +9,7 @@
  * 3. A part of a block is a block of text again.
  */
 import { assert, fault, unsetBytes } from '../core/index.ts';
-import type { Block, Fan } from './block.ts';
+import type { Block, Fan } from './block-columns.ts';
 import { BlockReader } from './block-reader.ts';
 import { idHiOf, lineOf, numberOf, sourceOf } from './tuple-id.ts';
 

@@ -16,7 +16,7 @@
  *    32 bits, and n as its first fan-out step. A task has one last answer, so no other tuple has that id.
  */
 import { assert } from '../core/index.ts';
-import type { Block } from './block.ts';
+import type { Block } from './block-columns.ts';
 
 /** One more than the largest line number an id can carry. */
 export const LINES_MAX = 2 ** 48;

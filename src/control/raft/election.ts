@@ -11,37 +11,12 @@
  *    until that is decided: it may be the only one whose log can win.
  */
 import type { LogAppend, TimeoutNow, Vote, VoteRequest } from '../../wire/index.ts';
+import { follow } from './follow.ts';
 import { agree, votersOf } from './members.ts';
 import { newProgress } from './progress.ts';
-import { broadcast, sizeOf } from './replicate.ts';
-import { become, hardIsDurable, type Leading, losePatience, type RaftState } from './state.ts';
+import { broadcast, sizeOf } from './send-log.ts';
+import { become, hardIsDurable, losePatience, type RaftState } from './state.ts';
 import type { Turn } from './turn.ts';
-
-/** Leaves whatever role it has; `leader` is null when it is not known. */
-export function follow(t: Turn, term: number, leader: string | null): void {
-  const { state } = t;
-  if (state.role.kind === 'leader') abandon(t, state.role);
-  if (term > state.term) {
-    state.term = term;
-    state.vote = null;
-  }
-  if (state.leader !== leader || state.role.kind !== 'follower') losePatience(state);
-  if (state.leader !== leader) {
-    for (const id of state.forwarded.keys()) t.answer({ kind: 'lost', id });
-    state.forwarded.clear();
-  }
-  state.leader = leader;
-  become(state, { kind: 'follower' });
-}
-
-/** Reads that the leader that is no more has promised an answer. */
-function abandon(t: Turn, { reads, early }: Leading): void {
-  const { state } = t;
-  for (const { id, from } of [...reads, ...early]) {
-    if (from === state.id) t.answer({ kind: 'lost', id });
-    else t.send({ kind: 'read-index-reply', to: from, term: state.term, id, index: null });
-  }
-}
 
 /** The time has come to look for a new leader. */
 export function campaign(t: Turn, transfer = false): void {

@@ -11,7 +11,8 @@
 import type { LogPropose, LogProposeReply } from '../../wire/index.ts';
 import { ENTRY_BYTES_MAX } from './limits.ts';
 import { changed, encodeMembers, isVoter, memberOf, votersOf } from './members.ts';
-import { broadcast, followMembers, leading, sendTo } from './replicate.ts';
+import { followMembers } from './replicate.ts';
+import { broadcast, leading, sendTo } from './send-log.ts';
 import type { Turn } from './turn.ts';
 import type { Change, Members, Refused } from './types.ts';
 

@@ -9,7 +9,7 @@
  */
 import type { ReadIndex, ReadIndexReply } from '../../wire/index.ts';
 import { quorumOf, votersOf } from './members.ts';
-import { broadcast, leading } from './replicate.ts';
+import { broadcast, leading } from './send-log.ts';
 import type { PendingRead } from './state.ts';
 import type { Turn } from './turn.ts';
 

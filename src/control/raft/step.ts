@@ -13,20 +13,21 @@ import type { LogAppend, LogSnapshot } from '../../wire/index.ts';
 import {
   campaign,
   countOwnVote,
-  follow,
   heardLeader,
   onTimeoutNow,
   onVote,
   onVoteRequest,
   refuseVote,
 } from './election.ts';
+import { follow } from './follow.ts';
 import { isVoter, votersOf } from './members.ts';
 import { probe } from './progress.ts';
 import { change, onPropose, onProposeReply, propose, refuseProposal, transfer } from './propose.ts';
 import { onReadIndex, onReadIndexReply, read, refuseRead } from './reads.ts';
 import { onAppend, refuseAppend } from './receive.ts';
 import { onSnapshot } from './receive-snapshot.ts';
-import { advance, onAppendReply, sendTo, tickLeader } from './replicate.ts';
+import { advance, onAppendReply, tickLeader } from './replicate.ts';
+import { sendTo } from './send-log.ts';
 import { onSnapshotAck } from './send-snapshot.ts';
 import type { RaftState } from './state.ts';
 import { persisted, Turn } from './turn.ts';

@@ -21,24 +21,18 @@ import { assert, isFault } from '../../core/index.ts';
 import { type Payload, payloadOf } from '../../storage/index.ts';
 import { divide, piecesOf } from './bundle.ts';
 import type { ReplicaContext } from './context.ts';
-import type { GatheredCopies } from './gathered-copies.ts';
-import { BATCH_ENTRIES_MAX, METHODS, type Reply, replySchema, type Stamp } from './messages.ts';
+import type { GatheredCopies, ReplicaSession } from './gathered-copies.ts';
+import { BATCH_ENTRIES_MAX, METHODS, type Reply, replySchema } from './messages.ts';
 import type { PrimaryFile } from './primary-file.ts';
 import type { StoredFile } from './stored-files.ts';
 
 /** What a sender needs of its session. */
-export interface SenderSession {
-  readonly store: string;
-  /** Aborts when the session ends. */
-  readonly signal: AbortSignal;
+export interface SenderSession extends ReplicaSession {
   /** Copies that fill a store. */
   readonly copies: GatheredCopies;
-  stamp(): Stamp;
   /** False for a replica that is being filled (T4). */
   counts(): boolean;
   progress(file: PrimaryFile): void;
-  /** The replica does not answer, or cannot do what it is asked. */
-  failed(error: unknown): void;
   /** What is to be sent cannot be read here. */
   unreadable(file: PrimaryFile, error: unknown): void;
   refused(reply: Exclude<Reply, { kind: 'done' }>): void;

@@ -4,8 +4,14 @@
  * costs more than its bytes.
  */
 import type { ReplicaContext } from './context.ts';
-import type { SenderSession } from './file-sender.ts';
-import { copiesReplySchema, type FileCopy, METHODS, type Reply, replySchema } from './messages.ts';
+import {
+  copiesReplySchema,
+  type FileCopy,
+  METHODS,
+  type Reply,
+  replySchema,
+  type Stamp,
+} from './messages.ts';
 
 export interface SmallCopy {
   readonly copy: FileCopy;
@@ -17,17 +23,25 @@ interface Waiting extends SmallCopy {
   readonly answer: (reply: Reply | null) => void;
 }
 
-type Session = Pick<SenderSession, 'store' | 'signal' | 'stamp' | 'failed'>;
+/** A primary's session with one replica. */
+export interface ReplicaSession {
+  readonly store: string;
+  /** Aborts when the session ends. */
+  readonly signal: AbortSignal;
+  stamp(): Stamp;
+  /** The replica does not answer, or cannot do what it is asked. */
+  failed(error: unknown): void;
+}
 
 export class GatheredCopies {
   readonly #context: ReplicaContext;
-  readonly #session: Session;
+  readonly #session: ReplicaSession;
   /** Files that are being read: what is ready waits for them. */
   #reading = 0;
   #waiting: Waiting[] = [];
   #bytes = 0;
 
-  constructor(context: ReplicaContext, session: Session) {
+  constructor(context: ReplicaContext, session: ReplicaSession) {
     this.#context = context;
     this.#session = session;
   }

@@ -1,6 +1,5 @@
 import type { PointConfig } from '../../control/index.ts';
 import type { PrimaryFile } from './primary-file.ts';
-import type { PrimaryPoint } from './primary-point.ts';
 import type { ReplicaLink } from './replica-link.ts';
 
 /** What a point needs of the store that it is part of. */
@@ -15,6 +14,6 @@ export interface PointHost {
   complete(link: ReplicaLink): void;
   /** The joining stores of which that was said under this configuration: any may be a replica by now. */
   called(config: PointConfig): Iterable<string>;
-  /** A file of this store is damaged. */
-  damaged(point: PrimaryPoint, file: PrimaryFile, error: unknown): void;
+  /** A file of this point in this store is damaged. */
+  damaged(file: PrimaryFile, error: unknown): void;
 }

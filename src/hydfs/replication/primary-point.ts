@@ -222,7 +222,7 @@ export class PrimaryPoint implements LinkOwner {
   unreadable(file: PrimaryFile, error: unknown): void {
     const facts = { point: this.point, name: file.name, reason: reasonOf(error) };
     this.#context.log.error('a file cannot be read here for another replica', facts);
-    if (isDamage(error)) return this.#host.damaged(this, file, error);
+    if (isDamage(error)) return this.#host.damaged(file, error);
     if (isDiskFault(error)) {
       this.#context.replicaFailed(this.#context.store, this.point, this.version, error);
     }

@@ -25,6 +25,7 @@ import { type DamagedParams, METHODS } from './messages.ts';
 import { replicaMethods } from './methods.ts';
 import { defaultReplicaLimits, type ReplicasOptions } from './options.ts';
 import { Peers } from './peers.ts';
+import type { PointHost } from './point-host.ts';
 import type { PrimaryFile } from './primary-file.ts';
 import type { PrimaryFiles } from './primary-files.ts';
 import { PrimaryPoint } from './primary-point.ts';
@@ -100,15 +101,16 @@ export class Replicas {
     });
     this.#repair = new ReplicaRepair(this.#context);
     for (let point = 0; point < RING_POINTS; point++) {
-      const host = {
+      const host: PointHost = {
         promised: (asked: number) => this.#backup.versionOf(asked),
         survey: this.#surveys.want.bind(this.#surveys),
         sessionUsed: this.#surveys.used.bind(this.#surveys),
         complete: caughtUp.tell.bind(caughtUp),
         called: caughtUp.called.bind(caughtUp),
-        damaged: this.#damagedHere.bind(this),
+        damaged: (file, error) => this.#damagedHere(primary, file, error),
       };
-      this.#points.set(point, new PrimaryPoint(this.#context, host, point));
+      const primary = new PrimaryPoint(this.#context, host, point);
+      this.#points.set(point, primary);
     }
     this.#served = new ServedFiles({
       context: this.#context,

@@ -15,7 +15,6 @@ import { accessSync, constants, type Stats, statSync } from 'node:fs';
 import { basename, delimiter, dirname, isAbsolute, join, resolve } from 'node:path';
 import { fault, present } from '../../core/index.ts';
 import type { StageProtocol, StageType } from '../../job/index.ts';
-import type { Exit } from '../operator-process.ts';
 import { neededArgs, takesOnlyText, textEnvironment } from '../text/programs.ts';
 import type { OperatorCommand } from '../types.ts';
 import { execArgv } from './awk.ts';
@@ -117,7 +116,7 @@ const EMPTY =
 /** How a script that could not begin ended; names its Python when that may be the wrong one. */
 export function startedBy(
   command: OperatorCommand,
-  { code, how }: Pick<Exit, 'code' | 'how'>,
+  { code, how }: { readonly code: number | null; readonly how: string },
   said: string,
 ): string {
   const { argv, kind, shim } = command;

@@ -1,6 +1,6 @@
 import { type ComponentChild, h } from 'preact';
 import type { Answer } from '../view.ts';
-import type { Show } from './app.ts';
+import type { Show } from './link.ts';
 
 interface AnswersProps {
   readonly answers: readonly Answer[];

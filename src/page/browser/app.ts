@@ -1,18 +1,15 @@
 import { type ComponentChild, h } from 'preact';
 import { useCallback, useEffect, useMemo, useState } from 'preact/hooks';
-import type { Tab } from '../view.ts';
 import { Answers } from './answers.ts';
 import { Api } from './api.ts';
 import { Entrance } from './entrance.ts';
 import { Header } from './header.ts';
 import { JobSection } from './jobs.ts';
-import { type Link, readLink, writeLink } from './link.ts';
+import { type Link, readLink, type Show, writeLink } from './link.ts';
 import { NightPart } from './night.ts';
 import { Nodes } from './nodes.ts';
 import { Panel } from './panel.ts';
 import { nothingSeen, poll, type Seen } from './polling.ts';
-
-export type Show = (job: string, tab: Tab, tuple?: string) => void;
 
 export function App(): ComponentChild {
   const [link, setLink] = useState<Link>(() => readLink(location.hash));

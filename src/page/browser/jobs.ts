@@ -1,6 +1,6 @@
 import { type ComponentChild, h } from 'preact';
 import type { FlowPart, JobCard } from '../view.ts';
-import type { Show } from './app.ts';
+import type { Show } from './link.ts';
 
 interface JobProps {
   readonly card: JobCard;

@@ -1,7 +1,7 @@
 import { type ComponentChild, h } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import type { LetterGroup, Letters } from '../view.ts';
-import type { TabProps } from './panel.ts';
+import type { TabProps } from './tab-props.ts';
 
 interface LettersProps extends TabProps {
   /** Shows the way of a tuple. */

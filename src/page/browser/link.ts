@@ -9,6 +9,9 @@ export interface Link {
   readonly tuple: string;
 }
 
+/** Opens a tab of a job. */
+export type Show = (job: string, tab: Tab, tuple?: string) => void;
+
 const tabs: readonly Tab[] = ['tasks', 'letters', 'way', 'log', 'proof'];
 
 /** `TOKEN/JOB/TAB/TUPLE` */

@@ -1,7 +1,7 @@
 import { type ComponentChild, h } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
 import type { LogPart } from '../view.ts';
-import type { TabProps } from './panel.ts';
+import type { TabProps } from './tab-props.ts';
 
 const FOLLOW_MS = 2000;
 /** So much of a log that is followed for long is kept. */

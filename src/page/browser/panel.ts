@@ -1,17 +1,12 @@
 import { type ComponentChild, Fragment, h } from 'preact';
 import { useState } from 'preact/hooks';
-import type { JobCard, Proof, Tab } from '../view.ts';
-import type { Api } from './api.ts';
-import type { Show } from './app.ts';
+import type { Proof, Tab } from '../view.ts';
 import { LettersTab } from './letters.ts';
+import type { Show } from './link.ts';
 import { LogTab } from './log.ts';
+import type { TabProps } from './tab-props.ts';
 import { Table } from './table.ts';
 import { WayTab } from './way.ts';
-
-export interface TabProps {
-  readonly api: Api;
-  readonly card: JobCard;
-}
 
 interface PanelProps extends TabProps {
   readonly tab: Tab;

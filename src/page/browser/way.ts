@@ -1,7 +1,7 @@
 import { type ComponentChild, h } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import type { WayStep } from '../view.ts';
-import type { TabProps } from './panel.ts';
+import type { TabProps } from './tab-props.ts';
 
 interface WayProps extends TabProps {
   /** Its id; empty: it is asked for. */

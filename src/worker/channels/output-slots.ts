@@ -25,12 +25,12 @@ import {
   isElastic,
   type JobPlan,
   stageSpecOf,
+  type TaskRef,
   tasksOf,
 } from '../../job/index.ts';
 import type { TupleRoutes } from '../../kernels/index.ts';
 import { decodeSlots, encodeSlots } from '../../tuples/index.ts';
 import type { SlotVersions } from '../counts.ts';
-import type { TaskContext } from '../tasks/task-context.ts';
 import type { ChannelPort } from './output-port.ts';
 import { type DealtSlots, firstSlots, type SlotTables, tupleRoutes } from './tuple-routes.ts';
 
@@ -207,7 +207,13 @@ export class OutputSlots {
 }
 
 /** Whether keys of a stage behind the task can move while the job runs. */
-export function feedsElastic({ plan, attempt }: Pick<TaskContext, 'plan' | 'attempt'>): boolean {
+export function feedsElastic({
+  plan,
+  attempt,
+}: {
+  readonly plan: JobPlan;
+  readonly attempt: TaskRef;
+}): boolean {
   return consumersOf(plan, attempt.stage).some((stage) => isElastic(plan, stage));
 }
 

@@ -1,4 +1,4 @@
-/** Which folder may import which, and through what. */
+/** Which folder may import which, and through what; and that files form no import cycle. */
 import { posix } from 'node:path';
 import { matchesIn, type Source, stringAt, type Verdict } from './source.ts';
 
@@ -37,16 +37,44 @@ export function checkLayers(files: readonly Source[]): Verdict {
     const from = folderOf(source.path);
     if (layers[from] === undefined)
       problems.push(`${source.path}: src/${from} is not in the list of layers`);
-    for (const { match, place } of matchesIn(source, IMPORT)) {
-      const specifier = stringAt(source, match.index + match[0].length - 1);
-      if (!specifier.startsWith('.')) continue;
+    for (const { target, place } of importsOf(source)) {
       checked += 1;
-      const target = posix.normalize(posix.join(posix.dirname(source.path), specifier));
       const problem = problemOf(from, target);
       if (problem !== null) problems.push(`${place}: ${problem}`);
     }
   }
   return { checked, problems };
+}
+
+/**
+ * No file imports itself through other files. Type-only and dynamic imports count too: they cannot
+ * fail at load time, but neither file can be understood without the other.
+ */
+export function checkCycles(files: readonly Source[]): Verdict {
+  const imports = new Map(files.map((source) => [source.path, importsOf(source)]));
+  const problems: string[] = [];
+  const visited = new Set<string>();
+  const visit = (path: string, importers: readonly string[]): void => {
+    if (visited.has(path)) return;
+    visited.add(path);
+    const chain = [...importers, path];
+    for (const { target, place } of imports.get(path) ?? []) {
+      const start = chain.indexOf(target);
+      if (start < 0) visit(target, chain);
+      else problems.push(`${place}: import cycle ${[...chain.slice(start), target].join(' -> ')}`);
+    }
+  };
+  for (const { path } of files) visit(path, []);
+  return { checked: files.length, problems };
+}
+
+/** The relative imports and re-exports of a file, resolved to paths from the top of the project. */
+function importsOf(source: Source): { readonly target: string; readonly place: string }[] {
+  return matchesIn(source, IMPORT).flatMap(({ match, place }) => {
+    const specifier = stringAt(source, match.index + match[0].length - 1);
+    if (!specifier.startsWith('.')) return [];
+    return [{ target: posix.join(posix.dirname(source.path), specifier), place }];
+  });
 }
 
 function problemOf(from: string, target: string): string | null {

@@ -1,0 +1,8 @@
+import type { JobCard } from '../view.ts';
+import type { Api } from './api.ts';
+
+/** What every tab of the job panel receives. */
+export interface TabProps {
+  readonly api: Api;
+  readonly card: JobCard;
+}
