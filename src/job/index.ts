@@ -22,6 +22,13 @@ export {
 } from './dead-letter.ts';
 export { formatDuration, parseDuration } from './duration.ts';
 export {
+  missingFeatures,
+  supportedFeatures,
+  TASK_LOG_FEATURE,
+  usedFeatures,
+  withPythonApi,
+} from './features.ts';
+export {
   checkJob,
   formatJobFile,
   JOB_FILE_BYTES_MAX,
@@ -132,6 +139,7 @@ export {
   parsePositional,
 } from './positional.ts';
 export { POSITIONAL_FORM } from './positional-form.ts';
+export { FIRST_RELEASE_FEATURES, SECOND_RELEASE_FEATURES } from './released-features.ts';
 export {
   addToRanges,
   isRetried,

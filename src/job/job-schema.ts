@@ -400,6 +400,7 @@ export const jobSpecSchema = z.strictObject({
       .optional(),
   }),
   ...jobFields,
+  pythonApi: z.literal(2).optional(),
   retentionMs: z.number().int().min(0).max(RETENTION_MS_MAX).default(STORED.job.retentionMs),
   stages: stageList(
     {

@@ -205,6 +205,8 @@ export interface JobSpec {
   /** How long the logs of the ended job are kept. */
   readonly retentionMs: number;
   readonly autoscale: AutoscaleSpec;
+  /** The version of the Python package that its streams need, set on submission; absent: any. */
+  readonly pythonApi?: 2 | undefined;
 }
 
 /** A place to look for a stage's operator. */

@@ -1,0 +1,88 @@
+/**
+ * The features that a job uses and that a release supports. A task runs only on a node that
+ * supports every feature of its job.
+ *
+ * F1. Every field of the stored spec is a feature, named by its path (`sink.keep`), and so is every
+ *     value of an enum (`sink.keep=last`). They are derived from the schema, so a new field or value
+ *     needs no entry here. Make a new field optional or give it a default in `STORED`: then only the
+ *     jobs that set it need an upgraded node.
+ * F2. Anything else that an older node would get wrong, such as a new meaning of a free-form value,
+ *     needs a row in `BEHAVIOURS`.
+ * F3. Names are exchanged between releases and never change.
+ */
+import { z } from 'zod';
+import { jobSpecSchema } from './job-schema.ts';
+import { type JobSpec, storedSpec } from './job-spec.ts';
+
+/** Any task may have to continue a log that a node of data format 2 or later wrote. */
+export const TASK_LOG_FEATURE = 'task-log-format-2';
+
+/** Features that the schema does not show (F2), each with the jobs that use it. */
+const BEHAVIOURS: Readonly<Record<string, (spec: JobSpec) => boolean>> = {
+  [TASK_LOG_FEATURE]: () => true,
+};
+
+let supported: ReadonlySet<string> | null = null;
+
+/** Every feature of this release. */
+export function supportedFeatures(): ReadonlySet<string> {
+  supported ??= new Set([
+    ...schemaFeatures(z.toJSONSchema(jobSpecSchema, { io: 'input' }), ''),
+    ...Object.keys(BEHAVIOURS),
+  ]);
+  return supported;
+}
+
+/** The features that `spec` uses. */
+export function usedFeatures(spec: JobSpec): string[] {
+  const fields = valueFeatures(storedSpec(spec), '').filter((name) =>
+    supportedFeatures().has(name),
+  );
+  const behaviours = Object.keys(BEHAVIOURS).filter((name) => BEHAVIOURS[name](spec));
+  return [...new Set([...fields, ...behaviours])];
+}
+
+/** The features of `needed` that `offered` lacks, without the values and parts of a missing field. */
+export function missingFeatures(needed: Iterable<string>, offered: readonly string[]): string[] {
+  const missing = [...needed].filter((name) => !offered.includes(name));
+  const isPartOf = (name: string, field: string): boolean =>
+    name.startsWith(`${field}.`) || name.startsWith(`${field}=`);
+  return missing.filter((name) => !missing.some((field) => isPartOf(name, field)));
+}
+
+/**
+ * `spec` tied to the Python package of this release, if it has a stream. Each node runs the package
+ * that is embedded in its own executable, and releases differ in state, values and hashing.
+ */
+export function withPythonApi(spec: JobSpec): JobSpec {
+  const hasStream = spec.stages.some(({ protocol }) => protocol === 'batch');
+  return hasStream ? { ...spec, pythonApi: 2 } : spec;
+}
+
+function schemaFeatures(schema: z.core.JSONSchema._JSONSchema, path: string): string[] {
+  if (typeof schema === 'boolean') return [];
+  const values = schema.enum ?? (schema.const === undefined ? [] : [schema.const]);
+  const inner = [schema.anyOf, schema.oneOf, schema.allOf, schema.prefixItems, schema.items].flat();
+  return [
+    ...values.map((value) => `${path}=${value}`),
+    ...inner.flatMap((each) => (each === undefined ? [] : schemaFeatures(each, path))),
+    ...Object.entries(schema.properties ?? {}).flatMap(([key, field]) => [
+      fieldPath(path, key),
+      ...schemaFeatures(field, fieldPath(path, key)),
+    ]),
+  ];
+}
+
+function valueFeatures(value: unknown, path: string): string[] {
+  if (Array.isArray(value)) return value.flatMap((item) => valueFeatures(item, path));
+  if (typeof value !== 'object' || value === null) return [`${path}=${value}`];
+  return Object.entries(value).flatMap(([key, field]) =>
+    field === undefined
+      ? []
+      : [fieldPath(path, key), ...valueFeatures(field, fieldPath(path, key))],
+  );
+}
+
+function fieldPath(parent: string, key: string): string {
+  return parent === '' ? key : `${parent}.${key}`;
+}
