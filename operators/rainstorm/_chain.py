@@ -21,6 +21,7 @@ if TYPE_CHECKING:
     from typing import Any
 
     from ._dealt import Dealt
+    from ._decimal_check import DecimalCheck
     from ._folds import Failed, Setting
     from ._inlined import Inliner
     from ._pieces import Piece
@@ -149,6 +150,7 @@ class Chain:
         self.taken = 0  # records, until the loops are written anew
         self.inliner: Inliner | None = None
         self.piece: Piece | Dealt | None = None
+        self.decimals: DecimalCheck | None = None
         self.base = 0  # the first link that has records of the piece
         self.marks = 0  # lines that had no record
         self.has_clock = following is not None and not is_ordered
@@ -203,6 +205,8 @@ class Chain:
     def take(self, piece: Piece, limit: int | None = None) -> list[Any]:
         """The results of a piece of the input, or of the next `limit` records of it."""
         self.piece, self.base = piece, 0
+        if self.decimals:
+            self.decimals.watch(piece)
         left = length_hint(piece.cursor)
         size = left if limit is None else min(left, limit)
         self.inline(size)
@@ -309,6 +313,8 @@ class Chain:
         if self.inliner:
             error = self.inliner.as_called(error)
         index = None if is_made else self.index_of(place)
+        if self.decimals:
+            self.decimals.failed(error, record, self.piece, index)
         line = None if index is None or self.piece is None else self.piece.line_of(index)
         self.report(Failure(error, record, line, self.links[place].roles, place == 0 and not is_made, index))
 

@@ -146,8 +146,9 @@ class Dealt:
         self.inputs = inputs
         self.size = len(keys)
         self.cursor = iter(keys)
-        rows = map(partial(tuple.__new__, row_type(names)), records) if names else records
-        self.records = zip(self.cursor, times or repeat(0), rows)
+        self.origins = records
+        self.made: Callable[[Any], Any] = partial(map, partial(tuple.__new__, row_type(names))) if names else iter
+        self.records = zip(self.cursor, times or repeat(0), self.made(records))
         self.line_of: Callable[[int], int] = self.places.__getitem__
 
     def reach(self, limit: int) -> int:

@@ -15,6 +15,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
     from typing import Any
 
+    from ._decimal_check import DecimalCheck
     from ._table import Dialect, TableReader
 
     Read = Callable[[int], bytes]
@@ -57,6 +58,14 @@ class Format:
         """The same for other records, of whose columns nothing is known but maybe their names."""
         dialect = self.dialect and self.dialect.afresh(names)
         return Format(self.kind, self.encoding, self.skip, dialect)
+
+    def decimal_check(self) -> DecimalCheck | None:
+        """The check for a CSV source, unless `decimal=` declares the format of all its numbers."""
+        if self.dialect is None or isinstance(self.dialect.decimal, str):
+            return None
+        from ._decimal_check import DecimalCheck
+
+        return DecimalCheck(self.dialect.decimal)
 
     def reader(self, source: str) -> LineReader | TableReader:
         if self.dialect is None:

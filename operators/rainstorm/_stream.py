@@ -143,7 +143,9 @@ class Stream:
         from ._chain import Chain
         from ._folds import Setting
 
-        return Chain(self._steps, self._form.dialect is not None, failed, Setting(late))
+        chain = Chain(self._steps, self._form.dialect is not None, failed, Setting(late))
+        chain.decimals = self._form.decimal_check()
+        return chain
 
     def take_any_order(self) -> None:
         """Windows wait for the end of the input, unless something is said about late records."""

@@ -96,6 +96,7 @@ class Worker:
             steps, has_rows, self.hidden = [Transform(row_of_json), *steps], False, 1
         self.chain = Chain(steps, has_rows, self.take_failure, Setting(self.take_late, True, is_kept), following,
                            is_ordered, not times)
+        self.chain.decimals = stream.form().decimal_check()
         folds = [link for link in self.chain.links if isinstance(link, Fold)]
         self.journal = Journal(folds, self.is_timed) if is_kept else None
         self.deal = is_ordered

@@ -413,8 +413,8 @@ test.serial('a column that the table lacks is told before anything runs', async 
   place.write('float.py', place.text('typo.py').replace('n + 1', 'n + float(row.price)'));
   place.write('german.csv', 'contry;price\nDE;1.000\nDE;2.500,50\n');
   const german = await place.run(['run', 'float.py', 'german.csv']);
-  t.is(german.code, 2);
-  t.regex(german.stderr, /german\.csv has decimal commas in price \(2\.500,50\)/);
+  t.is(german.code, 1);
+  t.regex(german.stderr, /'2\.500,50' in column 'price' .* csv\(decimal=','\)/);
   place.write('empty.csv', '');
   t.is((await place.run(['run', 'typo.py', 'empty.csv'])).code, 0);
   const count = { name: 'count', type: 'aggregate', run: 'count_by_key', keyBy: 'country' };

@@ -106,12 +106,9 @@ class Running(unittest.TestCase):
             ended = subprocess.run([sys.executable, '-B', 'revenue.py'], cwd=self.path, stdin=file, capture_output=True, text=True)
         self.assertIn('\nbad.csv, line 2: ValueError', '\n' + ended.stderr.split('looking at DE\n')[1])
 
-    def test_a_decimal_comma_is_named_with_its_remedy(self):
-        for price, told in (
-                ('1.680,86', "decimal comma in price"),
-                ('a,5', "ValueError: could not convert string to float: 'a,5'\n")):
-            said = self.run_file('revenue.py', given=f'country;status;price\nDE;paid;{price}\n', code=1).stderr
-            self.assertIn(told, said)
+    def test_a_stray_decimal_comma_is_a_failed_record_with_a_hint(self):
+        said = self.run_file('revenue.py', given='country;status;price\nDE;paid;a,5\n', code=1).stderr
+        self.assertIn("ValueError: could not convert string to float: 'a,5'\n", said)
         self.write('late.csv', 'country;status;price\n' + 'DE;paid;1\n' * 20_000 + 'DE;paid;1.680,86\n')
         self.assertIn("'1.680,86' (with csv(decimal=',') it is '1680.86')\n", self.run_file('revenue.py', 'late.csv').stderr)
 

@@ -1,0 +1,164 @@
+"""Fails a run in which `float()` or `Decimal()` raises on a column that uses decimal commas.
+
+Of `1.234` and `2.500,50`, `float()` misreads the first and raises on the second. Treating the
+second as one bad record would leave a wrong total that looks plausible. The decision rests on the
+exception and on the data; the user's code is never inspected.
+"""
+
+from __future__ import annotations
+
+from ._encoding import Unreadable
+from ._rows import Row
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Sequence
+    from typing import Any
+
+    from ._dealt import Dealt
+    from ._pieces import Piece
+
+# Records at the start of the input that are kept as evidence, in addition to the current batch.
+SAMPLE_RECORDS = 2000
+FLOAT_ERROR = 'could not convert string to float: '
+
+
+class DecimalCommaError(Unreadable):
+    """A step converts a column with decimal commas as if it had decimal points."""
+
+
+class DecimalCheck:
+    """Watches the records of one CSV source and the exceptions that steps raise on them."""
+
+    def __init__(self, declared: Sequence[str] | None) -> None:
+        """`declared` lists the columns that `decimal=` already covers."""
+        self.declared = declared or ()
+        self.sample: list[Piece | Dealt] = []
+        self.sampled = 0
+        self.latest: Piece | Dealt | None = None
+        self.columns: dict[str, list[str]] | None = None
+        self.numeric: dict[str, bool] = {}
+        # A value that failed, by its column, while the data does not yet show the column's format.
+        self.suspects: dict[str, str] = {}
+        self.have_points: set[str] = set()
+
+    def watch(self, piece: Piece | Dealt) -> None:
+        """Notes the records that are processed next. They may confirm an earlier suspicion."""
+        if piece is self.latest:
+            return
+        self.latest, self.columns, self.numeric = piece, None, {}
+        if self.sampled < SAMPLE_RECORDS:
+            self.sample.append(piece)
+            self.sampled += piece.size
+        for column, value in list(self.suspects.items()):
+            self.judge(column, value, is_earlier=True)
+
+    def failed(self, error: Exception, record: object, piece: Piece | Dealt | None, index: int | None) -> None:
+        """Raises DecimalCommaError if a column with decimal commas explains `error`.
+
+        `record` is what the step received; it came from record `index` of `piece`, if that is known.
+        """
+        if isinstance(error, DecimalCommaError):
+            raise error
+        if piece is not None and index is not None:
+            self.watch(piece)
+            record = next(piece.made(iter(piece.origins[index:index + 1])), record)
+        for column, value in self.causes(error, record):
+            if column not in self.declared and column not in self.have_points:
+                self.judge(column, value, is_earlier=False)
+
+    def causes(self, error: Exception, record: object) -> list[tuple[str, str]]:
+        """The columns whose number with a comma can have raised `error`, and that number."""
+        is_float = isinstance(error, ValueError) and str(error).startswith(FLOAT_ERROR)
+        if not is_float and 'decimal.ConversionSyntax' not in repr(error.args):
+            return []
+        from ._decimals import COMMA_NUMBER
+
+        fields = dict(fields_of(record))
+        commas = [(name, text) for name, text in fields.items()
+                  if ',' in text and COMMA_NUMBER.fullmatch(text)]
+        if is_float:
+            from ast import literal_eval
+
+            # A function that only replaces the comma fails on 2.500.50 and misreads 1.234.
+            quoted = str(error).removeprefix(FLOAT_ERROR)
+            try:
+                failed = str(literal_eval(quoted)).strip()
+            except (SyntaxError, ValueError):
+                return []  # raised by other code, in the same words
+            return [(name, text) for name, text in commas
+                    if failed in (text, text.replace(',', '.'))]
+        # Decimal() does not report the value. Any other bad number in the record explains it too.
+        others = [name for name, text in fields.items() if not is_number(text)]
+        return [] if commas and any(map(self.is_numeric, others)) else commas
+
+    def is_numeric(self, column: str) -> bool:
+        if column not in self.numeric:
+            self.numeric[column] = any(map(is_number, self.column(column)))
+        return self.numeric[column]
+
+    def judge(self, column: str, value: str, is_earlier: bool) -> None:
+        """One value is a stray. Two values in the comma style, and fewer with points, are a format."""
+        from ._decimals import COMMA_NUMBER, is_point
+
+        texts = self.column(column)
+        numbers = [text for text in texts if COMMA_NUMBER.fullmatch(text)]
+        if is_earlier and value not in numbers:
+            numbers.append(value)
+        commas = sum(',' in text for text in numbers)
+        grouped = sum('.' in text and ',' not in text for text in numbers)
+        points = sum(map(is_point, texts))
+        if commas > points and commas + (0 if points else grouped) > 1:
+            raise DecimalCommaError(advice(column, value, numbers))
+        if points > commas:
+            self.have_points.add(column)
+            self.suspects.pop(column, None)
+        else:
+            self.suspects[column] = value
+
+    def column(self, name: str) -> list[str]:
+        """The values of a column in the sample and the current batch."""
+        if self.columns is None:
+            self.columns = {}
+            for piece in dict.fromkeys([*self.sample, self.latest]):
+                for record in piece.made(iter(piece.origins)) if piece else ():
+                    for field, text in fields_of(record):
+                        self.columns.setdefault(field, []).append(text)
+        return self.columns.get(name, [])
+
+
+def fields_of(record: Any) -> Iterator[tuple[str, str]]:
+    """The string fields of a record, which may still be the line that an upstream task sent."""
+    if isinstance(record, str):
+        record = decoded(record)
+    if isinstance(record, (Row, dict)):
+        for name, value in dict(record).items():
+            if isinstance(value, str):
+                yield name, value.strip()
+
+
+def decoded(line: str) -> Any:
+    """The record in a line of JSON, or in a line with event times (`_times.py`); otherwise None."""
+    from json import loads
+
+    try:
+        return loads(line if line.startswith('{') else line[line.index('{'):line.rindex('}') + 1])
+    except ValueError:
+        return None
+
+
+def is_number(text: str) -> bool:
+    from ._decimals import COMMA_NUMBER, POINT
+
+    return bool(COMMA_NUMBER.fullmatch(text) or POINT.fullmatch(text))
+
+
+def advice(column: str, value: str, numbers: Sequence[str]) -> str:
+    from ._decimals import SURE
+
+    failure = f'cannot convert {value!r} in column {column!r} to a number'
+    if any(map(SURE.search, numbers)):
+        return (f"{failure}: the column uses decimal commas; read it with csv(decimal=','), "
+                f'or csv(decimal=[{column!r}]) for this column only')
+    return (f"{failure}: the column's numbers contain commas; use csv(decimal=',') if they are "
+            "decimal commas, or .replace(',', '') if they separate thousands")

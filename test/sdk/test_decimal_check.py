@@ -1,0 +1,86 @@
+"""Decimal-comma mistakes are found from the data and from the exception that a conversion raises."""
+import io
+import unittest
+from decimal import Decimal
+from unittest import mock
+
+import rainstorm
+from rainstorm import _files
+from rainstorm._decimal_check import DecimalCommaError
+
+
+def run(convert, lines, piece_bytes=65536, **options):
+    """The results and the number of failed records."""
+    stream, failures = rainstorm.csv(**options), []
+    stream.transform(convert)
+    chain = stream.chain(failures.append, None)
+    file = io.BytesIO(''.join(f'{line}\n' for line in lines).encode())
+    with mock.patch.object(_files, 'PIECE_BYTES', piece_bytes), mock.patch('sys.stderr', io.StringIO()):
+        results = [value for piece in _files.pieces_of(file, 'in.csv', stream.form()) for value in chain.take(piece)]
+    return results, len(failures)
+
+
+def prices(*values):
+    return ['name;price', *(f'x;{value}' for value in values)]
+
+
+CONVERSIONS = {'float': lambda row: float(row.price), 'Decimal': lambda row: Decimal(row.price)}
+
+
+class DecimalCheck(unittest.TestCase):
+    def test_a_column_with_decimal_commas_fails_the_run(self):
+        late = ['7'] * 20_000 + ['1.234', '2.500,50']
+        for name, convert in CONVERSIONS.items():
+            for values in (['1.234', '2.500,50'], ['2.500,50', '7', '7', '7', '7', '1.234'], ['1,5', '3', '2,5'], late):
+                for size in (65536,) if values is late else (16, 65536):
+                    with self.subTest(name, values=values[-3:], size=size):
+                        with self.assertRaisesRegex(DecimalCommaError, r"column 'price' .* csv\(decimal=','\)"):
+                            run(convert, prices(*values), size)
+
+    def test_replacing_only_the_comma_is_the_same_mistake(self):
+        with self.assertRaisesRegex(DecimalCommaError, "'2.500,50' in column 'price'"):
+            run(lambda row: float(row.price.replace(',', '.')), prices('1.234', '2.500,50'))
+
+    def test_the_column_is_found_after_another_step_has_reshaped_the_record(self):
+        stream = rainstorm.csv()
+        stream.transform(lambda row: (row.name, row.price))
+        stream.transform(lambda pair: float(pair[1]))
+        with self.assertRaisesRegex(DecimalCommaError, "column 'price'"), mock.patch('sys.stderr', io.StringIO()):
+            stream.test(*prices('1.234', '2.500,50'))
+
+    def test_commas_that_may_separate_thousands_get_both_remedies(self):
+        with self.assertRaisesRegex(DecimalCommaError, r"csv\(decimal=','\) if .*replace\(',', ''\) if"):
+            run(CONVERSIONS['float'], prices('999', '1,234', '2,500'))
+
+    def test_stray_values_among_decimal_points_are_failed_records(self):
+        for name, convert in CONVERSIONS.items():
+            for size in (16, 65536):
+                with self.subTest(name, size=size):
+                    results, failed = run(convert, prices('3,5', '1.5', '1.234', '2.25', '4,5'), size)
+                    self.assertEqual((list(map(str, results)), failed), (['1.5', '1.234', '2.25'], 2))
+
+    def test_a_function_that_parses_commas_keeps_working(self):
+        def parse(row):
+            return Decimal(row.price.replace('.', '').replace(',', '.'))
+
+        self.assertEqual(run(parse, prices('1.234', '2.500,50', 'n/a', '1,5')),
+                         ([Decimal('1234'), Decimal('2500.50'), Decimal('1.5')], 1))
+
+    def test_commas_in_a_column_that_is_not_converted_do_no_harm(self):
+        lines = ['sizes,price', '"38,40",19', '"40,42",n/a', '"42,44",25']
+        for name, convert in CONVERSIONS.items():
+            with self.subTest(name):
+                self.assertEqual(run(convert, lines), ([19, 25], 1))
+
+    def test_a_declared_format_is_trusted(self):
+        self.assertEqual(run(CONVERSIONS['float'], prices('1.234', '2,5', '3,5'), decimal='.'), ([1.234], 2))
+        self.assertEqual(run(CONVERSIONS['float'], prices('1.234', '2,5'), decimal=','), ([1234, 2.5], 0))
+
+    def test_columns_that_the_option_does_not_list_are_still_checked(self):
+        with self.assertRaisesRegex(DecimalCommaError, "column 'units'"):
+            run(lambda row: float(row.price) * float(row.units), ['units;price', '1.200;3,50', '1,5;2'],
+                decimal=['price'])
+
+
+if __name__ == '__main__':
+    unittest.main()
