@@ -5,21 +5,21 @@ export const stageFaults = {
   STAGE_UNKNOWN: {
     domain: 'user',
     exit: 2,
-    says: 'job {job} has no stage {stage}; name one of {stages}',
+    says: 'job {job} has no stage {stage}; choose one of {stages}',
   },
   STAGE_KEEPS_STATE: {
     domain: 'user',
     exit: 2,
-    says: '{stage} is an aggregate, whose state stays with its tasks; give it more `tasks:` in the job file and run the job anew',
+    says: 'cannot scale {stage} while it runs, because the state of this aggregate cannot move between tasks; set the number of tasks before the job starts (`tasks:` in a job file, --tasks for a Python file) and run it with --restart',
   },
   STAGE_HAS_TIMES: {
     domain: 'user',
     exit: 2,
-    says: '{stage} stays one task, since windows need the times of all records in one order; name {behind}, which has the windows',
+    says: 'cannot scale {stage}, because a single task assigns the watermarks; run the command for {behind}, the stage that holds the windows',
   },
   STAGE_FULL: {
     domain: 'user',
     exit: 2,
-    says: '{stage} cannot change to {tasks} tasks while job {job} runs; say `tasksMax: {most}` for it in the job file and run the job anew',
+    says: 'cannot scale {stage} to {tasks} tasks while job {job} is running; set `tasksMax: {most}` for the stage in a job file and run it with --restart',
   },
 } as const satisfies Record<string, FaultRow>;

@@ -39,32 +39,32 @@ export const faultTable = {
   JOB_AT_WORK: {
     domain: 'user',
     exit: 3,
-    says: 'the job {name} ({job}) is running in another process; wait for its end, or stop it with `rainstorm stop {job}`',
+    says: 'the job {name} ({job}) is running in another process; wait for it to finish, or stop it with `rainstorm stop {job}`',
   },
   JOB_NAME_AT_WORK: {
     domain: 'user',
     exit: 3,
-    says: 'the job {name} ({job}) is running in another process; wait for its end, stop it with `rainstorm stop {job}`, or run this one beside it under another name with --name',
+    says: 'the job {name} ({job}) is running in another process; wait for it to finish, stop it with `rainstorm stop {job}`, or use --name to run a second job alongside it',
   },
   JOB_UNFINISHED: {
     domain: 'user',
     exit: 2,
-    says: 'a job named {name} ({job}) with other settings is unfinished; run its own command again to resume it, give it up and begin anew with --restart, or run this one under another name with --name',
+    says: 'an unfinished job named {name} ({job}) exists with different settings; run its original command to resume it, add --restart to discard it and start over, or use --name to run a separate job',
   },
   NODE_NOT_RUNNING: {
     domain: 'user',
     exit: 3,
-    says: 'no node runs on the data directory {dir}; start one with `rainstorm node`, or give its directory with --data',
+    says: 'no node is running in the data directory {dir}; start one with `rainstorm node`, or pass the directory of a running node with --data',
   },
   VOTER_UNKNOWN: {
     domain: 'user',
     exit: 2,
-    says: '{address} is not a voter; the voters are {voters}, give one of them',
+    says: '{address} is not a voter; choose one of {voters}',
   },
   NODE_NOT_CLOSED: {
     domain: 'environment',
     exit: 1,
-    says: 'the node did not close cleanly ({reason}); what it had acknowledged is safe, check the disk and start it again',
+    says: 'the node did not shut down cleanly ({reason}); acknowledged data is safe, so check the disk and restart the node',
   },
   // sources and tasks
   SOURCE_MISSING: {
@@ -75,22 +75,22 @@ export const faultTable = {
   SOURCE_NO_MATCH: {
     domain: 'user',
     exit: 2,
-    says: 'no file matches {source}; check the pattern, which is read from the folder of the job file',
+    says: 'no file matches {source}; check the spelling of the pattern and the folder that it starts from',
   },
   SOURCE_FOLDER_EMPTY: {
     domain: 'user',
     exit: 2,
-    says: 'the folder {source} has no files; put some there, or write {source}/** for those of the folders in it',
+    says: 'the folder {source} contains no files; add files to it, or use {source}/** to include its subfolders',
   },
   SOURCE_UNREADABLE: {
     domain: 'user',
     exit: 2,
-    says: 'the source {source} cannot be read ({reason}); give a readable regular file',
+    says: 'the source {source} cannot be read ({reason}); use a regular file that you have permission to read',
   },
   SOURCE_CHANGED: {
     domain: 'user',
     exit: 1,
-    says: 'the source {source} changed while the job was reading it: {how}; put the original back, with its modification time, and run the same command again, or begin anew with --restart',
+    says: 'the source {source} changed while the job was reading it: {how}; restore the original file and its modification time and run the same command again, or start over with --restart',
   },
   SOURCE_LINE_TOO_LONG: {
     domain: 'user',
@@ -100,44 +100,44 @@ export const faultTable = {
   TUPLE_HAS_NEWLINE: {
     domain: 'user',
     exit: 1,
-    says: 'the tuple {tuple} has a newline in its key or value, which the lines protocol of {task} cannot carry; rename the source',
+    says: 'the record {tuple} has a newline in its key or value, which the line protocol of {task} cannot carry; rename the source file if its name contains the newline',
   },
   CHANNEL_FORGOTTEN: {
     domain: 'environment',
     exit: 1,
-    says: 'the next task holds {consumed} of the {acked} tuples that it had acknowledged, so its log or the destination was removed; put it back, or run the job anew with --restart',
+    says: 'the downstream task has only {consumed} of the {acked} records that it acknowledged, so its log or the sink was deleted; restore it, or start over with --restart',
   },
   CHANNEL_DIVERGED: {
     domain: 'internal',
     exit: 1,
-    says: 'a channel has consumed up to tuple {consumed}, but its producer knows only {produced}: a log was lost or replaced; run the job anew with --restart, and report this',
+    says: 'a log was lost or replaced: a task has consumed {consumed} records, but the upstream task has produced only {produced}; start over with --restart, and report this as a bug',
   },
   TASK_BROKEN: {
     domain: 'internal',
     exit: 1,
-    says: 'the task {task} stopped on an internal error ({reason}); run the same command again to resume, and report this',
+    says: 'the task {task} failed with an internal error ({reason}); run the same command again to resume, and report this as a bug',
   },
   // usage and job files
   INTERRUPTED: {
     domain: 'user',
     exit: 1,
-    says: '{doing} was interrupted and left nothing behind; run the same command again',
+    says: '{doing} was interrupted and no partial file was kept; run the same command again',
   },
   USAGE: { domain: 'user', exit: 2, says: '{problem}; see `rainstorm --help`' },
   JOB_FILE_INVALID: {
     domain: 'user',
     exit: 2,
-    says: 'correct the job file {path} and run it again: {problems}',
+    says: 'the job file {path} is invalid: {problems}',
   },
   JOB_SPEC_INVALID: {
     domain: 'internal',
     exit: 1,
-    says: 'a stored job description cannot be read ({problems}); it was written by another version, run the job again under another destination',
+    says: 'cannot read a stored job specification ({problems}), probably because another version of RainStorm wrote it; use that version, or run the job again with a different sink',
   },
   ARGUMENTS_INVALID: {
     domain: 'user',
     exit: 2,
-    says: '{problems}\nthe form is: rainstorm {form}',
+    says: '{problems}\nusage: rainstorm {form}',
   },
   LOCATION_INVALID: {
     domain: 'user',
@@ -148,88 +148,88 @@ export const faultTable = {
   DISK_FULL: {
     domain: 'environment',
     exit: 1,
-    says: 'no space left while writing {path}; free some space and run the same command again, nothing acknowledged is lost',
+    says: 'no space left while writing {path}; free some disk space and run the same command again (no acknowledged data was lost)',
   },
   DISK_FAILED: {
     domain: 'environment',
     exit: 1,
-    says: 'the disk failed while {doing} {path} ({reason}); this copy is not trusted any more, check the disk and run the same command again',
+    says: 'disk error while {doing} {path} ({reason}), so this copy may be incomplete; check the disk and run the same command again',
   },
   // network
   ADDRESS_INVALID: {
     domain: 'user',
     exit: 2,
-    says: "the address '{address}' cannot be used: {reason}; write host:port or unix:/path",
+    says: "the address '{address}' cannot be used: {reason}; use host:port or unix:/path",
   },
   PORT_IN_USE: {
     domain: 'user',
     exit: 3,
-    says: 'the address {address} is in use by another process; stop that process or give another port',
+    says: 'the address {address} is in use by another process; stop that process or choose another port',
   },
   LISTEN_FAILED: {
     domain: 'environment',
     exit: 3,
-    says: 'cannot listen on {address} ({reason}); give an address of this machine that this user may use',
+    says: 'cannot listen on {address} ({reason}); choose a local address and port that you are allowed to bind',
   },
   KEY_REQUIRED: {
     domain: 'user',
     exit: 2,
-    says: 'refusing to listen on {address}, which other machines can reach, without a cluster key; give --key-file or a loopback address',
+    says: 'refusing to listen on {address} without a cluster key, because other machines can reach it; pass --key-file or use a loopback address',
   },
   KEY_FILE_UNREADABLE: {
     domain: 'user',
     exit: 2,
-    says: 'the key file {path} cannot be read ({reason}); check the path, or make a key with `rainstorm keygen {path}`',
+    says: 'the key file {path} cannot be read ({reason}); check the path, or create a key with `rainstorm keygen {path}`',
   },
   KEY_FILE_EXPOSED: {
     domain: 'user',
     exit: 2,
-    says: 'the key file {path} is not private ({reason}); let only the user who runs this read it: `chown {user} {path}; chmod 600 {path}`',
+    says: 'the key file {path} is not private ({reason}); restrict it to the current user with `chown {user} {path}; chmod 600 {path}`',
   },
   KEY_FILE_INVALID: {
     domain: 'user',
     exit: 2,
-    says: 'the key file {path} holds no cluster key ({reason}); write one or two keys of 64 hexadecimal digits, each on a line of its own, as `rainstorm keygen` does',
+    says: 'the key file {path} does not contain a valid cluster key ({reason}); write one or two keys of 64 hexadecimal digits, one per line, or create the file with `rainstorm keygen`',
   },
   KEY_FILE_EXISTS: {
     domain: 'user',
     exit: 2,
-    says: 'the key file {path} exists already and a key is never replaced; give another path',
+    says: 'the key file {path} already exists, and keys are never overwritten; choose another path',
   },
   KEY_FILE_UNWRITABLE: {
     domain: 'user',
     exit: 2,
-    says: 'the key file {path} cannot be written ({reason}); give a path in a folder that you can write to',
+    says: 'the key file {path} cannot be written ({reason}); choose a path in a writable folder',
   },
   KEY_WRONG: {
     domain: 'user',
     exit: 3,
-    says: 'wrong key: {address} belongs to a cluster that does not know the key {key}; give the --key-file of that cluster',
+    says: "wrong key: the cluster at {address} does not accept the key {key}; pass that cluster's key with --key-file",
   },
   PEER_FOREIGN: {
     domain: 'environment',
     exit: 3,
-    says: 'what answers at {address} is not a RainStorm node like this one ({reason}); check the address, and that both have a --key-file or neither',
+    says: 'the server at {address} is not a compatible RainStorm node ({reason}); check the address, and that either both sides or neither side uses --key-file',
   },
   PEER_UNREACHABLE: {
     domain: 'environment',
     exit: 3,
-    says: 'cannot reach {address} ({reason}); check that a node runs there and that the network lets it answer',
+    says: 'cannot reach {address} ({reason}); check that a node is running there and that no firewall blocks it',
   },
   PEER_LOST: {
     domain: 'environment',
     exit: 3,
-    says: 'the connection to {peer} broke ({reason}); check that the node still runs',
+    says: 'lost the connection to {peer} ({reason}); check that the node is still running',
   },
   PEER_SILENT: {
     domain: 'environment',
     exit: 3,
-    says: '{peer} has not answered for {seconds} s and is taken for dead; check that the node runs and is not stopped or overloaded',
+    says: '{peer} has not responded for {seconds} s and is considered dead; check that the node is running and is not paused or overloaded',
   },
   PEER_SLOW: {
     domain: 'environment',
     exit: 3,
-    says: '{peer} has left {bytes} bytes unread and its connection was closed; check that the node is not overloaded',
+    says: 'closed the connection to {peer} because it fell {bytes} bytes behind in reading; check whether the node is overloaded',
   },
   PEER_CLOSED: {
     domain: 'environment',
@@ -239,47 +239,47 @@ export const faultTable = {
   PROTOCOL_VERSION: {
     domain: 'environment',
     exit: 3,
-    says: '{peer} speaks the protocol versions {theirs} and {node} speaks {ours}; run the same release of rainstorm on both',
+    says: 'incompatible protocol versions: {peer} supports {theirs} and {node} supports {ours}; run the same RainStorm release on both',
   },
   WIRE_INVALID: {
     domain: 'internal',
     exit: 3,
-    says: 'a message breaks the protocol: {problem}; run the same release of rainstorm on every node',
+    says: 'received an invalid protocol message: {problem}; run the same RainStorm release on every node',
   },
   REQUEST_UNKNOWN: {
     domain: 'internal',
     exit: 3,
-    says: 'there is no request named {method} here; run the same release of rainstorm on every node',
+    says: 'this node does not support the request {method}; run the same RainStorm release on every node',
   },
   REQUEST_INVALID: {
     domain: 'internal',
     exit: 2,
-    says: 'the request {method} is not valid ({problem}); correct it or run the same release of rainstorm on every node',
+    says: 'the request {method} is not valid ({problem}); correct it, or run the same RainStorm release on every node',
   },
   REQUESTS_TOO_MANY: {
     domain: 'environment',
     exit: 3,
-    says: '{peer} has {count} unanswered requests, which is the limit; try again later',
+    says: '{peer} has reached the limit of {count} pending requests; try again later',
   },
   ADDRESS_OF_NOBODY: {
     domain: 'user',
     exit: 2,
-    says: 'others cannot reach this node at {address}; give --advertise HOST:PORT with the address that they use',
+    says: 'other nodes cannot reach this node at {address}; pass --advertise HOST:PORT with an address that they can reach',
   },
   SEEDS_SILENT: {
     domain: 'environment',
     exit: 3,
-    says: 'no seed ({seeds}) has answered yet (requests to join: {tries}); check that a node runs there with the same key and that the network lets datagrams through, asking goes on',
+    says: 'no seed node ({seeds}) has responded yet (join attempts: {tries}, still retrying); check that a node is running there with the same key and that no firewall blocks UDP',
   },
   DATAGRAM_KEY_UNKNOWN: {
     domain: 'environment',
     exit: 3,
-    says: 'datagrams from {address} are not sealed with the key of this cluster and are dropped; give that node the same --key-file',
+    says: "dropping UDP packets from {address} because they do not use this cluster's key; start that node with the same --key-file",
   },
   CLOCK_DIFFERS: {
     domain: 'environment',
     exit: 3,
-    says: 'the clock of {address} and the one here are {seconds} s apart, too much for nodes of one cluster; set both clocks right',
+    says: "the clock of {address} differs from this node's by {seconds} s, which is too much for one cluster; set both clocks correctly, for example with NTP",
   },
   REMOTE_FAILED: {
     domain: 'environment',
@@ -289,12 +289,12 @@ export const faultTable = {
   LOG_CORRUPT: {
     domain: 'environment',
     exit: 1,
-    says: 'the log {path} is damaged at byte {offset}: {reason}; nothing was cut off, restore the file from a copy or remove what it belongs to',
+    says: 'the log {path} is damaged at byte {offset}: {reason}; it was left unchanged, so restore it from a backup, or remove the job or file that it belongs to',
   },
   LOG_TRIMMED: {
     domain: 'internal',
     exit: 1,
-    says: 'entry {index} of the log {path} was trimmed, its first entry is {first}; read from there',
+    says: 'entry {index} of the log {path} has been trimmed; read from entry {first}, the oldest that remains',
   },
   LOG_CLOSED: {
     domain: 'internal',
@@ -304,69 +304,69 @@ export const faultTable = {
   ENTRY_TOO_LARGE: {
     domain: 'user',
     exit: 1,
-    says: 'an entry of {bytes} bytes is too large for the log {path}, which takes {most} at most; nothing of it was written; give it in smaller pieces',
+    says: 'an entry of {bytes} bytes is too large for the log {path} (the limit is {most}) and was not written; split the data into smaller writes',
   },
   // control log and jobs
   CONTROL_LOG_INVALID: {
     domain: 'environment',
     exit: 3,
-    says: 'the control log in {dir} cannot be read ({reason}); it is damaged or of another version, start with another data directory',
+    says: 'the control log in {dir} cannot be read ({reason}) because it is corrupt or was written by another version; use another data directory',
   },
   CONTROL_UNAVAILABLE: {
     domain: 'environment',
     exit: 3,
-    says: 'the control log takes no decisions here ({reason}); run the command again on the node that leads',
+    says: 'this node cannot write to the control log ({reason}); run the command again on the leader',
   },
   JOB_UNKNOWN: {
     domain: 'user',
     exit: 2,
-    says: 'there is no job {job}; `rainstorm jobs` lists those that exist',
+    says: 'there is no job {job}; list the jobs with `rainstorm jobs`',
   },
   JOB_NAME_TAKEN: {
     domain: 'user',
     exit: 2,
-    says: 'a job named {name} is not finished yet ({job}); resume it, stop it, or give this one another name',
+    says: 'an unfinished job named {name} ({job}) already exists; resume it, stop it, or choose another name',
   },
   JOB_EXISTS: {
     domain: 'user',
     exit: 2,
-    says: 'the job id {job} has been used; submit under another id',
+    says: 'the job id {job} is already in use; submit the job with another id',
   },
   JOB_CHANGED: {
     domain: 'user',
     exit: 2,
-    says: 'job {job} was started from another description than the one given; resume it with its own, or stop it first',
+    says: 'job {job} was started with different settings; resume it with its original settings, or stop it first',
   },
   JOB_STATE_REFUSED: {
     domain: 'user',
     exit: 2,
-    says: 'job {job} is {state} and cannot be {wish}; `rainstorm jobs` shows where every job stands',
+    says: 'job {job} is {state} and cannot be {wish}; check its state with `rainstorm jobs`',
   },
   JOB_NOT_ENDED: {
     domain: 'user',
     exit: 2,
-    says: 'job {name} ({job}) is {state} and needs its files; stop it first with `rainstorm stop {job}`',
+    says: 'job {name} ({job}) is {state} and still needs its files; stop it first with `rainstorm stop {job}`',
   },
   JOB_NOT_EXPORTED: {
     domain: 'user',
     exit: 2,
-    says: 'the results of job {name} ({job}) are not complete at their destination; run its command again, which completes them',
+    says: 'the results of job {name} ({job}) have not all been written to its output file; run its command again to finish writing them',
   },
   JOB_CLEANED: {
     domain: 'user',
     exit: 2,
-    says: 'the logs of job {name} ({job}) have been removed, so nothing can be verified or traced; `retention` in a job file says how long they are kept',
+    says: 'the logs of job {name} ({job}) have been removed, so it cannot be verified or traced; run it again, with a longer `retention` in a job file if you need the logs for longer',
   },
   TUPLE_UNKNOWN: {
     domain: 'user',
     exit: 2,
-    says: 'no source of job {name} has the tuple {tuple}; give a source and the number of a record, from 0, such as in.txt:17',
+    says: 'job {name} has no source record {tuple}; use a source name and a zero-based record number, such as in.txt:17',
   },
   // HyDFS
   FILE_EXISTS: {
     domain: 'user',
     exit: 1,
-    says: 'the file {name} exists already; choose another name or remove it first',
+    says: 'the file {name} already exists; choose another name or remove it first',
   },
   FILE_MISSING: {
     domain: 'user',
@@ -376,7 +376,7 @@ export const faultTable = {
   FILE_TRIMMED: {
     domain: 'internal',
     exit: 1,
-    says: 'byte {from} of {name} was trimmed, the file now begins at byte {trimmedTo}; read from there',
+    says: 'byte {from} of {name} has been trimmed; read from byte {trimmedTo}, where the file now begins',
   },
   INVALID_NAME: {
     domain: 'user',
@@ -386,7 +386,7 @@ export const faultTable = {
   WRITER_GAP: {
     domain: 'internal',
     exit: 1,
-    says: 'writer {writer} of {name} appended number {seq}, but number {expected} comes next; open the writer again to learn where it stands',
+    says: 'writer {writer} of {name} appended sequence number {seq}, but {expected} was expected; reopen the writer to get its current position',
   },
   WRITER_NOT_OPEN: {
     domain: 'internal',
@@ -396,33 +396,33 @@ export const faultTable = {
   FENCED: {
     domain: 'internal',
     exit: 1,
-    says: 'writer {writer} of {name} has epoch {epoch}, but epoch {newest} has taken over',
+    says: 'writer {writer} of {name} was fenced: its epoch {epoch} has been superseded by epoch {newest}',
   },
   STORE_ID_INVALID: {
     domain: 'environment',
     exit: 3,
-    says: '{path} does not hold the id of a store; put back the one that it had, or move the files beside it away and let this node begin with an empty store',
+    says: '{path} does not contain a valid store id; restore the original file, or move the other files out of its folder to start this node with an empty store',
   },
   NOT_PRIMARY: {
     domain: 'environment',
     exit: 3,
-    says: 'this node is not the primary of ring point {point} (configuration {version}); ask the node that the newest configuration names',
+    says: 'this node is not the primary of ring point {point} (configuration {version}); retry on the primary in the latest configuration',
   },
   REPLICA_NOT_READY: {
     domain: 'environment',
     exit: 3,
-    says: '{name} cannot be served at this moment ({reason}); wait, clients ask again by themselves for a while',
+    says: '{name} is temporarily unavailable ({reason}); wait a moment, clients retry automatically',
   },
   // blocks and log records
   BLOCK_INVALID: {
     domain: 'internal',
     exit: 1,
-    says: 'a block of tuples is damaged and was refused ({problem}); run `rainstorm verify` on the job to find the log it came from',
+    says: 'a block of records is corrupt and was rejected ({problem}); run `rainstorm verify` on the job to find the affected log',
   },
   RECORD_INVALID: {
     domain: 'internal',
     exit: 1,
-    says: 'a record of a task log is damaged and was refused ({problem}); run `rainstorm verify` on the job to find the log it came from',
+    says: 'an entry in a task log is corrupt and was rejected ({problem}); run `rainstorm verify` on the job to find the affected log',
   },
   ...operatorFaults,
 } as const satisfies Record<string, FaultRow>;

@@ -90,7 +90,7 @@ export class BatchQueue {
       if (left < job.sent - job.answered) return JSON.stringify(job.keyOf(job.answered + left));
       left -= job.sent - job.answered;
     }
-    return '(no input was waiting)';
+    return '(no input was pending)';
   }
 
   clear(): void {

@@ -44,14 +44,14 @@ export async function checkOperator(options: CheckOptions): Promise<CheckReport>
     }
     const last = await operator.finish();
     const given = last.outputs.flatMap(({ answers }) => tuplesOf(answers, command));
-    if (given.length > 0) lines.push('the end of the input', ...given);
+    if (given.length > 0) lines.push('at the end of the input', ...given);
   } catch (error) {
     await operator.kill();
     if (!isFault(error)) throw error;
     return { ok: false, lines: [...lines, error.message] };
   }
   const ok = answered === options.sample.length;
-  const summary = `${operatorName(command)} answered ${answered} of ${options.sample.length} tuples`;
+  const summary = `${operatorName(command)} processed ${answered} of ${options.sample.length} records`;
   return { ok, lines: [...lines, summary] };
 }
 
@@ -60,7 +60,9 @@ function describe({ answers, dead }: BatchAnswer, command: OperatorCommand): str
   if (failure !== undefined) return [`  failed: it ${failure.reason}${quoteTrace(failure.trace)}`];
   const tuples = tuplesOf(answers, command);
   if (tuples.length > 0) return tuples;
-  return command.stage === 'aggregate' ? ['  kept for the end of the input'] : ['  filtered'];
+  return command.stage === 'aggregate'
+    ? ['  aggregated; results come at the end of the input']
+    : ['  filtered'];
 }
 
 /** The tuples of some answers, a line each. A Unix filter writes lines, which are key and value in one. */

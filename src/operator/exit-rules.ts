@@ -25,6 +25,6 @@ export function neverRead({ sent }: Session, { began, stopped, code }: Exit): bo
 
 /** What to do when the last answer is not known: only the inputs of an operator with state are kept. */
 export function remedyAtEnd({ rebuild }: Pick<SupervisorOptions, 'rebuild'>): string {
-  if (rebuild === null) return 'run all of it once more with --restart';
-  return 'run the same command again: nothing is lost';
+  if (rebuild === null) return 'run the job from the start with --restart';
+  return 'run the same command again, which resumes without losing data';
 }

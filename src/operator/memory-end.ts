@@ -1,6 +1,6 @@
 /** Tells whether memory was what a process lacked, by what its language says at the end. */
 
-const REMEDY = 'use fewer `tasks` or `processes`, or keep less in the script';
+const REMEDY = 'run fewer tasks or processes, or keep less data in memory';
 
 /** Python, also NumPy: the last line names the exception that ended it, earlier ones what it went on after. */
 const RAISED = /^[\w.]*MemoryError\b.*$/;

@@ -264,7 +264,9 @@ export class OperatorProcess {
     if (this.#spawnError !== null) {
       const { cwd } = this.#options.command;
       const noFolder = cwd !== '' && !existsSync(cwd);
-      const why = noFolder ? `no working directory ${cwd}` : reasonOf(this.#spawnError);
+      const why = noFolder
+        ? `its working directory ${cwd} does not exist`
+        : reasonOf(this.#spawnError);
       return `could not be started (${why})`;
     }
     const killed = !this.#stopped && memoryKills() > this.#killsBefore;

@@ -302,7 +302,7 @@ export class OperatorPool implements Operator {
   #tell(event: OperatorEvent): void {
     this.#options.onEvent?.(event);
     if (event.kind === 'restarting') {
-      this.#options.logger.warn('the operator is started again', {
+      this.#options.logger.warn('restarting an operator', {
         operator: operatorName(this.#options.command),
         why: event.why,
       });

@@ -454,17 +454,17 @@ export class ProcessSupervisor {
     const { startDeadlineMs, deadlineMs, protocol } = this.#options;
     const { shim } = protocol.command;
     if (this.#phase.kind === 'starting') {
-      this.#overdue = `did not begin to read for ${startDeadlineMs / 1000} s`;
+      this.#overdue = `timed out after ${startDeadlineMs / 1000} s`;
       this.#startFailures = START_TRIES;
       process.stop();
       return;
     }
     if (isLeaving(this.#phase)) {
-      this.#overdue = `did not exit for ${silenceLimit(this.#phase, this.#options) / 1000} s`;
+      this.#overdue = `did not exit within ${silenceLimit(this.#phase, this.#options) / 1000} s`;
       process.stop();
       return;
     }
-    this.#overdue = `gave no answer for ${deadlineMs / 1000} s`;
+    this.#overdue = `did not respond within ${deadlineMs / 1000} s`;
     const session = present(this.session, 'only a process can be silent');
     if (shim && this.#highest === 0 && this.#answersToLog(session)) return;
     const mayBuffer = !protocol.answersAtOnce && (!shim || this.#highest === 0);

@@ -11,6 +11,6 @@ export function startTrace(stderr: string, script: string): string {
   if (name === undefined) return quoted;
   const isImported = new RegExp(`File ".*[\\\\/]${name}\\.py", line \\d+, in <module>`, 'g');
   const runs = stderr.match(isImported)?.length ?? 0;
-  const hint = `\n${script} is imported instead of the module ${name} of Python; give the file another name`;
+  const hint = `\n${script} shadows the Python module ${name}; rename the file`;
   return runs > 1 ? `${quoted}${hint}` : quoted;
 }

@@ -32,7 +32,7 @@ export type SupervisorFaultParameters<C extends SupervisorFault> = Omit<
 };
 
 /** Instead of a key, when no input is answered any more. */
-export const AT_THE_END = 'after the end of its input, (nothing was waiting)';
+export const AT_THE_END = '(none: the input had ended)';
 
 /** What a process refuses: records that it cannot read, where no `step` has a state that cannot be stored. */
 export function faultOfRefused({

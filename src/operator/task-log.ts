@@ -64,7 +64,7 @@ export class TaskLog implements TaskLogSink {
 
   #tellDropped(): void {
     if (this.#dropped === 0 || this.#broken) return;
-    const line = `... ${this.#dropped} bytes of stderr dropped, too many per second\n`;
+    const line = `... ${this.#dropped} bytes of stderr dropped (rate limit exceeded)\n`;
     this.#dropped = 0;
     this.#append(Buffer.from(line));
   }
@@ -77,7 +77,7 @@ export class TaskLog implements TaskLogSink {
     } catch (error) {
       this.#broken = true;
       const { logger, path } = this.#options;
-      logger.warn('the task log cannot be written any more', { path, reason: reasonOf(error) });
+      logger.warn('cannot write to the task log', { path, reason: reasonOf(error) });
     }
   }
 

@@ -46,7 +46,7 @@ export interface KeptState {
 export interface DeadInput {
   /** Which input of its batch, from 0. */
   readonly index: number;
-  /** What happened, in words: 'exited with 1', 'was killed by SIGSEGV', 'gave no answer for 30 s'. */
+  /** What happened, in words: 'exited with 1', 'was killed by SIGSEGV', 'did not respond within 30 s'. */
   readonly reason: string;
   /** What the process wrote to stderr while it had this input alone; may be empty. */
   readonly trace: string;

@@ -48,7 +48,7 @@ test('what does not exist is named', async (t) => {
   t.regex(unknown.stderr, /^rainstorm: there is no job nobody; /);
   const twice = await command(cwd, ['fs', 'create', 'a']);
   t.is(twice.code, 1);
-  t.regex(twice.stderr, /^rainstorm: the file a exists already; /);
+  t.regex(twice.stderr, /^rainstorm: the file a already exists; /);
   const unreadable = await command(cwd, ['fs', 'append', 'a', 'nowhere.txt']);
   t.is(unreadable.code, 2);
   t.regex(unreadable.stderr, /^rainstorm: the source .*nowhere\.txt cannot be read /);
@@ -93,7 +93,7 @@ test('an operator is tried on built-in tuples, on stdin, and with arguments that
   const built = await command(cwd, ['op', 'check', 'filter.py', 'Guide']);
   t.is(built.code, 0, built.stderr);
   t.regex(built.stdout, /sample\.txt:1 = .*Guide\n {2}-> sample\.txt:1 = .*Guide\n/);
-  t.regex(built.stdout, /answered 4 of 4 tuples\n$/);
+  t.regex(built.stdout, /processed 4 of 4 records\n$/);
   const piped = await shell(
     t,
     cwd,

@@ -130,15 +130,12 @@ test('a name that would hide a module which the package needs is refused, or nam
   const place = new Place(t);
   const made = await place.run(['op', 'new', 'json']);
   t.is(made.code, 2);
-  t.regex(made.stderr, /a script called json\.py would be imported instead of the module json/);
+  t.regex(made.stderr, /a script named json\.py would shadow the module json/);
   place.write('json.py', 'import rainstorm\nrainstorm.jsonl().run()\n');
   place.write('in.jsonl', '1\n');
   const { code, stderr } = await place.run(['run', 'json.py', 'in.jsonl']);
   t.is(code, 1);
-  t.regex(
-    stderr,
-    /\njson\.py is imported instead of the module json of Python; give the file another/,
-  );
+  t.regex(stderr, /\njson\.py shadows the Python module json; rename the file/);
 });
 
 test('the names that are refused are those of the modules which the package imports', (t) => {

@@ -35,8 +35,8 @@ test.serial('a node whose clock is wrong is told so, and by how much', async (t)
   const patch = { file: 'core/clock.ts', from: 'Date.now()', to: 'Date.now() + 3_600_000' };
   const late = await made([], null, { patches: [patch] });
   const node = late.start({ join: [seed.address], flags: key });
-  await node.says(/not in the cluster yet: the clock of \S+ and the one here are 3\d\d\d s apart/);
-  await seed.says(/the clock of \S+ and the one here are 3\d\d\d s apart/);
+  await node.says(/not in the cluster yet: the clock of \S+ differs from this node's by 3\d\d\d s/);
+  await seed.says(/the clock of \S+ differs from this node's by 3\d\d\d s/);
   t.is((await seed.members()).length, 1);
   await node.kill();
 });
@@ -51,10 +51,10 @@ test.serial('a node of another release is told which versions there are', async 
   const newer = await made([], null, { patches: [versions, release] });
   const node = newer.start({ join: [seed.address], flags: key });
   await node.says(
-    /not in the cluster yet: \S+ speaks the protocol versions 3 and \S+ speaks 1 to 2; run the same release of rainstorm on both: \S+ runs \d+\.\d+\.\d+\S*, the other side 9\.9\.9\+abc/,
+    /not in the cluster yet: incompatible protocol versions: \S+ supports 3 and \S+ supports 1 to 2; run the same RainStorm release on both: \S+ runs \d+\.\d+\.\d+\S*, the other side 9\.9\.9\+abc/,
   );
   await seed.says(
-    /refused.*speaks the protocol versions.*: \S+ runs 9\.9\.9\+abc, the other side \d/,
+    /refused.*incompatible protocol versions.*: \S+ runs 9\.9\.9\+abc, the other side \d/,
   );
   t.pass();
   await node.kill();

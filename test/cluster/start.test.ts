@@ -42,7 +42,7 @@ test.serial('mistakes at the start are told in one sentence each', async (t) => 
     [
       'no address for others',
       ['--bind', '0.0.0.0', '--port', '0', '--key-file', closed, ...elsewhere],
-      /others cannot reach this node at 0\.0\.0\.0:\d+; give --advertise/,
+      /other nodes cannot reach this node at 0\.0\.0\.0:\d+; pass --advertise/,
     ],
     ['copies', ['--copies', '9', ...elsewhere], /--copies is from 1 to 8/],
     ['duration', ['--replace-after', 'soon', ...elsewhere], /--replace-after is a duration/],

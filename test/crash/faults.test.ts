@@ -219,7 +219,7 @@ async function withoutDestination(t: ExecutionContext): Promise<KilledRun> {
 
 test('a destination in HyDFS that was removed since the kill is told', async (t) => {
   const run = await withoutDestination(t);
-  t.regex((await run.resumes()).stderr, /its log or the destination was removed/);
+  t.regex((await run.resumes()).stderr, /its log or the sink was deleted/);
 });
 
 test('a file that took the name of the destination since the kill stays as it is', async (t) => {

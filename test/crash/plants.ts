@@ -76,7 +76,7 @@ export const plants: readonly Plant[] = [
         'void producer;',
       ),
     ],
-    noticed: /the oracle refutes|holds \d+ of the \d+ tuples/,
+    noticed: /the oracle refutes|has only \d+ of the \d+ records/,
   },
   {
     guard: 'committed sequence numbers come back from the destination',
@@ -134,7 +134,7 @@ export const plants: readonly Plant[] = [
     setTimeout(() => void this.#append(record), 2000);`,
       ),
     ],
-    noticed: /the oracle refutes|holds \d+ of the \d+ tuples|has consumed up to tuple/,
+    noticed: /the oracle refutes|has only \d+ of the \d+ records|a task has consumed \d+ records/,
   },
   {
     guard: 'the position of a source is logged when what is before it is acknowledged',
@@ -150,7 +150,7 @@ export const plants: readonly Plant[] = [
         'placed.length > acked.length',
       ),
     ],
-    noticed: /the oracle refutes|holds \d+ of the \d+ tuples/,
+    noticed: /the oracle refutes|has only \d+ of the \d+ records/,
   },
   {
     guard: 'logged outputs are delivered again',
@@ -164,7 +164,8 @@ export const plants: readonly Plant[] = [
         'void opened[port].numbersFor(firstSeq + count + bytes.length);',
       ),
     ],
-    noticed: /delivered in the order they were placed|has consumed up to tuple|the oracle refutes/,
+    noticed:
+      /delivered in the order they were placed|a task has consumed \d+ records|the oracle refutes/,
   },
   {
     guard: 'outputs leave after they are logged',
@@ -182,7 +183,7 @@ export const plants: readonly Plant[] = [
     if (bytes >= 0) return;`,
       ),
     ],
-    noticed: /the oracle refutes|has consumed up to tuple/,
+    noticed: /the oracle refutes|a task has consumed \d+ records/,
   },
   {
     guard: 'the state of an aggregate comes back by replay',
@@ -297,6 +298,6 @@ export const plants: readonly Plant[] = [
     patches: [
       patch('worker/commits/sink-commit.ts', 'this.#lettersDue = options.meta.counts.dead;', ''),
     ],
-    noticed: /dead letter .* is there 0 times|number 1 comes next/,
+    noticed: /dead letter .* is there 0 times|but 1 was expected/,
   },
 ];

@@ -18,7 +18,7 @@ const stage = (more: Readonly<Record<string, unknown>>): Partial<JobText> => ({
   stages: [{ ...same, ...more }],
 });
 const form = ['rainstorm', '1', '1', 'identity', 'none', 'filter', '1', 'in.txt', 'false', '0'];
-const FORM = /the form is: rainstorm <WorkerBinPath> <NStages> /;
+const FORM = /usage: rainstorm <WorkerBinPath> <NStages> /;
 
 const mistakes: readonly Mistake[] = [
   {
@@ -160,7 +160,7 @@ for (const { what, words, job, text, code, says } of mistakes) {
     const ended = await place.run(words ?? ['run', 'job.yaml']);
     t.is(ended.code, code, ended.stderr);
     t.regex(ended.stderr, says);
-    t.regex(ended.stderr, /^rainstorm: [^\n]+\n(the form is: [^\n]+\n)?$/);
+    t.regex(ended.stderr, /^rainstorm: [^\n]+\n(usage: [^\n]+\n)?$/);
     t.is(ended.stdout, '');
     await leftNothing(t, place, before);
   });
@@ -183,7 +183,7 @@ const pythons: readonly (readonly [string, (place: Place) => string, RegExp])[] 
   [
     'missing',
     (place) => place.path('no-python'),
-    /^rainstorm: the operator identity needs Python but \S+\/no-python could not be run \(.*\); install python3 3\.8 or newer or set PYTHON to its path\n$/,
+    /^rainstorm: the operator identity needs Python but \S+\/no-python could not be run \(.*\); install Python 3\.8 or newer, or set PYTHON to its path\n$/,
   ],
   [
     'too old',

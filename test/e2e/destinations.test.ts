@@ -131,7 +131,7 @@ test.serial(
     t.is(refused.code, 2);
     t.regex(
       refused.stderr,
-      /^rainstorm: a job named job \(\w{8}\) with other settings is unfinished; .*--restart.*\n$/,
+      /^rainstorm: an unfinished job named job \(\w{8}\) exists with different settings; .*--restart.*\n$/,
     );
     t.is(place.text(), before);
     await place.done(t, [...changed, '--restart']);

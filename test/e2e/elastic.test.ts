@@ -95,7 +95,7 @@ rows.run()
   const { code, stderr } = await place.run(['scale', 'windows', 'seen', '3']);
   t.is(code, 0, stderr);
   const refused = await place.run(['scale', 'windows', 'seen-times', '2']);
-  t.regex(refused.stderr, /seen-times stays one task, .* name seen, which has the windows/);
+  t.regex(refused.stderr, /cannot scale seen-times, .* for seen, the stage that holds the windows/);
   const more = visits(PART);
   lines.push(...more);
   appendFileSync(place.path('in.csv'), text([...more]));
@@ -124,8 +124,11 @@ test('what cannot change while a job runs is told with the remedy', async (t) =>
     t.is(code, 2);
     return stderr;
   };
-  t.regex(await refused('same', '3'), /same cannot change to 3 tasks .* say `tasksMax: 3`/);
-  t.regex(await refused('count', '3'), /count is an aggregate, .* `tasks:` in the job file/);
+  t.regex(await refused('same', '3'), /cannot scale same to 3 tasks .* set `tasksMax: 3`/);
+  t.regex(
+    await refused('count', '3'),
+    /cannot scale count .* this aggregate .*`tasks:` in a job file/,
+  );
   t.regex(await refused('sum', '3'), /has no stage sum; name one of same, count/);
   t.regex(await refused('same', 'many'), /a whole number from 1, not many/);
   t.is((await place.run(['stop', 'fixed'])).code, 0);

@@ -55,7 +55,10 @@ test.serial('a pattern that nothing matches is refused with its name', async (t)
   const place = new Place(t);
   const ended = await place.run(place.job({ sources: ['logs/*.gz'], stages: [same] }));
   t.is(ended.code, 2);
-  t.regex(ended.stderr, /^rainstorm: no file matches logs\/\*\.gz; check the pattern/);
+  t.regex(
+    ended.stderr,
+    /^rainstorm: no file matches logs\/\*\.gz; check the spelling of the pattern/,
+  );
 });
 
 test.serial('a name with stars is that of the file, when there is one', async (t) => {

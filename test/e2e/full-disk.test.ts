@@ -55,7 +55,7 @@ testUnless(
     const [first, second] = ended.stderr.split('----\n');
     t.regex(
       first,
-      /^job job \(\w+\) starts\nrainstorm: [^\n]*no space left while writing [^\n]*; free some space and run the same command again, [^\n]*\n$/,
+      /^job job \(\w+\) starts\nrainstorm: [^\n]*no space left while writing [^\n]*; free some disk space and run the same command again [^\n]*\n$/,
     );
     t.regex(second, /^job job \(\w+\) is resumed/);
     t.deepEqual(place.lines().sort(), lines);
@@ -99,7 +99,7 @@ testUnless(
     t.regex(ended.stdout, /\nfirst: 0\nsecond: 1\n$/, ended.stderr);
     t.regex(
       ended.stderr,
-      /^rainstorm: no space left while writing [^\n]*data; free some space [^\n]*\n$/,
+      /^rainstorm: no space left while writing [^\n]*data; free some disk space [^\n]*\n$/,
     );
   },
 );

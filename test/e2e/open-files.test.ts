@@ -22,7 +22,7 @@ for (const limit of [24, 30, 36, 42]) {
       return;
     }
     t.regex(stderr, /^rainstorm: [^\n]*too many open files[^\n]*ulimit -n/m);
-    t.notRegex(stderr, /disk failed|internal error/);
+    t.notRegex(stderr, /disk error|internal error/);
     t.true(existsSync(join(place.dir, 'in.txt')));
   });
 }

@@ -109,7 +109,7 @@ test('a total that does not stand for all inputs fails the job and names the rem
   place.write('go', '');
   const { code, stderr } = await place.run(words);
   t.is(code, 1);
-  t.regex(stderr, /does not know what came before; use `type: aggregate` .* --restart/);
+  t.regex(stderr, /was restarted and lost its state; use `type: aggregate` .* --restart/);
   t.deepEqual(place.lines(), []);
   await place.done(t, [...words, '--restart']);
   t.deepEqual(place.lines(), [`total: ${(INPUTS * (INPUTS - 1)) / 2}`]);
@@ -136,5 +136,5 @@ print('emit\\nkey: most\\nvalue:', max(values))
   t.deepEqual(place.lines('aggregate.txt'), [`mean: ${(INPUTS - 1) / 2}`, `most: ${INPUTS - 1}`]);
   const { code, stderr } = await place.run(job('transform'));
   t.is(code, 1);
-  t.regex(stderr, /use `type: aggregate` for a script that sums up its input/);
+  t.regex(stderr, /use `type: aggregate` for a script that summarizes its whole input/);
 });

@@ -255,7 +255,7 @@ test.serial('what is no readable file is refused before there is a job', async (
   const refusals: readonly (readonly [string, RegExp])[] = [
     ['missing.txt', /the source \S+\/missing\.txt does not exist; check the path, .*/],
     ['dangling', /the source \S+\/dangling does not exist; .*/],
-    ['folder', /the folder folder has no files; .*/],
+    ['folder', /the folder folder contains no files; .*/],
     ['pipe', /the source \S+\/pipe cannot be read \(it is not a regular file\); .*/],
     ['/dev/null', /the source \/dev\/null cannot be read \(it is not a regular file\); .*/],
     ['file/below', /the source \S+\/file\/below cannot be read \(ENOTDIR: .*\); .*/],

@@ -167,7 +167,7 @@ for (const [title, from, to, says] of mistakes) {
       .split('\n')
       .find((text) => says.every((word) => text.includes(word)));
     t.truthy(line, found.message);
-    t.regex(line ?? '', /^(correct the job file job\.yaml and run it again: )?job\.yaml:/);
+    t.regex(line ?? '', /^(the job file job\.yaml is invalid: )?job\.yaml:/);
   });
 }
 
@@ -231,7 +231,7 @@ test('a file that is too large, too deep or full of aliases is refused without b
   t.notThrows(() => parseJobFile(`${MINIMAL}#${'x'.repeat(1000)}`, 'job.yaml'));
   t.regex(faultOf('- '.repeat(50_000)).message, /nested too deeply/);
   const brackets = `name: n\nsources: ${'['.repeat(10_000)}${']'.repeat(10_000)}\n`;
-  t.regex(faultOf(brackets).message, /again: job\.yaml:2:\d+: this is nested too deeply$/);
+  t.regex(faultOf(brackets).message, /invalid: job\.yaml:2:\d+: this is nested too deeply$/);
   const bomb = Array.from({ length: 30 }, (_, i) => `a${i}: &a${i} [${`*a${i - 1},`.repeat(9)}]\n`);
   t.regex(faultOf(`a: &a-1 [x]\n${bomb.join('')}`).message, /more than 100 aliases/);
 });
@@ -299,6 +299,6 @@ test('a job is named after its file', (t) => {
 test('a stored job that is not one is refused', (t) => {
   const spec = parseJobFile(MINIMAL, 'job.yaml');
   for (const bad of [null, 5, {}, { ...spec, extra: 1 }, { ...spec, stages: [] }]) {
-    t.throws(() => decodeJobSpec(bad), { message: /stored job description/ });
+    t.throws(() => decodeJobSpec(bad), { message: /stored job specification/ });
   }
 });

@@ -130,7 +130,7 @@ for (const [at, text, says] of mistakes) {
     const lines = linesOf(GOOD.with(at - 1, text));
     const line = lines.find((l) => says.every((word) => l.includes(word)));
     t.truthy(line, lines.join('\n'));
-    t.true(lines.at(-1)?.startsWith('the form is: rainstorm <WorkerBinPath>'));
+    t.true(lines.at(-1)?.startsWith('usage: rainstorm <WorkerBinPath>'));
   });
 }
 

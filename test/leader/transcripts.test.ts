@@ -321,7 +321,7 @@ test('a job whose description cannot be read fails and says why', (t) => {
     spec: { a: 1 },
     fingerprint: 'f',
   } as const;
-  t.regex(leader.decide(submit).join(), /^propose failed: a stored job description/);
+  t.regex(leader.decide(submit).join(), /^propose failed: cannot read a stored job specification/);
   t.is(leader.state, 'failed');
   t.not(leader.control, control);
 });

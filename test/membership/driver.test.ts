@@ -85,7 +85,7 @@ test('seeds that do not answer are named in one sentence, and asked again', asyn
   const [complaint] = lab.lines;
   t.regex(
     complaint,
-    /^no seed \(127\.0\.0\.1:7001\) has answered yet \(requests to join: 1\); check that/,
+    /^no seed node \(127\.0\.0\.1:7001\) has responded yet \(join attempts: 1, still retrying\); check that/,
   );
   const seed = lab.start(a, []);
   lab.run(5000);
@@ -121,9 +121,9 @@ test('another key, no key and another boot id are dropped, counted and complaine
   t.is(node.stats().packetsSent, 0, 'strangers get no answer');
   const { dropped } = node.stats();
   t.true(dropped['unknown-key'] > 2 && dropped.plain > 2);
-  const complaints = lab.lines.filter((line) => line.startsWith('datagrams from'));
+  const complaints = lab.lines.filter((line) => line.startsWith('dropping UDP packets from'));
   t.is(complaints.length, 2);
-  t.regex(complaints[0], /are not sealed with the key of this cluster .*; give that node the same/);
+  t.regex(complaints[0], /they do not use this cluster's key; start that node with the same/);
   for (const each of [node, wrong, plain]) await each.close();
 });
 

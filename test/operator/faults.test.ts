@@ -11,7 +11,7 @@ test('a script that dies before it reads is a failed start, with its traceback',
   const error = await t.throwsAsync(pool.start(), { code: 'OPERATOR_START_FAILED' });
   t.regex(
     error?.message ?? '',
-    /^the operator broken\.py exited with 1 before it read any input; correct the script or its arguments and run the same command again\n {2}\| Traceback[\s\S]*RuntimeError: no model file in broken\.py$/,
+    /^the operator broken\.py exited with 1 before it read any input; fix the script or its arguments and run the same command again\n {2}\| Traceback[\s\S]*RuntimeError: no model file in broken\.py$/,
   );
   t.is(events.filter(({ kind }) => kind === 'started').length, 2);
   await t.throwsAsync(pool.submit(batchOf(['x'])), { code: 'OPERATOR_START_FAILED' });
@@ -21,7 +21,7 @@ test('a script that never reads is a failed start', async (t) => {
   const { pool } = poolOf(t, await commandOf('never_reads.py'), { startDeadlineMs: 400 });
   await t.throwsAsync(pool.start(), {
     code: 'OPERATOR_START_FAILED',
-    message: /never_reads\.py did not begin to read for 0\.4 s before it read any input/,
+    message: /never_reads\.py timed out after 0\.4 s before it read any input/,
   });
 });
 
@@ -38,7 +38,7 @@ test('a line that is no answer is named with what was expected and the input', a
   await t.throwsAsync(through(pool, ['a', 'b', 'junk', 'c'], 4), {
     code: 'OPERATOR_PROTOCOL',
     message:
-      /^Protocol Mismatch: the operator faulty\.py wrote "Hello, world" where an answer \(`filter`, or `forward` with a `key: ` and a `value: ` line\) was expected, answering the input with key "k2"; print one answer/,
+      /^Protocol Mismatch: the operator faulty\.py wrote "Hello, world" where an answer \(`filter`, or `forward` with a `key: ` and a `value: ` line\) was expected, in response to the input with key "k2"; print one answer/,
   });
 });
 
@@ -46,8 +46,7 @@ test('an answer that is too long, and arguments that are, are called so', async 
   const { pool } = await startPool(t, 'faulty.py');
   await t.throwsAsync(through(pool, ['a', 'endless'], 2), {
     code: 'OPERATOR_ANSWER_TOO_LONG',
-    message:
-      /faulty\.py answered the input with key "k1" with a value of more than 16 MiB; split it/,
+    message: /faulty\.py produced a value larger than 16 MiB for the input with key "k1"; split it/,
   });
   const command = await commandOf('faulty.py');
   const argv = [...command.argv, 'x'.repeat(200_000)];
@@ -76,7 +75,8 @@ test('a working directory that does not exist is a failed start', async (t) => {
   const { pool } = poolOf(t, await commandOf('identity', [], { cwd: '/no/such/folder' }));
   await t.throwsAsync(pool.start(), {
     code: 'OPERATOR_START_FAILED',
-    message: /identity\.py could not be started \(no working directory \/no\/such\/folder\)/,
+    message:
+      /identity\.py could not be started \(its working directory \/no\/such\/folder does not exist\)/,
   });
 });
 
@@ -86,7 +86,7 @@ test('closing stdout while alive fails the task', async (t) => {
   await t.throwsAsync(through(pool, ['a', 'close', 'b'], 3), {
     code: 'OPERATOR_CLOSED_STDOUT',
     message:
-      /^Process Closed Stdout: the operator faulty\.py closed its output but went on running, \d inputs/,
+      /^Process Closed Stdout: the operator faulty\.py closed its stdout but kept running, with \d inputs/,
   });
 });
 
@@ -103,7 +103,7 @@ for (const run of ['never_flushes.sh', 'slurp.py']) {
     const { pool } = await startPool(t, run, { deadlineMs: 300 });
     await t.throwsAsync(through(pool, ['a', 'b'], 1), {
       code: 'OPERATOR_BUFFERS_OUTPUT',
-      message: /answers only when its input ends; flush the output after each answer/,
+      message: /answers only when its input ends; flush after each answer/,
     });
   });
 }
@@ -137,7 +137,7 @@ test('op check says in words what an operator does with a sample', async (t) => 
       '  -> y = 1',
       'b = ',
       '  filtered',
-      'split_words.py answered 2 of 2 tuples',
+      'split_words.py processed 2 of 2 records',
     ],
   });
   const adds = await checkOperator({
@@ -145,7 +145,7 @@ test('op check says in words what an operator does with a sample', async (t) => 
     command: await commandOf('last_words.py', ['total']),
     sample: [{ key: 'a', value: '7' }],
   });
-  t.deepEqual(adds.lines.slice(2, 4), ['the end of the input', '  -> total = 7']);
+  t.deepEqual(adds.lines.slice(2, 4), ['at the end of the input', '  -> total = 7']);
   const bad = await checkOperator({ command: await commandOf('crash_each.py'), ...common });
   t.false(bad.ok);
   t.regex(bad.lines[1], /^ {2}failed: it exited with 1\n {2}\| Traceback/);
@@ -172,7 +172,7 @@ test('op check runs a Unix filter as protocol: text does', async (t) => {
   };
   t.deepEqual(await check('grep', ['a'], 'filter'), ['  filtered', '  -> a', '  filtered']);
   t.deepEqual(await check('tr', ['a', 'A'], 'transform'), ['  -> b', '  -> A', '  -> b']);
-  const kept = '  kept for the end of the input';
+  const kept = '  aggregated; results come at the end of the input';
   const sorted = ['  -> a', '  -> b', '  -> b'];
   t.deepEqual(await check('sort', [], 'aggregate'), [kept, kept, kept, ...sorted]);
 });

@@ -4,7 +4,7 @@ import { endOf } from '../../src/operator/memory-end.ts';
 import { memoryGroup, takeMemoryTurn, whyNoMemoryGroup } from '../helpers/memory-group.ts';
 import { batchOf, startPool, submit } from './support.ts';
 
-const REMEDY = /use fewer `tasks` or `processes`, or keep less in the script/;
+const REMEDY = /run fewer tasks or processes, or keep less data in memory/;
 
 /** Why the second of three inputs became a dead letter. */
 async function reasonOf(t: ExecutionContext, how: string): Promise<string> {

@@ -91,7 +91,7 @@ for (const fault of ['hang', 'hang-hard']) {
     const values = poisoned(60, { 20: fault });
     const [answer] = await through(pool, values, 60);
     t.is(textOf([answer]), expected(values, [20]));
-    t.is(answer.dead[0].reason, 'gave no answer for 60 s');
+    t.is(answer.dead[0].reason, 'did not respond within 60 s');
     if (fault === 'hang') t.regex(answer.dead[0].trace, /told to stop[\s\S]*, in hang\n/);
   });
 }
@@ -134,7 +134,7 @@ test('an operator that dies of every input fails the task after ten', async (t) 
   await t.throwsAsync(open, {
     code: 'OPERATOR_CRASHES_ALWAYS',
     message:
-      /^the operator crash_each\.py failed on 10 inputs in a row \(exited with 1\), the first was key "k0", value "v0"; correct the script .*\n {2}\| Traceback[\s\S]*KeyError: 'key: k0'/,
+      /^the operator crash_each\.py failed on 10 inputs in a row \(exited with 1\), starting with key "k0", value "v0"; fix the script .*\n {2}\| Traceback[\s\S]*KeyError: 'key: k0'/,
   });
 });
 

@@ -182,6 +182,6 @@ test('a task log is rotated at its size and drops what comes too fast', (t) => {
   log.close();
   t.is(
     readFileSync(`${path}.1`, 'utf8'),
-    'four\n... 100 bytes of stderr dropped, too many per second\n',
+    'four\n... 100 bytes of stderr dropped (rate limit exceeded)\n',
   );
 });

@@ -117,7 +117,7 @@ test('an operator that dies while it is rebuilt fails the task after three tries
   await t.throwsAsync(pool.start(), {
     code: 'OPERATOR_REBUILD_FAILED',
     message:
-      /^the state of the operator tally\.py could not be rebuilt from its 3 earlier inputs \(was killed by SIGKILL\)/,
+      /^the state of the operator tally\.py could not be rebuilt by replaying its 3 earlier inputs \(was killed by SIGKILL\)/,
   });
   t.is(ledger.rebuilds, 3);
 });

@@ -144,12 +144,12 @@ test('one who dials is told a wrong key from what is no RainStorm node', async (
   const ofCluster = (secure: SocketFactory) =>
     new TcpTransport({ identity: nearId, clock: steadyClock, secure });
   const cases: readonly (readonly [SocketFactory, string, string, RegExp])[] = [
-    [wrongKey(), door.address, 'KEY_WRONG', /^wrong key: .* does not know the key [0-9a-f]{16};/],
+    [wrongKey(), door.address, 'KEY_WRONG', /^wrong key: .* does not accept the key [0-9a-f]{16};/],
     [plainSockets, door.address, 'PEER_UNREACHABLE', /unanswered: .* asks for a --key-file\)/],
     [keyed(), plainDoor.address, 'PEER_UNREACHABLE', /unanswered: .* has no cluster key\)/],
-    [keyed(), impostor, 'PEER_FOREIGN', /is not a RainStorm node like this one/],
+    [keyed(), impostor, 'PEER_FOREIGN', /is not a compatible RainStorm node/],
     [keyed(), talker, 'PEER_FOREIGN', /wrong version number/],
-    [plainSockets, talker, 'PEER_FOREIGN', /is not a RainStorm node like this one/],
+    [plainSockets, talker, 'PEER_FOREIGN', /is not a compatible RainStorm node/],
   ];
   for (const [secure, address, code, says] of cases) {
     const error = await t.throwsAsync(ofCluster(secure).connect(address));

@@ -111,10 +111,7 @@ test('another protocol version is refused with both ranges and both names', asyn
   const [goodbye] = await peer.until(1);
   t.like(goodbye, { kind: 'goodbye', fault: { code: 'PROTOCOL_VERSION' } });
   const said = goodbye.kind === 'goodbye' ? goodbye.fault?.message : '';
-  t.regex(
-    said ?? '',
-    /near speaks the protocol versions 3 to 5 and .*far speaks 1 to 2; run the same/,
-  );
+  t.regex(said ?? '', /near supports 3 to 5 and .*far supports 1 to 2; run the same/);
   const parameters = { release: '0.2.0+abc' };
   peer.say({ kind: 'goodbye', fault: { code: 'PROTOCOL_VERSION', message: '', parameters } });
   await peer.ended;
@@ -124,14 +121,14 @@ test('the one who connects learns why it was refused', async (t) => {
   const fault = {
     code: 'PROTOCOL_VERSION',
     message:
-      'n speaks the protocol versions 1 and m speaks 2; run the same release of rainstorm on both',
+      'incompatible protocol versions: n supports 1 and m supports 2; run the same RainStorm release on both',
     parameters: { peer: 'n', theirs: '1', node: 'm', ours: '2' },
   };
   const answers: readonly (readonly [Message | null, string, RegExp])[] = [
     [
       { kind: 'goodbye', fault },
       'PROTOCOL_VERSION',
-      /^n speaks .* and m speaks 2; .* runs an earlier release, the other side \d/,
+      /: n supports .* and m supports 2; .* runs an earlier release, the other side \d/,
     ],
     [{ kind: 'welcome', version: 9, node: 'm', term: 0 }, 'PROTOCOL_VERSION', /^m speaks .* 9 and/],
     [ping, 'WIRE_INVALID', /ping came before welcome/],

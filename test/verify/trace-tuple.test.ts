@@ -67,10 +67,7 @@ test('a tuple is followed to its results, to the stage that gave nothing, or to 
     /; clean\[[01]\] dead letter: its operator exited with 1$/,
   );
   t.deepEqual(await way('in.txt:40'), ['in.txt has no line 41']);
-  t.regex(
-    (await way('other.txt:4'))[0],
-    /no source of job sensors has the tuple other\.txt:4; give/,
-  );
+  t.regex((await way('other.txt:4'))[0], /job sensors has no source record other\.txt:4; use/);
 });
 
 test('the way of a tuple ends at a Python stream, which does not say what its results were made of', async (t) => {

@@ -142,7 +142,7 @@ export class LetterRetry {
   /** Of a cancelled job nothing goes on, nor of one whose logs are gone. */
   async #checkKept({ job, name, state }: JobRecord): Promise<void> {
     if (state === 'cancelled') {
-      throw fault('JOB_STATE_REFUSED', { job: name, state, wish: 'continued' });
+      throw fault('JOB_STATE_REFUSED', { job: name, state, wish: 'resumed' });
     }
     if ((await lengthOf(this.#options.fs, cleanedFileName(job))) === null) return;
     const reason = 'its logs have been removed';
@@ -224,7 +224,7 @@ export class LetterRetry {
     if (outcome.why !== 'illegal-transition') {
       throw fault('CONTROL_UNAVAILABLE', { reason: outcome.why });
     }
-    throw fault('JOB_STATE_REFUSED', { job: name, state, wish: 'continued' });
+    throw fault('JOB_STATE_REFUSED', { job: name, state, wish: 'resumed' });
   }
 
   #record(job: string): JobRecord {

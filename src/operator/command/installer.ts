@@ -56,9 +56,9 @@ export function runInstaller(
     };
     child.once('error', (error) => end(reasonOf(error)));
     child.once('close', (code, signal) => {
-      const how = `it ended with ${signal ?? `code ${code}`}`;
+      const how = `the installer exited with ${signal ?? `code ${code}`}`;
       if (code === 0) end(null);
-      else if (late) end(`it took longer than ${deadlineMs / 1000} s`);
+      else if (late) end(`timed out after ${deadlineMs / 1000} s`);
       else end(readFile(log, 'utf8').then((text) => installerReason(text) ?? how, reasonOf));
     });
   });

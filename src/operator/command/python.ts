@@ -144,7 +144,7 @@ function whyNot(error: (Error & { code?: unknown }) | null, stderr: string): str
   if (error?.code === 'EACCES') return 'not executable';
   if (lacksOpenFiles(error)) return reasonOf(error);
   const said = stderr.trim().split('\n').at(-1) ?? '';
-  return said === '' ? 'it did not tell its version' : said;
+  return said === '' ? 'it did not report its version' : said;
 }
 
 function isUsable(probe: Probe): probe is Found {

@@ -118,7 +118,7 @@ export class PythonEnvironments {
   async #install(home: string, { python, needed, host }: InstallSource): Promise<string> {
     const { dir, log } = this.#options;
     const { name, path, folder } = needed;
-    log.info('the Python packages of a job are being installed', { file: name, home });
+    log.info('installing the Python packages of a job', { file: name, home });
     await rm(home, { recursive: true, force: true });
     await mkdir(dir, { recursive: true, mode: 0o700 });
     await rm(logOf(home), { force: true });
@@ -129,7 +129,7 @@ export class PythonEnvironments {
     await this.#step(step, [...pip, ...words]);
     await writeFile(join(home, MARK), `${name}\n`);
     await rm(logOf(home), { force: true });
-    log.info('the Python packages of a job are installed', { file: name, home });
+    log.info('installed the Python packages of a job', { file: name, home });
     return home;
   }
 

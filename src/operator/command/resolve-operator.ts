@@ -111,7 +111,7 @@ export function operatorName({ argv, kind, shim, name }: OperatorCommand): strin
 
 /** Why a script may find no input although it reads. */
 const EMPTY =
-  'exited with 0 (sys.stdin has the input; only `shim: false` gives it to descriptor 0)';
+  'exited with 0 (read the input from sys.stdin, or set `shim: false` to receive it on file descriptor 0)';
 
 /** How a script that could not begin ended; names its Python when that may be the wrong one. */
 export function startedBy(
@@ -122,7 +122,7 @@ export function startedBy(
   const { argv, kind, shim } = command;
   if (code === 0 && shim) return EMPTY;
   const isWrong = kind === 'python' && /^(?:ModuleNotFound|Import|Syntax)Error: /m.test(said);
-  return isWrong ? `${how} under the Python ${argv[0]}` : how + becauseOf(command, said);
+  return isWrong ? `${how} under the interpreter ${argv[0]}` : how + becauseOf(command, said);
 }
 
 function locate(options: ResolveOptions): string {

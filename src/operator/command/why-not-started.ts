@@ -12,15 +12,15 @@ export function becauseOf(
 ): string {
   const variable = NO_VARIABLE.exec(said)?.[1];
   if (variable !== undefined) {
-    const remedy = isBrought ? '; in a cluster a job file sets it under `env:`' : '';
-    return ` (the variable ${variable} is not set${remedy})`;
+    const remedy = isBrought ? '; on a cluster, set it under `env:` in a job file' : '';
+    return ` (the environment variable ${variable} is not set${remedy})`;
   }
   const file = NO_FILE.exec(said)?.[1];
   if (file === undefined || (isAbsolute(file) && !isBrought)) return '';
   const where = isBrought
-    ? '; files whose names the script has in quotes are there by themselves, list others under `files:` and open them below os.path.dirname(__file__)'
+    ? '; files whose names appear in quotes in the script are uploaded automatically; list any others under `files:` and open them relative to os.path.dirname(__file__)'
     : cwd === ''
-      ? ' in the folder of its own that it works in; open it below os.path.dirname(__file__)'
+      ? ' in its private working directory; open it relative to os.path.dirname(__file__)'
       : ` in ${cwd}`;
   return ` (there is no ${file}${where})`;
 }

@@ -52,7 +52,7 @@ export function lineProtocol(options: OperatorPoolOptions, crashLimit: number): 
 function answersIn(log: string): Breach | null {
   if (!ANSWER.test(log)) return null;
   const expected = 'an answer on sys.stdout (or `shim: false`)';
-  return { line: 'its answers to descriptor 1, the log,', expected };
+  return { line: 'its answers to file descriptor 1, which goes to the log,', expected };
 }
 
 class LineSession implements ProtocolSession {
@@ -128,7 +128,7 @@ class LineSession implements ProtocolSession {
     const hasLostNothing = this.#isMereTalk && isQuiet && !this.#owesResults;
     if (exit.code !== 0 && !END_OF_FILE.test(log) && !hasLostNothing) return exit.how;
     if (this.#isMereTalk) return null;
-    return this.#scanner.end() ? null : 'ended its output within an answer';
+    return this.#scanner.end() ? null : 'ended its output in the middle of an answer';
   }
 
   lastWords(): LastWords {

@@ -13,7 +13,7 @@ import { SilenceTimer } from '../silence-timer.ts';
 import type { OperatorCommand, TaskLogSink } from '../types.ts';
 
 /** Why a run fails whose output has no end (R4). */
-const OPEN = 'left a process behind that holds its output open';
+const OPEN = 'left a child process running that keeps its stdout open';
 /** Output of one run: it becomes one entry of a log. */
 const OUTPUT_BYTES_MAX = 64 * 1024 * 1024;
 
@@ -28,7 +28,7 @@ export interface RunOptions {
 /** How a run ended. */
 export interface Ended {
   readonly exit: Exit;
-  /** 'exited with 2', 'gave no answer for 30 s' */
+  /** 'exited with 2', 'did not respond within 30 s' */
   readonly how: string;
   readonly output: Buffer;
   /** The end of its stderr. */
@@ -71,7 +71,7 @@ export class ProgramRun {
       isWaiting: () => !this.#process.hasEnded,
       limitMs: () => deadlineMs,
       requestFlush: () => {},
-      overdue: () => this.#stop(`gave no answer for ${deadlineMs / 1000} s`),
+      overdue: () => this.#stop(`did not respond within ${deadlineMs / 1000} s`),
     });
     this.#watch.progress();
   }

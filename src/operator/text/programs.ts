@@ -45,7 +45,7 @@ export function noteOnRecords(
 ): string | null {
   const table = sources.find(({ format }) => format === 'csv' || format === 'tsv');
   if (table === undefined || protocol !== 'text' || basename(run) === 'jq') return null;
-  return `${name} gives ${run} each row of ${table.file} as a line of JSON; with \`format: lines\` it gets them as they stand there`;
+  return `${name} passes each row of ${table.file} to ${run} as a line of JSON; use \`format: lines\` to pass the original lines`;
 }
 
 /**

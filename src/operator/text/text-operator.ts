@@ -50,7 +50,7 @@ const TRIES = 3;
 const NOT_RUN = [126, 127];
 /** What 1 without a word may mean when a script ends with it. */
 const NOTHING_FOUND =
-  ' and said nothing; `grep` in a script does so when it finds nothing, and `grep ... || [ $? = 1 ]` does not';
+  ' without an error message; if the script uses `grep`, which exits with 1 when nothing matches, write `grep ... || [ $? = 1 ]`';
 /** Characters of a line that a sentence shows. */
 const SHOWN_MAX = 200;
 

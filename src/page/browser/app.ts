@@ -55,13 +55,7 @@ export function App(): ComponentChild {
         view.jobsProblem === '' ? null : h('p', { class: 'none warn' }, view.jobsProblem),
         view.jobs.length === 0 && view.jobsProblem === '' ? h(NoJobs, {}) : null,
         view.jobs.map((card) => h(JobSection, { key: card.job, card, show })),
-        view.more === 0
-          ? null
-          : h(
-              'p',
-              { class: 'none soft' },
-              `${view.more} more finished ${view.more === 1 ? 'job is' : 'jobs are'} not shown.`,
-            ),
+        view.more === 0 ? null : h('p', { class: 'none soft' }, `Older jobs: ${view.more}`),
         shown === undefined
           ? null
           : h(Panel, {

@@ -165,7 +165,7 @@ def slow(line):
   const { dead } = await submit(pool, recordsOf([...numbers(0, 4), 'hang', 'z']));
   t.deepEqual(
     dead.map(({ index, reason }) => [index, reason]),
-    [[4, 'gave no answer for 60 s']],
+    [[4, 'did not respond within 60 s']],
   );
 });
 
@@ -338,7 +338,7 @@ test('a state that is no data is refused in a sentence', async (t) => {
   const steps = '@lines.aggregate\ndef files(line, seen=[]): seen.append(open(os.devnull))';
   async function* restore(): AsyncGenerator<KeptState> {}
   const { pool } = await streamOf(t, steps, { restore });
-  const message = /^the state of files in stream\.py cannot be stored \(cannot pickle/;
+  const message = /^the state of files in stream\.py cannot be serialized \(cannot pickle/;
   await t.throwsAsync(submit(pool, recordsOf(['a'])), { code: 'OPERATOR_STATE_REFUSED', message });
 });
 

@@ -34,8 +34,11 @@ test('a variable or a file that a script misses is named, with the remedy', (t) 
     os.environ['API_KEY']
   File "<frozen os>", line 679, in __getitem__
 KeyError: 'API_KEY'`;
-  t.is(becauseOf({ cwd: '' }, variable), ' (the variable API_KEY is not set)');
-  t.regex(becauseOf({ isBrought: true, cwd: '' }, variable), /API_KEY is not set; .*`env:`\)$/);
+  t.is(becauseOf({ cwd: '' }, variable), ' (the environment variable API_KEY is not set)');
+  t.regex(
+    becauseOf({ isBrought: true, cwd: '' }, variable),
+    /API_KEY is not set; .*`env:` in a job file\)$/,
+  );
   t.regex(
     becauseOf({ cwd: '' }, variable.replace('<frozen os>', '/usr/lib/python3.9/os.py')),
     /API_KEY/,
@@ -45,7 +48,7 @@ KeyError: 'API_KEY'`;
     `FileNotFoundError: [Errno 2] No such file or directory: '${name}'`;
   t.regex(
     becauseOf({ cwd: '' }, file('a.csv')),
-    /there is no a\.csv in the folder of its own .*dirname\(__file__\)\)$/,
+    /there is no a\.csv in its private working directory; .*dirname\(__file__\)\)$/,
   );
   t.regex(becauseOf({ cwd: '/data' }, file('a.csv')), /there is no a\.csv in \/data\)$/);
   t.is(becauseOf({ cwd: '' }, file('/data/a.csv')), '');

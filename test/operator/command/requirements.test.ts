@@ -99,7 +99,7 @@ test('what pip says is told, nothing half made is used, and the next who asks tr
   const { folder, environments, asked, needs } = place(t);
   writeFileSync(join(folder, 'refuse'), '');
   const message =
-    /^the Python packages of requirements\.txt could not be installed on vm1 \(no such package\); the whole output is in \S+\.log there/;
+    /^the Python packages in requirements\.txt could not be installed on vm1 \(no such package\); see the full output in \S+\.log on that machine/;
   await t.throwsAsync(environments.of(needs()), { code: 'REQUIREMENTS_FAILED', message });
   await t.throwsAsync(environments.of(needs()), { code: 'REQUIREMENTS_FAILED' });
   t.is(asked().length, 4);
@@ -129,7 +129,7 @@ test('an installer that takes too long is killed with all that it has started', 
   const started = (): boolean => existsSync(path) && readFileSync(path, 'utf8').endsWith('\n');
   await until(started, { what: 'what the installer starts' });
   clock.advance(2000);
-  t.is(await reason, 'it took longer than 2 s');
+  t.is(await reason, 'timed out after 2 s');
   const pid = Number(readFileSync(path, 'utf8'));
   await until(() => identify(pid) === null, { what: 'the end of what the installer started' });
   t.pass();

@@ -63,7 +63,7 @@ test('a filter of plain lines is no operator of the line protocol', async (t) =>
   await t.throwsAsync(resolveOperator({ ...common, run: 'grep', baseDirs }), {
     code: 'OPERATOR_IS_FILTER',
     message:
-      'grep reads plain lines and writes plain lines; add `protocol: text` to the stage that runs it',
+      'grep is a Unix filter and does not speak the operator protocol; add `protocol: text` to the stage that runs it',
   });
   const { argv } = await resolveOperator({ ...common, run: 'grep', baseDirs, protocol: 'text' });
   t.regex(argv[0], /\/grep$/);
@@ -98,13 +98,13 @@ test('a missing, broken or old Python is named', async (t) => {
   await t.throwsAsync(ask({ PATH: folder }), {
     code: 'PYTHON_MISSING',
     message:
-      'the operator identity needs Python but python3 could not be run (no such program); install python3 3.8 or newer or set PYTHON to its path',
+      'the operator identity needs Python but python3 could not be run (no such program); install Python 3.8 or newer, or set PYTHON to its path',
   });
   const old = fakePython(folder, 'python3', 'echo 3.7.9; echo /old/python3.7');
   await t.throwsAsync(ask({ PATH: folder }), {
     code: 'PYTHON_TOO_OLD',
     message:
-      'the operator identity needs Python 3.8 or newer but /old/python3.7 is 3.7.9; install a newer one or set PYTHON to its path',
+      'the operator identity needs Python 3.8 or newer but /old/python3.7 is 3.7.9; install a newer version, or set PYTHON to its path',
   });
   const broken = fakePython(folder, 'broken', 'echo no such library >&2; exit 1');
   await t.throwsAsync(ask({ PYTHON: broken, PATH: folder }), {

@@ -64,7 +64,9 @@ test('a script that lacks a module is told which Python it had', async (t) => {
   const { pool } = poolOf(t, command);
   const error = await t.throwsAsync(pool.start(), { code: 'OPERATOR_START_FAILED' });
   t.true(
-    error?.message.includes(`exited with 1 under the Python ${command.argv[0]} before it read`),
+    error?.message.includes(
+      `exited with 1 under the interpreter ${command.argv[0]} before it read`,
+    ),
   );
 });
 
@@ -74,7 +76,7 @@ test('a shell script with Windows line ends is refused with the cause', async (t
   await t.throwsAsync(windows, {
     code: 'OPERATOR_HAS_WINDOWS_LINES',
     message:
-      /a\.sh has Windows line ends \(CR LF\), .* instead of \/bin\/sh; write it with Unix line ends/,
+      /a\.sh cannot be run because it has Windows line endings \(CRLF\), .* name \/bin\/sh; change them to Unix line endings/,
   });
   await t.notThrowsAsync(
     resolveOperator({ ...options, run: file(t, 'b.sh', '#!/bin/sh\ncat\r\n') }),

@@ -76,7 +76,11 @@ test('outputs of the least size are rewritten whole', (t) => {
 });
 
 for (const [how, code, message] of [
-  ['torn', 'OPERATOR_END_FAILED', /last_words\.py ended its output within an answer after the end/],
+  [
+    'torn',
+    'OPERATOR_END_FAILED',
+    /last_words\.py ended its output in the middle of an answer after the end/,
+  ],
   ['raise', 'OPERATOR_END_FAILED', /exited with 1 after the end of its input[\s\S]*no total/],
   [
     'kill',
@@ -95,7 +99,7 @@ for (const [how, code, message] of [
 test('a script that never leaves after its input ended is a fault', async (t) => {
   const { pool } = await startPool(t, 'last_words.py', { args: ['hang'], ...toldTime() });
   await through(pool, VALUES, 4);
-  const message = /did not exit for 60 s after the end of its input/;
+  const message = /did not exit within 60 s after the end of its input/;
   await t.throwsAsync(pool.finish(), { code: 'OPERATOR_END_FAILED', message });
 });
 

@@ -177,7 +177,8 @@ for key in sys.stdin: os.write(1, ('forward\\n' + key + next(sys.stdin)).encode(
   );
   await t.throwsAsync(through(pool, ['a', 'b'], 1), {
     code: 'OPERATOR_PROTOCOL',
-    message: /wrote its answers to descriptor 1, the log, where an answer on sys\.stdout/,
+    message:
+      /wrote its answers to file descriptor 1, which goes to the log, where an answer on sys\.stdout/,
   });
   t.is(pool.restarts, 0);
 });
@@ -191,14 +192,14 @@ for key in sys.stdin: os.write(1, ('forward\\n' + key + next(sys.stdin)).encode(
   await through(pool, ['a', 'b'], 1);
   await t.throwsAsync(pool.finish(), {
     code: 'OPERATOR_PROTOCOL',
-    message: /wrote its answers to descriptor 1, the log/,
+    message: /wrote its answers to file descriptor 1, which goes to the log/,
   });
 });
 
 test('a script that reads descriptor 0 is told where its input is', async (t) => {
   await t.throwsAsync(poolOfScript(t, 'for line in open(0): print(line)\n'), {
     code: 'OPERATOR_START_FAILED',
-    message: /exited with 0 \(sys\.stdin has the input; only `shim: false`/,
+    message: /exited with 0 \(read the input from sys\.stdin, or set `shim: false`/,
   });
 });
 

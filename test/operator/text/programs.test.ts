@@ -45,7 +45,7 @@ test('a program that gets the rows of a table as JSON is told so, unless it is j
     noteOnRecords({ ...stage, run }, [{ file: 'o.csv', format }]);
   t.regex(
     note('awk', 'csv') ?? '',
-    /awk each row of o\.csv as a line of JSON; with `format: lines`/,
+    /each row of o\.csv to awk as a line of JSON; use `format: lines`/,
   );
   t.is(note('jq', 'csv'), null);
   t.is(note('awk', 'lines'), null);

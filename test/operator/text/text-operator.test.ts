@@ -124,7 +124,8 @@ test('a filter that changes lines is told to be a transform', async (t) => {
   const { operator } = await textOperator(t, 'filter', ['sed', 's/v1/w1/']);
   await t.throwsAsync(submitAll(operator, numbers(5), 5), {
     code: 'OPERATOR_CHANGES_LINES',
-    message: /^the filter sed wrote the line "w1", which is not the next .* use `type: transform`/,
+    message:
+      /^the filter sed wrote the line "w1", which does not match its input; use `type: transform`/,
   });
   await t.throwsAsync(operator.submit(batchOf(['a'])), { code: 'OPERATOR_CHANGES_LINES' });
 });
@@ -183,7 +184,7 @@ test('a program that fails on ten inputs in a row ends the operator with the fir
   await t.throwsAsync(submitAll(operator, numbers(100), 50), {
     code: 'OPERATOR_CRASHES_ALWAYS',
     message:
-      /grep failed on 10 inputs .*\(exited with 2\), the first was the line "v0"; .*\n {2}\| .*grep/,
+      /grep failed on 10 inputs .*\(exited with 2\), starting with the line "v0"; .*\n {2}\| .*grep/,
   });
 });
 
@@ -201,7 +202,7 @@ test('a program that hangs is stopped at the deadline', async (t) => {
   const [{ dead }] = await submitAll(operator, ['a', 'bad'], 2);
   t.deepEqual(
     dead.map(({ index, reason }) => [index, reason]),
-    [[1, 'gave no answer for 60 s']],
+    [[1, 'did not respond within 60 s']],
   );
 });
 
@@ -240,7 +241,8 @@ test('an aggregate that is killed at its end is run again, and one that fails is
   const failing = await textOperator(t, 'aggregate', ['sort', '--no-such-option'], { rebuild });
   await t.throwsAsync(failing.operator.finish(), {
     code: 'OPERATOR_TEXT_FAILED',
-    message: /^the operator sort exited with 2 over the whole input .*\n {2}\| .*no-such-option/,
+    message:
+      /^the operator sort exited with 2 while processing its task's whole input; .*\n {2}\| .*no-such-option/,
   });
 });
 
@@ -279,7 +281,7 @@ test('output whose end is not seen is no answer', async (t) => {
   const run = script(t, `#!/bin/sh\ncat\n${leave}\nuntil [ -e ${left} ]; do :; done\n`);
   const { operator } = await textOperator(t, 'filter', [run]);
   const { dead } = await operator.submit(batchOf(['a']));
-  t.regex(dead[0].reason, /^left a process behind/);
+  t.regex(dead[0].reason, /^left a child process running/);
 });
 
 test('programs that are killed at random times cost no input', async (t) => {
