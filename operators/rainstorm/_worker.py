@@ -21,6 +21,7 @@ from ._report import Place, cause_of, counters, shown, silent_steps
 from ._results import lines_of
 from ._rows import row_of
 from ._steps import Transform
+from ._warnings import take_warnings
 from ._whole import lines_from
 
 TYPE_CHECKING = False
@@ -216,7 +217,8 @@ class Worker:
         if self.journal is not None:
             data.append(self.journal.changes())
             members['state'] = len(data[-1])
-        for name, told in (('failed', self.failed), ('late', self.late), ('counters', dict(counters))):
+        for name, told in (('failed', self.failed), ('late', self.late), ('counters', dict(counters)),
+                           ('warnings', take_warnings())):
             if told:
                 members[name] = told
         self.connection.write('results', b''.join(data), **members)

@@ -9,6 +9,7 @@ import {
   inputOf,
   type JobSpec,
   planJob,
+  readWarnings,
 } from '../job/index.ts';
 import { isResting, type JobView } from '../leader/index.ts';
 import { firstDeadLetter, type Service } from '../node/index.ts';
@@ -43,6 +44,8 @@ export class Following {
   readonly #options: FollowingOptions;
   readonly #view: ProgressView;
   #toldOfFailure = false;
+  /** The job's `warnings` count when its warnings were last read, and how many have been shown. */
+  #warnings = { count: 0, shown: 0 };
 
   constructor(options: FollowingOptions) {
     const { spec, io } = options;
@@ -69,6 +72,9 @@ export class Following {
     try {
       for await (const seen of service.watch(job, signal)) {
         last = seen;
+        if (!isResting(seen.state)) {
+          for (const warning of await this.#newWarnings(seen)) this.#view.note(warning);
+        }
         if (quiet) continue;
         this.#view.update(progressOf(seen, sizes, this.#elapsed(first)));
         if (!isResting(seen.state)) await this.#tellOfFailure(seen);
@@ -79,6 +85,17 @@ export class Following {
       this.#view.finish();
     }
     return last;
+  }
+
+  /** The warnings that this command has not shown yet. `--quiet` does not hide them. */
+  async #newWarnings({ job, stages, state }: JobView): Promise<string[]> {
+    const count = countOf(stages, 'warnings');
+    // A task that fails may have stored a warning without committing its count.
+    if (count === this.#warnings.count && state !== 'failed') return [];
+    const all = await readWarnings(this.#options.service, job);
+    const fresh = all.slice(this.#warnings.shown);
+    this.#warnings = { count, shown: all.length };
+    return fresh.map(({ message }) => `warning: ${message}`);
   }
 
   /** One note for the first failed input; the counts show the others. */
@@ -97,6 +114,7 @@ export class Following {
    */
   async conclude(view: JobView, first: JobView): Promise<void> {
     const { io } = this.#options;
+    for (const warning of await this.#newWarnings(view)) await this.say(warning);
     if (view.state === 'failed') {
       throw fault('JOB_FAILED', { name: view.name, reason: view.reason ?? '' });
     }

@@ -156,4 +156,5 @@ export { type SettledKeys, type StageGroups, settleKeys, stageGroups } from './s
 export { joinShellWords, type ShellWords, splitShellWords } from './shell-words.ts';
 export { suggest } from './suggest.ts';
 export { withoutTimes, withTimesStages, writtenStage } from './times-stage.ts';
+export { type JobWarning, readWarnings, warningsFileName } from './warnings.ts';
 export { openYaml, type YamlText } from './yaml-text.ts';

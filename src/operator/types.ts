@@ -1,5 +1,5 @@
 import type { Clock, Fault, Logger, Random } from '../core/index.ts';
-import type { StageProtocol, StageTimes, StageType } from '../job/index.ts';
+import type { JobWarning, StageProtocol, StageTimes, StageType } from '../job/index.ts';
 import type { TextForm } from '../tuples/index.ts';
 import type { RecordsFormat } from './batch/records.ts';
 
@@ -59,9 +59,9 @@ export interface DeadInput {
  * `revenue.late` those that came too late for the windows of `revenue`, and `counted.no postcode` is a count of the user's.
  * `paid.silent` is there when the function of that step returns nothing, `talk` when a script of the line protocol ended with
  * words that are no tuple. `marks` are inputs that had no record: rows
- * without text, and those that only told the newest time.
+ * without text, and those that only told the newest time. Each `warnings` entry carries its warning.
  */
-export type NamedCount = readonly [name: string, by: number];
+export type NamedCount = readonly [name: string, by: number, warning?: JobWarning];
 
 /** The answers of one batch, or of its beginning. */
 export interface BatchAnswer {

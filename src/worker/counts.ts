@@ -2,6 +2,8 @@ import type { NamedCount } from '../operator/index.ts';
 
 /** Each record of a log repeats all counts, so a script has only so many of its own. */
 const COUNTERS_MAX = 50;
+/** The longest name of a count that the control log can read back. */
+const NAME_CHARS_MAX = 64;
 
 /**
  * `missing0`: output tuples that lacked the first field of a consumer's `keyBy`, and so on; the fields of several
@@ -81,13 +83,20 @@ export function addCounted(counts: StreamCounts, counted: readonly NamedCount[])
   const sums: Record<string, number> = {};
   const before: Readonly<Record<string, number>> = { ...counts };
   let room = counted.length === 0 ? 0 : COUNTERS_MAX - Object.keys(before).filter(isCounter).length;
-  for (const [name, by] of counted) {
+  for (const [whole, by] of counted) {
+    const name = shortened(whole);
     const isNew = isCounter(name) && !(name in before) && !(name in sums);
     if (isNew) room -= 1;
     const known = isNew && room < 0 ? 'counted.other names' : name;
     sums[known] = Math.max(0, Math.round((sums[known] ?? before[known] ?? 0) + by));
   }
   return sums;
+}
+
+/** Keeps both ends, which say what kind of count it is. */
+function shortened(name: string): string {
+  if (name.length <= NAME_CHARS_MAX) return name;
+  return `${name.slice(0, NAME_CHARS_MAX - 21)}…${name.slice(-20)}`.toWellFormed();
 }
 
 function isCounter(name: string): boolean {

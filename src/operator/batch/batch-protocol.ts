@@ -281,7 +281,7 @@ class BatchSession implements ProtocolSession {
     this.answered += records;
   }
 
-  #countsIn({ counts, late, counters, marks }: ToldCounts): NamedCount[] {
+  #countsIn({ counts, late, counters, marks, warnings }: ToldCounts): NamedCount[] {
     const steps = counts.flatMap(([inputs, outputs], i): NamedCount[] => {
       const step = this.#steps[i] ?? String(i);
       return inputs === 0 && outputs === 0
@@ -294,7 +294,10 @@ class BatchSession implements ProtocolSession {
     const lates = Object.entries(late).map(([name, by]): NamedCount => [`${name}.late`, by]);
     const own = Object.entries(counters).map(([name, by]): NamedCount => [`counted.${name}`, by]);
     const told: NamedCount[] = marks === 0 ? [] : [['marks', marks]];
-    return [...steps, ...lates, ...own, ...told];
+    const warned = Object.entries(warnings).map(
+      ([topic, message]): NamedCount => ['warnings', 1, { topic, message }],
+    );
+    return [...steps, ...lates, ...own, ...told, ...warned];
   }
 }
 

@@ -62,6 +62,8 @@ const results = z.object({
   marks: count.default(0),
   /** What the file counts under names of its own. */
   counters: z.record(text, z.number()).default({}),
+  /** New warnings for the user, by topic. */
+  warnings: z.record(text, text).default({}),
   /** How many bytes at the end of the data say what has changed in the state. */
   state: count.default(0),
 });
@@ -107,7 +109,10 @@ const message = z.discriminatedUnion('kind', [
 export type StreamDescription = Omit<z.output<typeof stream>, 'kind' | 'version'>;
 export type ProcessMessage = z.output<typeof message>;
 export type ResultsMessage = z.output<typeof results>;
-export type ToldCounts = Pick<ResultsMessage, 'counts' | 'late' | 'counters' | 'marks'>;
+export type ToldCounts = Pick<
+  ResultsMessage,
+  'counts' | 'late' | 'counters' | 'marks' | 'warnings'
+>;
 
 /** The inputs that a part of the answers names as failed, by their places in it; each dies once. */
 export function deadInputs({ records, failed }: ResultsMessage): readonly DeadInput[] {

@@ -8,9 +8,9 @@
  */
 import type { InputNames } from '../../connectors/index.ts';
 import { type Clock, fault, spareBytes, truncate } from '../../core/index.ts';
-import type { FieldRef, SinkFormat } from '../../job/index.ts';
+import type { FieldRef, JobWarning, SinkFormat } from '../../job/index.ts';
 import type { AnswerFault, KernelPool, TupleRoutes } from '../../kernels/index.ts';
-import type { BatchAnswer, LastFailure, LastWords } from '../../operator/index.ts';
+import type { BatchAnswer, LastFailure, LastWords, NamedCount } from '../../operator/index.ts';
 import { decodeBlock, lastBlock, numbersOfTasks, type TextForm } from '../../tuples/index.ts';
 import type { InputBatch } from '../channels/inbox.ts';
 import type {
@@ -47,6 +47,8 @@ export interface BatchWorkOptions {
   readonly marks: boolean;
   /** for tuple ids in dead letters and errors */
   readonly names: InputNames;
+  /** resolves when the warnings are durable */
+  readonly storeWarnings: (warnings: readonly JobWarning[]) => Promise<void>;
   /** for messages */
   readonly taskName: string;
   readonly stage: number;
@@ -132,6 +134,7 @@ export class BatchWork {
     const selection = { shape, block, from, dead: alive === 0 ? [] : silent };
     const shaped = await this.#shape({ ...selection, count: alive, answers });
     spareBytes.give(answers);
+    await this.#storeWarnings(answer.counted);
     const isWhole = count === tuples;
     return {
       inputs,
@@ -172,9 +175,15 @@ export class BatchWork {
       missing = shaped.missing.map((lacking, field) => lacking + (missing[field] ?? 0));
       first += count;
     }
+    await this.#storeWarnings(counted);
     const counts = { tuplesIn: 0, tuplesOut: first, filtered: 0, missing };
     const deaths = failed.length === 0 ? [] : await this.#lastDeaths(failed, first);
     return { inputs: [], outputs, deaths, keep: null, counted, ...counts, isLast: true };
+  }
+
+  async #storeWarnings(counted: readonly NamedCount[] = []): Promise<void> {
+    const warnings = counted.flatMap(([, , warning]) => warning ?? []);
+    if (warnings.length > 0) await this.#options.storeWarnings(warnings);
   }
 
   #cut(bytes: Uint8Array, skip: number, until: number): Promise<Uint8Array> {

@@ -43,6 +43,7 @@ import { Pipeline } from './pipeline.ts';
 import { takesInOrder } from './producers.ts';
 import { makeStageOperator } from './stage-operator.ts';
 import { StageSlots } from './stage-slots.ts';
+import { storeWarnings } from './store-warnings.ts';
 import type { Task, TaskContext, TaskState } from './task-context.ts';
 import { TaskLife } from './task-life.ts';
 import { openOutputs, type TaskOutputs } from './task-outputs.ts';
@@ -284,6 +285,7 @@ export class StageTask implements Task {
       keepsInputs: outputs.rebuildsFrom === 'log',
       marks: stageSpecOf(plan, attempt.stage).times === 'given',
       names: new InputNames(plan, services.fs),
+      storeWarnings: (warnings) => storeWarnings(services.fs, attempt.job, warnings),
       taskName: taskName(plan, attempt),
       stage: attempt.stage,
       index: attempt.index,
