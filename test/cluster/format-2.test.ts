@@ -1,0 +1,34 @@
+/**
+ * Three nodes of the release with data format 2 were killed while they ran several Python jobs, one
+ * of them in a state move. Restarted with this program, they finish every job with exact results.
+ */
+import test from 'ava';
+import { command } from '../cli/helpers.ts';
+import { checkInterruption, checkResults, unpack } from '../fixtures/format-2/checks.ts';
+import { CLUSTER, CLUSTER_JOBS, folderOf, nodeArguments } from '../fixtures/format-2/contents.ts';
+import { reserve } from '../fixtures/format-2/reserve.ts';
+import { startRainstorm } from '../helpers/processes.ts';
+
+const LONG_MS = 280_000;
+
+test('a cluster of format 2 resumes its Python jobs to their exact results', async (t) => {
+  t.timeout(2 * LONG_MS);
+  t.teardown(await reserve('cluster'));
+  const ids = unpack('cluster');
+  const cwd = folderOf('cluster');
+  for (const name of CLUSTER_JOBS) checkInterruption(t, cwd, name, ids[name]);
+  const nodes = CLUSTER.map((_, i) =>
+    startRainstorm(t, nodeArguments(i), { cwd, deadlineMs: LONG_MS }),
+  );
+  await Promise.all(nodes.map((node) => node.untilStderr(/listening on/)));
+  const ask = async (...args: string[]): Promise<string> => {
+    const { code, stdout, stderr } = await command(cwd, [...args, '--data', 'node-0']);
+    t.is(code, 0, `${args.join(' ')}: ${stderr}${stdout}`);
+    return stdout;
+  };
+  for (const name of CLUSTER_JOBS) {
+    await ask('attach', name, '--quiet');
+    const output = await ask('fs', 'cat', `${name}.out`);
+    await checkResults(t, { name, id: ids[name], output, ask });
+  }
+});

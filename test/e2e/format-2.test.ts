@@ -1,0 +1,36 @@
+/** Python jobs that the release with data format 2 left unfinished resume to their exact results. */
+import { existsSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import test from 'ava';
+import { command } from '../cli/helpers.ts';
+import { checkInterruption, checkResults, unpack } from '../fixtures/format-2/checks.ts';
+import { folderOf, JOBS, runArguments } from '../fixtures/format-2/contents.ts';
+import { reserve } from '../fixtures/format-2/reserve.ts';
+import { rainstorm } from '../helpers/processes.ts';
+
+let ids: Record<string, string> = {};
+let release = (): void => undefined;
+test.before(async () => {
+  release = await reserve('local');
+  ids = unpack('local');
+});
+test.after.always(() => release());
+
+for (const name of Object.keys(JOBS)) {
+  test.serial(`the interrupted job ${name} of format 2 resumes to its exact result`, async (t) => {
+    const cwd = join(folderOf('local'), name);
+    const path = join(cwd, `${name}.out`);
+    checkInterruption(t, cwd, name, ids[name]);
+    const before = existsSync(path) ? readFileSync(path, 'utf8') : '';
+    const resumed = await rainstorm(t, runArguments(name), { cwd });
+    t.is(resumed.code, 0, resumed.stderr);
+    const output = readFileSync(path, 'utf8');
+    t.true(output.startsWith(before), 'the earlier output is unchanged');
+    const ask = async (...args: string[]): Promise<string> => {
+      const { code, stdout, stderr } = await command(cwd, args);
+      t.is(code, 0, `${args.join(' ')}: ${stderr}${stdout}`);
+      return stdout;
+    };
+    await checkResults(t, { name, id: ids[name], output, ask });
+  });
+}
