@@ -130,7 +130,7 @@ test('the one who connects learns why it was refused', async (t) => {
       'PROTOCOL_VERSION',
       /: n supports .* and m supports 2; .* runs an earlier release, the other side \d/,
     ],
-    [{ kind: 'welcome', version: 9, node: 'm', term: 0 }, 'PROTOCOL_VERSION', /^m speaks .* 9 and/],
+    [{ kind: 'welcome', version: 9, node: 'm', term: 0 }, 'PROTOCOL_VERSION', /: m supports 9 and/],
     [ping, 'WIRE_INVALID', /ping came before welcome/],
     [null, 'PEER_UNREACHABLE', /it closed the connection unanswered: .* --key-file/],
   ];
