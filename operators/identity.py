@@ -2,7 +2,7 @@
 
     identity.py
 
-The smallest operator of the line protocol (see README.md): two lines in, one answer out.
+The smallest operator of the line protocol (see `rainstorm help operators`): two lines in, one answer out.
 """
 import sys
 

@@ -14,7 +14,7 @@
 
     orders.run()
 
-`python3 revenue.py < orders.csv` gives a line of JSON for each country. See README.md beside this file.
+`python3 revenue.py < orders.csv` gives a line of JSON for each country. See `rainstorm help python`.
 """
 from __future__ import annotations
 

@@ -5,12 +5,15 @@
  */
 import { spawnSync } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { root } from '../lib/setup.mjs';
 import { PAGE, pageHtml } from './page.mjs';
 
 /** The kernel pool asks for its worker by this name. */
 export const WORKER = 'worker:worker.js';
+
+/** `src/manual/topics.ts` asks for the pages of the manual by this name. */
+export const MANUAL = 'manual.json';
 
 const plainFiles = [
   'native-proto/job.schema.json',
@@ -27,7 +30,15 @@ export function embeddedTexts() {
   const texts = { version, commit: commit() };
   for (const path of [...plainFiles, ...pythonFiles()]) texts[path] = read(path);
   texts[PAGE] = pageHtml();
+  texts[MANUAL] = JSON.stringify(manualPages());
   return texts;
+}
+
+/** The Markdown of each topic. Images are left out. */
+function manualPages() {
+  const names = readdirSync(join(root, 'src', 'manual')).filter((name) => name.endsWith('.md'));
+  const pages = names.sort().map((name) => [basename(name, '.md'), read(`src/manual/${name}`)]);
+  return Object.fromEntries(pages);
 }
 
 /** Empty when the tree has no history. */

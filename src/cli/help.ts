@@ -1,13 +1,18 @@
 /** Help pages, made from the commands themselves. */
 import { fault } from '../core/index.ts';
 import { suggest } from '../job/index.ts';
+import { isTopic, readPage, renderPage, topicList, topics } from '../manual/index.ts';
 import type { Command } from './command.ts';
 import { options } from './options.ts';
 
 type Commands = Readonly<Record<string, Command>>;
 
+/** Manual pages are wrapped at this width. */
+const PAGE_COLUMNS = 80;
+const JOB_FILE = /\.(py|ya?ml)$/;
+
 /**
- * The help page about `words`: one command, the commands that begin so, or all.
+ * The help page about `words`: one command, a group of commands, a topic of the manual, or the overview.
  * @throws USAGE when there are none
  */
 export function helpText(commands: Commands, words: readonly string[] = []): string {
@@ -19,12 +24,17 @@ export function helpText(commands: Commands, words: readonly string[] = []): str
   if (begun.length > 0 && second === undefined) {
     return `Usage: rainstorm ${first} <command>\n\n${rows(begun.map(([, command]) => command))}`;
   }
-  throw fault('USAGE', { problem: noCommand(words.join(' '), commands) });
+  if (isTopic(first)) return renderPage(readPage(first), PAGE_COLUMNS).trimEnd();
+  const name = words.join(' ');
+  const near = suggest(name, [...Object.keys(commands), ...Object.keys(topics)]);
+  const hint = near === null ? '' : `, did you mean ${near}?`;
+  const unknown = `there is no command or help topic ${name}${hint}`;
+  throw fault('USAGE', { problem: JOB_FILE.test(name) ? noCommand(name, commands) : unknown });
 }
 
 /** Says that there is no command `name`, and suggests one; `rest` are the words behind it. */
 export function noCommand(name: string, commands: Commands, rest: readonly string[] = []): string {
-  if (/\.(py|ya?ml)$/.test(name)) {
+  if (JOB_FILE.test(name)) {
     const words = [name, ...rest].map((word) =>
       /^[\w./:@%+=,-]+$/.test(word) ? word : `'${word}'`,
     );
@@ -56,7 +66,10 @@ function overview(commands: Commands): string {
     usage: 'version',
     summary: 'print the version (--json: also commit and data format)',
   };
-  const help = { usage: 'help [COMMAND]', summary: 'show this page, or the page of a command' };
+  const help = {
+    usage: 'help [COMMAND|TOPIC]',
+    summary: 'show help for a command, or a page of the manual',
+  };
   const all = [...Object.values(commands), version, help];
   const width = Math.max(...all.map(({ usage }) => usage.length));
   const lines = all.map(({ usage, summary }) => `  ${usage.padEnd(width)}  ${summary}`);
@@ -73,5 +86,7 @@ The form of the original system also runs a job:
 \`rainstorm <command> --help\` lists the options of a command.
 
 Exit codes: 0 done, 1 the job failed or a check was refuted, 2 wrong usage, 3 the data directory or
-cluster cannot be reached, 130 interrupted and resumable.`;
+cluster cannot be reached, 130 interrupted and resumable.
+
+${topicList()}`;
 }

@@ -14,7 +14,7 @@
  *
  * Layout: `command` finds and starts programs; the process pool and its supervisors stand here; `lines` and
  * `text` have a protocol each (`protocol.ts`), and a further protocol is a further folder.
- * `operators/README.md` describes the line protocol.
+ * `src/manual/operators.md` describes the line protocol.
  */
 
 export {

@@ -1,6 +1,6 @@
 /**
  * records: how the content of a source is written. Finds it out from its first bytes, and turns any of
- * it into UTF-8 text. See README.md for the formats.
+ * it into UTF-8 text. See `src/manual/sources.md` for the formats.
  *
  *   const encoding = encodingOf(sample);                        // 'windows-1252'
  *   const decoder = new Decoder({ source, encoding, skip: 0, isCrEnough: true });

@@ -7,6 +7,7 @@ export const layers: Readonly<Record<string, number>> = {
   core: 0,
   wire: 1,
   tuples: 1,
+  manual: 1,
   job: 1.5,
   kernels: 2,
   records: 2,

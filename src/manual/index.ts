@@ -1,0 +1,12 @@
+/**
+ * manual: the user manual, one Markdown page per topic, and its rendering for a terminal.
+ *
+ *   if (isTopic(word)) process.stdout.write(renderPage(readPage(word), 80));
+ *
+ * To add a page, write TOPIC.md here and list it in `topics.ts` and in the project's README. Use only
+ * the Markdown that `markdown.ts` parses. `test/manual/examples.ts` describes how to write an example
+ * so that the tests run it.
+ */
+export { type Block, parseBlocks } from './markdown.ts';
+export { renderPage } from './render.ts';
+export { isTopic, readPage, type Topic, topicList, topics } from './topics.ts';

@@ -1,0 +1,97 @@
+/** Renders a page as plain text for a terminal or a pager. */
+import { posix } from 'node:path';
+import { unreachable } from '../core/index.ts';
+import { type Block, parseBlocks } from './markdown.ts';
+import { isTopic } from './topics.ts';
+
+const COLUMN_GAP = '  ';
+/** A code span, bold text or a link. Code spans match first, so that nothing inside them changes. */
+const INLINE = /`[^`]*`|\*\*(.+?)\*\*|\[([^\]]+)\]\(([^)]+)\)/g;
+
+/** Wraps prose and tables at `width` columns. Code is never wrapped or indented, so it can be pasted. */
+export function renderPage(markdown: string, width: number): string {
+  const blocks = parseBlocks(markdown).map((block) => renderBlock(block, width).join('\n'));
+  return `${blocks.join('\n\n')}\n`;
+}
+
+function renderBlock(block: Block, width: number): string[] {
+  switch (block.kind) {
+    case 'heading': {
+      const title = plain(block.text);
+      return [title, ('=-'[block.level - 1] ?? '~').repeat(title.length)];
+    }
+    case 'paragraph':
+      return wrap(plain(block.text), width);
+    case 'list':
+      return block.items.flatMap(({ marker, text }) =>
+        wrap(plain(text), width - marker.length - 1).map(
+          (line, i) => `${i === 0 ? marker : ' '.repeat(marker.length)} ${line}`,
+        ),
+      );
+    case 'table':
+      return renderTable(block.rows, width);
+    case 'code':
+      return ['```', block.text.slice(0, -1), '```'];
+    default:
+      return unreachable(block);
+  }
+}
+
+/** Removes emphasis and replaces links with something that a terminal user can follow. */
+function plain(text: string): string {
+  return text.replace(INLINE, (span, bold?: string, label?: string, target?: string) => {
+    if (label === undefined || target === undefined) return bold ?? span;
+    const [file] = target.split('#');
+    const topic = file.replace(/\.md$/, '');
+    if (file === '') return label;
+    if (isTopic(topic)) return `${label} (\`rainstorm help ${topic}\`)`;
+    if (/^https?:/.test(target)) return `${label} (${target})`;
+    return `${label} (${posix.join('src/manual', file)} in the source tree)`;
+  });
+}
+
+function wrap(text: string, width: number): string[] {
+  const lines: string[] = [];
+  let line = '';
+  for (const word of text.split(' ')) {
+    if (line !== '' && line.length + 1 + word.length > width) {
+      lines.push(line);
+      line = word;
+    } else {
+      line = line === '' ? word : `${line} ${word}`;
+    }
+  }
+  return [...lines, line];
+}
+
+function renderTable(source: readonly (readonly string[])[], width: number): string[] {
+  const [header, ...body] = source.map((row) => row.map(plain));
+  const widths = columnWidths([header, ...body], width);
+  const rule = widths.map((each) => '-'.repeat(each));
+  return [header, rule, ...body].flatMap((row) => {
+    const cells = row.map((cell, column) => wrap(cell, widths[column]));
+    const height = Math.max(...cells.map((lines) => lines.length));
+    return Array.from({ length: height }, (_, i) =>
+      cells
+        .map((lines, column) => (lines[i] ?? '').padEnd(widths[column]))
+        .join(COLUMN_GAP)
+        .trimEnd(),
+    );
+  });
+}
+
+/** Narrows the widest column until the table fits, but never below the column's longest word. */
+function columnWidths(rows: readonly (readonly string[])[], width: number): number[] {
+  const longest = (strings: readonly string[]) => Math.max(...strings.map(({ length }) => length));
+  const columns = rows[0].map((_, column) => rows.map((row) => row[column]));
+  const least = columns.map((cells) => longest(cells.flatMap((cell) => cell.split(' '))));
+  const widths = columns.map(longest);
+  const total = widths.reduce((sum, each) => sum + each + COLUMN_GAP.length, -COLUMN_GAP.length);
+  for (let excess = total - width; excess > 0; excess--) {
+    const shrinkable = widths.map((each, column) => (each > least[column] ? each : 0));
+    const widest = Math.max(...shrinkable);
+    if (widest === 0) break;
+    widths[shrinkable.indexOf(widest)] -= 1;
+  }
+  return widths;
+}

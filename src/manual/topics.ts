@@ -1,0 +1,43 @@
+/** The topics of the manual and where their pages are stored. */
+import { readFileSync } from 'node:fs';
+import { embedded } from '../core/index.ts';
+
+/** The packager embeds all pages as one JSON object under this name, which only `help TOPIC` reads. */
+const MANUAL = 'manual.json';
+
+/** Topics in reading order. No topic may have the name of a command: `help` would print the command. */
+export const topics = {
+  tutorial: 'a first job, a bad record, a window and a crash, in ten minutes',
+  concepts: 'jobs, stages, keys, state, event time and backpressure; glossary',
+  python: 'the Python API: steps, aggregates, windows, state and parallelism',
+  'job-files': 'every key of a YAML job file',
+  sources: 'CSV, JSON, encodings, compression, folders, followed logs and stdin',
+  sinks: 'output formats, repeated and incremental runs, stdout',
+  operators: 'operators in any language, Unix filters and bundled operators',
+  clusters: 'deployment, fault tolerance, security, HyDFS and upgrades',
+  operations: 'monitoring, dead-letter queue, scaling, web UI and metrics',
+  guarantees: 'what exactly-once covers and how to verify it',
+  commands: 'all commands, options, environment variables and exit codes',
+  troubleshooting: 'symptoms, causes and remedies',
+  positional: 'the positional command line of the original system',
+} as const;
+
+export type Topic = keyof typeof topics;
+
+export function isTopic(word: string): word is Topic {
+  return Object.hasOwn(topics, word);
+}
+
+/** The Markdown source of a page. */
+export function readPage(topic: Topic): string {
+  if (embedded === null) return readFileSync(new URL(`${topic}.md`, import.meta.url), 'utf8');
+  const pages: Record<Topic, string> = JSON.parse(embedded[MANUAL]);
+  return pages[topic];
+}
+
+/** The section of `rainstorm help` that lists the topics. */
+export function topicList(): string {
+  const width = Math.max(...Object.keys(topics).map((topic) => topic.length));
+  const rows = Object.entries(topics).map(([topic, about]) => `  ${topic.padEnd(width)}  ${about}`);
+  return `Manual (\`rainstorm help TOPIC\` prints a page):\n\n${rows.join('\n')}`;
+}

@@ -1,0 +1,156 @@
+/** The manual covers the whole interface, names nothing that does not exist, and uses standard terms. */
+import { readdirSync } from 'node:fs';
+import { join } from 'node:path';
+import test from 'ava';
+import { kebabCase, readCommandLine } from '../../src/cli/command-line.ts';
+import { commands } from '../../src/cli/commands.ts';
+import { options } from '../../src/cli/options.ts';
+import { jobSpecJsonSchema } from '../../src/job/index.ts';
+import { isTopic, parseBlocks, readPage, type Topic } from '../../src/manual/index.ts';
+import { checkIds } from '../../src/verify/index.ts';
+import { projectRoot } from '../helpers/processes.ts';
+import { projectFiles, readSource } from '../helpers/tidy/source.ts';
+import { pages, readme, topicNames } from './pages.ts';
+
+const commandNames = [...Object.keys(commands), 'help', 'version'];
+
+function codeSpans(markdown: string): string[] {
+  const prose = markdown.replace(/^```[\s\S]*?^```/gm, '');
+  return [...prose.matchAll(/`([^`]+)`/g)].map(([, span]) => span.replace(/\s+/g, ' '));
+}
+
+/** The code spans in the first column of a page's tables. */
+function rowNames(topic: Topic): string[] {
+  const tables = parseBlocks(readPage(topic)).filter((block) => block.kind === 'table');
+  return tables.flatMap(({ rows }) => rows.flatMap(([first]) => codeSpans(first)));
+}
+
+/** The keys in a JSON Schema, as paths such as `sink.file`. */
+function keysOf(schema: unknown, path: readonly string[] = []): string[] {
+  if (typeof schema !== 'object' || schema === null) return [];
+  return Object.entries(schema).flatMap(([name, part]) =>
+    name === 'properties'
+      ? Object.entries(part).flatMap(([key, value]) => [
+          [...path, key].join('.'),
+          ...keysOf(value, [...path, key]),
+        ])
+      : keysOf(part, path),
+  );
+}
+
+test('every page is a topic, and the README links to it', (t) => {
+  const files = readdirSync(join(projectRoot, 'src', 'manual')).filter((f) => f.endsWith('.md'));
+  t.deepEqual(files.sort(), topicNames.map((topic) => `${topic}.md`).sort());
+  for (const { path } of pages) t.true(readme.text.includes(`](${path})`), path);
+});
+
+test('no topic is hidden by a command of the same name', (t) => {
+  t.deepEqual(commandNames.map((name) => name.split(' ')[0]).filter(isTopic), []);
+});
+
+test('every command has a row in the command reference', (t) => {
+  const rows = rowNames('commands');
+  const missing = commandNames.filter((name) => !rows.some((r) => `${r} `.startsWith(`${name} `)));
+  t.deepEqual(missing, []);
+});
+
+test('the manual names every option, and no option that does not exist', (t) => {
+  const named = new Set(pages.flatMap(({ text }) => codeSpans(text).join(' ').split(' ')));
+  const ours = Object.keys(options).map((name) => `--${kebabCase(name)}`);
+  const ofPip = ['--no-index', '--find-links'];
+  t.deepEqual(
+    [...named].filter((word) => word.startsWith('--')).sort(),
+    [...ours, ...ofPip].sort(),
+  );
+});
+
+test('every key of a job file is described on the page of its section', (t) => {
+  const described: Record<string, readonly string[]> = {
+    sources: rowNames('sources'),
+    sink: rowNames('sinks'),
+    autoscale: codeSpans(readPage('operations')),
+  };
+  const keys = keysOf(jobSpecJsonSchema());
+  t.true(keys.includes('autoscale.cooldown') && keys.includes('stages.keyBy'));
+  const missing = keys.filter((path) => {
+    const [section, key] = path.includes('.') ? path.split('.') : ['', path];
+    return !(described[section] ?? rowNames('job-files')).includes(key);
+  });
+  t.deepEqual(missing, []);
+});
+
+test('every check of verify is described', (t) => {
+  t.deepEqual(rowNames('guarantees'), [...checkIds]);
+});
+
+test('the commands that the tests cannot run have valid names and options', (t) => {
+  const blocks = [readme, ...pages].flatMap(({ text }) => parseBlocks(text));
+  const scripts = blocks.flatMap((b) => (b.kind === 'code' && b.language === 'sh' ? [b.text] : []));
+  const lines = [...scripts.join('').matchAll(/^rainstorm ([^#\n]+)/gm)];
+  t.true(lines.length > 0);
+  for (const [, line] of lines) {
+    const { words, given } = readCommandLine(line.trim().split(' '), commandNames);
+    const command = commands[words.slice(0, 2).join(' ')] ?? commands[words[0]];
+    t.true(command !== undefined && given.every((flag) => command.flags.includes(flag)), line);
+  }
+});
+
+test('messages and templates refer only to help pages that exist', (t) => {
+  const files = projectFiles(projectRoot).filter((path) =>
+    /^(src|operators)\/.*\.(ts|py)$/.test(path),
+  );
+  const references = files.flatMap((path) => {
+    const found = readSource(projectRoot, path).text.matchAll(/rainstorm help ([a-z-]+)/g);
+    return [...found].map(([, word]) => ({ path, word }));
+  });
+  t.true(references.length > 0);
+  const isCommand = (word: string) => commandNames.some((name) => name.split(' ')[0] === word);
+  t.deepEqual(
+    references.filter(({ word }) => !isTopic(word) && !isCommand(word)),
+    [],
+  );
+});
+
+/** Words to avoid, with the term that a reader would search for. Words with an ordinary use are not listed. */
+const NONSTANDARD: readonly (readonly [avoid: string, use: string])[] = [
+  ['tuples?', 'record'],
+  ['destinations?', 'sink or output file'],
+  ['(un)?pack(s|ed|ing)?', 'compress, decompress'],
+  ['told', 'reported'],
+  ['deal(s|t|er)?', 'partition, route'],
+  ['in front of', 'upstream, before'],
+  ['settle[sd]?|f(ou|i)nds? out', 'resolve, detect'],
+  ['anew', 'again, from scratch'],
+  ['rests|at rest', 'suspended'],
+  ['mend(s|ed)?', 'fix'],
+  ['(go|goes|went) on', 'resume, continue'],
+  ['take[sn]? in', 'consume, retry'],
+  ['remembers|forgets', 'stateful, stateless'],
+  ['a sentence', 'error message, warning'],
+  ['texts', 'strings'],
+  ['held back|choked', 'backpressured'],
+  ['pieces?|parcels?', 'chunk, batch'],
+  ['journal', 'changelog'],
+  ['somebody|nobody|whoever', 'the component, or the user'],
+  ['newest time', 'watermark'],
+  ['the page', 'web UI'],
+];
+
+function nonstandardWords(markdown: string): string[] {
+  const prose = markdown.replace(/^```[\s\S]*?^```|`[^`]+`/gm, '_').replace(/\s+/g, ' ');
+  return NONSTANDARD.flatMap(([avoid, use]) => {
+    const found = prose.match(new RegExp(`\\b(${avoid})\\b`, 'gi')) ?? [];
+    return found.map((word) => `${word}: write ${use}`);
+  });
+}
+
+test('the README and the manual use standard terms', (t) => {
+  for (const { path, text } of [readme, ...pages]) t.deepEqual(nonstandardWords(text), [], path);
+});
+
+test('a nonstandard term is found in prose, but not in code or inside another word', (t) => {
+  t.deepEqual(nonstandardWords('A Packed file in\nfront of the `tuple` package is recommended.'), [
+    'Packed: write compress, decompress',
+    'in front of: write upstream, before',
+  ]);
+});

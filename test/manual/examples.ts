@@ -1,0 +1,78 @@
+/**
+ * Runs the examples of a Markdown page in one empty folder and one shell, as a reader would.
+ *
+ * 1. A code block is a file if the paragraph before it ends with the file's name in backticks and a colon.
+ * 2. A `console` block holds commands after `$ `, each followed by its stdout, in which `...` matches any
+ *    part of a line. A command continues after a trailing backslash. Each must exit with 0.
+ * 3. An `sh` block is not run, because it needs other machines or does not end. Its `rainstorm` commands
+ *    are checked against the command table instead.
+ * 4. `text` and `abnf` blocks are diagrams and grammars. Any other block is an error: examples are complete.
+ */
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { delimiter, join } from 'node:path';
+import type { ExecutionContext } from 'ava';
+import { quote } from 'shell-quote';
+import { parseBlocks } from '../../src/manual/index.ts';
+import { rainstormCommand, startProcess } from '../helpers/processes.ts';
+import { tmpDir } from '../helpers/tmp-dir.ts';
+
+export type Step =
+  | { readonly kind: 'file'; readonly name: string; readonly text: string }
+  | { readonly kind: 'command'; readonly line: string; readonly expected: string };
+
+const FILE_NAME = /`([\w.-]+\.\w+)`:$/;
+const NOT_RUN = ['sh', 'text', 'abnf'];
+const COMMAND = /^\$ ((?:.*\\\n)*.*)\n((?:(?!\$ ).*\n)*)/gm;
+
+/** @throws Error for a code block that is neither a file, a session nor exempt */
+export function stepsOf(markdown: string): Step[] {
+  const blocks = parseBlocks(markdown);
+  return blocks.flatMap((block, i): Step[] => {
+    if (block.kind !== 'code') return [];
+    if (block.language === 'console' && block.text.startsWith('$ ')) {
+      const commands = [...block.text.matchAll(COMMAND)];
+      return commands.map(([, line, expected]) => ({ kind: 'command', line, expected }));
+    }
+    if (block.language === 'sh') return [];
+    const before = blocks[i - 1];
+    const name = before?.kind === 'paragraph' ? FILE_NAME.exec(before.text)?.[1] : undefined;
+    if (name !== undefined) return [{ kind: 'file', name, text: block.text }];
+    if (NOT_RUN.includes(block.language)) return [];
+    throw new Error(
+      `this example is not tested; name its file or make it a session:\n${block.text}`,
+    );
+  });
+}
+
+/** Runs the steps in order, and describes each command that failed or printed something else. */
+export async function problemsOf(t: ExecutionContext, steps: readonly Step[]): Promise<string[]> {
+  const dir = tmpDir(t);
+  const [bin, cwd] = [join(dir, 'bin'), join(dir, 'work')];
+  for (const folder of [bin, cwd]) mkdirSync(folder);
+  const launcher = `#!/bin/sh\nexec ${quote(rainstormCommand())} "$@"\n`;
+  writeFileSync(join(bin, 'rainstorm'), launcher, { mode: 0o755 });
+  const pathOf = (step: number, part: string): string => join(dir, `${step}.${part}`);
+  const script = steps.map((step, i) => {
+    const [stdout, stderr, code] = ['stdout', 'stderr', 'code'].map((p) => quote([pathOf(i, p)]));
+    return step.kind === 'file'
+      ? `cat > ${step.name} <<'END_OF_EXAMPLE'\n${step.text}END_OF_EXAMPLE`
+      : `{\n${step.line}\n} > ${stdout} 2> ${stderr}; echo $? > ${code}`;
+  });
+  writeFileSync(join(dir, 'page.sh'), `${script.join('\n')}\n`);
+  const env = { PATH: [bin, process.env.PATH].join(delimiter) };
+  const ended = await startProcess(t, ['bash', join(dir, 'page.sh')], { cwd, env }).ended;
+  if (ended.code !== 0)
+    return [`the shell ended with ${ended.code ?? ended.signal}: ${ended.stderr}`];
+  return steps.flatMap((step, i) => {
+    if (step.kind === 'file') return [];
+    const read = (part: string): string => readFileSync(pathOf(i, part), 'utf8');
+    const [code, stdout] = [Number(read('code')), read('stdout')];
+    if (code === 0 && matches(stdout, step.expected)) return [];
+    return [`$ ${step.line}\nexit code ${code}, stdout:\n${stdout}stderr:\n${read('stderr')}`];
+  });
+}
+
+function matches(actual: string, expected: string): boolean {
+  const parts = expected.split('...').map((part) => part.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&'));
+  return new RegExp(`^${parts.join('.*')}$`).test(actual);
+}

@@ -1,0 +1,76 @@
+/** `rainstorm help` prints the manual. */
+import test from 'ava';
+import { parseBlocks, readPage, renderPage } from '../../src/manual/index.ts';
+import { command } from '../cli/helpers.ts';
+import { rainstorm } from '../helpers/processes.ts';
+import { tmpDir } from '../helpers/tmp-dir.ts';
+import { topicNames } from './pages.ts';
+
+test('help lists the topics as well as the commands', async (t) => {
+  const { stdout } = await command(tmpDir(t), ['help']);
+  for (const word of [...topicNames, 'verify JOB']) t.true(stdout.includes(`\n  ${word} `), word);
+});
+
+test('the built program prints an embedded page', async (t) => {
+  const { code, stdout } = await rainstorm(t, ['help', 'python'], { cwd: tmpDir(t) });
+  t.is(code, 0);
+  t.is(stdout, renderPage(readPage('python'), 80));
+});
+
+test('a misspelled topic gets a suggestion', async (t) => {
+  const { code, stderr } = await command(tmpDir(t), ['help', 'cluster']);
+  t.is(code, 2);
+  t.regex(stderr, /did you mean clusters\?/);
+});
+
+test('every page fits 80 columns outside its code, which is printed unchanged', (t) => {
+  for (const topic of topicNames) {
+    const printed = renderPage(readPage(topic), 80);
+    const prose = printed.replace(/^```[\s\S]*?^```/gm, '').split('\n');
+    t.deepEqual(
+      prose.filter((line) => line.length > 80 || line.includes('](')),
+      [],
+    );
+    for (const block of parseBlocks(readPage(topic))) {
+      if (block.kind === 'code') t.true(printed.includes(`\n${block.text}`), block.text);
+    }
+  }
+});
+
+test('headings, links, lists and tables become wrapped plain text', (t) => {
+  const page = `# Title
+
+See **the** [API](python.md#steps),
+[below](#part) and \`**[a](b)**\`.
+
+## Part
+
+- one two three four five six
+  seven eight
+
+| Key | Meaning |
+|---|---|
+| \`a\\|b\` | one two three four five six |
+`;
+  t.is(
+    renderPage(page, 30),
+    `Title
+=====
+
+See the API (\`rainstorm help
+python\`), below and
+\`**[a](b)**\`.
+
+Part
+----
+
+- one two three four five six
+  seven eight
+
+Key    Meaning
+-----  -----------------------
+\`a|b\`  one two three four five
+       six
+`,
+  );
+});
