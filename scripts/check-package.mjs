@@ -83,6 +83,7 @@ await withComplaints(async () => {
     await check('killed in the middle and started again, it is exact', killedRunResumes);
     await check('three nodes of it are a cluster that runs a job and keeps files', clusterRuns);
     await check('it has its page and the settings for Prometheus inside', pageIsInside);
+    await check('it contains the manual', manualIsInside);
     await check('as process 1 of a container it reaps orphans and ends on SIGTERM', containerEnds);
     await check('on an emulated ARM processor it runs the demo job, exactly', emulatedRuns);
     await check('it refuses mistakes in one sentence', mistakesAreRefused);
@@ -241,6 +242,11 @@ async function pageIsInside() {
   const { stdout } = await tells(dir, ['metrics', 'alerts']);
   insist(/rainstorm_dead_letters_total/.test(stdout), `the alerts are ${stdout}`);
   return `${html.length} characters`;
+}
+
+async function manualIsInside() {
+  const { stdout } = await tells(place, ['help', 'python']);
+  insist(/^Python API\n[\s\S]*Tumbling/.test(stdout), `help python prints ${stdout.slice(0, 500)}`);
 }
 
 /** A followed source, so that only the signal ends the program. */
