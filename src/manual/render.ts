@@ -5,6 +5,7 @@ import { type Block, parseBlocks } from './markdown.ts';
 import { isTopic } from './topics.ts';
 
 const COLUMN_GAP = '  ';
+const SPAN_LENGTH_MAX = 36;
 /** A code span, bold text or a link. Code spans match first, so that nothing inside them changes. */
 const INLINE = /`[^`]*`|\*\*(.+?)\*\*|\[([^\]]+)\]\(([^)]+)\)/g;
 
@@ -50,10 +51,16 @@ function plain(text: string): string {
   });
 }
 
+/** A short code span counts as one word, so that a command is not split across lines. */
+function wordsOf(text: string): string[] {
+  const words = text.match(/(?:`[^`]*`|\S)+/g) ?? [];
+  return words.flatMap((word) => (word.length > SPAN_LENGTH_MAX ? word.split(' ') : [word]));
+}
+
 function wrap(text: string, width: number): string[] {
   const lines: string[] = [];
   let line = '';
-  for (const word of text.split(' ')) {
+  for (const word of wordsOf(text)) {
     if (line !== '' && line.length + 1 + word.length > width) {
       lines.push(line);
       line = word;
@@ -84,7 +91,7 @@ function renderTable(source: readonly (readonly string[])[], width: number): str
 function columnWidths(rows: readonly (readonly string[])[], width: number): number[] {
   const longest = (strings: readonly string[]) => Math.max(...strings.map(({ length }) => length));
   const columns = rows[0].map((_, column) => rows.map((row) => row[column]));
-  const least = columns.map((cells) => longest(cells.flatMap((cell) => cell.split(' '))));
+  const least = columns.map((cells) => longest(cells.flatMap(wordsOf)));
   const widths = columns.map(longest);
   const total = widths.reduce((sum, each) => sum + each + COLUMN_GAP.length, -COLUMN_GAP.length);
   for (let excess = total - width; excess > 0; excess--) {

@@ -57,9 +57,9 @@ See **the** [API](python.md#steps),
     `Title
 =====
 
-See the API (\`rainstorm help
-python\`), below and
-\`**[a](b)**\`.
+See the API
+(\`rainstorm help python\`),
+below and \`**[a](b)**\`.
 
 Part
 ----
