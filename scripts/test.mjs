@@ -1,22 +1,25 @@
 /**
- * `npm test`: sets up, then every gate in order, then one line `N passed, N failed`.
+ * `npm test`: sets up, then every gate in order, then one line `N passed, N failed, N skipped`.
  *
  * `npm test -- <patterns>` runs only the ava files whose path holds one of the patterns (or matches
  * it as a glob); arguments that begin with `-` (as `--name=value`) go to ava.
  *
  * 1. The numbers are ava's tests plus the gates. Ava's own events are counted, not its output; when
  *    they end before ava said `end`, ava itself counts as failed, and so does a run of no tests.
- * 2. A process that a gate leaves running fails the gate `no process left` and is ended.
+ * 2. A process that a gate leaves running counts as a failure and is killed.
  * 3. Ctrl-C ends everything that was started.
  * 4. The ten test files that took longest are listed before the numbers, and what all took of the processors.
  * 5. A run of all tests reads `src` as one script, which starts sooner, and whose lines a stack trace
  *    then has, and test files of a folder share processes (lib/test-groups.mjs); a run of some does neither.
+ * 6. Skipped tests are listed with their reasons. With RAINSTORM_TEST_NO_SKIPS=1, which .ci/run sets,
+ *    each of them counts as failed.
  */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { availableParallelism, tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
-import { readTally } from './lib/ava-tally.mjs';
+import { readTally, verdictOf } from './lib/ava-tally.mjs';
 import { leftovers, run } from './lib/children.mjs';
+import { withOwnFiles } from './lib/grouped-titles.mjs';
 import { filesToCheck, pythonChecks } from './lib/python-checks.mjs';
 import { environment, root, setUp, withComplaints } from './lib/setup.mjs';
 import { selectTests } from './lib/test-files.mjs';
@@ -31,8 +34,7 @@ const SELDOM = { GOGC: '400' };
 const AVA_NOTICES =
   /^.*(?:Experiments are enabled\. These are unsupported|Using configuration from ).*\n\n?/gm;
 
-const total = { passed: 0, failed: 0 };
-const failures = [];
+const total = { passed: 0, failures: [], skips: [] };
 
 await withComplaints(async () => {
   await setUp();
@@ -47,9 +49,9 @@ await withComplaints(async () => {
     }
   }
   await ava(selection);
-  for (const failure of failures) console.log(`failed: ${failure}`);
-  console.log(`${total.passed} passed, ${total.failed} failed`);
-  return total.failed === 0 ? 0 : 1;
+  const { lines, code } = verdictOf(total, process.env.RAINSTORM_TEST_NO_SKIPS === '1');
+  console.log(lines.join('\n'));
+  return code;
 });
 
 /** Runs a check whose output matters only when it fails. */
@@ -83,6 +85,7 @@ async function ava({ patterns, flags, narrowed }) {
       await writeSources(sources.RAINSTORM_TEST_SOURCES, NODE_MAJOR);
       writeFileSync(sources.RAINSTORM_TEST_GROUPS, JSON.stringify(groupsOf(join(root, 'test'))));
     }
+    const output = avaOutput();
     const ended = await run('ava', avaArguments(patterns, flags), {
       cwd: root,
       env: withPython(join(folder, 'python'), {
@@ -94,22 +97,37 @@ async function ava({ patterns, flags, narrowed }) {
         NODE_COMPILE_CACHE: join(folder, 'compiled'),
         ...(process.stdout.isTTY ? { FORCE_COLOR: '1' } : {}),
       }),
-      onText: (text) => process.stdout.write(text.replace(AVA_NOTICES, '')),
+      onText: output.write,
     });
+    output.end();
     const tally = readTally(events, ended);
     total.passed += tally.passed;
-    total.failed += tally.failed;
-    failures.push(...tally.failures);
+    total.failures.push(...tally.failures);
+    total.skips.push(...tally.skips);
     for (const { file, seconds, processorSeconds } of tally.slowest) {
       const busy = processorSeconds.toFixed(1).padStart(6);
-      console.log(`${seconds.toFixed(1).padStart(7)} s, ${busy} s of processor: ${file}`);
+      console.log(`${seconds.toFixed(1).padStart(7)} s, ${busy} s CPU: ${file}`);
     }
-    console.log(`${tally.processorSeconds.toFixed(0).padStart(5)} s of processor in all`);
+    console.log(`${tally.processorSeconds.toFixed(0).padStart(5)} s CPU in total`);
     show(`tests (${tally.summary})`, tally.failed === 0, seconds(started));
     await reportLeftovers('tests', ended.session);
   } finally {
     remove();
   }
+}
+
+/** Prints ava's output, in whole lines because they are rewritten. */
+function avaOutput() {
+  let rest = '';
+  return {
+    write(text) {
+      const all = rest + text;
+      const end = all.lastIndexOf('\n') + 1;
+      process.stdout.write(withOwnFiles(all.slice(0, end)).replace(AVA_NOTICES, ''));
+      rest = all.slice(end);
+    },
+    end: () => process.stdout.write(rest),
+  };
 }
 
 /** The environment with the Python of the tests, which is made in `folder`. */
@@ -132,12 +150,12 @@ function avaArguments(patterns, flags) {
 async function reportLeftovers(name, session) {
   const left = await leftovers(session);
   for (const { pid, command } of left) console.log(`  still running: ${pid} ${command}`);
-  if (left.length > 0) report(`no process left by ${name}`, false, '');
+  if (left.length > 0) report(`${name} left processes running`, false, '');
 }
 
 function report(name, ok, time) {
-  total[ok ? 'passed' : 'failed'] += 1;
-  if (!ok) failures.push(name);
+  if (ok) total.passed += 1;
+  else total.failures.push(name);
   show(name, ok, time);
 }
 

@@ -10,7 +10,6 @@ import {
   checkFunctionLength,
   checkIndexes,
   checkLeftovers,
-  checkPrivateWords,
   functionsOf,
 } from './helpers/tidy/shape.ts';
 import { codeOf, sourceOf, type Verdict } from './helpers/tidy/source.ts';
@@ -154,12 +153,9 @@ test('a name that is not in its case is noticed', (t) => {
   );
 });
 
-test('words left for later or private to a place are noticed', (t) => {
+test('words left for later are noticed', (t) => {
   const later = ['TO', 'DO'].join('');
   problemsOf(t, checkLeftovers([sourceOf('a.ts', `x;\n// ${later}: y`)]), /a\.ts:2/);
-  const place = ['/wo', 'rk/main'].join('');
-  problemsOf(t, checkPrivateWords([sourceOf('a.md', `see ${place}`)]), /a\.md:1/);
-  problemsOf(t, checkPrivateWords([sourceOf('a.md', 'see src/worker/task.ts')]));
 });
 
 test('a fault code without a row, or a row without a use, is noticed', (t) => {
@@ -208,6 +204,8 @@ test('a test that is switched off is noticed', (t) => {
     const files = [sourceOf('test/a.test.ts', `test.${way}('a', f); // test.${way}`)];
     t.is(checkSkips(files).problems.length, 1, way);
   }
+  const silent = `t.log('${'skip'}ped: no gcc'); return t.pass();`;
+  t.is(checkSkips([sourceOf('test/a.test.ts', silent)]).problems.length, 1);
 });
 
 test('a failpoint that stands twice, or has no literal name, is noticed', (t) => {

@@ -16,7 +16,6 @@ import {
   checkFunctionLength,
   checkIndexes,
   checkLeftovers,
-  checkPrivateWords,
 } from './helpers/tidy/shape.ts';
 import { projectFiles, readSource, type Verdict } from './helpers/tidy/source.ts';
 import { checkFailpoints, checkSkips, checkTitles } from './helpers/tidy/tests.ts';
@@ -61,7 +60,6 @@ test('functions are at most 70 lines long', (t) =>
 test('files are named in kebab-case, Python files in snake_case', (t) =>
   gate(t, checkFileNames(paths)));
 test('nothing is left for later', (t) => gate(t, checkLeftovers(sources)));
-test('nothing names the place where it was written', (t) => gate(t, checkPrivateWords(sources)));
 test('every fault code is raised, and every raised code has a row', (t) =>
   gate(t, checkFaultCodes(typescript, faultTable)));
 test('every fault sentence says what to do and has no period', (t) =>

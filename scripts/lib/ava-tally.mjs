@@ -1,12 +1,13 @@
 /**
  * Counts ava's events (see ava-config.mjs).
  *
- * 1. Only a `test-passed` event is a pass. Every selected test without one is a failure, and so is
- *    each uncaught exception, failed hook, time-out or file without tests.
+ * 1. Only a `test-passed` event is a pass. Every other selected test is a skip or a failure, and each
+ *    uncaught exception, failed hook, timeout or file without tests is a failure.
  * 2. No `end` event, an exit code that contradicts the count, or no test at all: one failure more.
  */
 import { existsSync, readFileSync } from 'node:fs';
 import { relative } from 'node:path';
+import { untagTitle } from './grouped-titles.mjs';
 import { root } from './setup.mjs';
 
 /** Events that are failures by themselves, and what to call them. */
@@ -14,7 +15,7 @@ const troubles = {
   'hook-failed': 'hook failed',
   'uncaught-exception': 'uncaught exception',
   'unhandled-rejection': 'unhandled rejection',
-  'internal-error': 'internal error of ava',
+  'internal-error': 'internal error in ava',
   'shared-worker-error': 'shared worker failed',
   'missing-ava-import': 'no tests in the file',
   'process-exit': 'process.exit() was called',
@@ -22,6 +23,9 @@ const troubles = {
   timeout: 'timed out',
   interrupt: 'interrupted',
 };
+
+/** How test/helpers/skip.ts puts the reason into the title. */
+const SKIPPED = /^(.*?) \(skipped: (.*)\)$/s;
 
 /** Reads the events file of a run that ended as `{ code, signal }`: its tally, its slowest files and its work. */
 export function readTally(path, ended) {
@@ -42,7 +46,11 @@ export function slowestOf(events, count = 10) {
   }
   return [...files]
     .map(([testFile, { begun, ended, busy }]) => {
-      return { file: fileOf({ testFile }), seconds: ended - begun, processorSeconds: busy };
+      return {
+        file: processOf({ testFile }, events),
+        seconds: ended - begun,
+        processorSeconds: busy,
+      };
     })
     .sort((a, b) => b.seconds - a.seconds)
     .slice(0, count);
@@ -53,39 +61,66 @@ function isWhole(line) {
   return line.endsWith('}');
 }
 
-/** `{ passed, failed, failures, summary }` of a list of events. */
+/** `{ passed, failed, failures, skips, summary }` of a list of events; a skip is `{ name, reason }`. */
 export function tallyOf(events, ended) {
   const waiting = new Map();
   const failures = [];
   const folders = new Map();
+  const skips = [];
   let passed = 0;
-  let skipped = 0;
   for (const event of events) {
-    const name = `${fileOf(event)} › ${event.title ?? ''}`;
+    const { file = fileOf(event), title } = untagTitle(event.title ?? '');
+    const name = `${file} › ${title}`;
     if (event.type === 'selected-test') {
-      if (event.skip || event.todo) skipped += 1;
+      if (event.skip || event.todo) skips.push(skipOf(name));
       else waiting.set(name, true);
     } else if (event.type === 'test-passed') {
       waiting.delete(name);
       passed += 1;
-      const folder = fileOf(event).split('/').slice(1, -1)[0] ?? 'rules';
+      const folder = file.split('/').slice(1, -1)[0] ?? 'rules';
       folders.set(folder, (folders.get(folder) ?? 0) + 1);
     } else if (event.type in troubles) {
-      failures.push(`${fileOf(event)}: ${troubles[event.type]}`);
+      failures.push(`${processOf(event, events)}: ${troubles[event.type]}`);
     }
   }
   failures.push(...waiting.keys());
-  failures.push(...contradictions(events, ended, passed, failures.length));
+  failures.push(...contradictions(events, ended, passed + skips.length, failures.length));
   const parts = [...folders].sort().map(([folder, count]) => `${folder} ${count}`);
-  if (skipped > 0) parts.push(`skipped ${skipped}`);
-  return { passed, failed: failures.length, failures, summary: parts.join(', ') || 'none' };
+  return { passed, failed: failures.length, failures, skips, summary: parts.join(', ') || 'none' };
 }
 
-function contradictions(events, { code, signal }, passed, failed) {
+/** The last lines of `npm test` and its exit code. With `skipsFail`, a skip counts as a failure. */
+export function verdictOf({ passed, failures, skips }, skipsFail) {
+  const reasons = skips.map(({ name, reason }) => `${name}: ${reason}`);
+  const skipped = skipsFail ? [] : reasons;
+  const refused = skipsFail ? reasons.map((skip) => `${skip} (this run allows no skips)`) : [];
+  const failed = [...failures, ...refused];
+  const lines = [
+    ...skipped.map((skip) => `skipped: ${skip}`),
+    ...failed.map((failure) => `failed: ${failure}`),
+    `${passed} passed, ${failed.length} failed, ${skipped.length} skipped`,
+  ];
+  return { lines, code: failed.length === 0 ? 0 : 1 };
+}
+
+function skipOf(text) {
+  const [, name = text, reason = 'no reason given'] = SKIPPED.exec(text) ?? [];
+  return { name, reason };
+}
+
+/** The files whose tests ran in the process of an event. */
+function processOf({ testFile }, events) {
+  const own = events.filter((event) => event.testFile === testFile);
+  const files = own.flatMap(({ title = '' }) => untagTitle(title).file ?? []);
+  return [...new Set([fileOf({ testFile }), ...files])].join(' + ');
+}
+
+function contradictions(events, { code, signal }, others, failed) {
   const outcome = signal ?? `exit code ${code}`;
-  if (!events.some(({ type }) => type === 'end')) return [`ava stopped in the middle (${outcome})`];
-  if (code !== 0 && failed === 0) return [`ava failed without saying why (${outcome})`];
-  if (passed === 0 && failed === 0) return ['no test was run'];
+  if (!events.some(({ type }) => type === 'end'))
+    return [`ava ended before the run was complete (${outcome})`];
+  if (code !== 0 && failed === 0) return [`ava failed without a failed test (${outcome})`];
+  if (others === 0 && failed === 0) return ['no test was run'];
   return [];
 }
 

@@ -4,9 +4,14 @@
  *
  * 1. Within a file it is as ever: serial tests come first, one after the other, then all others side by side.
  * 2. `endFile` is called after each test file was loaded.
- * 3. Titles may repeat in other files; ava is given different ones.
+ * 3. Each title is tagged with the file that declares the test (grouped-titles.mjs).
  */
+import { relative } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { getCallSites } from 'node:util';
 import test from 'ava';
+import { tagTitle } from './grouped-titles.mjs';
+import { root } from './setup.mjs';
 
 class TestFile {
   /** When the file before has ended. */
@@ -38,18 +43,23 @@ class TestFile {
 }
 
 let file = new TestFile(Promise.resolve());
-const titles = new Map();
 
 export function endFile() {
   file = new TestFile(file.ended());
 }
 
-function declare(isSerial) {
-  return (title, body, ...args) => {
-    const count = (titles.get(title) ?? 0) + 1;
-    titles.set(title, count);
-    test(count === 1 ? title : `${title} (${count})`, file.add(body, isSerial), ...args);
-  };
+/** The test file on the stack: a helper may declare a test on its behalf. */
+function tagged(title) {
+  const { scriptName } = getCallSites().find((site) => site.scriptName.endsWith('.test.ts'));
+  return tagTitle(relative(root, fileURLToPath(scriptName)), title);
 }
 
-export default Object.assign(declare(false), { after: test.after, serial: declare(true) });
+function declare(isSerial) {
+  return (title, body, ...args) => test(tagged(title), file.add(body, isSerial), ...args);
+}
+
+export default Object.assign(declare(false), {
+  after: test.after,
+  serial: declare(true),
+  skip: (title, body) => test.skip(tagged(title), body),
+});

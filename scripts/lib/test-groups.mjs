@@ -2,15 +2,15 @@
  * Test files that share a process in a whole `npm test`. One of their own takes half a second of processor time more:
  * to start, to load `src` and to run all of it slowly at first.
  *
- * Only files that leave the process as it was. Those of a folder are loaded by the first of them, under whose
- * name their results are told, and one begins when the one before has ended (grouped-tests.mjs).
+ * Only files that leave the process as it was. Those of a folder are loaded by the first of them, and
+ * one begins when the one before has ended (grouped-tests.mjs).
  */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join, sep } from 'node:path';
 
 /** What a file has that reaches beyond its own tests. */
 const NEEDS_A_PROCESS =
-  /\b(?:setFlagsFromString|memoryUsage|collectGarbage|Workshop)\b|\btest\.before|process\.(?:env|chdir|on|once)\b/;
+  /\b(?:setFlagsFromString|memoryUsage|collectGarbage|Workshop|whyNoMemoryGroup)\b|\btest\.before|process\.(?:env|chdir|on|once)\b/;
 /** Processes of clusters and simulations take long: side by side they end sooner. */
 const ALONE = ['cluster', 'crash', 'sim'];
 /** Of one group, since no other process can help with it. */

@@ -15,6 +15,11 @@ const TURNS_MS = 240_000;
  * process was not killed for that, has the machine to himself until the end of the test.
  */
 export async function takeMemoryTurn(t: ExecutionContext): Promise<void> {
+  t.teardown(await takeTurn());
+}
+
+/** Returns the function that ends the turn. */
+async function takeTurn(): Promise<() => Promise<void>> {
   const taken = (): Promise<Server | null> => {
     const { promise, resolve } = Promise.withResolvers<Server | null>();
     const server = createServer();
@@ -23,7 +28,7 @@ export async function takeMemoryTurn(t: ExecutionContext): Promise<void> {
   };
   const wait = { what: 'the end of other tests about memory', deadlineMs: TURNS_MS };
   const server = await until(taken, wait);
-  t.teardown(() => new Promise((resolve) => server.close(resolve)));
+  return () => new Promise((resolve) => server.close(() => resolve()));
 }
 
 /** Where groups are made, and their files for the limit of memory and that of memory with swap. */
@@ -52,13 +57,15 @@ function make(name: string, bytes: number): string | null {
 }
 
 /** Why no limit of memory can be set for a group of processes here; null when the kernel keeps one. */
-export function whyNoMemoryGroup(): string | null {
+export async function whyNoMemoryGroup(): Promise<string | null> {
   const group = make(`rainstorm-probe-${process.pid}`, 2 ** 25);
-  if (group === null) return 'this user may not make groups of processes (cgroups)';
+  if (group === null) return 'this user may not create cgroups';
+  const endTurn = await takeTurn();
   const take = 'echo $$ > "$0/cgroup.procs" && exec python3 -c "bytearray(2 ** 28)"';
   const { signal } = spawnSync('sh', ['-c', take, group], { stdio: 'ignore' });
+  await endTurn();
   rmdirSync(group);
-  return signal === 'SIGKILL' ? null : 'this system does not limit the memory of a group (cgroups)';
+  return signal === 'SIGKILL' ? null : 'this system does not enforce cgroup memory limits';
 }
 
 /** The folder of a group of processes that may have `bytes` of memory together. */

@@ -1,8 +1,8 @@
 import test, { type ExecutionContext } from 'ava';
 
 /**
- * Declares a test that runs only where `missing` is null. Elsewhere the test passes after printing
- * why it could not run: a skip is never silent, and there is no other way to skip.
+ * Declares a test that runs only where `missing` is null. Elsewhere it is skipped, with `missing` as
+ * the reason, which `npm test` reads from the title. There is no other way to skip a test.
  *
  *   testUnless(findGcc() === null ? 'gcc is not installed' : null, 'a compiled operator works', ...)
  */
@@ -11,9 +11,6 @@ export function testUnless(
   title: string,
   body: (t: ExecutionContext) => void | Promise<void>,
 ): void {
-  test(title, async (t) => {
-    if (missing === null) return body(t);
-    t.log(`skipped: ${missing}`);
-    t.pass();
-  });
+  if (missing === null) test(title, body);
+  else test.skip(`${title} (skipped: ${missing})`, body);
 }

@@ -2,8 +2,10 @@
 import test, { type ExecutionContext } from 'ava';
 import { endOf } from '../../src/operator/memory-end.ts';
 import { memoryGroup, takeMemoryTurn, whyNoMemoryGroup } from '../helpers/memory-group.ts';
+import { testUnless } from '../helpers/skip.ts';
 import { batchOf, startPool, submit } from './support.ts';
 
+const noMemoryGroup = await whyNoMemoryGroup();
 const REMEDY = /run fewer tasks or processes, or keep less data in memory/;
 
 /** Why the second of three inputs became a dead letter. */
@@ -24,17 +26,16 @@ test('an input for which Python has no memory is given up with that reason', asy
   t.regex(reason, REMEDY);
 });
 
-test('an operator that the kernel kills for its memory is told from one that somebody kills', async (t) => {
-  await takeMemoryTurn(t);
-  const missing = whyNoMemoryGroup();
-  if (missing !== null) {
-    t.log(`skipped: ${missing}`);
-    return t.pass();
-  }
-  const reason = await reasonOf(t, memoryGroup(t, 100 * 2 ** 20));
-  t.regex(reason, /^was killed because the machine ran out of memory/);
-  t.regex(reason, REMEDY);
-});
+testUnless(
+  noMemoryGroup,
+  'an out-of-memory kill is distinguished from any other SIGKILL',
+  async (t) => {
+    await takeMemoryTurn(t);
+    const reason = await reasonOf(t, memoryGroup(t, 100 * 2 ** 20));
+    t.regex(reason, /^was killed because the machine ran out of memory/);
+    t.regex(reason, REMEDY);
+  },
+);
 
 test('a kill, an exception and an end without a fault are not called a lack of memory', (t) => {
   const plain = { code: null, signal: null, said: '', killed: false } as const;

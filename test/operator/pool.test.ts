@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import test from 'ava';
 import { silentLog, systemClock } from '../../src/core/index.ts';
 import { TaskLog } from '../../src/operator/index.ts';
+import { testUnless } from '../helpers/skip.ts';
 import {
   batchOf,
   FIXTURES,
@@ -124,11 +125,8 @@ test('a program on the PATH can be the operator', async (t) => {
   await pool.finish();
 });
 
-test('a compiled program works over plain pipes', async (t) => {
-  if (spawnSync('gcc', ['--version']).status !== 0) {
-    t.log('skipped: there is no gcc on this machine');
-    return t.pass();
-  }
+const noGcc = spawnSync('gcc', ['--version']).status === 0 ? null : 'gcc is not installed';
+testUnless(noGcc, 'a compiled program works over plain pipes', async (t) => {
   const program = join(scratch(t), 'passthrough');
   execFileSync('gcc', ['-O2', '-o', program, join(FIXTURES, 'passthrough.c')]);
   const { pool } = await startPool(t, program);

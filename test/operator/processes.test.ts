@@ -7,6 +7,7 @@ import { reapOrphans } from '../../src/operator/index.ts';
 import { findSetpriv, wrapCommand } from '../../src/operator/launch.ts';
 import { GroupsFile, LINES_MAX } from '../../src/operator/process-groups.ts';
 import { until } from '../helpers/poll.ts';
+import { testUnless } from '../helpers/skip.ts';
 import { batchOf, commandOf, poolOf, scratch, startPool, textOf } from './support.ts';
 
 /** Waits until `pid` is gone (a zombie is gone). */
@@ -116,12 +117,9 @@ test('without setpriv the wrapper still starts, and an orphan refuses to start',
   t.is(result.stdout.toString(), '');
 });
 
-test('a stubborn operator dies with its node', async (t) => {
-  const setpriv = findSetpriv();
-  if (setpriv === null) {
-    t.log('skipped: there is no setpriv on this machine');
-    return t.pass();
-  }
+const setpriv = findSetpriv();
+const noSetpriv = setpriv === null ? 'setpriv is not installed' : null;
+testUnless(noSetpriv, 'a stubborn operator dies with its node', async (t) => {
   const node = `
     const { spawn } = require('node:child_process');
     const argv = JSON.parse(process.argv[1]).map((each) => each === 'PID' ? String(process.pid) : each);

@@ -1,6 +1,7 @@
 import { join } from 'node:path';
 import test from 'ava';
-import { slowestOf, tallyOf } from '../../scripts/lib/ava-tally.mjs';
+import { slowestOf, tallyOf, verdictOf } from '../../scripts/lib/ava-tally.mjs';
+import { tagTitle, withOwnFiles } from '../../scripts/lib/grouped-titles.mjs';
 import { selectTests } from '../../scripts/lib/test-files.mjs';
 import { projectRoot } from '../helpers/processes.ts';
 
@@ -17,7 +18,7 @@ test('passed tests are counted by their folder', (t) => {
     [selected('one'), selected('two'), passed('one'), passed('two'), end],
     fine,
   );
-  t.deepEqual(tally, { passed: 2, failed: 0, failures: [], summary: 'wire 2' });
+  t.deepEqual(tally, { passed: 2, failed: 0, failures: [], skips: [], summary: 'wire 2' });
 });
 
 test('a failed test is counted once and named', (t) => {
@@ -32,7 +33,7 @@ test('a test that never ended is a failure, also when ava says nothing', (t) => 
 
 test('a crash of ava after passing tests is a failure', (t) => {
   const tally = tallyOf([selected('one'), passed('one')], { code: null, signal: 'SIGKILL' });
-  t.deepEqual(tally.failures, ['ava stopped in the middle (SIGKILL)']);
+  t.deepEqual(tally.failures, ['ava ended before the run was complete (SIGKILL)']);
   t.is(tallyOf([selected('one'), passed('one')], fine).failed, 1);
   t.is(tallyOf([selected('one'), passed('one'), end], bad).failed, 1);
 });
@@ -40,7 +41,35 @@ test('a crash of ava after passing tests is a failure', (t) => {
 test('a run of no tests is a failure', (t) => {
   t.deepEqual(tallyOf([end], fine).failures, ['no test was run']);
   t.is(tallyOf([], fine).failed, 1);
-  t.is(tallyOf([{ ...selected('one'), skip: true }, end], fine).failed, 1);
+});
+
+test('a skipped test is listed with its reason, and fails a run that allows no skips', (t) => {
+  const skipped = { ...selected('two (skipped: no gcc (or cc))'), skip: true };
+  const tally = tallyOf([selected('one'), skipped, passed('one'), end], fine);
+  t.deepEqual(verdictOf(tally, false), {
+    lines: ['skipped: test/wire/a.test.ts › two: no gcc (or cc)', '1 passed, 0 failed, 1 skipped'],
+    code: 0,
+  });
+  t.deepEqual(verdictOf(tally, true), {
+    lines: [
+      'failed: test/wire/a.test.ts › two: no gcc (or cc) (this run allows no skips)',
+      '1 passed, 1 failed, 0 skipped',
+    ],
+    code: 1,
+  });
+});
+
+test('a test that shares a process is reported under its own file', (t) => {
+  const title = tagTitle('test/wire/deep/b.test.ts', 'two');
+  const events = [selected(title), failed(title), { type: 'uncaught-exception', testFile }, end];
+  t.deepEqual(tallyOf(events, bad).failures, [
+    'test/wire/a.test.ts + test/wire/deep/b.test.ts: uncaught exception',
+    'test/wire/deep/b.test.ts › two',
+  ]);
+  t.is(
+    withOwnFiles(`  ✘ [fail]: wire › a › ${title}\n  ✔ wire › a › one\n`),
+    '  ✘ [fail]: wire › deep › b › two\n  ✔ wire › a › one\n',
+  );
 });
 
 test('an uncaught exception and a call of process.exit are failures', (t) => {

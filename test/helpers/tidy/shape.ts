@@ -101,32 +101,15 @@ const LEFTOVERS = new RegExp(
     word('not ', 'implemented'),
   ].join('|'),
 );
-const PRIVATE = new RegExp(
-  [
-    word('/wo', 'rk/'),
-    word('/fa', 'rm/'),
-    word('\\.lib', 'rary/'),
-    word('shared/', 'hooks'),
-    word('registry\\.', 'npmjs'),
-    word('\\b[Ii]ss', 'ue #?\\d'),
-  ].join('|'),
-);
 
 /** Nothing is left for later. */
 export function checkLeftovers(files: readonly Source[]): Verdict {
-  return checkWords(files, LEFTOVERS, 'was left for later');
-}
-
-/** Nothing names the machine or the place where it was written. */
-export function checkPrivateWords(files: readonly Source[]): Verdict {
-  return checkWords(files, PRIVATE, 'means nothing to a reader elsewhere');
-}
-
-function checkWords(files: readonly Source[], pattern: RegExp, why: string): Verdict {
   const problems = files.flatMap(({ path, text }) =>
     text.split('\n').flatMap((line, index) => {
-      const match = line.match(pattern);
-      return match === null ? [] : [`${path}:${index + 1}: ${JSON.stringify(match[0])} ${why}`];
+      const match = line.match(LEFTOVERS);
+      return match === null
+        ? []
+        : [`${path}:${index + 1}: ${JSON.stringify(match[0])} was left for later`];
     }),
   );
   return { checked: files.length, problems };

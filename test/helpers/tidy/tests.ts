@@ -21,15 +21,18 @@ export function checkTitles(files: readonly Source[]): Verdict {
 }
 
 const SWITCHED_OFF = /\btest(?:\.serial)?\.(?:skip|only|failing|todo)\b|\bt\.skip\b|\.skip\s*\(/g;
+const LOGGED_SKIP = /\bt\.log\(\s*['"`]skipped/g;
+const SKIP_HELPER = 'test/helpers/skip.ts';
 
-/** A test that cannot run says why (test/helpers/skip.ts); no other test is left out. */
+/** Only `testUnless` skips a test, so that every skip is counted and has a reason. */
 export function checkSkips(files: readonly Source[]): Verdict {
-  const problems = files.flatMap((source) =>
-    matchesIn(source, SWITCHED_OFF).map(
-      ({ match, place }) =>
-        `${place}: ${match[0]} is banned; use testUnless of test/helpers/skip.ts`,
-    ),
-  );
+  const problems = files
+    .filter(({ path }) => path !== SKIP_HELPER)
+    .flatMap((source) => [
+      ...matchesIn(source, SWITCHED_OFF),
+      ...matchesIn({ ...source, code: source.text }, LOGGED_SKIP),
+    ])
+    .map(({ match, place }) => `${place}: ${match[0]} is banned; use testUnless of ${SKIP_HELPER}`);
   return { checked: files.length, problems };
 }
 

@@ -1,6 +1,7 @@
 import {
   chmodSync,
   copyFileSync,
+  existsSync,
   mkdirSync,
   readdirSync,
   readFileSync,
@@ -11,7 +12,8 @@ import {
 import { join } from 'node:path';
 import test from 'ava';
 import { operatorName, resolveOperator, writtenOperators } from '../../../src/operator/index.ts';
-import { BUNDLED, batchOf, commandOf, FIXTURES, poolOf, scratch, textOf } from '../support.ts';
+import { testUnless } from '../../helpers/skip.ts';
+import { BUNDLED, batchOf, FIXTURES, poolOf, scratch, textOf } from '../support.ts';
 
 const common = { args: [], bundled: BUNDLED, hostEnv: process.env };
 
@@ -183,12 +185,18 @@ test('embedded operators are written to a private folder and run from there', as
   await pool.finish();
 });
 
-test('mawk is told to answer each line', async (t) => {
-  const { argv } = await commandOf('passthrough.awk', ['-v', 'x=1']);
-  if (!argv.includes('-W')) {
-    t.log('skipped: awk is not mawk on this machine');
-    return t.pass();
-  }
+const MAWK = '/usr/bin/mawk';
+const noMawk = existsSync(MAWK) ? null : 'mawk is not installed';
+testUnless(noMawk, 'mawk is started in its line-buffered mode', async (t) => {
+  const PATH = scratch(t);
+  symlinkSync(MAWK, join(PATH, 'awk'));
+  const { argv } = await resolveOperator({
+    ...common,
+    run: 'passthrough.awk',
+    args: ['-v', 'x=1'],
+    baseDirs: [FIXTURES],
+    hostEnv: { PATH },
+  });
   t.deepEqual(argv.slice(1), [
     '-W',
     'interactive',
