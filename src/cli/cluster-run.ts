@@ -28,13 +28,16 @@ import { LatestLines } from '../kernels/index.ts';
 import { isResting, type JobView } from '../leader/index.ts';
 import {
   type ClusterService,
+  checkLeaderRelease,
   collectPackage,
   type NodeAddresses,
   publishedName,
+  type ReachedNode,
   reachNode,
   type Service,
   type Submitted,
   storePackage,
+  submitToCluster,
   unstorePackage,
 } from '../node/index.ts';
 import type { ExitCode } from './command.ts';
@@ -70,12 +73,13 @@ export interface ClusterRun {
 export async function runInCluster(run: ClusterRun): Promise<ExitCode> {
   const { target, io, flags } = run;
   const spec = clusterSpec(run.spec);
-  const { service, close } = await reachNode(target);
+  const reached = await reachNode(target);
+  const { service, close } = reached;
   let submitted: Submitted;
   try {
     await checkStored(service, run);
     await tellOfPackages(spec, io);
-    submitted = await submit(service, spec, run);
+    submitted = await submit(reached, spec, run);
   } finally {
     close();
   }
@@ -159,10 +163,11 @@ async function fileAt(...paths: readonly string[]): Promise<string | null> {
 
 /** R2. */
 async function submit(
-  service: Service,
+  reached: ReachedNode,
   spec: JobSpec,
-  { io, flags, retry }: Pick<ClusterRun, 'io' | 'flags' | 'retry'>,
+  { target, io, flags, retry }: ClusterRun,
 ): Promise<Submitted> {
+  const { service } = reached;
   const { overwrite, restart, to } = flags;
   const id = randomId(systemRandom);
   const local = await collectPackage(spec);
@@ -179,7 +184,9 @@ async function submit(
     const { manifest } = local;
     const own = to === undefined ? {} : { ownOnly: true };
     const request = { spec, overwrite, restart, id, manifest, ...own };
-    return await service.submit(
+    return await submitToCluster(
+      reached,
+      target,
       retry === undefined ? request : { ...request, retry: retry.request },
     );
   } catch (error) {
@@ -245,7 +252,8 @@ async function followOnce(
   job: string,
   { startedAt, meet }: Progressed,
 ): Promise<ExitCode> {
-  const { service, cluster, close } = await reachNode(target);
+  const reached = await reachNode(target);
+  const { service, cluster, close } = reached;
   // a node that is asked through its directory may have a key that this command has not
   if (!target.addresses[0].startsWith('unix:')) meet(await livingMembers(cluster));
   const left = new AbortController();
@@ -281,6 +289,11 @@ async function followOnce(
     }
     await following.conclude(view, first);
     return 0;
+  } catch (error) {
+    if (isFault(error, 'JOB_FAILED') || isFault(error, 'JOB_SPEC_INVALID')) {
+      await checkLeaderRelease(reached, target, job);
+    }
+    throw error;
   } finally {
     interrupts.close();
     close();

@@ -57,6 +57,26 @@ export const clusterFaults = {
     exit: 1,
     says: '{vm} has no log file {file} any more; list those that exist with `rainstorm logs JOB`',
   },
+  NODES_TOO_OLD: {
+    domain: 'user',
+    exit: 2,
+    says: 'cannot run {name}: it needs features ({features}) that the release on {nodes} lacks, and the leader or the node you connected to is too old to keep tasks off those nodes; upgrade them',
+  },
+  CLIENT_TOO_OLD: {
+    domain: 'user',
+    exit: 2,
+    says: 'cannot run {name}: it needs features ({features}) that the release of your rainstorm command, or of the node it connected to, lacks; use version {version} for both',
+  },
+  LEADER_TOO_OLD: {
+    domain: 'environment',
+    exit: 1,
+    says: 'the job cannot continue: {node} now leads the cluster, and its release ({version}) cannot read the job; upgrade that node, then run the same command to resume the job',
+  },
+  JOB_RAN_ON_OLD_NODES: {
+    domain: 'environment',
+    exit: 1,
+    says: 'its results may be wrong: an older leader placed tasks on {nodes}, whose release ignores features that the job uses ({features}); run the job again with --restart',
+  },
   CLUSTER_OTHER: {
     domain: 'environment',
     exit: 3,

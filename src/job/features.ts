@@ -17,6 +17,9 @@ import { type JobSpec, storedSpec } from './job-spec.ts';
 /** Any task may have to continue a log that a node of data format 2 or later wrote. */
 export const TASK_LOG_FEATURE = 'task-log-format-2';
 
+/** The version of the Python package that is embedded in this release. */
+export const PYTHON_API = 2;
+
 /** Features that the schema does not show (F2), each with the jobs that use it. */
 const BEHAVIOURS: Readonly<Record<string, (spec: JobSpec) => boolean>> = {
   [TASK_LOG_FEATURE]: () => true,
@@ -56,7 +59,7 @@ export function missingFeatures(needed: Iterable<string>, offered: readonly stri
  */
 export function withPythonApi(spec: JobSpec): JobSpec {
   const hasStream = spec.stages.some(({ protocol }) => protocol === 'batch');
-  return hasStream ? { ...spec, pythonApi: 2 } : spec;
+  return hasStream ? { ...spec, pythonApi: PYTHON_API } : spec;
 }
 
 function schemaFeatures(schema: z.core.JSONSchema._JSONSchema, path: string): string[] {

@@ -23,6 +23,7 @@ export {
 export { formatDuration, parseDuration } from './duration.ts';
 export {
   missingFeatures,
+  PYTHON_API,
   supportedFeatures,
   TASK_LOG_FEATURE,
   usedFeatures,
@@ -131,6 +132,13 @@ export {
   storedName,
   validateFileName,
 } from './location.ts';
+export {
+  type NodeVersion,
+  notesOnOldNodes,
+  shortfallOf,
+  supportsAll,
+  type VersionedNode,
+} from './node-version.ts';
 export {
   formatPositional,
   formerPositionals,

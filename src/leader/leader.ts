@@ -219,6 +219,11 @@ export class Leader {
     return this.#requests.scale(job, stage, tasks);
   }
 
+  /** The nodes that are connected. */
+  nodes(): NodeFacts[] {
+    return [...this.#state.links.values()];
+  }
+
   /** The job `id`; null when there is none. */
   job(id: string): JobView | null {
     return viewJob(this.#state, id);

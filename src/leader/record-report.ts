@@ -138,7 +138,7 @@ function recordFailure(job: JobTurn, attempt: AttemptRecord, { fault }: TaskRepo
   }
   if (fault !== null && OF_THE_NODE.has(fault.code)) {
     const unfit = [...job.unfitFor(attempt), attempt.node];
-    if ([...coresOf(job.turn.state).keys()].some((node) => !unfit.includes(node))) {
+    if ([...coresOf(job).keys()].some((node) => !unfit.includes(node))) {
       replace(job, attempt, `refused by its node (${fault.message})`, unfit);
       return;
     }

@@ -5,7 +5,7 @@
  * restart may lose: which nodes are connected, how far each attempt is, what is on its way.
  */
 import type { Applied, Command, ControlState, Counts } from '../control/index.ts';
-import type { Attempt, DeadLetterLine, JobPlan } from '../job/index.ts';
+import type { Attempt, DeadLetterLine, JobPlan, NodeVersion } from '../job/index.ts';
 import type { TaskReport, TaskRoutes, TaskSlots, TaskStart, TaskStop } from '../wire/index.ts';
 import { type Gauge, newGauge } from './gauge.ts';
 import type { StageWatch } from './stage-history.ts';
@@ -111,6 +111,8 @@ export interface NodeFacts {
   readonly node: string;
   readonly address: string;
   readonly cores: number;
+  /** Absent for the leader's own process. */
+  readonly version?: NodeVersion;
 }
 
 export interface LeaderState {

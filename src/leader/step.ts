@@ -12,6 +12,7 @@
  * 6. After the end of a job nothing is started for it and nobody is told routes.
  */
 import { isLive, mayMove } from '../control/index.ts';
+import { misplacedTasks } from './capable-nodes.ts';
 import { jobBehaviours } from './job-states/index.ts';
 import { type JobTurn, jobTurn } from './job-turn.ts';
 import { failureReason } from './only-failed.ts';
@@ -50,7 +51,8 @@ function jobOf(input: Input): string | null {
 
 function settle(job: JobTurn): void {
   const { state } = job.record;
-  const { fault, held } = job.run;
+  const { held } = job.run;
+  const fault = job.run.fault ?? (isLive(state) ? misplacedTasks(job) : null);
   if (held && state === 'suspended') job.turn.setRun({ ...job.run, held: false });
   if (held && mayMove(state, 'suspending')) {
     job.moveTo('suspending');

@@ -29,6 +29,7 @@ import {
   topologicalOrder,
 } from '../job/index.ts';
 import { type StopMode, stopModeToWire, type TaskRoutes, type TaskStop } from '../wire/index.ts';
+import { canRun } from './capable-nodes.ts';
 import type { JobTurn, TaskPlace } from './job-turn.ts';
 import { decideSlots, sendSlots } from './rescale.ts';
 import { TaskPlacement } from './scheduler.ts';
@@ -77,7 +78,7 @@ function assignTasks(turn: JobTurn): void {
   const { state } = turn.turn;
   const missing = consumersFirst(turn).filter((task) => needsAttempt(turn, task));
   if (missing.length === 0) return;
-  const placement = new TaskPlacement(turn.id, coresOf(state), loadOf(state));
+  const placement = new TaskPlacement(turn.id, coresOf(turn), loadOf(state));
   for (const { stage, index } of missing) {
     const node = placement.next(turn.unfitFor({ stage, index }));
     if (node === null) return;
@@ -102,10 +103,12 @@ function needsAttempt(turn: JobTurn, task: TaskPlace): boolean {
   return !control.nodes.has(record.node) || links.has(record.node);
 }
 
-/** The cores of each healthy node. */
-export function coresOf({ links, control }: LeaderState): Map<string, number> {
+/** The cores of each healthy node that supports the job. */
+export function coresOf({ turn, plan }: JobTurn): Map<string, number> {
+  const { links, control } = turn.state;
   const healthy = [...links.values()].filter(({ node }) => control.nodes.has(node));
-  return new Map(healthy.map(({ node, cores }) => [node, cores]));
+  const capable = healthy.filter((node) => canRun(node, plan.spec));
+  return new Map(capable.map(({ node, cores }) => [node, cores]));
 }
 
 /** Tasks per node, over all jobs: attempts, and assignments under way. */

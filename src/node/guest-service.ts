@@ -3,6 +3,7 @@
 import { fault } from '../core/index.ts';
 import type { FileWriter, WritableFiles } from '../hydfs/index.ts';
 import type { GuestHost, Service } from './api/index.ts';
+import { describeClient } from './jobs/client-versions.ts';
 import { environmentHere } from './jobs/operators.ts';
 import type { RunService } from './local-service.ts';
 
@@ -15,7 +16,8 @@ export function guestService(service: Service, host: GuestHost): RunService {
     fs: filesOf(service, host),
     unfinished: (spec) => host.unfinished(spec),
     async submit(request) {
-      const items = host.submitGuest({ ...request, environment: environmentHere() });
+      const client = await describeClient(request.spec); // an older owner rejects it
+      const items = host.submitGuest({ ...request, client, environment: environmentHere() });
       // Not read to its end: the job is suspended when the connection ends.
       const { done, value } = await items[Symbol.asyncIterator]().next();
       if (done === true) throw fault('WIRE_INVALID', { problem: 'a submission has no answer' });

@@ -44,6 +44,7 @@ export {
 } from './api/index.ts';
 export { appendTrouble } from './append-file.ts';
 export { ClusterNode, type ClusterNodeOptions } from './cluster/cluster-node.ts';
+export { checkLeaderRelease, submitToCluster } from './cluster/submit-to-cluster.ts';
 export { type DataDir, dataDir } from './data-dir.ts';
 export { type DeadLetterReader, firstDeadLetter } from './jobs/first-dead-letter.ts';
 export { jobLogName } from './jobs/job-log.ts';

@@ -53,6 +53,7 @@ import {
   serviceMethods,
 } from './api/index.ts';
 import { type DataDir, dataDir } from './data-dir.ts';
+import { forAnyRelease } from './jobs/client-versions.ts';
 import { firstDeadLetter } from './jobs/first-dead-letter.ts';
 import { onForgotten } from './jobs/forgotten-jobs.ts';
 import { guestHosts } from './jobs/guest-host.ts';
@@ -234,7 +235,11 @@ async function openParts(
     return methodsOf<GuestHost>(guestRequests, () => host);
   };
   const acceptCommands = (connection: Connection): Receiver =>
-    new RpcServer(connection, { ...serviceMethods(service), ...methodsForGuest() }, log);
+    new RpcServer(
+      connection,
+      { ...serviceMethods(forAnyRelease(service)), ...methodsForGuest() },
+      log,
+    );
   const address = options.transport === 'tcp' ? '127.0.0.1:0' : 'local:1';
   const tasks = await transport.listen(address, acceptTasks);
   closers.push(() => tasks.close());

@@ -10,7 +10,7 @@ import {
   systemClock,
   systemRandom,
 } from '../core/index.ts';
-import type { JobSpec } from '../job/index.ts';
+import type { JobSpec, NodeVersion } from '../job/index.ts';
 import { highestNumber, type LockOwner, lendReserve, readLock } from '../storage/index.ts';
 import {
   type ClusterKeys,
@@ -21,6 +21,7 @@ import {
   TcpTransport,
 } from '../transport/index.ts';
 import {
+  askVersion,
   type ClusterService,
   clusterRequests,
   type GuestHost,
@@ -151,6 +152,7 @@ export interface NodeAddresses {
 export interface ReachedNode {
   readonly service: Service;
   readonly cluster: ClusterService;
+  version(): Promise<NodeVersion>;
   close(): void;
 }
 
@@ -167,6 +169,7 @@ export async function reachNode({ addresses, keyFile }: NodeAddresses): Promise<
       return {
         service: remoteService(rpc, close),
         cluster: remote<ClusterService>(clusterRequests, rpc),
+        version: () => askVersion(rpc),
         close,
       };
     } catch (error) {

@@ -40,6 +40,7 @@ export {
   type OpenLetters,
   type ResumePoint,
   type RetryRequest,
+  type SubmitClient,
   type SubmitRequest,
   type Submitted,
 } from './jobs.ts';
@@ -69,3 +70,4 @@ export {
   type TaskHost,
   taskHostRequests,
 } from './task-logs.ts';
+export { askVersion, versionMethods } from './version.ts';

@@ -76,6 +76,16 @@ export interface SubmitRequest {
   readonly manifest?: PackageManifest | undefined;
   /** takes dead letters of a job in again, which goes on or is run anew; `spec` is that of the job then */
   readonly retry?: RetryRequest | undefined;
+  /** absent within one process, and from the first two releases */
+  readonly client?: SubmitClient | undefined;
+}
+
+/** What the submitting process says about itself. */
+export interface SubmitClient {
+  /** the features of its release */
+  readonly features: readonly string[];
+  /** whether a script of the job is a Python stream */
+  readonly hasStream: boolean;
 }
 
 export interface RetryRequest {
@@ -153,6 +163,7 @@ export const submitRequest = z.strictObject({
     .regex(/^[0-9a-f]{32}$/)
     .optional(),
   manifest: manifestSchema.optional(),
+  client: z.object({ features: z.array(text).readonly(), hasStream: z.boolean() }).optional(),
   retry: z
     .strictObject({
       job: text,
@@ -182,7 +193,8 @@ export const jobRequests = {
   hotKeys: answer('hot-keys', ['job', text]),
   logs: answer('logs', ['job', text]),
   readLog: items('read-log', ['vm', text], ['log', logPart]),
-  spec: { ...answer('spec', ['job', text]), read: decodeJobSpec },
+  // Without defaults, whose fields an older client may not know.
+  spec: { ...answer('spec', ['job', text]), write: storedSpec, read: decodeJobSpec },
   sizes: list('job-sizes'),
   clean: answer('clean-job', ['job', text]),
 } satisfies Requests<JobService>;

@@ -56,6 +56,8 @@ export interface Request<P = readonly Param[] | z.ZodType> {
   readonly params: P;
   /** Makes of the answer what the client gives; the answer itself unless given. */
   readonly read?: (answer: unknown) => unknown;
+  /** Converts the result of an `answer` to what is sent; the result itself unless given. */
+  readonly write?: (result: never) => unknown;
   /** Makes of a result the items of a `list`; those of the array unless given. */
   readonly itemsOf?: (result: never) => readonly unknown[];
 }
@@ -131,7 +133,10 @@ function methodOf(request: Request, run: (args: readonly unknown[]) => unknown):
     run([...args(params), signal]) as AsyncIterable<T>;
   switch (request.kind) {
     case 'answer':
-      return unary(schema, async (params) => (await run(args(params))) ?? null);
+      return unary(schema, async (params) => {
+        const result = await run(args(params));
+        return request.write?.(result as never) ?? result ?? null;
+      });
     case 'append':
     case 'write':
       return unary(schema, async (params, _signal, data) => run([...args(params), data]));

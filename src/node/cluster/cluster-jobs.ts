@@ -1,8 +1,9 @@
 /** Jobs as any node of a cluster answers for them. */
 import { type Random, randomId } from '../../core/index.ts';
-import { clusterSpec } from '../../job/index.ts';
+import { clusterSpec, type VersionedNode } from '../../job/index.ts';
 import { forwarding, type JobService, jobRequests } from '../api/index.ts';
 import { LeaderJobs, type LeaderJobsOptions } from './leader-jobs.ts';
+import { submitToAnyRelease } from './mixed-submit.ts';
 import { TaskHosts, type TaskHostsOptions } from './task-hosts.ts';
 
 export interface ClusterJobsOptions extends LeaderJobsOptions, TaskHostsOptions {
@@ -24,7 +25,8 @@ export function clusterJobs(options: ClusterJobsOptions): ClusterJobs {
       const spec = clusterSpec(request.spec);
       // The id tells a repeated submission from a second job (B2 of `JobManager`).
       const id = request.id ?? randomId(options.random);
-      return leader.ask((jobs) => jobs.submit({ ...request, id, spec }));
+      const versions = (): Promise<VersionedNode[]> => hosts.versions();
+      return leader.ask((jobs) => submitToAnyRelease(jobs, { ...request, id, spec }, versions));
     },
     watch: (job, signal) => leader.watch(job, signal),
     killTask: (vm, pid) => hosts.kill(vm, pid),

@@ -57,8 +57,10 @@ import {
   type PointsRow,
   type Service,
   serviceMethods,
+  versionMethods,
 } from '../api/index.ts';
 import { type DataDir, dataDir } from '../data-dir.ts';
+import { forAnyRelease } from '../jobs/client-versions.ts';
 import { NodeLogs } from '../node-logs.ts';
 import { nodeService } from '../node-service.ts';
 import { OpenConnections } from '../open-connections.ts';
@@ -410,7 +412,7 @@ async function prepare(options: ClusterNodeOptions, closers: Closer[]): Promise<
 /** What anybody may ask who is let in, here or over the network. */
 function answersOf(node: ClusterNode): RpcMethods {
   const cluster = methodsOf<ClusterService>(clusterRequests, () => node);
-  return { ...cluster, ...serviceMethods(node.service) };
+  return { ...cluster, ...versionMethods(), ...serviceMethods(forAnyRelease(node.service)) };
 }
 
 /** Answers commands of this machine on a socket that only its user may open. */

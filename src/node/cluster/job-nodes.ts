@@ -3,8 +3,8 @@
  *
  * Invariants
  *   N1  There is one connection to each admitted node, this one included, and none to others.
- *   N2  A node is asked what it runs before anything is ordered; the answer is of the very boot that
- *       was admitted, or the connection is given up.
+ *   N2  A node is asked for its version and what it runs before anything is ordered; the answer is
+ *       of the very boot that was admitted, or the connection is given up.
  *   N3  A lost connection is no death: the node keeps its attempts and is dialled again. Only the
  *       control log makes nodes dead.
  */
@@ -19,6 +19,7 @@ import {
   RpcClient,
   type Transport,
 } from '../../transport/index.ts';
+import { askVersion } from '../api/index.ts';
 
 export interface JobNodesOptions {
   readonly leader: Leader;
@@ -69,7 +70,8 @@ export class JobNodes {
       clock,
       random,
       serve: (connection) => this.#serve(record, connection),
-      failed: ({ message: reason }) => log.debug('no way to a node', { node: record.node, reason }),
+      failed: ({ message: reason }) =>
+        log.debug('cannot connect to a node', { node: record.node, reason }),
     });
   }
 
@@ -102,8 +104,9 @@ export class JobNodes {
     const { leader, term } = this.#options;
     const { node, address, cores } = record;
     if (connection.peer !== node) throw new Error(`${address} is now ${connection.peer}`);
+    const version = await askVersion(rpc);
     const running = (await rpc.call('worker.attempts', { term })) as Attempt[];
     if (this.#ways.get(node)?.connection !== connection) return;
-    leader.nodeConnected({ node, address, cores }, connection, running);
+    leader.nodeConnected({ node, address, cores, version }, connection, running);
   }
 }

@@ -17,6 +17,7 @@ import { bundledOperators, reapOrphans } from '../../operator/index.ts';
 import type { RpcMethods, Transport } from '../../transport/index.ts';
 import { Worker, type WorkerLoad } from '../../worker/index.ts';
 import {
+  forwarding,
   type JobService,
   jobRequests,
   methodsOf,
@@ -25,6 +26,7 @@ import {
   taskHostRequests,
 } from '../api/index.ts';
 import type { DataDir } from '../data-dir.ts';
+import { forAnyRelease } from '../jobs/client-versions.ts';
 import { firstDeadLetter } from '../jobs/first-dead-letter.ts';
 import { onEnded, onForgotten } from '../jobs/forgotten-jobs.ts';
 import { JobFileCleaner } from '../jobs/job-file-cleaner.ts';
@@ -194,6 +196,7 @@ export class JobParts {
       if (jobs === null) throw fault('CONTROL_UNAVAILABLE', { reason: 'another node leads' });
       return jobs;
     };
-    return methodsOf(jobRequests, led, LEADER_PREFIX);
+    const jobs = forAnyRelease(forwarding<JobService>(jobRequests, (work) => work(led())));
+    return methodsOf(jobRequests, () => jobs, LEADER_PREFIX);
   }
 }

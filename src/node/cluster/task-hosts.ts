@@ -1,7 +1,9 @@
 /** Asks the nodes that run tasks about them: the leader has no part in it. */
 import { type Clock, fault, reasonOf } from '../../core/index.ts';
+import type { VersionedNode } from '../../job/index.ts';
 import { openRpc, type Transport } from '../../transport/index.ts';
 import {
+  askVersion,
   type FoundLogs,
   type HotKeyView,
   type LogId,
@@ -9,7 +11,8 @@ import {
   type TaskHost,
   taskHostRequests,
 } from '../api/index.ts';
-import { askNode } from './ask-node.ts';
+import { askNode, type NodeAsker } from './ask-node.ts';
+import { versionsAt } from './mixed-submit.ts';
 
 /** How long one node may take to answer. */
 const ANSWER_MS = 3000;
@@ -45,6 +48,17 @@ export class TaskHosts {
   /** The most frequent keys of its tasks, as far as nodes answer. */
   async hotKeys(job: string): Promise<readonly HotKeyView[]> {
     return (await this.#askAll((host) => host.hotKeys(job))).answers.flat();
+  }
+
+  /** The release and the features of every node. */
+  versions(): Promise<VersionedNode[]> {
+    return versionsAt(this.#options.nodes(), (address) =>
+      askNode(this.#asker, address, askVersion),
+    );
+  }
+
+  get #asker(): NodeAsker {
+    return { ...this.#options, answerMs: ANSWER_MS, over: this.#over };
   }
 
   async #askAll<T>(
@@ -83,8 +97,7 @@ export class TaskHosts {
   }
 
   #ask<T>(address: string, work: (host: TaskHost) => Promise<T>): Promise<T> {
-    const asker = { ...this.#options, answerMs: ANSWER_MS, over: this.#over };
-    return askNode(asker, address, (rpc) => work(remote<TaskHost>(taskHostRequests, rpc)));
+    return askNode(this.#asker, address, (rpc) => work(remote<TaskHost>(taskHostRequests, rpc)));
   }
 }
 

@@ -9,6 +9,7 @@ import { fault, isFault, type Random, randomId } from '../../core/index.ts';
 import type { FileSystem, FileWriter } from '../../hydfs/index.ts';
 import { isResting } from '../../leader/index.ts';
 import type { GuestHost, GuestRequest, Submitted } from '../api/index.ts';
+import { clientOf } from './client-versions.ts';
 import type { JobManager } from './job-manager.ts';
 import type { OperatorCommands } from './operators.ts';
 
@@ -63,10 +64,12 @@ async function* submitted(
       : (await jobs.job(request.retry.job)).job;
   const resumed = before !== null && isResting((await jobs.job(before)).state) ? [before] : [];
   for (const job of [id, ...resumed]) await operators.runIn(job, environment); // 2
-  const answer = await jobs.submit({ ...rest, id }).catch(async (error: unknown) => {
-    await operators.forget(id);
-    throw error;
-  });
+  const answer = await jobs
+    .submit({ ...rest, id, client: clientOf(request) })
+    .catch(async (error: unknown) => {
+      await operators.forget(id);
+      throw error;
+    });
   const { job } = answer;
   if (job !== id) await operators.forget(id);
   if (answer.kind === 'retried' && answer.atWork) {

@@ -27,8 +27,10 @@ import {
   exportedFileName,
   formerPositionals,
   type JobSpec,
+  notesOnOldNodes,
   planJob,
   specFingerprint,
+  withPythonApi,
 } from '../../job/index.ts';
 import {
   isResting,
@@ -61,6 +63,7 @@ import { removeHalfTable } from '../results/table-export.ts';
 import { changedSetting } from './changed-settings.ts';
 import { checkMended, checkOperators } from './check-operators.ts';
 import { checkSources } from './checks.ts';
+import { checkClient } from './client-versions.ts';
 import { JobDisk } from './job-disk.ts';
 import { adoptPackage } from './job-package.ts';
 import { KnownJobs } from './known-jobs.ts';
@@ -135,6 +138,7 @@ export class JobManager implements JobService {
     if (before !== null) this.#spare([before], 'JOB_NAME_AT_WORK');
     const same = before !== null && isSameJob(before, spec);
     if (before !== null && same && !restart) {
+      checkClient(request.client, this.#known.planOf(before.job).spec);
       return (await this.#mustBeginAnew(before, request))
         ? this.#submit({ ...request, restart: true })
         : this.#goOn(before, request);
@@ -159,11 +163,12 @@ export class JobManager implements JobService {
     if (before !== null) await this.#giveUp(before);
     await this.#certain();
     await prepareDestination(this.#options.fs, id, destination);
-    await this.#options.leader.submit(settled.spec, { id, fingerprint: specFingerprint(spec) });
+    const accepted = withPythonApi(settled.spec);
+    await this.#options.leader.submit(accepted, { id, fingerprint: specFingerprint(spec) });
     for (const view of this.#known.named(spec.name)) {
       if (view.job !== id && !isLive(view.state)) await this.#forget(view); // B4
     }
-    const { notes } = settled;
+    const notes = [...settled.notes, ...notesOnOldNodes(this.#options.leader.nodes(), accepted)];
     return { kind: 'new', job: id, ...(notes.length === 0 ? {} : { notes }) };
   }
 
@@ -422,6 +427,7 @@ export class JobManager implements JobService {
       if (seen !== null) await storeSeen(fs, id, seen);
       const listed = await settleInputLists(fs, id, spec, seen && new SeenFiles(seen));
       const settled = await settleJob(id, listed.spec, this.#options);
+      checkClient(request.client, settled.spec);
       await checkHeader(fs, settled.spec, destination);
       return { settled: { ...settled, notes: [...listed.notes, ...settled.notes] }, destination };
     });

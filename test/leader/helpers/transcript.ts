@@ -15,7 +15,7 @@ import {
   emptyState,
   type JobState,
 } from '../../../src/control/index.ts';
-import type { DeadLetterLine, JobSpec } from '../../../src/job/index.ts';
+import type { DeadLetterLine, JobSpec, NodeVersion } from '../../../src/job/index.ts';
 import {
   type Effect,
   type Input,
@@ -60,12 +60,12 @@ export class Transcript {
     return this.#answers();
   }
 
-  connect(node: string, running: readonly string[] = []): string[] {
+  connect(node: string, running: readonly string[] = [], version?: NodeVersion): string[] {
     const attempts = running.map((text) => {
       const [stage, index, epoch] = text.split(/[/#]/).map(Number);
       return { job: 'j', stage, index, epoch };
     });
-    const facts = { node, address: `@${node}`, cores: 1 };
+    const facts = { node, address: `@${node}`, cores: 1, ...(version && { version }) };
     this.#feed({ kind: 'node-connected', facts, running: attempts });
     return this.#answers();
   }

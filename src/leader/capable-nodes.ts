@@ -1,0 +1,46 @@
+/**
+ * Which nodes may run a job while a cluster has several releases.
+ *
+ * 1. A task is assigned only to a node that supports every feature of its job. The leader's own node
+ *    always does, because it could decode the job.
+ * 2. A leader of an earlier release assigns tasks without looking. If it gave one to a node that
+ *    ignores fields of the job, the output may be wrong already, so the job fails.
+ */
+import { fault } from '../core/index.ts';
+import {
+  type JobSpec,
+  shortfallOf,
+  supportsAll,
+  TASK_LOG_FEATURE,
+  usedFeatures,
+} from '../job/index.ts';
+import type { JobTurn } from './job-turn.ts';
+import type { NodeFacts } from './state.ts';
+
+const featuresBySpec = new WeakMap<JobSpec, readonly string[]>();
+
+function featuresOf(spec: JobSpec): readonly string[] {
+  const features = featuresBySpec.get(spec) ?? usedFeatures(spec);
+  featuresBySpec.set(spec, features);
+  return features;
+}
+
+/** Whether `node` may be given a task of the job (1). */
+export function canRun(node: NodeFacts, spec: JobSpec): boolean {
+  return node.version === undefined || supportsAll(node, featuresOf(spec));
+}
+
+/** Why the output of the job cannot be trusted (2); null when all of its tasks were understood. */
+export function misplacedTasks(job: JobTurn): string | null {
+  const { spec } = job.plan;
+  const incapable = [...job.turn.state.links.values()].filter((node) => !canRun(node, spec));
+  if (incapable.length === 0) return null;
+  const used = new Set([...job.record.tasks.values()].map(({ node }) => node));
+  // A task that runs already has read its log.
+  const needed = featuresOf(spec).filter((feature) => feature !== TASK_LOG_FEATURE);
+  const shortfall = shortfallOf(
+    incapable.filter(({ node }) => used.has(node)),
+    needed,
+  );
+  return shortfall === null ? null : fault('JOB_RAN_ON_OLD_NODES', shortfall).message;
+}

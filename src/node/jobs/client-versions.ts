@@ -1,0 +1,62 @@
+/**
+ * Clients of other releases. A client reads the spec of its job after submitting it, and cannot if
+ * the leader has added fields that it does not know. Such a job is refused before it starts.
+ */
+import { fault, releaseName } from '../../core/index.ts';
+import {
+  FIRST_RELEASE_FEATURES,
+  type JobSpec,
+  missingFeatures,
+  SECOND_RELEASE_FEATURES,
+  supportedFeatures,
+  TASK_LOG_FEATURE,
+  usedFeatures,
+} from '../../job/index.ts';
+import { isStream } from '../../operator/index.ts';
+import type { JobService, SubmitClient, SubmitRequest } from '../api/index.ts';
+import { scriptOf } from './package-files.ts';
+
+/** What this release says about itself when it submits `spec`, whose scripts are on this machine. */
+export async function describeClient(spec: JobSpec): Promise<SubmitClient> {
+  const stages = spec.stages.filter(({ protocol }) => protocol !== 'text');
+  const scripts = await Promise.all(stages.map(({ run }) => scriptOf(spec, run)));
+  const hasStream = scripts.some((path) => path?.endsWith('.py') === true && isStream(path));
+  return { features: [...supportedFeatures()], hasStream };
+}
+
+/** The client of a request from another process. The first two releases differ in the fields they send. */
+export function clientOf({ client, spec }: SubmitRequest): SubmitClient {
+  if (client !== undefined) return client;
+  const sent = clientFeatures(spec);
+  const isFirst = missingFeatures(sent, FIRST_RELEASE_FEATURES).length === 0;
+  const features = isFirst ? FIRST_RELEASE_FEATURES : SECOND_RELEASE_FEATURES;
+  return { features: [...new Set([...features, ...sent])], hasStream: false };
+}
+
+/** @throws CLIENT_TOO_OLD when `client` could not follow the job `spec` */
+export function checkClient(client: SubmitClient | undefined, spec: JobSpec): void {
+  if (client === undefined) return;
+  const missing = missingFeatures(clientFeatures(spec), client.features);
+  if (missing.length === 0) return;
+  const features = missing.sort().join(', ');
+  throw fault('CLIENT_TOO_OLD', { name: spec.name, features, version: releaseName() });
+}
+
+/** `jobs`, a plain object, as it is offered to other processes, which may be of any release. */
+export function forAnyRelease<S extends JobService>(jobs: S): S {
+  return {
+    ...jobs,
+    submit: (request: SubmitRequest) => jobs.submit({ ...request, client: clientOf(request) }),
+    spec: async (job: string) => forClient(await jobs.spec(job)),
+  };
+}
+
+/** Without what concerns only the nodes that run the tasks. */
+function forClient(spec: JobSpec): JobSpec {
+  const { pythonApi: _, ...rest } = spec;
+  return rest;
+}
+
+function clientFeatures(spec: JobSpec): string[] {
+  return usedFeatures(forClient(spec)).filter((feature) => feature !== TASK_LOG_FEATURE);
+}

@@ -1,0 +1,86 @@
+import test from 'ava';
+import {
+  FIRST_RELEASE_FEATURES,
+  type JobSpec,
+  type NodeVersion,
+  SECOND_RELEASE_FEATURES,
+  supportedFeatures,
+} from '../../src/job/index.ts';
+import { STORED } from '../../src/job/job-spec.ts';
+import { specOf } from './helpers/specs.ts';
+import { Transcript } from './helpers/transcript.ts';
+
+const first: NodeVersion = { release: 'one', features: FIRST_RELEASE_FEATURES };
+const second: NodeVersion = { release: 'two', features: SECOND_RELEASE_FEATURES };
+const current: NodeVersion = { release: 'three', features: [...supportedFeatures()] };
+
+const newJob: JobSpec = { ...specOf(1, [4]), pythonApi: 2 };
+
+function nodesWithTasks({ control }: Transcript): string[] {
+  const tasks = [...(control.jobs.get('j')?.tasks.values() ?? [])];
+  return [...new Set(tasks.map(({ node }) => node))].sort();
+}
+
+function mixed(): Transcript {
+  const leader = new Transcript();
+  leader.connect('a', [], first);
+  leader.connect('b', [], second);
+  leader.connect('c', [], current);
+  return leader;
+}
+
+/** A job that the second release stored, with its tasks on the node `a`. */
+function placedOnA(spec: JobSpec): Transcript {
+  const before = new Transcript();
+  before.connect('a');
+  before.submit(spec);
+  return new Transcript(before.control);
+}
+
+function storedJob(keep: 'all' | 'last'): JobSpec {
+  const spec = specOf(1, [1]);
+  const sources = spec.sources.map((source) => ({ ...source, ...STORED.source }));
+  return { ...spec, sources, sink: { ...spec.sink, keep } };
+}
+
+test('tasks go only to nodes that support the job', (t) => {
+  const leader = mixed();
+  leader.submit(newJob);
+  t.deepEqual(nodesWithTasks(leader), ['c']);
+});
+
+test('a job without new features also runs on the second release', (t) => {
+  const leader = mixed();
+  leader.submit(specOf(1, [4]));
+  t.deepEqual(nodesWithTasks(leader), ['b', 'c']);
+});
+
+test('lost tasks wait for a node that supports the job, also under the next leader', (t) => {
+  const before = mixed();
+  before.submit(newJob);
+  t.notRegex(before.dead('c').join(), /assign/);
+  const leader = new Transcript(before.control);
+  t.notRegex(leader.connect('b', [], second).join(), /assign/);
+  leader.connect('d', [], current);
+  t.deepEqual(nodesWithTasks(leader), ['d']);
+});
+
+test('a job fails when every node that supports it has refused a task', (t) => {
+  const leader = mixed();
+  leader.submit(newJob);
+  leader.report('c 1/0 failed pythonless');
+  t.is(leader.state, 'failed');
+});
+
+test('a job fails if an earlier leader placed it on a node that ignores its fields', (t) => {
+  const leader = placedOnA(storedJob('last'));
+  leader.connect('a', ['1/0#1'], first);
+  t.is(leader.state, 'failed');
+  t.regex(leader.control.jobs.get('j')?.reason ?? '', /may be wrong.* @a \(one\).*\(sink\.keep\)/);
+});
+
+test('a task that the first release understands keeps running there', (t) => {
+  const leader = placedOnA(storedJob('all'));
+  t.notRegex(leader.connect('a', ['1/0#1'], first).join(), /stop|failed/);
+  t.is(leader.state, 'starting');
+});
