@@ -44,8 +44,10 @@ export function settleKeys(
 export interface StageGroups {
   /** Fields of the value that make the group; none: the key does. */
   readonly keyBy: readonly FieldRef[];
-  /** Several tasks share an aggregate whose inputs have the keys of their source lines. */
+  /** Several tasks share an aggregate although nothing in the job declares a key for its inputs. */
   readonly isScattered: boolean;
+  /** An upstream filter is a script of the user, which may set keys all the same. */
+  readonly mayHaveKeys: boolean;
 }
 
 /** How the inputs of each stage of an accepted job belong together, by the rules of today. */
@@ -55,7 +57,8 @@ export function stageGroups(stages: readonly StageSpec[]): StageGroups[] {
   const sent = settleKeys({ stages }, asSent).stages;
   return settleKeys({ stages }, names).stages.map(({ keyBy }, i) => {
     const isScattered = sent[i].tasks < stages[i].tasks && names[i] !== 'count_by_key';
-    return { keyBy, isScattered };
+    const mayHaveKeys = names.slice(0, i).some((name) => !KEEP_KEYS.has(name));
+    return { keyBy, isScattered, mayHaveKeys };
   });
 }
 

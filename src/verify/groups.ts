@@ -1,56 +1,95 @@
 /**
- * Looks whether all tuples of one group met in one task: otherwise each task has counted or summed a part.
+ * Checks that all records of a group reached one task; otherwise each task aggregated only a part.
  *
  * 1. The group of an input is what the stage's `keyBy` finds in its value, or the column that
  *    `count_by_column` counts by; without either it is the input's key.
- * 2. An aggregate with several tasks, behind stages that set no key, got the lines of its source in turn.
- *    Only jobs of format 1 ran like that. What their scripts took for a group is not known, but no group
- *    was kept together, so the check is refuted.
- * 3. Memory has a limit: beyond `GROUPS_MAX` groups the first ones are followed, and a note says so.
+ * 2. The first release also ran aggregates as several tasks when nothing declared a key. The logs then
+ *    show whether an upstream script set keys. If the inputs still have the keys of their source lines,
+ *    the script's groups show only in its results: no result key may come from two tasks.
+ * 3. Memory is bounded: only the first `GROUPS_MAX` groups are tracked, and a note says so.
  */
 
-import { type JobSpec, stageGroups } from '../job/index.ts';
+import { type JobSpec, type SinkFormat, type StageGroups, stageGroups } from '../job/index.ts';
 import { bytesOf, KeyFields, type WalRecord } from '../kernels/index.ts';
 import { decodeBlock } from '../tuples/index.ts';
 import type { Findings } from './findings.ts';
 
 const GROUPS_MAX = 65_536;
 
+/** The key in a line of the sink; the format `value` has none. */
+const SINK_KEYS: Readonly<Record<SinkFormat, RegExp | null>> = {
+  kv: /^(.*?): /gm,
+  tsv: /^(.*?)\t/gm,
+  csv: /^("(?:[^"]|"")*"|.*?),/gm,
+  json: /^\{"key":"(.*?)","value":/gm,
+  value: null,
+};
+
 export class Groups {
   readonly #findings: Findings;
+  readonly #spec: JobSpec;
   readonly #stage: string;
+  readonly #isLast: boolean;
+  readonly #declared: StageGroups;
   readonly #fields: KeyFields | null;
-  readonly #isScattered: boolean;
-  /** the first task that each group was seen in */
-  readonly #taskOf = new Map<string, number>();
-  #firstTask: number | null = null;
+  /** The first task that each group was seen in, by the inputs and by the results. */
+  readonly #taskOfInput = new Map<string, number>();
+  readonly #taskOfResult = new Map<string, number>();
+  /** The tasks that got inputs with the keys of their source lines (2). */
+  readonly #unkeyedTasks = new Set<number>();
 
-  constructor(findings: Findings, { stages }: Pick<JobSpec, 'stages'>, stage: number) {
-    const { keyBy, isScattered } = stageGroups(stages)[stage - 1];
+  constructor(findings: Findings, spec: JobSpec, stage: number) {
     this.#findings = findings;
-    this.#stage = stages[stage - 1].name;
+    this.#spec = spec;
+    this.#stage = spec.stages[stage - 1].name;
+    this.#isLast = stage === spec.stages.length;
+    this.#declared = stageGroups(spec.stages)[stage - 1];
+    const { keyBy } = this.#declared;
     this.#fields = keyBy.length === 0 ? null : new KeyFields(keyBy);
-    this.#isScattered = isScattered;
   }
 
-  /** Takes in what a record of task number `task` keeps of its inputs. */
-  take(task: number, { keep }: Pick<WalRecord, 'keep'>): void {
+  /** Checks one log record of task number `task`. */
+  take(task: number, { keep, outputs }: Pick<WalRecord, 'keep' | 'outputs'>): void {
+    const isUndeclared = this.#fields === null && this.#declared.isScattered;
     for (const { block, skip } of keep) {
-      if (this.#fields === null && this.#isScattered) this.#scattered(task);
-      else this.#look(task, block, skip);
+      const groups = groupsIn(block, this.#fields).slice(skip);
+      this.#findings.examined('groups', 'inputs', groups.length);
+      if (isUndeclared && groups.some((key) => this.#isSourceKey(key)))
+        this.#unkeyedTasks.add(task);
+      for (const group of groups) this.#seen(this.#taskOfInput, task, group);
+    }
+    if (this.#unkeyedTasks.has(task)) this.#takeResults(task, outputs);
+  }
+
+  /** Checks an at-least-once job, which logs no inputs: only its plan is known. */
+  takePlan(): void {
+    const { isScattered, mayHaveKeys } = this.#declared;
+    if (isScattered && mayHaveKeys) {
+      this.#findings.note('groups', `no log shows whether the inputs of ${this.#stage} had keys`);
+      return;
+    }
+    this.#findings.examined('groups', 'aggregates');
+    if (isScattered) this.#refute();
+  }
+
+  /** 2. */
+  #takeResults(task: number, outputs: WalRecord['outputs']): void {
+    const sinkKeys = SINK_KEYS[this.#spec.sink.format];
+    if (this.#isLast && sinkKeys === null) {
+      if (this.#unkeyedTasks.size > 1) this.#refute();
+      return;
+    }
+    const note = `no stage before ${this.#stage} set a key, so the keys of its results were taken as its groups`;
+    this.#findings.note('groups', note);
+    for (const { block } of outputs) {
+      const keys = this.#isLast && sinkKeys ? keysInLines(block, sinkKeys) : groupsIn(block, null);
+      for (const key of keys) this.#seen(this.#taskOfResult, task, key);
     }
   }
 
-  /** The same of an at-least-once job, which keeps no inputs: only its plan can be looked at. */
-  takePlan(): void {
-    this.#findings.examined('groups', 'aggregates');
-    if (this.#isScattered) this.#refute();
-  }
-
-  #scattered(task: number): void {
-    this.#firstTask ??= task;
-    this.#findings.examined('groups', 'blocks of inputs');
-    if (task !== this.#firstTask) this.#refute();
+  #isSourceKey(key: string): boolean {
+    const file = /^(.*):\d+$/s.exec(decoded(key))?.[1];
+    return this.#spec.sources.some((source) => source.file === file);
   }
 
   #refute(): void {
@@ -58,38 +97,46 @@ export class Groups {
       'groups',
       false,
       () =>
-        `no stage before ${this.#stage} sets a key, so the lines of each group were spread over its tasks; run the job again to have it right`,
+        `no stage before ${this.#stage} sets a key, so the records of each group were spread over its tasks; run the job again to get correct results`,
     );
   }
 
-  #look(task: number, bytes: Uint8Array, skip: number): void {
-    const { count, keyEnds, valueEnds, ...columns } = decodeBlock(bytes);
-    const keys = bytesOf(columns.keys);
-    const values = bytesOf(columns.values);
-    for (let i = skip; i < count; i++) {
-      const keyAt = i === 0 ? 0 : keyEnds[i - 1];
-      const valueAt = i === 0 ? 0 : valueEnds[i - 1];
-      if (this.#fields === null) {
-        this.#seen(task, keys.bytes.toString('latin1', keyAt, keyEnds[i]));
-        continue;
-      }
-      this.#fields.take(values, valueAt, valueEnds[i]);
-      const { from, at, end } = this.#fields;
-      this.#seen(task, from.bytes.toString('latin1', at, end));
-    }
-    this.#findings.examined('groups', 'inputs', count - skip);
-  }
-
-  #seen(task: number, group: string): void {
-    const first = this.#taskOf.get(group);
+  #seen(taskOf: Map<string, number>, task: number, group: string): void {
+    const first = taskOf.get(group);
     if (first === undefined) {
-      if (this.#taskOf.size < GROUPS_MAX) this.#taskOf.set(group, task);
-      else this.#findings.note('groups', `of ${this.#stage} the first ${GROUPS_MAX} were compared`);
+      if (taskOf.size < GROUPS_MAX) taskOf.set(group, task);
+      else {
+        const note = `only the first ${GROUPS_MAX} groups of ${this.#stage} were compared`;
+        this.#findings.note('groups', note);
+      }
       return;
     }
     this.#findings.expect('groups', first === task, () => {
-      const name = JSON.stringify(Buffer.from(group, 'latin1').toString());
-      return `${this.#stage}[${first}] and ${this.#stage}[${task}] each got a part of ${name}; run the job again to have it right`;
+      const cause =
+        taskOf === this.#taskOfResult ? `no stage before ${this.#stage} sets a key, so ` : '';
+      const name = JSON.stringify(decoded(group));
+      return `${cause}${this.#stage}[${first}] and ${this.#stage}[${task}] each got a part of ${name}; run the job again to get correct results`;
     });
   }
+}
+
+/** The group of each record in a block, as Latin-1: its `fields`, or else its key. */
+function groupsIn(block: Uint8Array, fields: KeyFields | null): string[] {
+  const { count, keyEnds, valueEnds, ...columns } = decodeBlock(block);
+  const keys = bytesOf(columns.keys);
+  const values = bytesOf(columns.values);
+  return Array.from({ length: count }, (_, i) => {
+    if (fields === null)
+      return keys.bytes.toString('latin1', i === 0 ? 0 : keyEnds[i - 1], keyEnds[i]);
+    fields.take(values, i === 0 ? 0 : valueEnds[i - 1], valueEnds[i]);
+    return fields.from.bytes.toString('latin1', fields.at, fields.end);
+  });
+}
+
+function keysInLines(lines: Uint8Array, key: RegExp): string[] {
+  return Array.from(Buffer.from(lines).toString('latin1').matchAll(key), (match) => match[1]);
+}
+
+function decoded(latin1: string): string {
+  return Buffer.from(latin1, 'latin1').toString();
 }

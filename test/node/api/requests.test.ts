@@ -164,7 +164,7 @@ function noting(calls: unknown[][], path = ''): object {
             (arg) => !(arg instanceof AbortSignal) && typeof arg !== 'function',
           );
           calls.push([`${path}${String(name)}`, ...sent]);
-          return nothing;
+          return name === 'spec' ? spec : nothing;
         };
       },
     },
