@@ -30,7 +30,7 @@ await withComplaints(async () => {
     refusesZstd(command);
     const fromGit = installed('git', `git+file://${root}`);
     const version = run(fromGit, ['version']).stdout.trim();
-    console.log(`ok     npm installs it from a git URL: ${version}`);
+    console.log(`ok     npm installs rainstorm from a git URL: ${version}`);
     return 0;
   } finally {
     rmSync(place, { recursive: true, force: true });
@@ -66,8 +66,8 @@ function runsDemo(command, major, node) {
   if (problem !== null) throw new Complaint(`on Node ${major} the output is wrong: ${problem}`);
   // a Node that complains does so before the program says anything
   if (!stderr.startsWith('job signs'))
-    throw new Complaint(`on Node ${major} it complains: ${stderr}`);
-  console.log(`ok     installed by npm, it runs the demo job on Node ${major}: ${counts}`);
+    throw new Complaint(`unexpected output on Node ${major}: ${stderr}`);
+  console.log(`ok     the npm package runs the demo job on Node ${major}: ${counts}`);
 }
 
 /** Node 20 has no zstd. */
@@ -84,9 +84,9 @@ function refusesZstd(command) {
     encoding: 'utf8',
   });
   if (!/in\.zst is packed with zstd, which Node 20\S* cannot read/.test(stderr)) {
-    throw new Complaint(`on Node 20 a source packed with zstd gives: ${stderr}`);
+    throw new Complaint(`unexpected error for a zstd source on Node 20: ${stderr}`);
   }
-  console.log('ok     on Node 20 it says that it cannot read zstd');
+  console.log('ok     Node 20 refuses a zstd source with a clear error');
 }
 
 function pathWith(node) {
@@ -97,5 +97,5 @@ function run(command, args, options = {}) {
   const ran = spawnSync(command, args, { encoding: 'utf8', timeout: RUN_MS, ...options });
   if (ran.status === 0) return ran;
   const said = `${ran.error?.message ?? ''}${ran.stdout ?? ''}${ran.stderr ?? ''}`.trim();
-  throw new Complaint(`\`${[command, ...args].join(' ')}\` failed, saying: ${said}`);
+  throw new Complaint(`\`${[command, ...args].join(' ')}\` failed: ${said}`);
 }

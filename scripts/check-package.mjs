@@ -72,23 +72,24 @@ while key := sys.stdin.readline():
 const ORPHANS = 30;
 const CONTAINER = ['-r', '-p', '-f', '--kill-child', '--mount-proc'];
 
+const tally = { passed: 0, skipped: 0 };
 let place = '';
 
 await withComplaints(async () => {
   place = realpathSync(mkdtempSync(join(tmpdir(), 'rainstorm-package-')));
   try {
     prepare();
-    await check('it starts without node and knows its version', versionAnswers);
-    await check('it runs the demo job, exactly', demoRuns);
-    await check('killed in the middle and started again, it is exact', killedRunResumes);
-    await check('three nodes of it are a cluster that runs a job and keeps files', clusterRuns);
-    await check('it has its page and the settings for Prometheus inside', pageIsInside);
+    await check('starts without Node and prints its version', versionAnswers);
+    await check('runs the demo job with exact results', demoRuns);
+    await check('resumes a killed job with exact results', killedRunResumes);
+    await check('runs a job and stores files on a three-node cluster', clusterRuns);
+    await check('embeds the web UI and the Prometheus alerts', pageIsInside);
     await check('it contains the manual', manualIsInside);
-    await check('as process 1 of a container it reaps orphans and ends on SIGTERM', containerEnds);
-    await check('on an emulated ARM processor it runs the demo job, exactly', emulatedRuns);
-    await check('it refuses mistakes in one sentence', mistakesAreRefused);
-    await check('it leaves no process', nothingIsLeft);
-    console.log('bin/rainstorm: all checks passed');
+    await check('reaps orphans and exits on SIGTERM as PID 1 of a container', containerEnds);
+    await check('runs the demo job on emulated ARM with exact results', emulatedRuns);
+    await check('reports user errors in one line', mistakesAreRefused);
+    await check('leaves no process running', nothingIsLeft);
+    console.log(`bin/rainstorm: ${tally.passed} passed, 0 failed, ${tally.skipped} skipped`);
     return 0;
   } finally {
     for (const { pid } of processesHere()) kill(pid);
@@ -96,23 +97,28 @@ await withComplaints(async () => {
   }
 });
 
+/** `body` returns a detail to print, or `{ skipped: reason }` when it cannot run on this machine. */
 async function check(claim, body) {
   const detail = await body();
+  if (detail?.skipped !== undefined) {
+    const refusal = `cannot check that it ${claim}: ${detail.skipped} (this run allows no skips)`;
+    insist(process.env.RAINSTORM_TEST_NO_SKIPS !== '1', refusal);
+    tally.skipped += 1;
+    return console.log(`skip   ${claim}: ${detail.skipped}`);
+  }
+  tally.passed += 1;
   console.log(`ok     ${claim}${detail === undefined ? '' : `: ${detail}`}`);
 }
 
 function insist(condition, problem) {
-  if (!condition)
-    throw new Complaint(
-      `bin/rainstorm: ${problem}; run scripts/check-package.mjs again after mending it`,
-    );
+  if (!condition) throw new Complaint(`bin/rainstorm: ${problem}`);
 }
 
 /** The program, a PATH of its own, the sample and a job for each run. */
 function prepare() {
   insist(
     existsSync(join(root, 'bin', 'rainstorm')),
-    'the file is absent, make it with `npm run package`',
+    'the file does not exist; build it with `npm run package`',
   );
   copyFileSync(join(root, 'bin', 'rainstorm'), join(place, 'rainstorm'));
   chmodSync(join(place, 'rainstorm'), 0o755);
@@ -147,7 +153,7 @@ async function demoRuns() {
 /** The file for the other processor, where there is an emulator for it. */
 async function emulatedRuns() {
   const [emulator, ...options] = runnerFor('arm64') ?? [];
-  if (emulator === undefined) return 'not tried, qemu-aarch64 and its libraries are not installed';
+  if (emulator === undefined) return { skipped: 'qemu-aarch64 or its libraries are not installed' };
   const dir = jobFolder('emulated', 0, 'few.csv');
   makeSigns({ lines: EMULATED_LINES, seed: 8, out: join(place, 'few.csv') });
   const program = join(place, 'rainstorm-arm64');
@@ -165,7 +171,7 @@ async function killedRunResumes() {
   await waitFor(
     () => bytesUnder(join(dir, '.rainstorm', 'hydfs')) > KILL_AT_BYTES,
     first,
-    'its data to grow',
+    'the data directory to grow',
   );
   kill(first.pid);
   const killed = await first.ended;
@@ -178,7 +184,7 @@ async function killedRunResumes() {
   insist(second.code === 0, `the second run ended with ${outcome(second)}`);
   insist(
     /resum/i.test(second.stderr),
-    `the second run does not say that it resumes: ${second.stderr}`,
+    `the second run did not report that it resumed: ${second.stderr}`,
   );
   return countsOf(dir);
 }
@@ -193,7 +199,7 @@ async function clusterRuns() {
     mkdirSync(cwd);
     const joins = i === 0 ? [] : ['--join', addresses[0]];
     const node = start(cwd, ['node', '--bind', address.split(':')[0], '--data', 'data', ...joins]);
-    await waitFor(() => /listening on/.test(node.text.stderr), node, 'it to listen');
+    await waitFor(() => /listening on/.test(node.text.stderr), node, 'the node to listen');
     nodes.push(node);
   }
   await waitForMembers(addresses);
@@ -205,19 +211,26 @@ async function clusterRuns() {
     join(dir, 'signs.yaml'),
     job.replace('run: filter.py', 'run: own_filter.py').replace('../signs.csv', 'signs.csv'),
   );
-  await tells(dir, ['fs', 'create', 'signs.csv', '../signs.csv', '--cluster', addresses[1]]);
-  const run = await tells(dir, ['run', 'signs.yaml', '--cluster', addresses[2]]);
+  await succeed(dir, ['fs', 'create', 'signs.csv', '../signs.csv', '--cluster', addresses[1]]);
+  const run = await succeed(dir, ['run', 'signs.yaml', '--cluster', addresses[2]]);
   insist(/done/.test(run.stderr), `the summary of the job is missing: ${run.stderr}`);
-  await tells(dir, ['fs', 'get', 'counts.txt', 'counts.txt', '--cluster', addresses[0]]);
-  const verdict = await tells(dir, ['verify', 'signs', '--cluster', addresses[1]]);
-  insist(/PROVED/.test(verdict.stdout), `verify says ${verdict.stdout}`);
-  const places = await tells(dir, ['fs', 'ls', 'counts.txt', '--json', '--cluster', addresses[0]]);
+  await succeed(dir, ['fs', 'get', 'counts.txt', 'counts.txt', '--cluster', addresses[0]]);
+  const verdict = await succeed(dir, ['verify', 'signs', '--cluster', addresses[1]]);
+  insist(/PROVED/.test(verdict.stdout), `verify printed ${verdict.stdout}`);
+  const places = await succeed(dir, [
+    'fs',
+    'ls',
+    'counts.txt',
+    '--json',
+    '--cluster',
+    addresses[0],
+  ]);
   const copies = JSON.parse(places.stdout).replicas.length;
   insist(copies === addresses.length, `counts.txt has ${copies} replicas`);
   for (const node of nodes) {
     process.kill(node.pid, 'SIGTERM');
     const ended = await node.ended;
-    insist(ended.code === 0, `a node that was asked to end ended with ${outcome(ended)}`);
+    insist(ended.code === 0, `after SIGTERM, a node ended with ${outcome(ended)}`);
   }
   await nothingIsLeft();
   return countsOf(dir);
@@ -226,26 +239,29 @@ async function clusterRuns() {
 async function pageIsInside() {
   const dir = jobFolder('page', SLOW_RATE);
   const run = start(dir, ['run', 'signs.yaml', '--ui']);
-  await waitFor(() => /Open http\S+\n/.test(run.text.stderr), run, 'its link');
+  await waitFor(() => /Open http\S+\n/.test(run.text.stderr), run, 'the link to the web UI');
   const [, link] = run.text.stderr.match(/Open (\S+)/);
   const html = await (await fetch(link)).text();
-  insist(/<script>\S/.test(html) && /<style>\S/.test(html), `the page is ${html.slice(0, 500)}`);
+  insist(
+    /<script>\S/.test(html) && /<style>\S/.test(html),
+    `unexpected HTML from the web UI: ${html.slice(0, 500)}`,
+  );
   const headers = { authorization: `Bearer ${new URL(link).hash.slice(1)}` };
   const deadline = Date.now() + RUN_MS / 2;
   for (let jobs = []; jobs.length === 0; await pause(200)) {
-    insist(Date.now() < deadline, 'the page does not know the job');
+    insist(Date.now() < deadline, 'the web UI does not list the job');
     ({ jobs = [] } = await (await fetch(new URL('/api/view', link), { headers })).json());
   }
   kill(run.pid);
   await run.ended;
   await nothingIsLeft();
-  const { stdout } = await tells(dir, ['metrics', 'alerts']);
-  insist(/rainstorm_dead_letters_total/.test(stdout), `the alerts are ${stdout}`);
+  const { stdout } = await succeed(dir, ['metrics', 'alerts']);
+  insist(/rainstorm_dead_letters_total/.test(stdout), `unexpected alerts: ${stdout}`);
   return `${html.length} characters`;
 }
 
 async function manualIsInside() {
-  const { stdout } = await tells(place, ['help', 'python']);
+  const { stdout } = await succeed(place, ['help', 'python']);
   insist(/^Python API\n[\s\S]*Tumbling/.test(stdout), `help python prints ${stdout.slice(0, 500)}`);
 }
 
@@ -253,7 +269,7 @@ async function manualIsInside() {
 async function containerEnds() {
   const unshare = spawnSync('which', ['unshare'], { encoding: 'utf8' }).stdout.trim();
   if (unshare === '' || spawnSync(unshare, [...CONTAINER, 'true']).status !== 0) {
-    return 'not tried, unshare is missing or may not make a pid namespace here';
+    return { skipped: 'unshare is missing or cannot create a PID namespace' };
   }
   const dir = join(place, 'container');
   mkdirSync(dir);
@@ -269,12 +285,12 @@ async function containerEnds() {
   const outside = startAs(unshare, dir, [...CONTAINER, ...program]);
   const out = join(dir, 'out.txt');
   const lines = () => (existsSync(out) ? readFileSync(out, 'utf8').split('\n').length - 1 : 0);
-  await waitFor(() => lines() === ORPHANS, outside, 'the answers of its operator');
+  await waitFor(() => lines() === ORPHANS, outside, 'the output of the operator');
   const [first] = childrenOf(outside.pid);
-  await waitFor(() => childrenOf(first).length === 1, outside, 'process 1 to reap the orphans');
+  await waitFor(() => childrenOf(first).length === 1, outside, 'PID 1 to reap the orphans');
   process.kill(first, 'SIGTERM');
   const ended = await outside.ended;
-  insist(ended.code === 0, `asked to end as process 1, it ended with ${outcome(ended)}`);
+  insist(ended.code === 0, `after SIGTERM, PID 1 ended with ${outcome(ended)}`);
   await nothingIsLeft();
   return `${ORPHANS} orphans`;
 }
@@ -284,8 +300,8 @@ function childrenOf(pid) {
   return listed === '' ? [] : listed.split(' ').map(Number);
 }
 
-/** Runs a command that must succeed; what it said. */
-async function tells(cwd, args) {
+/** Runs a command that must succeed; returns how it ended. */
+async function succeed(cwd, args) {
   const ended = await start(cwd, args).ended;
   insist(ended.code === 0, `\`${args.join(' ')}\` ended with ${outcome(ended)}`);
   return ended;
@@ -296,7 +312,7 @@ async function waitForMembers(addresses) {
   const deadline = Date.now() + RUN_MS / 2;
   for (const address of addresses) {
     for (;;) {
-      const { stdout } = await tells(place, ['members', '--json', '--cluster', address]);
+      const { stdout } = await succeed(place, ['members', '--json', '--cluster', address]);
       const alive = JSON.parse(stdout).filter(({ status }) => status === 'alive');
       if (alive.length === addresses.length) break;
       insist(Date.now() < deadline, `${address} does not see all nodes: ${stdout}`);
@@ -310,7 +326,7 @@ async function mistakesAreRefused() {
   const dir = jobFolder('mistakes', 0);
   const job = readFileSync(join(dir, 'signs.yaml'), 'utf8');
   const variant = (name, from, to) => {
-    insist(job.includes(from), `the demo job does not hold ${from}`);
+    insist(job.includes(from), `the demo job does not contain ${from}`);
     writeFileSync(join(dir, name), job.replace(from, to));
     return ['run', name];
   };
@@ -332,17 +348,17 @@ async function mistakesAreRefused() {
       `${args.join(' ')} ended with ${ended.code} instead of ${code}`,
     );
     insist(ended.stderr.includes(word), `${args.join(' ')} does not name ${word}: ${said}`);
-    insist(!/^\s+at /m.test(ended.stderr), `${args.join(' ')} prints a stack: ${said}`);
+    insist(!/^\s+at /m.test(ended.stderr), `${args.join(' ')} prints a stack trace: ${said}`);
     insist(
       ended.stderr.trim().split('\n').length === 1,
-      `${args.join(' ')} says more than one line: ${said}`,
+      `${args.join(' ')} prints more than one line: ${said}`,
     );
   }
   insist(
     readFileSync(join(dir, 'taken.txt'), 'utf8') === 'mine\n',
-    'a destination that existed was changed',
+    'an existing output file was overwritten',
   );
-  return `${mistakes.length} mistakes`;
+  return `${mistakes.length} errors`;
 }
 
 /** A new directory with the demo job in it. */
@@ -387,8 +403,11 @@ function startAs(command, cwd, args, limitMs = RUN_MS) {
 async function waitFor(condition, running, what) {
   const deadline = Date.now() + RUN_MS / 2;
   while (!condition()) {
-    insist(!running.over, `it ended while this waited for ${what}: ${running.text.stderr}`);
-    insist(Date.now() < deadline, `this waited in vain for ${what}: ${running.text.stderr}`);
+    insist(
+      !running.over,
+      `the process exited while the check was waiting for ${what}: ${running.text.stderr}`,
+    );
+    insist(Date.now() < deadline, `timed out waiting for ${what}: ${running.text.stderr}`);
     await pause(20);
   }
 }
@@ -446,5 +465,5 @@ function kill(pid) {
 }
 
 function outcome({ code, signal, stderr }) {
-  return `${signal ?? `exit code ${code}`}, saying ${JSON.stringify(stderr.trim())}`;
+  return `${signal ?? `exit code ${code}`} and stderr ${JSON.stringify(stderr.trim())}`;
 }

@@ -109,7 +109,9 @@ function main() {
     console.error(`${options.lines} lines, ${bytes} bytes, seed ${options.seed}`);
     (options.out === '-' ? console.error : console.log)(`${sha256}  ${options.out}`);
   } catch (error) {
-    console.error(`make-signs: ${error.message}; see the head of scripts/make-signs.mjs`);
+    console.error(
+      `make-signs: ${error.message}; the usage is at the top of scripts/make-signs.mjs`,
+    );
     process.exitCode = 2;
   }
 }

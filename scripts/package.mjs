@@ -33,7 +33,7 @@ await withComplaints(async () => {
   } catch (error) {
     // Without a registry there is no Node for it; this machine has what it needs.
     if (!(error instanceof Complaint)) throw error;
-    console.log(`bin/rainstorm-arm64 was not made: ${error.message}`);
+    console.log(`skipped bin/rainstorm-arm64: ${error.message}`);
   }
   return 0;
 });
@@ -53,8 +53,8 @@ async function makeFor(processor, name, program, version) {
   if (runner !== null) proveThatItRuns([...runner, fresh], version);
   renameSync(fresh, output);
   const megabytes = (statSync(output).size / 1e6).toFixed(1);
-  const tried = runner === null ? ', not tried: there is no emulator' : '';
-  const node = `Node ${process.versions.node} for ${processor} inside`;
+  const tried = runner === null ? ', untested because no emulator is installed' : '';
+  const node = `includes Node ${process.versions.node} for ${processor}`;
   console.log(`bin/${name} ${version}, ${megabytes} MB, ${node}${tried}`);
 }
 
@@ -66,7 +66,7 @@ function againOnNode24() {
   });
   if (again.error !== undefined) {
     throw new Complaint(
-      `node_modules/.bin/node does not start (${again.error.message}); delete node_modules and try again`,
+      `cannot start node_modules/.bin/node (${again.error.message}); delete node_modules and try again`,
     );
   }
   return again.status ?? 1;
@@ -101,6 +101,6 @@ function proveThatItRuns([command, ...before], version) {
   rmSync(executable, { force: true });
   const said = `${asked.error?.message ?? ''}${asked.stdout ?? ''}${asked.stderr ?? ''}`.trim();
   throw new Complaint(
-    `the packaged file does not answer --version (it said: ${said}); see dist/main.txt`,
+    `the packaged executable failed to print its version (output: ${said}); the bundle is in dist/main.txt`,
   );
 }

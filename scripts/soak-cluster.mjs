@@ -21,7 +21,9 @@ await withComplaints(async () => {
         onText: (text) => process.stdout.write(text),
       });
       if (code === 0) continue;
-      console.log(`failed: ${file}, round ${round}; again: npm run soak:cluster -- 1 ${round}`);
+      console.log(
+        `failed: ${file}, round ${round}; to reproduce: npm run soak:cluster -- 1 ${round}`,
+      );
       return 1;
     }
   }

@@ -42,7 +42,7 @@ await withComplaints(async () => {
   for (let seed = first; seed < first + seeds; seed++) {
     for (const file of seed === first ? [...ONCE, ...EACH_SEED] : EACH_SEED) {
       if (await passes(file, seed)) continue;
-      console.log(`failed: ${file}, seed ${seed}; again: npm run soak:crash -- 1 ${seed}`);
+      console.log(`failed: ${file}, seed ${seed}; to reproduce: npm run soak:crash -- 1 ${seed}`);
       return 1;
     }
   }

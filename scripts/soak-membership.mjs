@@ -36,7 +36,7 @@ try {
   process.on('exit', endBurners);
   const watch = new Accusations(cluster.nodes);
   const end = performance.now() + minutes * MINUTE_MS;
-  console.log(`${count} nodes, ${BURNERS} burners, 5 % loss, ${minutes} minutes`);
+  console.log(`${count} nodes, ${BURNERS} busy processes, 5% packet loss, ${minutes} minutes`);
   while (performance.now() < end && watch.deaths().length === 0 && !interrupted) {
     await pause(Math.min(REPORT_MS, Math.max(0, end - performance.now())));
     const left = Math.max(0, (end - performance.now()) / MINUTE_MS).toFixed(1);
@@ -47,7 +47,8 @@ try {
   const ended = cluster.nodes.filter(({ isRunning }) => !isRunning);
   const deaths = watch.deaths();
   for (const death of deaths) console.error(`declared dead by ${death}`);
-  for (const { address, stderr } of ended) console.error(`${address} ended: ${stderr.slice(-500)}`);
+  for (const { address, stderr } of ended)
+    console.error(`${address} exited: ${stderr.slice(-500)}`);
   console.log(`${deaths.length} false deaths, ${watch.suspicions()} suspicions`);
   process.exitCode = deaths.length + ended.length > 0 ? 1 : 0;
 } finally {

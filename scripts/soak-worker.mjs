@@ -10,7 +10,7 @@ import { History } from '../test/sim/worker-history.ts';
 import { wishOf } from '../test/sim/worker-jobs.ts';
 
 const args = process.argv.slice(2);
-if (args[0] === '--seed') await tell(Number(args[1]));
+if (args[0] === '--seed') await replay(Number(args[1]));
 else await soak(Number(args[0] ?? 60), Number(args[1] ?? 1));
 
 async function soak(seconds, first) {
@@ -32,11 +32,11 @@ async function soak(seconds, first) {
   const cpu = process.cpuUsage(loaded);
   const rate = ((seed - first) * 1e6) / (cpu.user + cpu.system);
   console.log(
-    `seeds ${first} to ${seed - 1}, ${rate.toFixed(0)} a second of one core: ${JSON.stringify(sums)}`,
+    `seeds ${first} to ${seed - 1}, ${rate.toFixed(0)} per CPU second: ${JSON.stringify(sums)}`,
   );
 }
 
-async function tell(seed) {
+async function replay(seed) {
   const history = new History();
   const outcome = await chaos(seed, { wish: wishOf(seed), log: history.logOf }).catch((error) => {
     process.exitCode = 1;

@@ -29,7 +29,7 @@ function makeSample() {
     const made = statSync(sample).mtimeMs;
     if (makers.every((maker) => statSync(join(root, maker)).mtimeMs < made)) return;
   }
-  console.error('setting up: writing sample/signs.csv, 100000 lines');
+  console.error('setup: generating sample/signs.csv (100,000 lines)');
   makeSigns({ lines: 100_000, seed: 1, out: sample });
 }
 

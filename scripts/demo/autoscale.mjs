@@ -7,7 +7,7 @@ const WORD = 'Punched Telspar';
 const LOOK_MS = 1000;
 
 await demonstrate({
-  title: 'autoscale: 1000 signs a second, of which one task is to take 400 at most',
+  title: 'autoscale: 1,000 records/s arrive, and a stage gains a task above 400 records/s per task',
   name: 'autoscale',
   lines: 25_000,
   stages: [
@@ -18,21 +18,21 @@ await demonstrate({
   marks: [100, 400],
   rate: 1000,
   check: checkFields,
-  during: tellChanges,
+  during: printChanges,
 });
 
-/** Says each change as the leader says it, until the job has ended. */
-async function tellChanges(cluster) {
-  let told = 0;
+/** Prints each scaling event, until the job has ended. */
+async function printChanges(cluster) {
+  let printed = 0;
   for (;;) {
     const [job] = JSON.parse(await cluster.rainstorm(['jobs', '--json'], { quiet: true }));
     const changes = (job?.events ?? []).filter(({ kind }) => kind === 'stage-scaled');
-    for (const { text } of changes.slice(told)) console.error(text);
-    told = changes.length;
+    for (const { text } of changes.slice(printed)) console.error(text);
+    printed = changes.length;
     if (job?.endedAt !== null && job?.endedAt !== undefined) break;
     await sleep(LOOK_MS);
   }
-  if (told === 0) throw new Error('no stage got another task');
+  if (printed === 0) throw new Error('no stage was scaled');
 }
 
 /** Each sign with the word is there once, with its first three fields. */
@@ -43,7 +43,7 @@ async function checkFields(source, output) {
   const found = linesOf(output).map((line) => line.slice(line.indexOf(': ') + 2));
   if (wanted.toSorted().join('\n') !== found.toSorted().join('\n')) {
     throw new Error(
-      `${found.length} lines are there, and others than the ${wanted.length} expected`,
+      `the ${found.length} output lines differ from the ${wanted.length} expected lines`,
     );
   }
   return `${found.length} signs`;

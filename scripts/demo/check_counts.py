@@ -33,10 +33,10 @@ def problem_of(expected, lines):
             return f"line {number} has the unknown key {key!r}"
         seen[key] = seen.get(key, 0) + 1
         if count != str(seen[key]):
-            return f"line {number} says {count} for {key!r}, but {seen[key]} comes next"
+            return f"line {number} has the count {count} for {key!r}, expected {seen[key]}"
     for key, count in expected.items():
         if seen.get(key, 0) != count:
-            return f"{key!r} was counted to {seen.get(key, 0)} instead of {count}"
+            return f"the final count for {key!r} is {seen.get(key, 0)}, expected {count}"
     return None
 
 
@@ -49,7 +49,7 @@ def main():
         problem = problem_of(expected, lines)
     if problem is not None:
         sys.exit(f"{output}: {problem}")
-    print(f"{sum(expected.values())} counted tuples in {len(expected)} categories, all exact")
+    print(f"{sum(expected.values())} records in {len(expected)} categories, every count exact")
 
 
 if __name__ == "__main__":

@@ -5,7 +5,7 @@ import { checkCounts, demonstrate } from './lib/demonstration.mjs';
 const KILL_AFTER_MS = 10_000;
 
 await demonstrate({
-  title: 'killed: the same counts although a counting task is killed after 10 seconds',
+  title: 'killed: counts stay exact when a counting task is killed after 10 seconds',
   name: 'killed',
   lines: 20_000,
   stages: [

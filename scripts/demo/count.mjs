@@ -2,7 +2,7 @@
 import { checkCounts, demonstrate } from './lib/demonstration.mjs';
 
 await demonstrate({
-  title: 'count: signs on a "Punched Telspar" post, counted by category',
+  title: 'count: counts the street signs on "Punched Telspar" posts by category',
   name: 'count',
   lines: 20_000,
   stages: [

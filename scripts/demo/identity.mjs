@@ -1,9 +1,9 @@
-/** `npm run demo:identity`: two stages that pass everything on, 100 tuples a second, on 3 nodes. */
+/** `npm run demo:identity`: two stages that pass everything on, 100 records/s, on 3 nodes. */
 import { readFileSync } from 'node:fs';
 import { demonstrate } from './lib/demonstration.mjs';
 
 await demonstrate({
-  title: 'identity: every line arrives once, unchanged, at 100 tuples a second',
+  title: 'identity: every line arrives once, unchanged, at 100 records/s',
   name: 'identity',
   lines: 1500,
   stages: [
@@ -20,10 +20,11 @@ function eachLineOnce(source, output) {
   const seen = linesOf(output);
   const left = new Set(lines);
   for (const line of seen) {
-    if (!left.delete(line)) throw new Error(`${output} has a line too much: ${line}`);
+    if (!left.delete(line))
+      throw new Error(`${output} has an unexpected or duplicate line: ${line}`);
   }
   if (left.size > 0) throw new Error(`${left.size} lines are missing, such as ${[...left][0]}`);
-  return `${seen.length} lines, each once`;
+  return `${seen.length} lines, each exactly once`;
 }
 
 function linesOf(path) {

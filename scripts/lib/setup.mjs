@@ -74,7 +74,7 @@ export async function installPackages() {
 export function checkNode(version) {
   if (Number(version.split('.')[0]) >= NODE_MAJOR_MIN) return;
   throw new Complaint(
-    `Node ${NODE_MAJOR_MIN} or newer is needed, but this is ${version}; install it from https://nodejs.org and try again`,
+    `Node ${NODE_MAJOR_MIN} or newer is required, but this is ${version}; install it from https://nodejs.org and try again`,
   );
 }
 
@@ -82,11 +82,11 @@ export function checkNode(version) {
 export function checkPlatform(platform, arch) {
   if (platform === 'linux' && arch === 'x64') return;
   throw new Complaint(
-    `this project builds on Linux x64, but this machine is ${platform} ${arch}; use a Linux x64 machine or container`,
+    `this project builds only on Linux x64, but this machine is ${platform} ${arch}; use a Linux x64 machine or container`,
   );
 }
 
-/** @throws Complaint when python3 is absent or too old */
+/** Returns the version of `command`. @throws Complaint when it is absent or too old */
 export function checkPython(command = 'python3') {
   const asked = spawnSync(command, ['-c', 'import sys; print("%d.%d.%d" % sys.version_info[:3])'], {
     encoding: 'utf8',
@@ -99,10 +99,12 @@ export function checkPython(command = 'python3') {
   }
   if (asked.status !== 0) {
     throw new Complaint(
-      `${command} does not work (${lastLine(asked.stderr)}); repair or reinstall Python ${wanted} or newer`,
+      `${command} failed to start (${lastLine(asked.stderr)}); repair or reinstall Python ${wanted} or newer`,
     );
   }
-  checkPythonVersion(asked.stdout.trim());
+  const version = asked.stdout.trim();
+  checkPythonVersion(version);
+  return version;
 }
 
 /** @throws Complaint when `version` is older than the oldest Python that operators may use */
@@ -110,20 +112,20 @@ export function checkPythonVersion(version) {
   const [major, minor] = version.split('.').map(Number);
   if (major > PYTHON_MIN[0] || (major === PYTHON_MIN[0] && minor >= PYTHON_MIN[1])) return;
   throw new Complaint(
-    `Python ${PYTHON_MIN.join('.')} or newer is needed, but python3 is ${version}; install a newer one and put it first in PATH`,
+    `Python ${PYTHON_MIN.join('.')} or newer is required, but python3 is ${version}; install a newer one and put it first in PATH`,
   );
 }
 
 /** Why the packages under `top` must be installed, or null when they are what the lockfile names. */
 export function whatIsOutdated(top) {
   const record = join(top, 'node_modules', '.package-lock.json');
-  if (!existsSync(record)) return 'nothing is installed yet';
+  if (!existsSync(record)) return 'first run';
   const installed = packagesOf(record);
   for (const [path, wanted] of Object.entries(packagesOf(join(top, 'package-lock.json')))) {
     if (path === '' || wanted.link === true) continue;
     const version = installed[path]?.version;
     if (version === undefined && wanted.optional === true) continue;
-    if (version !== wanted.version) return `${path} is not ${wanted.version}`;
+    if (version !== wanted.version) return `the lockfile requires ${path} ${wanted.version}`;
   }
   return null;
 }
@@ -133,14 +135,14 @@ function packagesOf(lockfile) {
     return JSON.parse(readFileSync(lockfile, 'utf8')).packages ?? {};
   } catch (error) {
     throw new Complaint(
-      `${lockfile} cannot be read (${error.message}); restore it with \`git checkout package-lock.json\` or delete node_modules`,
+      `cannot read ${lockfile} (${error.message}); restore it with \`git checkout package-lock.json\` or delete node_modules`,
     );
   }
 }
 
 async function install(reason) {
   const count = Object.keys(packagesOf(join(root, 'package-lock.json'))).length - 1;
-  console.error(`setting up: installing ${count} packages (${reason})`);
+  console.error(`setup: installing ${count} packages (${reason})`);
   const started = process.hrtime.bigint();
   const folder = mkdtempSync(join(tmpdir(), 'rainstorm-install-'));
   const log = join(folder, 'npm.log');
@@ -148,15 +150,13 @@ async function install(reason) {
     const failure = await npmCi(log);
     if (failure !== null) {
       process.stderr.write(readFileSync(log));
-      throw new Complaint(
-        `npm ci failed (${failure}), its output is above; mend that and try again`,
-      );
+      throw new Complaint(`npm ci failed (${failure}); fix the error above and try again`);
     }
   } finally {
     rmSync(folder, { recursive: true, force: true });
   }
   const seconds = Number(process.hrtime.bigint() - started) / 1e9;
-  console.error(`setting up: done in ${seconds.toFixed(1)} s`);
+  console.error(`setup: done in ${seconds.toFixed(1)} s`);
 }
 
 /** Runs `npm ci` with its output in the file `log`; tells why it failed, or null. */

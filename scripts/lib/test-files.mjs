@@ -21,7 +21,7 @@ function expand(word, files) {
   const matching = files.filter((file) => file.includes(word.replace(/^\.\//, '')));
   if (matching.length > 0) return matching;
   throw new Complaint(
-    `no test file has ${JSON.stringify(word)} in its path; give a part of a path under test/, such as test/core`,
+    `no test file has ${JSON.stringify(word)} in its path; pass part of a path under test/, such as test/core`,
   );
 }
 

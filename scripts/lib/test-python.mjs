@@ -9,9 +9,13 @@ import { dirname, join } from 'node:path';
 /** An environment that is made of another one has the interpreter of that one. */
 const INTERPRETER = 'import sys; print(getattr(sys, "_base_executable", sys.executable))';
 
-/** Makes an environment (PEP 405) in `folder` of the `python3` in `env`; gives the folder with its commands. */
+/**
+ * Creates a virtual environment (PEP 405) in `folder` and returns its `bin` folder. The interpreter is
+ * RAINSTORM_TEST_PYTHON, or else the `python3` in `env`.
+ */
 export function makePython(folder, env) {
-  const interpreter = execFileSync('python3', ['-c', INTERPRETER], { env }).toString().trim();
+  const python = env.RAINSTORM_TEST_PYTHON ?? 'python3';
+  const interpreter = execFileSync(python, ['-c', INTERPRETER], { env }).toString().trim();
   const bin = join(folder, 'bin');
   mkdirSync(bin, { recursive: true });
   const settings = `home = ${dirname(interpreter)}\ninclude-system-site-packages = false\n`;

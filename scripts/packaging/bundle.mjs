@@ -145,7 +145,9 @@ const deferring = {
       const after = 'const normalizePackageData = (...data) => requireNormalize()(...data);';
       const parts = readFileSync(path, 'utf8').split(before);
       if (parts.length !== 2)
-        throw new Error(`${path} is another one than scripts/packaging knows`);
+        throw new Error(
+          `${path} no longer contains the code that scripts/packaging/bundle.mjs patches; update the patch`,
+        );
       return { contents: parts.join(after), loader: 'js' };
     });
   },

@@ -42,7 +42,7 @@ async function runJob([command, ...node], text, compiled, folder) {
   const [results, said] = await Promise.all([textOf(child.stdout), textOf(child.stderr)]);
   if (results === 'a\nb\n') return;
   throw new Complaint(
-    `the bundled program does not run a job (it said: ${said.trim()}); see dist/main.txt`,
+    `the bundled program failed to run a job (output: ${said.trim()}); the bundle is in dist/main.txt`,
   );
 }
 
@@ -65,7 +65,7 @@ export async function startNode([command, ...node], text, compiled, folder) {
   const [code] = await once(child, 'close');
   if (code === 0 && isTaken([command, ...node], text, compiled)) return;
   throw new Complaint(
-    `the bundled program does not start a node, or is not the one that was compiled (it said: ${said.trim()}); see dist/main.txt`,
+    `the bundled program failed to start a node, or does not match its compiled code (output: ${said.trim()}); the bundle is in dist/main.txt`,
   );
 }
 

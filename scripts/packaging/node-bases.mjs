@@ -58,6 +58,6 @@ function run(command, args) {
   if (ran.status === 0) return;
   const reason = ran.error?.message ?? ran.stderr.trim().split('\n').at(-1);
   throw new Complaint(
-    `\`${[command, ...args].join(' ')}\` failed (${reason}); mend that and try again`,
+    `\`${[command, ...args].join(' ')}\` failed (${reason}); fix that error and try again`,
   );
 }

@@ -12,7 +12,7 @@ if (version[0] < NODE_MIN[0] || (version[0] === NODE_MIN[0] && version[1] < NODE
   console.error(
     'rainstorm: Node ' +
       NODE_MIN.join('.') +
-      ' or newer is needed, but this is ' +
+      ' or newer is required, but this is ' +
       process.versions.node +
       '; install it from https://nodejs.org and try again',
   );

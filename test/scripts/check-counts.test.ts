@@ -27,10 +27,10 @@ test('only an output with each effect once, in order, is accepted', (t) => {
   };
   t.is(says('Guide: 1', 'Guide: 2', 'Warning: 1'), 'exact');
   t.is(says('Warning: 1', 'Guide: 1', 'Guide: 2'), 'exact');
-  t.regex(says('Guide: 1', 'Warning: 1'), /'Guide' was counted to 1 instead of 2/);
-  t.regex(says('Guide: 1', 'Guide: 1', 'Warning: 1'), /line 2 says 1 .* 2 comes next/);
-  t.regex(says('Guide: 2', 'Guide: 1', 'Warning: 1'), /line 1 says 2/);
-  t.regex(says('Guide: 1', 'Guide: 2', 'Guide: 3', 'Warning: 1'), /counted to 3 instead of 2/);
+  t.regex(says('Guide: 1', 'Warning: 1'), /the final count for 'Guide' is 1, expected 2/);
+  t.regex(says('Guide: 1', 'Guide: 1', 'Warning: 1'), /line 2 has the count 1 .* expected 2/);
+  t.regex(says('Guide: 2', 'Guide: 1', 'Warning: 1'), /line 1 has the count 2/);
+  t.regex(says('Guide: 1', 'Guide: 2', 'Guide: 3', 'Warning: 1'), /is 3, expected 2/);
   t.regex(says('Guide: 1', 'Guide: 2', 'Warning: 1', 'School: 1'), /unknown key 'School'/);
-  t.regex(says('Guide: 1', 'Guide: 2', 'Warning: '), /line 3 says {2}for 'Warning'/);
+  t.regex(says('Guide: 1', 'Guide: 2', 'Warning: '), /line 3 has the count {2}for 'Warning'/);
 });

@@ -12,7 +12,9 @@ import { tmpDir } from '../helpers/tmp-dir.ts';
 
 test('an old node, an old or absent python and a strange machine are refused in a sentence', (t) => {
   t.notThrows(() => checkNode('20.0.0'));
-  t.throws(() => checkNode('18.20.1'), { message: /^Node 20 or newer is needed, but this is 18/ });
+  t.throws(() => checkNode('18.20.1'), {
+    message: /^Node 20 or newer is required, but this is 18/,
+  });
   t.notThrows(() => checkPythonVersion('3.8.0'));
   t.throws(() => checkPythonVersion('3.7.9'), { message: /^Python 3\.8 .* python3 is 3\.7\.9; / });
   t.throws(() => checkPythonVersion('2.7.18'), { message: /^Python 3\.8 or newer/ });
@@ -49,16 +51,19 @@ test('packages are installed when none are, when one is missing and when one has
     'node_modules/b': { version: '2.0.0', optional: true },
   };
   const a = { 'node_modules/a': { version: '1.0.0' } };
-  t.is(whatIsOutdated(project(tmpDir(t), wanted)), 'nothing is installed yet');
-  t.is(whatIsOutdated(project(tmpDir(t), wanted, {})), 'node_modules/a is not 1.0.0');
+  t.is(whatIsOutdated(project(tmpDir(t), wanted)), 'first run');
+  t.is(
+    whatIsOutdated(project(tmpDir(t), wanted, {})),
+    'the lockfile requires node_modules/a 1.0.0',
+  );
   t.is(
     whatIsOutdated(project(tmpDir(t), wanted, { 'node_modules/a': { version: '0.9.0' } })),
-    'node_modules/a is not 1.0.0',
+    'the lockfile requires node_modules/a 1.0.0',
   );
   t.is(whatIsOutdated(project(tmpDir(t), wanted, a)), null, 'an optional one may be absent');
   t.is(
     whatIsOutdated(project(tmpDir(t), wanted, { ...a, 'node_modules/b': { version: '1.0.0' } })),
-    'node_modules/b is not 2.0.0',
+    'the lockfile requires node_modules/b 2.0.0',
   );
 });
 
@@ -66,6 +71,6 @@ test('a lockfile that is cut off is refused with its path', (t) => {
   const dir = project(tmpDir(t), {}, {});
   writeFileSync(join(dir, 'package-lock.json'), '{"packages": {');
   t.throws(() => whatIsOutdated(dir), {
-    message: /package-lock\.json cannot be read .*; restore it/,
+    message: /cannot read \S+package-lock\.json .*; restore it/,
   });
 });

@@ -48,7 +48,7 @@ export function demonstrate(demonstration) {
       const job = cluster.rainstorm(words);
       await Promise.all([job, during?.(cluster)]);
       await cluster.rainstorm(['fs', 'get', `${name}.txt`, output]);
-      console.log(`${await check(source, output)}: the output is right`);
+      console.log(`${await check(source, output)}: the output is correct`);
       return 0;
     } catch (error) {
       throw new Complaint(error.message, { cause: error });

@@ -68,7 +68,7 @@ export class LocalCluster {
       stdout += text;
     });
     const [code] = await once(child, 'close');
-    if (code !== 0) throw new Error(`rainstorm ${args[0]} ended with ${code}`);
+    if (code !== 0) throw new Error(`rainstorm ${args[0]} exited with code ${code}`);
     return stdout;
   }
 
@@ -105,7 +105,7 @@ export class LocalCluster {
     while (!said.includes('listening on')) {
       const next = once(child.stderr, 'data', { signal: late });
       const [text] = await Promise.race([next, once(child, 'close', { signal: late })]);
-      if (child.exitCode !== null) throw new Error(`the node ${address} did not start: ${said}`);
+      if (child.exitCode !== null) throw new Error(`node ${address} failed to start: ${said}`);
       said += text;
     }
     child.stderr.resume();
@@ -116,7 +116,8 @@ export class LocalCluster {
     for (;;) {
       const members = JSON.parse(await this.rainstorm(['members', '--json'], { quiet: true }));
       if (members.filter(({ status }) => status === 'alive').length === count) return;
-      if (performance.now() > until) throw new Error(`not all of ${count} nodes became members`);
+      if (performance.now() > until)
+        throw new Error(`timed out waiting for ${count} nodes to join the cluster`);
     }
   }
 
