@@ -5,7 +5,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
-import { range } from '../e2e/helpers/place.ts';
+import { linesOf, range } from '../e2e/helpers/place.ts';
 import { type Ended, startProcess } from '../helpers/processes.ts';
 import { tmpDir } from '../helpers/tmp-dir.ts';
 import { type Patch, type Program, Workshop } from './program.ts';
@@ -67,16 +67,16 @@ const smallBatches: readonly Patch[] = [
 const workshop = new Workshop();
 const programs = workshop.buildAll({
   'small blocks': [smallBlocks],
-  'records that were given up are left out': patch(
+  'replays dead letters': patch(
     'const dead = await deadRecords(context);',
     'const dead: number[] = [];',
   ),
-  'no record counts that was not taken': patch(
+  'replays 100 records too many': patch(
     'const records = await taken();',
     'const records = (await taken()) + 100;',
   ),
   'snapshots all the time': smallBatches,
-  'what follows a snapshot is put on top of it': [
+  'ignores the changelog': [
     ...smallBatches,
     // all of a record: it may hold several batches, of which the last one says all that the others do
     {
@@ -93,9 +93,9 @@ interface Stream {
   output(): string;
 }
 
-function streamOf(t: ExecutionContext, { command, env }: Program): Stream {
+function streamOf(t: ExecutionContext, { command, env }: Program, source = script): Stream {
   const cwd = tmpDir(t);
-  writeFileSync(join(cwd, 'stream.py'), script);
+  writeFileSync(join(cwd, 'stream.py'), source);
   writeFileSync(join(cwd, 'in.txt'), text);
   const halves = text.indexOf(`${RECORDS / 2} `);
   writeFileSync(join(cwd, 'first.txt'), text.slice(0, halves));
@@ -130,19 +130,75 @@ test('running totals are exact, whenever the program is killed', async (t) => {
   t.true(stream.output() === expected(), 'other results');
 });
 
-for (const guard of [
-  'records that were given up are left out',
-  'no record counts that was not taken',
-] as const) {
-  test(`a replay without its guard is noticed: ${guard}`, async (t) => {
-    t.timeout(600_000);
-    const stream = streamOf(t, (await programs)[guard]);
-    // the second letter is that of the record which kills its process; some guards are missed before it
-    await stream.run('letters.written-not-acked:2');
-    const ended = await stream.run();
-    t.false(ended.code === 0 && stream.output() === expected());
-  });
+/** Final totals, where `record` runs `failure` only the first time that any process sees it. */
+function failingOnce(record: number, failure: string): string {
+  return `import os, rainstorm
+lines = rainstorm.lines()
+
+@lines.aggregate(key=lambda line: int(line.split()[0]) % ${KEYS})
+def total(line, seen=0):
+    if line.startswith('${record} ') and not os.path.exists('failed'):
+        open('failed', 'w').close()
+        ${failure}
+    return seen + int(line.split()[0])
+
+lines.run()
+`;
 }
+
+function sumsByKey(records: readonly number[]): number[] {
+  const sums = Array<number>(KEYS).fill(0);
+  for (const record of records) sums[record % KEYS] += record;
+  return sums;
+}
+
+function resultsOf(output: string): { key: number; total: number }[] {
+  return linesOf(output).map((line) => JSON.parse(line));
+}
+
+/** Runs the job to its end. Returns by how much the total of each key exceeds the sum of `counted`. */
+async function excessOf(
+  t: ExecutionContext,
+  stream: Stream,
+  counted: readonly number[],
+): Promise<number[]> {
+  const ended = await stream.run();
+  t.is(ended.code, 0, ended.stderr);
+  const exact = sumsByKey(counted);
+  const results = resultsOf(stream.output()).toSorted((a, b) => a.key - b.key);
+  return results.map(({ key, total }) => total - exact[key]);
+}
+
+const numbers = range(0, RECORDS).filter((i) => i !== 500);
+
+test('a planted bug is detected: the replay counts a record that is a dead letter', async (t) => {
+  t.timeout(600_000);
+  const FAILING = 1000;
+  const excessWith = async (program: Program): Promise<number[]> => {
+    const stream = streamOf(t, program, failingOnce(FAILING, "raise ValueError('once')"));
+    const killed = await stream.run('task.last-answered:1');
+    t.is(killed.signal, 'SIGKILL', killed.stderr);
+    const counted = numbers.filter((i) => i !== FAILING);
+    return excessOf(t, stream, counted);
+  };
+  const built = await programs;
+  t.deepEqual(await excessWith(built['small blocks']), sumsByKey([]));
+  t.deepEqual(await excessWith(built['replays dead letters']), sumsByKey([FAILING]));
+});
+
+test('a planted bug is detected: the replay counts 100 records twice', async (t) => {
+  t.timeout(600_000);
+  const excessWith = (program: Program): Promise<number[]> =>
+    excessOf(t, streamOf(t, program, failingOnce(DEADLY, 'os._exit(3)')), numbers);
+  const built = await programs;
+  t.deepEqual(await excessWith(built['small blocks']), sumsByKey([]));
+  const excess = await excessWith(built['replays 100 records too many']);
+  // They follow the last record that was committed when the process died.
+  const candidates = range(0, DEADLY + 1).map((first) =>
+    sumsByKey(range(first, first + 100).filter((i) => i !== 500)).join(),
+  );
+  t.true(candidates.includes(excess.join()), `${excess} is not 100 consecutive records`);
+});
 
 /** The last total of each key, whichever source was read first. */
 function lastTotals(output: string): string[] {
@@ -170,11 +226,20 @@ test('totals of two sources are exact, whose state the engine keeps', async (t) 
   t.deepEqual(lastTotals(stream.output()), lastTotals(expected()));
 });
 
-test('a state without its guard is noticed: what follows a snapshot is put on top of it', async (t) => {
+test('a planted bug is detected: recovery loses the changes after a snapshot', async (t) => {
   t.timeout(600_000);
-  const stream = streamOf(t, (await programs)['what follows a snapshot is put on top of it']);
-  await stream.run('task.logged-not-acked:3', halves);
+  const stream = streamOf(t, (await programs)['ignores the changelog']);
+  const killed = await stream.run('task.logged-not-acked:3', halves);
+  t.is(killed.signal, 'SIGKILL', killed.stderr);
   const ended = await stream.run('', halves);
   t.is(ended.code, 0, ended.stderr);
-  t.notDeepEqual(lastTotals(stream.output()), lastTotals(expected()));
+  const [found, exact] = [stream.output(), expected()].map(resultsOf);
+  t.is(found.length, exact.length);
+  // The first wrong result adds its record to an outdated total of its key.
+  const wrong = found.findIndex(({ total }, i) => total !== exact[i].total);
+  t.not(wrong, -1, 'every total is exact');
+  const earlier = exact.slice(0, wrong).filter(({ key }) => key === found[wrong].key);
+  const outdated = [0, ...earlier.map(({ total }) => total)].slice(0, -1);
+  const record = numbers.filter((i) => i !== DEADLY)[wrong];
+  t.true(outdated.includes(found[wrong].total - record), JSON.stringify(found[wrong]));
 });
