@@ -199,6 +199,8 @@ class Chain:
 
     def add(self, link: Any, first: int, end: int) -> None:
         """A link of the steps from place `first` to `end`."""
+        if isinstance(link, Fold):
+            link.failed = partial(self.failed, len(self.links))
         self.links.append(link)
         self.places.append(slice(first, end))
 

@@ -15,7 +15,10 @@ from __future__ import annotations
 from heapq import heappop, heappush
 from itertools import islice
 
-from ._aggregate import MISSING, frozen
+from ._aggregate import MISSING
+from ._copies import copier, copy_of
+from ._held import Held, are_equal
+from ._keys import canonical
 from ._loop import DEALT, TIMED, Loop
 
 TYPE_CHECKING = False
@@ -49,6 +52,7 @@ class Fold:
 
     prologue: tuple[str, ...] = ()
     has_lines = False
+    failed: Failed  # set by the chain: reports a record that fails after its batch is over
 
     def __init__(self, aggregate: Aggregate, before: Sequence[Union[Filter, Transform]], is_row: bool,
                  setting: Setting, behind: Sequence[Union[Filter, Transform]] = ()) -> None:
@@ -158,7 +162,9 @@ class Keyed(Fold):
 
     def write_take(self, loop: Loop) -> None:
         """The state of key `k` in window `a` takes the record in."""
-        self.aggregate.write_find(loop, f'{loop.bind(self.recall)}(a, k)' if self.setting.is_kept else '')
+        key = self.aggregate.key
+        recall = f'{loop.bind(self.recall)}(a, k)' if self.setting.is_kept else ''
+        self.aggregate.write_find(loop, recall, key is None or self.is_row and isinstance(key, tuple))
         if self.aggregate.has_windows:
             iso = loop.bind(self.iso)
             self.aggregate.write_fold(loop, f'{iso}(a)', f'{iso}(a + {self.aggregate.last})')
@@ -209,7 +215,7 @@ class Totals(Keyed):
 class Windows(Keyed):
     """Windows are `[a, a + last)`; one begins at each multiple of `every` since 1970, or since its first Monday."""
 
-    prologue = ('a = z = 0',)
+    prologue = ('a = z = 0', 'starts = None')
 
     def write(self, loop: Loop) -> None:
         loop.is_sure = False
@@ -232,10 +238,21 @@ class Windows(Keyed):
         loop.enter(f'if t < a + {last} <= newest - {each.late}:')
         loop.add(late)
         loop.leave()
-        loop.enter(f'while a + {last} > t and a + {last} > newest - {each.late}:')
-        loop.add(f'state, get = {loop.bind(self.window)}(a)')
+        # The function may keep or change the record, so each window gets its own copy. Rows and lines are immutable.
+        copy = None if last < every or self.is_row or loop.is_text else loop.keep(f'{loop.bind(copier)}({loop.record})')
+        # Most records are in the same windows as the one before.
+        loop.add(f'z = (t if t > newest - {each.late} else newest - {each.late}) - {last}')
+        loop.add(f'z = {loop.bind(range)}(a, z, -{every})')
+        loop.enter('if z != starts:')
+        loop.add(f'starts, windows = z, {loop.bind(self.windows_at)}(z)')
+        loop.leave()
+        loop.enter('for a, (state, get) in windows:')
+        if copy:
+            loop.form = loop.keep(f'{copy}()', each.name)
         self.write_take(loop)
-        loop.add(f'a -= {every}')
+
+    def windows_at(self, starts: range) -> list[tuple[int, tuple[State, Callable[..., Any]]]]:
+        return list(zip(starts, map(self.window, starts)))
 
     def write_passed(self, loop: Loop) -> None:
         if self.aggregate.every == self.aggregate.last:
@@ -271,6 +288,19 @@ class Sessions(Fold):
         self.count = 0
         self.touched: set[Any] = set()
         super().__init__(*arguments)
+        is_neutral = self.has_neutral_start()
+        self.repeats_start = is_neutral is False
+        self.holds_records = not is_neutral and not self.aggregate.is_running
+
+    def has_neutral_start(self) -> bool | None:
+        """Whether merging the start value with itself leaves it unchanged (`_held.py`); None if that raises."""
+        aggregate = self.aggregate
+        if aggregate.merge is None or aggregate.start is None:
+            return True
+        try:
+            return are_equal(aggregate.merge(aggregate.begin(), aggregate.begin()), aggregate.start)
+        except Exception:  # a weighted mean of no records, for example
+            return None
 
     def write(self, loop: Loop) -> None:
         loop.add(f's = {loop.bind(self.take)}(k, t, newest, {loop.record})', self.aggregate.name)
@@ -282,26 +312,73 @@ class Sessions(Fold):
         """The session that the record has become part of; None for a late one."""
         aggregate = self.aggregate
         gap, watermark = aggregate.gap, newest - aggregate.late
+        if key not in self.sessions:
+            key = canonical(key)
+        is_taken = self.holds_records and self.keep_one_folded(key, watermark)
         near = [one for one in self.sessions.get(key, ()) if one.first - gap < at < one.last + gap > watermark]
         if not near:
             if at + gap <= watermark:
                 return self.setting.late(aggregate, record)
-            session = Session(key, at, at, aggregate.fold(record, aggregate.begin()))
+            state = Held([(at, copy_of(record))]) if is_taken else aggregate.fold(record, aggregate.begin())
+            session = Session(key, at, at, state)
             self.add(session)
             return session
         session = near[0]
-        if len(near) == 1:
-            session.state = aggregate.fold(record, session.state)
-        else:
+        if len(near) > 1:
             near.sort(key=lambda one: one.first)
-            session, other = near
-            session.state = aggregate.fold(record, self.merged(session, other))
-            session.last = other.last
-            other.is_open = False
-            self.sessions[key].remove(other)
+            session = self.join(*near, at, record)
+        elif type(session.state) is Held:
+            session.state.append((at, copy_of(record)))
+        else:
+            session.state = aggregate.fold(record, session.state)
         session.first, session.last = min(session.first, at), max(session.last, at)
         self.touched.add(key)
         return session
+
+    def join(self, session: Session, other: Session, at: int, record: Any) -> Session:
+        """Joins a session and the next one through the record between them. Returns the one that remains."""
+        if type(session.state) is not Held and type(other.state) is not Held:
+            session.state = self.aggregate.fold(record, self.merged(session, other))
+            session.last = other.last
+        elif type(session.state) is Held and type(other.state) is Held:
+            session.state += [*other.state, (at, copy_of(record))]
+            session.last = other.last
+        else:
+            if type(session.state) is Held:
+                session, other = other, session
+            self.fold_held(session, other.state)
+            self.forget(other)
+            session.state = self.aggregate.fold(record, session.state)
+            return session
+        self.forget(other)
+        return session
+
+    def keep_one_folded(self, key: Any, watermark: int) -> bool:
+        """Makes sure that one open session of the key is folded; false if the key has no open session."""
+        gap = self.aggregate.gap
+        while opened := [one for one in self.sessions.get(key, ()) if one.last + gap > watermark]:
+            if any(type(one.state) is not Held for one in opened):
+                return True
+            self.unhold(min(opened, key=lambda one: one.first))
+        return False
+
+    def unhold(self, session: Session) -> None:
+        """Folds the records that a session holds. If all of them fail, the session is dropped."""
+        held, session.state = session.state, self.aggregate.begin()
+        session.first, session.last = FUTURE, -FUTURE
+        self.fold_held(session, held)
+        self.touched.add(session.key)
+        if session.first == FUTURE:
+            self.forget(session)
+
+    def fold_held(self, session: Session, held: Held) -> None:
+        for at, record in held:
+            try:
+                session.state = self.aggregate.fold(record, session.state)
+            except Exception as error:
+                self.failed(error, record, True)
+            else:
+                session.first, session.last = min(session.first, at), max(session.last, at)
 
     def add(self, session: Session) -> None:
         self.sessions.setdefault(session.key, []).append(session)
@@ -310,14 +387,18 @@ class Sessions(Fold):
         heappush(self.ends, (session.last + self.aggregate.gap, self.count, session))
 
     def merged(self, one: Session, other: Session) -> Any:
-        merge = self.aggregate.merge
+        name, merge = self.aggregate.name, self.aggregate.merge
         if merge is None:
-            raise TypeError(f'a record that came late joins two sessions of {one.key!r}, so {self.aggregate.name} '
-                            'needs merge=, which makes one state of two')
-        return merge(frozen(one.state), frozen(other.state))
+            raise TypeError(f'an out-of-order record joins two sessions of {one.key!r}, so {name} needs merge=, '
+                            'a function that combines two states')
+        if self.repeats_start:
+            raise ValueError(f'cannot join two sessions of {one.key!r}: both include the start value of {name}, '
+                             f'{self.aggregate.start!r}, which merge= would count twice; start from a neutral value, '
+                             'such as 0 for a sum, and add the rest in a later step')
+        return merge(copy_of(one.state), copy_of(other.state))
 
     def running(self, session: Session) -> Any:
-        return self.result(session.key, frozen(session.state), self.iso(session.first), self.iso(session.last))
+        return self.result(session.key, copy_of(session.state), self.iso(session.first), self.iso(session.last))
 
     def closed(self, watermark: int) -> Iterator[Any]:
         gap = self.aggregate.gap
@@ -331,6 +412,10 @@ class Sessions(Fold):
             if end > watermark or self.ends and self.ends[0][:2] < (end, number):
                 heappush(self.ends, (end, number, session))  # it has grown since it was put here
                 continue
+            if type(session.state) is Held:
+                self.unhold(session)
+                if not session.is_open:
+                    continue
             self.forget(session)
             yield self.result(session.key, session.state, self.iso(session.first), self.iso(session.last))
 

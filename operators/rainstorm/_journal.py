@@ -23,6 +23,8 @@ if TYPE_CHECKING:
     Keys = dict[Any, list[Any]]
 
 SNAPSHOT_KEYS = 10_000
+# Follows the pickle, where readers ignore it, if keys are assigned to tasks by `_key_text.text_of_key`.
+KEY_TEXT_MARK = b'2'
 
 
 class Book:
@@ -183,6 +185,7 @@ class Journal:
             KeyedBook(fold) if isinstance(fold, Keyed) else SessionBook(fold) if isinstance(fold, Sessions) else Book(fold)
             for fold in folds]
         self.is_timed = is_timed
+        self.mark = KEY_TEXT_MARK
         self.parts: Iterator[bytes] | None = None
         self.leaving: Iterator[tuple[int, int, Any, list[Any]]] | None = None
 
@@ -193,7 +196,7 @@ class Journal:
 
     def stored(self, states: dict[int, Any]) -> bytes:
         try:
-            return dumps(states)
+            return dumps(states) + self.mark
         except Exception:
             for place, found in states.items():
                 try:
@@ -203,6 +206,11 @@ class Journal:
             raise
 
     def restore(self, journal: bytes) -> None:
+        if self.mark and journal[-1:] != self.mark:
+            from ._slots import keep_first_numbers
+
+            keep_first_numbers()
+            self.mark = b''
         for place, changes in loads(journal).items():
             self.books[place].restore(changes)
 

@@ -5,17 +5,23 @@ leave a text as the same bytes, and JSON as the escapes `\\udc80` to `\\udcff`.
 """
 from __future__ import annotations
 
+from ._bytecode import kept_bytecode
 from ._rows import Row
+from ._warnings import warn
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
+    from collections.abc import Callable, Iterable, Sequence
     from typing import Any
+
+    from ._values import JsonWriter
 
     Encode = Callable[[Any, int], Sequence[str]]
 
 FLAT = frozenset((str, int, float, bool, type(None)))
-KEYS = (str, int, float, bool, type(None))
+# The end of a key that may have been a number, a boolean or None before it was encoded.
+CONVERTED_KEY = r':(?<=[\del]":)(?:(?<=\d":)|(?<="true":)|(?<="null":)|(?<="false":))'
+SHOWN_LENGTH = 200
 
 
 def encoder(is_ascii: bool = False, has_nan: bool = False, item: str = ', ', colon: str = ': ') -> Encode:
@@ -40,11 +46,18 @@ def refuse(value: Any) -> Any:
 encode = encoder()
 
 
-def text_of(result: Any) -> str:
+def json_writer() -> JsonWriter:
+    with kept_bytecode():
+        from ._values import JsonWriter
+
+    return JsonWriter()
+
+
+def text_of(result: Any, writer: JsonWriter | None = None) -> str:
     if type(result) is str:
         has_break = '\n' in result or result[:1] == '"' and '\\n' in result
         return ''.join(encode(result, 0)) if has_break else result
-    return ''.join(encode(plain(result), 0))
+    return (writer or json_writer()).text(result)
 
 
 def lines_of(results: Sequence[Any], has_rows: bool, failed: Callable[[Exception, Any], None]) -> tuple[int, bytes]:
@@ -68,52 +81,55 @@ def lines_of(results: Sequence[Any], has_rows: bool, failed: Callable[[Exception
         except UnicodeEncodeError:
             pass
     lines = []
+    writer = None if kinds == {str} else json_writer()
     for result in results:
         try:
-            lines.append(line_of(result, text_of(result)))
+            # A result has the same form whichever results it is written with.
+            text, is_plain = objects_of([result]) if type(result) is dict and not has_rows else ('', False)
+            text = text if is_plain else text_of(result, writer)
+            lines.append(line_of(result, text))
         except Exception as error:
             failed(error, result)
+            text = ''
+        if writer is not None and writer.has_non_finite:
+            writer.has_non_finite = False
+            if text:
+                warn('non-finite result', 'a result contains NaN or infinity, which JSON cannot represent, so it was '
+                     f'written as null; check the input for missing numbers. First such result: {text[:SHOWN_LENGTH]}')
     return len(lines), b''.join(lines)
 
 
 def objects_of(results: Sequence[Any]) -> tuple[str, bool]:
-    """All of them in one call, which takes two thirds of the time; false when they cannot be told apart again."""
+    """Encodes dictionaries in one call, which takes two thirds of the time; false if they need `_values.py`."""
     try:
         text = ''.join(encode(results, 0))
-    except (TypeError, ValueError):  # something that JSON does not have
+    except (TypeError, ValueError, RecursionError):  # something that JSON does not have
         return '', False
-    return text[1:-1].replace('}, {', '}\n{'), text.count('}, {') == len(results) - 1
+    lines = text[1:-1].replace('}, {', '}\n{')
+    if len(text) - 2 - len(lines) != len(results) - 1:  # they cannot be separated again
+        return '', False
+    if text.count('{') == len(results):
+        has_only_string_keys = {str}.issuperset(map(type, set().union(*results)))
+    else:
+        import re
+
+        has_only_string_keys = re.search(CONVERTED_KEY, text) is None
+    return lines, has_only_string_keys or not has_mixed_keys(results)
 
 
-def plain(value: Any) -> Any:
-    """What JSON has for a value: rows, named tuples and data classes are objects, times are texts, NaN is null."""
-    if type(value) in FLAT:
-        return None if value != value or value in (INFINITY, -INFINITY) else value
-    if isinstance(value, dict):
-        return {key if isinstance(key, KEYS) else text_of(key): plain(item) for key, item in value.items()}
-    names = value._names if isinstance(value, Row) else (
-        getattr(value, '_fields', None) or getattr(value, '__dataclass_fields__', None))
-    if isinstance(value, tuple) and names:
-        return dict(zip(names, map(plain, value)))
-    if names:
-        return {name: plain(getattr(value, name)) for name in names}
-    if isinstance(value, (list, tuple, set, frozenset)):
-        return [plain(item) for item in value]
-    for method in ('isoformat', 'tolist'):  # dates and times; numbers and arrays of numpy
-        if hasattr(value, method):
-            return plain(getattr(value, method)())
-    if isinstance(value, bytes):
-        return value.decode('utf-8', 'surrogateescape')
-    if isinstance(value, KEYS):
-        return value
-    try:
-        number = float(value)  # Decimal, Fraction
-    except (TypeError, ValueError):
-        raise TypeError(f'{type(value).__name__} has no form in JSON; return a dict, list, text or number') from None
-    return int(number) if number.is_integer() and abs(number) < 2**53 else number
-
-
-INFINITY = float('inf')
+def has_mixed_keys(values: Iterable[Any]) -> bool:
+    """Whether a dictionary among `values`, or nested in them, has keys that may collide in JSON, such as 1 and '1'."""
+    for value in values:
+        if isinstance(value, dict):
+            kinds = set(map(type, value))
+            if len(kinds) > 1 and any(issubclass(kind, str) for kind in kinds):
+                return True
+            value = value.values()
+        elif not isinstance(value, (list, tuple)):
+            continue
+        if not FLAT.issuperset(map(type, value)) and has_mixed_keys(value):
+            return True
+    return False
 
 
 def value_of(result: Any) -> Any:

@@ -13,6 +13,8 @@ from json import dumps
 from struct import pack
 from zlib import crc32
 
+from . import _key_text
+
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from typing import Any
@@ -21,6 +23,8 @@ SLOTS = 1024
 WORD = 0xffffffff
 # Halves of a character that was cut in two: the engine has the bytes that UTF-8 would have for them.
 HALVES = re.compile('[\ud800-\udbff\udc00-\udc7f\udd00-\udfff]')
+
+text_of_key = _key_text.text_of_key
 
 
 def slot_of_record(key: Any) -> int:
@@ -45,19 +49,11 @@ def slot_of_number(key: Any) -> int:
     return slot_of_record(number_of_key(key))
 
 
-def text_of_key(key: Any) -> str:
-    """Equal keys have equal texts: 1, 1.0 and True are one key."""
-    if isinstance(key, str):
-        return key
-    if isinstance(key, tuple):
-        return '\0'.join(map(text_of_key, key))
-    if isinstance(key, (int, float)) and key == key // 1:
-        return str(int(key))
-    text = repr(key)
-    if ' at 0x' in text:
-        raise TypeError(f'{type(key).__name__} cannot be a key: two processes would not agree about it; use a text, '
-                        'a number or a tuple of them')
-    return text
+def keep_first_numbers() -> None:
+    """From now on, this process numbers keys as the release did that started its job."""
+    global text_of_key
+    text_of_key = _key_text.first_text_of_key
+    number_of_key.cache_clear()
 
 
 def text_of(value: Any) -> str:

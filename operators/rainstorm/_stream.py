@@ -64,7 +64,7 @@ class Stream:
     def aggregate(self, fn: Function) -> Function: ...
     @overload
     def aggregate(self, *, key: None | Field | Sequence[str] = None, time: Field | None = None,
-                  every: Duration | None = None, last: Duration | None = None,
+                  time_format: str | None = None, every: Duration | None = None, last: Duration | None = None,
                   gap: Duration | None = None, late: Duration | None = None,
                   emit: Literal['end', 'each'] = 'end', merge: Callable[[Any, Any], Any] | None = None,
                   on_late: Callable[[Any], object] | None = None) -> Callable[[Function], Function]: ...
@@ -74,6 +74,7 @@ class Stream:
 
         key      a field, several, or a function; without it there is one result for everything
         time     the field, or a function, that says when; for windows:
+        time_format  a strptime pattern for `time`, such as '%d/%m/%Y %H:%M'
         every    one window after the other, `every='5min'`; weeks that begin on Monday are '1w'
         last     with `every`: windows that overlap, `last='1h', every='5min'`
         gap      sessions: a window ends when nothing came for so long

@@ -5,32 +5,27 @@ Whole numbers, because windows begin at multiples of their length: 0.3 // 0.1 is
 from __future__ import annotations
 
 import re
-from datetime import date, datetime, timedelta, timezone
+from datetime import date, datetime, timedelta
 from functools import lru_cache
+
+from ._timestamps import DAY, EPOCH, EPOCH_DAY, SECOND, TimeFormat, of_datetime, parse_compact, parse_number, parse_text
+from ._warnings import warn
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from typing import Union
+    from typing import Any, Union
 
     Duration = Union[str, timedelta]
 
-SECOND = 1_000_000
 UNITS = {'ms': SECOND // 1000, 's': SECOND, 'm': 60 * SECOND, 'min': 60 * SECOND,
          'h': 3600 * SECOND, 'd': 86400 * SECOND, 'w': 7 * 86400 * SECOND}
 DURATION = re.compile(r'(\d+(?:\.\d+)?) ?(ms|s|min|m|h|d|w)', re.ASCII)
 
-NUMBER = re.compile(r'-?\d+(?:\.\d*)?', re.ASCII)
-CLOCK = r'([01]\d|2[0-4]):([0-5]\d)'
-ISO = re.compile(rf'(\d{{4}})-(\d\d)-(\d\d)(?:[T ]{CLOCK}(?::([0-5]\d|60)(?:[.,](\d+))?)?'
-                 r' ?(?:Z|UTC|([+-]\d\d):?(\d\d)?)?)?', re.ASCII)
-ACCESS_LOG = re.compile(r'(\d\d)/([A-Z][a-z]{2})/(\d{4})' rf':{CLOCK}:([0-5]\d|60)() ([+-]\d\d)(\d\d)', re.ASCII)
-DOTTED = re.compile(rf'(\d\d?)\.(\d\d?)\.(\d{{4}})(?:,? {CLOCK}(?::([0-5]\d|60))?)?', re.ASCII)
-# As a number of seconds it would be a day of 1970, or with the hour one from 2033 on, and as one of milliseconds a year to come.
-COMPACT = re.compile(r'((?:19|20)\d\d)(0[1-9]|1[0-2])(0[1-9]|[12]\d|3[01])(?:T?([01]\d|2[0-4])(?:([0-5]\d)(?:([0-5]\d|60)(?:[.,]?(\d{3,6}))?)?)?Z?)?', re.ASCII)
-COMPACT_NUMBERS = ((1e7, 1e8), (2e9, 2.1e9), (1e11, 1e14), (2e16, 2.1e16))  # to the day, hour, second, millisecond
-MONTHS = 'JanFebMarAprMayJunJulAugSepOctNovDec'
-EPOCH = datetime(1970, 1, 1)
-EPOCH_DAY = date(1970, 1, 1).toordinal()
+# The times that results can show: the years 1 to 9999.
+EARLIEST = of_datetime(datetime.min)
+LATEST = of_datetime(datetime.max)
+JANUARY = 31 * DAY
+UNIX_SECONDS = '%s'
 
 
 def duration(value: Duration) -> int:
@@ -39,62 +34,120 @@ def duration(value: Duration) -> int:
         return value // timedelta(microseconds=1)
     found = DURATION.fullmatch(value) if isinstance(value, str) else None
     if found is None:
-        raise ValueError(f"a duration is a number with one of ms, s, min, h, d and w, as in '5min'; this is {value!r}")
+        raise ValueError(f"invalid duration {value!r}: use a number followed by ms, s, min, h, d or w, such as '5min', "
+                         'or a timedelta')
     return round(float(found[1]) * UNITS[found[2]])
 
 
-@lru_cache(maxsize=65536)
-def moment(value: str | float | date) -> int:
-    """Microseconds since 1970 of what records call a time. One without a zone is taken for UTC.
+class TimeReader:
+    """Converts the event times of the aggregate `name` to microseconds since 1970. A time without a zone is UTC.
 
-    Numbers are seconds, or milli-, micro- or nanoseconds when they would be thousands of years ahead.
+    `read` raises for a time outside `earliest` to `latest`, so that it fails its record before the watermark moves.
+    `cached` does the same for strings and integers only: True equals 1.0, and the two datetimes of a repeated hour
+    are equal too (PEP 495), so a cache would confuse them.
     """
-    if isinstance(value, str):
-        text = value.strip()
-        found = ISO.fullmatch(text)
-        if found:
-            return since_1970(*found.groups())
-        found = ACCESS_LOG.fullmatch(text)
-        if found and found[2] in MONTHS:
-            day, month, year, *rest = found.groups()
-            return since_1970(year, str(MONTHS.index(month) // 3 + 1), day, *rest)
-        found = COMPACT.fullmatch(text)
-        if found:
-            return since_1970(*found.groups())
-        found = DOTTED.fullmatch(text)
-        if found:
-            day, month, year, hour, minute, second = found.groups()
-            return since_1970(year, month, day, hour, minute, second)
-        if not NUMBER.fullmatch(text):
-            raise ValueError(f'{value!r} is no time that can be read; give time= a function that returns '
-                             'a datetime or the seconds since 1970')
-        value = float(text) if '.' in text else int(text)
-    if isinstance(value, (int, float)):
-        may_be_compact = any(least < value < most for least, most in COMPACT_NUMBERS)
-        found = COMPACT.fullmatch(str(value)) if may_be_compact else None
-        if found:
-            return since_1970(*found.groups())
-        size = abs(value)
+
+    def __init__(self, name: str, time_format: str | None = None, earliest: int = EARLIEST,
+                 latest: int = LATEST) -> None:
+        self.name = name
+        self.earliest, self.latest = earliest, latest
+        self.is_seconds = time_format == UNIX_SECONDS
+        self.format = None if time_format is None or self.is_seconds else self.checked(time_format)
+        self.cached = lru_cache(maxsize=65536)(self.read)
+
+    def checked(self, time_format: str) -> TimeFormat:
+        try:
+            if not isinstance(time_format, str):
+                raise ValueError('it is not a string')
+            found = TimeFormat(time_format)
+        except ValueError as error:
+            raise ValueError(f'{self.name}: invalid time_format={time_format!r}: {error}. Use a strptime pattern, '
+                             "such as '%d/%m/%Y %H:%M'") from None
+        if not found.has_year:
+            warn(f'no year in {self.name}', f'{self.name}: time_format={time_format!r} has no year, so all times are '
+                 'in 1900; to set the year, pass time= a function that returns a datetime')
+        return found
+
+    def read(self, value: Any) -> int:
+        if isinstance(value, str):
+            at = self.of_text(value.strip())
+        elif isinstance(value, (int, float)) and not isinstance(value, bool):
+            at = self.of_number(value)
+        else:
+            at = self.of_object(value)
+        if not self.earliest <= at <= self.latest:
+            raise out_of_range(value)
+        return at
+
+    def of_text(self, text: str) -> int:
+        if self.format is not None:
+            try:
+                return self.format.parse(text)
+            except ValueError as error:
+                reason = '' if 'does not match' in str(error) else f': {error}'
+                raise ValueError(f'the time {text!r} does not match time_format={self.format.pattern!r}{reason}') from None
+        try:
+            at = None if self.is_seconds else parse_text(text)
+        except ValueError as error:
+            raise ValueError(f'invalid time {text!r}: {error}') from None
+        if at is not None:
+            return at
+        number = parse_number(text)
+        if number is None:
+            raise ValueError(f'cannot parse the time {text!r}; set time_format= to its strptime pattern, such as '
+                             "'%d/%m/%Y %H:%M', or pass time= a function that returns a datetime")
+        return self.of_number(number)
+
+    def of_number(self, number: float) -> int:
+        """Seconds, or milli-, micro- or nanoseconds when seconds would be thousands of years ahead."""
+        size = abs(number)
+        if not size < 1e30:  # also NaN
+            raise out_of_range(number)
+        if self.format is not None:
+            return self.of_text(str(int(number) if number == int(number) else number))
+        if self.is_seconds:
+            return round(number * SECOND)
+        # A date may be written as digits, to the day, the hour, the second or the millisecond.
+        if 1e7 < number < 1e8 or 2e9 < number < 2.1e9 or 1e11 < number < 1e14 or 2e16 < number < 2.1e16:
+            at = parse_compact(str(number))
+            if at is not None:
+                return at
         if size >= 1e17:
-            return int(value) // 1000
-        return round(value * (1 if size >= 1e14 else 1000 if size >= 1e11 else SECOND))
-    if isinstance(value, datetime):
-        if value.tzinfo is not None:
-            value = value.astimezone(timezone.utc).replace(tzinfo=None)
-        return (value - EPOCH) // timedelta(microseconds=1)
-    if isinstance(value, date):
-        return (value.toordinal() - EPOCH_DAY) * UNITS['d']
-    raise TypeError(f'a time is a text, a number or a datetime, not {value!r}')
+            return int(number) // 1000
+        at = round(number * (1 if size >= 1e14 else 1000 if size >= 1e11 else SECOND))
+        if -JANUARY < at < JANUARY:
+            warn(f'1970 in {self.name}', f'{self.name}: the time {number} was read as seconds since 1970, which is '
+                 f"{iso(at)}. If it is a year, set time_format='%Y'. If it is a spreadsheet date, pass time= a function "
+                 'that returns datetime(1899, 12, 30) + timedelta(days=number). '
+                 f"If it is seconds, set time_format='{UNIX_SECONDS}' to silence this warning")
+        return at
+
+    def of_object(self, value: Any) -> int:
+        if isinstance(value, datetime):
+            return of_datetime(value)
+        if isinstance(value, date):
+            return (value.toordinal() - EPOCH_DAY) * DAY
+        numpy_kind = getattr(getattr(value, 'dtype', None), 'kind', None)
+        if numpy_kind == 'M':
+            seconds = int(value.astype('datetime64[s]').astype('int64'))  # microseconds could overflow
+            if not EARLIEST <= seconds * SECOND <= LATEST:
+                raise out_of_range(value)
+            return int(value.astype('datetime64[us]').astype('int64'))
+        if hasattr(value, '__float__') and not isinstance(value, bool) and numpy_kind in (None, 'i', 'u', 'f'):
+            number = float(value)  # Decimal, Fraction and NumPy numbers
+            return self.of_number(int(value) if number.is_integer() else number)
+        raise TypeError(f'invalid time {value!r}: expected a string, a number, a date or a datetime')
 
 
-def since_1970(year: str, month: str, day: str, hour: str | None, minute: str | None,
-               second: str | None, fraction: str | None = None, zone_hours: str | None = None,
-               zone_minutes: str | None = None) -> int:
-    days = date(int(year), int(month), int(day)).toordinal() - EPOCH_DAY
-    minutes = int(hour or 0) * 60 + int(minute or 0) - int(zone_hours or 0) * 60
-    minutes -= int((zone_hours or '+')[0] + (zone_minutes or '0'))
-    seconds = days * 86400 + minutes * 60 + int(second or 0)
-    return seconds * SECOND + int((fraction or '0')[:6].ljust(6, '0'))
+def out_of_range(value: Any) -> ValueError:
+    return ValueError(f'the time {value!r} is out of range: times and their windows must lie in the years 1 to 9999')
+
+
+def window_range(every: int, last: int, origin: int) -> tuple[int, int]:
+    """The earliest and the latest time whose windows all start and end within the years 1 to 9999."""
+    too_early = (EARLIEST - 1 - origin) // every * every + origin  # the starts of the nearest windows that do not
+    too_late = (LATEST - last - origin) // every * every + origin + every
+    return max(EARLIEST, too_early + last), min(LATEST, too_late - 1)
 
 
 @lru_cache(maxsize=4096)

@@ -18,6 +18,7 @@ from base64 import b64decode, b64encode
 from json import JSONDecoder
 
 from ._folds import FUTURE, Fold
+from ._keys import canonical
 from ._pickled import dumps, loads
 from ._results import FLAT, encoder
 from ._rows import Row, row_of
@@ -56,6 +57,8 @@ class Clock(Fold):
 
 
 def line_of(key: Any, at: int, newest: int, record: Any) -> str:
+    if type(key) is not str:
+        key = canonical(key)
     number = number_of_key(key)
     is_row = isinstance(record, Row)
     content = dict(zip(record._names, record)) if is_row else record

@@ -62,7 +62,7 @@ class Running(unittest.TestCase):
                                  '@lines.transform\ndef thing(line):\n    print("call"); return object()\n'
                                  'lines.run()\n')
         ended = self.run_file('objects.py', given='a\n' * 100, code=1)
-        self.assertIn('stdin, line 1: TypeError: object has no form in JSON', ended.stderr)
+        self.assertIn('stdin, line 1: TypeError: cannot write a value of type object as JSON', ended.stderr)
         self.assertEqual(ended.stderr.count('call\n'), 100)
 
     def test_descriptor_1_is_out_of_reach(self):
@@ -139,14 +139,14 @@ class Running(unittest.TestCase):
                               '@clicks.aggregate(key="user", time="at", every="1min")\ndef seen(click, n=0): return n + 1\nclicks.run()\n')
         said = self.run_file('keys.py', given='{"at": 1}\n{"user": "a", "at": "soon"}\n{oops\n', code=1).stderr
         self.assertIn("stdin, line 1: KeyError: 'user' (the key of seen)", said)
-        self.assertIn("stdin, line 2: ValueError: 'soon' is no time that can be read", said)
+        self.assertIn("stdin, line 2: ValueError: cannot parse the time 'soon'", said)
         self.assertIn('stdin, line 3: ValueError: no JSON from character 2 on', said)
 
     def test_counters_the_log_and_late_records_are_told(self):
         self.write('tell.py', 'import rainstorm\nlines = rainstorm.lines()\n@lines.transform\ndef number(line):\n'
                               '    rainstorm.count("seen"); rainstorm.count("letters", len(line))\n'
                               '    rainstorm.log.info("line %s", line); return {"at": int(line)}\n'
-                              '@lines.aggregate(time="at", every="1s")\ndef n(one, n=0): return n + 1\nlines.run()\n')
+                              '@lines.aggregate(time="at", time_format="%s", every="1s")\ndef n(one, n=0): return n + 1\nlines.run()\n')
         ended = self.run_file('tell.py', given='10\n20\n10\n')
         self.assertEqual([json.loads(line)['n'] for line in ended.stdout.splitlines()], [1, 1])
         self.assertEqual(ended.stderr.splitlines(), [
@@ -198,7 +198,7 @@ def odd(row):
 rows.run()
 ''')
         ended = subprocess.run([sys.executable, '-B', 'odd.py'], cwd=self.path, input=b'a,b\n1,2\n3,4\n', capture_output=True)
-        self.assertIn(b'stdin, line 3: TypeError: object has no form in JSON; return a dict', ended.stderr)
+        self.assertIn(b'stdin, line 3: TypeError: cannot write a value of type object as JSON; convert it to a dict', ended.stderr)
         self.assertEqual(ended.stdout.split(b'\n'), [
             b'{"a": "1", "b": "2"}',
             b'{"row": {"a": "1", "b": "2"}, "nan": null, "point": {"x": 1}, "time": "2026-01-01T00:00:00", "set": [1]}',

@@ -99,7 +99,7 @@ class Aggregates(unittest.TestCase):
                              [{'a': 'x', 'total': {'seen': [1, 4]}}, {'a': 'y', 'total': {'seen': [2]}}])
 
     def test_a_forgotten_return_is_told(self):
-        with self.assertRaisesRegex(TypeError, 'total returned None; it has to return the new state'):
+        with self.assertRaisesRegex(TypeError, 'total returned None; it must return the new state'):
             self.results({'n': 1}, fn=lambda record, state: None)
         self.assertEqual(self.results({'n': 1}, start=None, fn=lambda record, state: None), [{'total': None}])
 
@@ -109,12 +109,12 @@ class Aggregates(unittest.TestCase):
 
         for message, options in {
             'needs a second parameter': {'fn': stateless},
-            "emit is 'end' or 'each'": {'emit': 'all'},
-            'needs time=': {'every': '1min'},
-            'are for windows': {'time': 'at'},
-            'not both': {'time': 'at', 'every': '1min', 'gap': '1min'},
-            'a duration is a number with one of': {'time': 'at', 'every': '1 minute'},
-            'two fields of one name': {'key': 'count'},
+            "emit= must be 'end' or 'each'": {'emit': 'all'},
+            'need time=': {'every': '1min'},
+            'apply only to windows': {'time': 'at'},
+            'cannot be combined with every=': {'time': 'at', 'every': '1min', 'gap': '1min'},
+            "invalid duration '1 minute'": {'time': 'at', 'every': '1 minute'},
+            'two fields with the same name': {'key': 'count'},
         }.items():
             with self.subTest(message), self.assertRaisesRegex((TypeError, ValueError), message):
                 fn = options.pop('fn', count)

@@ -229,7 +229,7 @@ class Tasks(unittest.TestCase):
         numbers = [number_of_key(key) for key in ('', 'DE', 'Köln', 1, ('a', None))]
         self.assertEqual(numbers, ['0', '3547999713', '795358715', '2212294583', '2357988785'])
         self.assertEqual(number_of_key(1), number_of_key(1.0))
-        with self.assertRaisesRegex(TypeError, 'object cannot be a key'):
+        with self.assertRaisesRegex(TypeError, 'type object cannot be a key'):
             number_of_key(object())
 
 

@@ -8,9 +8,10 @@ import random
 import unittest
 
 import rainstorm
-from rainstorm._time import iso, moment
+from rainstorm._time import TimeReader, iso
 
 ROUNDS = 25
+moment = TimeReader('test').read
 
 
 def stream_of(late_records, **options):

@@ -5,6 +5,8 @@
  *    script because nobody excluded it. Who runs a script on his own machine gives it all that Python alone would have
  *    given it, such as proxies and keys, except what changes how it prints.
  * 2. What the job file gives is passed as given, except `RAINSTORM_*`, which is ours.
+ * 3. Python's `hash()` must agree across the tasks and restarts of a job, so its seed is fixed unless the user sets one.
+ *    Every operator gets it, because any program may start Python.
  */
 
 /** Found on a node and passed on. `PYTHON*` switches that change what a script prints are not. */
@@ -53,6 +55,7 @@ export function operatorEnvironment(
   for (const [name, value] of Object.entries(added)) {
     if (!name.startsWith('RAINSTORM_')) result[name] = value;
   }
+  result.PYTHONHASHSEED ||= '0'; // Python treats an empty value as unset
   return result;
 }
 

@@ -22,10 +22,26 @@ test('a stranger sees a few variables of a node, and who runs his own script giv
     const { env } = await resolveOperator({ ...options, run: 'env', hostEnv: host, isOwn });
     return Object.keys(env).sort();
   };
-  t.deepEqual(await seen(false), ['GIVEN', 'LC_ALL', 'PATH', 'SHLVL']);
-  const own = ['API_KEY', 'GIVEN', 'LC_ALL', 'NODE_URL', 'PATH', 'SHLVL', 'https_proxy'];
+  t.deepEqual(await seen(false), ['GIVEN', 'LC_ALL', 'PATH', 'PYTHONHASHSEED', 'SHLVL']);
+  const own = [
+    'API_KEY',
+    'GIVEN',
+    'LC_ALL',
+    'NODE_URL',
+    'PATH',
+    'PYTHONHASHSEED',
+    'SHLVL',
+    'https_proxy',
+  ];
   t.deepEqual(await seen(true), own);
   t.is(operatorEnvironment(host, { PATH: '/own' }).PATH, '/own');
+});
+
+test('hash() has a fixed seed unless the user sets one', (t) => {
+  const seed = (hostSeed?: string, env = {}): string =>
+    operatorEnvironment({ PYTHONHASHSEED: hostSeed }, env).PYTHONHASHSEED;
+  t.deepEqual([seed(), seed(''), seed('7')], ['0', '0', '7']);
+  t.is(seed('7', { PYTHONHASHSEED: 'random' }), 'random');
 });
 
 test('a variable or a file that a script misses is named, with the remedy', (t) => {

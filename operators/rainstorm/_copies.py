@@ -1,0 +1,111 @@
+"""Deep copies of records and states, much faster than `copy.deepcopy` for ordinary data.
+
+A sliding window needs one copy of a record for every window. `copier` inspects the record once and
+returns a function that makes the copies.
+"""
+
+from __future__ import annotations
+
+from functools import lru_cache, partial
+
+from ._classes import is_subclass
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Callable
+    from typing import Any
+
+    Copier = Callable[[], Any]
+
+SCALARS = frozenset((int, float, str, bool, bytes, type(None)))
+IMMUTABLE = (('datetime', 'date'), ('datetime', 'time'), ('datetime', 'timedelta'), ('decimal', 'Decimal'),
+             ('enum', 'Enum'), ('fractions', 'Fraction'), ('pathlib', 'PurePath'), ('uuid', 'UUID'))
+COPY_HOOKS = ('__deepcopy__', '__getstate__', '__setstate__', '__reduce__', '__reduce_ex__', '__new__', '__slots__')
+
+
+class SharedObject(Exception):
+    """The value refers to one mutable object twice, or to itself. Only deepcopy preserves that."""
+
+
+def copy_of(value: Any) -> Any:
+    """Return a value equal to `value` that shares nothing mutable with it."""
+    return value if type(value) in SCALARS else copier(value)()
+
+
+def copier(value: Any) -> Copier:
+    """Return a function that makes copies of `value`, which must not change in the meantime."""
+    if type(value) is dict and SCALARS.issuperset(map(type, value.values())):
+        return value.copy
+    try:
+        return _plan(value, set()) or (lambda: value)
+    except SharedObject:
+        return partial(_deep_copy, value)
+
+
+def _plan(value: Any, seen: set[int]) -> Copier | None:
+    """A copier for `value`; None if it is immutable. `seen` collects the ids of mutable objects."""
+    kind: Any = type(value)
+    if kind is not dict and kind is not list:
+        if isinstance(value, tuple) and not hasattr(value, '__dict__'):
+            nested = _nested(enumerate(value), seen)
+            return partial(_copy_tuple, kind, list(value), nested) if nested else None
+        if _is_immutable(kind) or kind is frozenset and SCALARS.issuperset(map(type, value)):
+            return None
+    if id(value) in seen:
+        raise SharedObject
+    seen.add(id(value))
+    if kind is dict or kind is list:
+        nested = _nested(value.items() if kind is dict else enumerate(value), seen)
+        copy: Copier = partial(_copy_container, value, nested) if nested else value.copy
+        return copy
+    if kind is set and not _nested(enumerate(value), seen):
+        return partial(set.copy, value)
+    if _is_plain_class(kind):
+        return partial(_copy_instance, kind, vars(value), _nested(vars(value).items(), seen))
+    return partial(_deep_copy, value)
+
+
+def _nested(items: Any, seen: set[int]) -> list[tuple[Any, Copier]]:
+    """The copiers of the mutable items of a container, by key or index."""
+    return [(at, copy) for at, item in items if type(item) not in SCALARS and (copy := _plan(item, seen))]
+
+
+def _copy_container(container: Any, nested: list[tuple[Any, Copier]]) -> Any:
+    made = container.copy()
+    for at, copy in nested:
+        made[at] = copy()
+    return made
+
+
+def _copy_tuple(kind: Any, items: list[Any], nested: list[tuple[Any, Copier]]) -> Any:
+    return tuple.__new__(kind, _copy_container(items, nested))
+
+
+def _copy_instance(kind: Any, attributes: dict[str, Any], nested: list[tuple[Any, Copier]]) -> Any:
+    made = object.__new__(kind)
+    vars(made).update(_copy_container(attributes, nested))
+    return made
+
+
+def _deep_copy(value: Any) -> Any:
+    from copy import deepcopy
+
+    try:
+        return deepcopy(value)
+    except TypeError:
+        if isinstance(value, (dict, list, tuple, set)):
+            raise
+        return value  # a file, lock or connection is a resource, not data, and has no copy
+
+
+@lru_cache(maxsize=1024)
+def _is_immutable(kind: Any) -> bool:
+    return kind in SCALARS or kind is object or any(is_subclass(kind, *base) for base in IMMUTABLE)
+
+
+@lru_cache(maxsize=1024)
+def _is_plain_class(kind: Any) -> bool:
+    """Whether an instance is nothing but its `__dict__`. Classes written in C define `__new__`."""
+    own = kind.__mro__[:-1]
+    return any('__dict__' in vars(base) for base in own) and not any(
+        hook in vars(base) for base in own for hook in COPY_HOOKS)

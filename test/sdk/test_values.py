@@ -1,0 +1,219 @@
+"""Python values as results, as dictionary keys and as aggregate keys."""
+
+import json
+import pickle
+import random
+import unittest
+from collections import ChainMap, Counter, deque, namedtuple
+from dataclasses import dataclass, field
+from datetime import date, datetime, time, timedelta, timezone
+from decimal import Decimal
+from enum import Enum, IntEnum
+from fractions import Fraction
+from pathlib import PurePosixPath
+from typing import ClassVar
+from unittest import mock
+from uuid import UUID
+
+import rainstorm
+from rainstorm import _key_text, _slots
+from rainstorm._results import lines_of
+from test_tasks import Job, Task
+
+NAN, INFINITY = float('nan'), float('inf')
+Pair = namedtuple('Pair', 'left right')
+
+
+class Status(Enum):
+    PAID = 'paid'
+    DUE = date(2026, 1, 2)
+
+
+class Level(IntEnum):
+    HIGH = 3
+
+
+@dataclass(frozen=True)
+class Price:
+    amount: object
+    note: str = field(default='', compare=False)
+    currency: ClassVar[str] = 'EUR'
+
+
+def written(*results, has_rows=False):
+    """The lines of the results, and the errors of those that have none."""
+    errors = []
+    count, data = lines_of(results, has_rows, lambda error, _: errors.append(str(error)))
+    lines = data.decode().splitlines()
+    assert count == len(lines)
+    return lines, errors
+
+
+FORMS = [
+    (Decimal('3.000000000000000003'), '3.000000000000000003'),
+    (Decimal('98765432109876.55'), '98765432109876.55'),
+    (Decimal('9007199254740993'), '9007199254740993'),
+    (Decimal('10000000000000000'), '10000000000000000'),
+    (Decimal('1E+400'), '1E+400'),
+    (Decimal('-1E-400'), '-1E-400'),
+    (Decimal('19.90'), '19.9'),
+    (Decimal('3.00'), '3'),
+    (Fraction(1, 4), '0.25'),
+    (Fraction(10**20 + 1), '100000000000000000001'),
+    (date(2026, 1, 2), '"2026-01-02"'),
+    (time(8, 30), '"08:30:00"'),
+    (datetime(2026, 1, 2, tzinfo=timezone.utc), '"2026-01-02T00:00:00+00:00"'),
+    (timedelta(seconds=90), '90'),
+    (timedelta(), '0'),
+    (timedelta(milliseconds=-1500), '-1.5'),
+    (timedelta.max, '86399999999999.999999'),
+    (UUID(int=7), '"00000000-0000-0000-0000-000000000007"'),
+    (Status.PAID, '"paid"'),
+    (Status.DUE, '"2026-01-02"'),
+    (Level.HIGH, '3'),
+    (PurePosixPath('/a/b'), '"/a/b"'),
+    (b'abc', '"abc"'),
+    (frozenset({'b', 10, 'a', 2, None, Decimal('2.5'), (10,), (9,)}), '[2, 2.5, 10, "a", "b", [9], [10], null]'),
+    (Price(Decimal('0.1000000000000000001')), '{"amount": 0.1000000000000000001, "note": ""}'),
+    (('a', date(2026, 1, 2)), '["a", "2026-01-02"]'),
+]
+
+
+class Results(unittest.TestCase):
+    def test_values_have_their_documented_form(self):
+        others = [(deque([1, Status.PAID]), '[1, "paid"]'), ({'b', 'c', 'a'}, '["a", "b", "c"]'), (range(2), '[0, 1]'),
+                  (ChainMap({'a': 1}), '{"a": 1}'), ({'a': 1}.keys(), '["a"]'), (Counter('aa'), '{"a": 2}')]
+        for value, form in FORMS + others:
+            with self.subTest(value):
+                self.assertEqual(written(value), ([form], []))
+                self.assertEqual(written({'v': [value]}), ([f'{{"v": [{form}]}}'], []))
+
+    def test_a_dictionary_key_is_the_string_or_the_text_of_its_form(self):
+        for value, form in [*FORMS, (NAN, 'NaN'), (-INFINITY, '-Infinity'), (None, 'null')]:
+            with self.subTest(value):
+                (line,), _ = written({value: 1})
+                self.assertEqual(json.loads(line), {json.loads(form) if form[0] == '"' else form: 1})
+
+    def test_decimals_keep_their_value(self):
+        dice = random.Random(3)
+        for _ in range(2000):
+            digits = dice.randrange(10 ** dice.randrange(1, 40))
+            value = Decimal(f'{dice.choice("+-")}{digits}E{dice.randrange(-30, 9)}')
+            (line,), _ = written({'v': value})
+            self.assertEqual(json.loads(line, parse_float=Decimal)['v'], value)
+
+    def test_keys_that_collide_fail_only_their_result(self):
+        for keys in ((1, '1'), (True, 'true'), (False, 'false'), (None, 'null'), (1.5, '1.5'), (Status.PAID, 'paid'),
+                     (date(2026, 1, 2), '2026-01-02'), (NAN, float('nan')), (Level.HIGH, '3')):
+            colliding = dict(zip(keys, 'ab'))
+            for result in (colliding, {'in': [colliding]}, {'in': {'in': colliding}}):
+                with self.subTest(result):
+                    lines, (error,) = written({1: 2, 'a': 3}, result)
+                    self.assertEqual(lines, ['{"1": 2, "a": 3}'])
+                    self.assertIn(f'keys {keys[0]!r} and {keys[1]!r} both become', error)
+
+    def test_a_circular_result_fails_alone(self):
+        circular = {}
+        circular['self'] = circular
+        lines, errors = written({'a': 1}, circular)
+        self.assertEqual((lines, len(errors)), (['{"a": 1}'], 1))
+
+    def test_the_form_of_a_result_does_not_depend_on_its_batch(self):
+        for has_rows in (False, True):
+            alone, _ = written({'pair': Pair(1, 2)}, has_rows=has_rows)
+            together, _ = written({'pair': Pair(1, 2)}, {'day': date.min}, has_rows=has_rows)
+            self.assertEqual(alone, together[:1])
+
+    def test_nan_and_infinity_are_null_with_a_warning(self):
+        for value in (NAN, -INFINITY, Decimal('NaN'), Decimal('Infinity')):
+            with self.subTest(value), mock.patch('rainstorm._results.warn') as warn:
+                self.assertEqual(written({'mean': [value]}, {'day': date.min})[0][0], '{"mean": [null]}')
+                warn.assert_called_once()
+                self.assertIn('{"mean": [null]}', warn.call_args.args[1])
+
+
+# Each list holds the spellings of one key.
+GROUPS = [
+    [lambda: float('nan'), lambda: Decimal('NaN'), lambda: -float('nan')],
+    [lambda: ('a', (float('nan'), 1)), lambda: ('a', (Decimal('NaN'), 1.0))],
+    [lambda: Decimal('1.50'), lambda: Decimal('1.5'), lambda: 1.5, lambda: Fraction(3, 2)],
+    [lambda: Decimal('0.10'), lambda: Fraction(1, 10)],
+    [lambda: Decimal('7.0'), lambda: 7],
+    [lambda: frozenset([0, 8]), lambda: frozenset([8, 0])],
+    [lambda: datetime(2026, 1, 1, 1, tzinfo=timezone(timedelta(hours=1))),
+     lambda: datetime(2026, 1, 1, tzinfo=timezone.utc)],
+    [lambda: Price(Decimal('2.0'), 'one'), lambda: Price(2, 'other')],
+    [lambda: Status.PAID],
+    [lambda: UUID(int=7)],
+]
+
+
+def grouping(**options):
+    stream = rainstorm.jsonl()
+    stream.filter(bool)
+
+    @stream.aggregate(key=lambda record: GROUPS[record['group']][record['spelling']](), **options)
+    def groups(record, seen=()):
+        return (*seen, record['group'])
+
+    return stream
+
+
+def every_spelling():
+    return [{'group': group, 'spelling': spelling, 'at': 1_700_000_000}
+            for group, spellings in enumerate(GROUPS) for spelling in range(len(spellings))]
+
+
+def groups_in(lines):
+    return sorted(json.loads(line)['groups'] for line in lines)
+
+
+@mock.patch('rainstorm._results.warn', mock.Mock())
+class Keys(unittest.TestCase):
+    expected = [[group] * 3 * len(spellings) for group, spellings in enumerate(GROUPS)]
+
+    def test_equal_keys_are_one_group_across_restarts(self):
+        task = Task(grouping(), random.Random(1), records={'format': 'jsonl'})
+        for record in every_spelling() * 3:
+            task.tell('batch', {'records': 1}, json.dumps(record).encode() + b'\n')
+            task.start()
+        task.tell('end')
+        self.assertEqual(groups_in(task.lines), self.expected)
+
+    def test_equal_keys_are_one_group_across_tasks_and_state_moves(self):
+        for options in ({'every': '1h'}, {'gap': '1h'}):
+            job = Job(grouping(time='at', **options), random.Random(2))
+            for record in every_spelling() * 3:
+                _slots.number_of_key.cache_clear()  # as in a new process
+                job.read([record])
+                job.disturb()
+            for place, fold in enumerate(job.folds):
+                job.deliver(place)
+                fold.tell('end')
+            self.assertEqual(groups_in(line for fold in job.folds for line in fold.lines), self.expected)
+
+    def test_nan_in_one_of_several_key_fields_is_one_group(self):
+        stream = rainstorm.lines()
+        stream.transform(lambda line: {'shop': 'north', 'rating': float(line)})
+        stream.aggregate(key=['shop', 'rating'])(lambda record, count=0: count + 1)
+        self.assertEqual([result['value'] for result in stream.test('nan', '1', 'nan')], [2, 1])
+
+    def test_nan_inside_a_dataclass_key_is_refused(self):
+        stream = rainstorm.lines()
+        stream.aggregate(key=lambda line: Price(float(line)))(lambda line, count=0: count + 1)
+        with self.assertRaisesRegex(ValueError, 'its field amount contains NaN'):
+            stream.test('nan')
+
+    @mock.patch('rainstorm._slots.text_of_key', _key_text.text_of_key)
+    def test_a_job_with_unmarked_state_keeps_its_key_numbers(self):
+        self.addCleanup(_slots.number_of_key.cache_clear)
+        stream, head = grouping(time='at', every='1h'), {'times': 'given', 'records': {'format': 'jsonl'}}
+        clock = Task(stream, random.Random(1), **head)
+        clock.tell('restore', {}, pickle.dumps({0: ((5,), {}, {})}))
+        clock.tell('batch', {'records': 1}, b'{"group": 2, "spelling": 0, "at": 1700000000}\n')
+        self.assertEqual(clock.lines[0].partition(',')[0], '1819092707')
+        self.assertTrue(clock.log[-1].endswith(pickle.STOP), 'the next process must keep them too')
+
+
+if __name__ == '__main__':
+    unittest.main()
