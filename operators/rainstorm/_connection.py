@@ -94,8 +94,7 @@ def serve(stream: Stream, caller: FrameType) -> None:
         sys.exit('RainStorm runs one stream of a file: the second run() needs a file of its own')
     connection = Connection(int(descriptor))
     try:
-        connection.write('stream', version=VERSION, source=stream.form().described(), steps=stream.described(),
-                         columns=stream.columns())
+        connection.write('stream', version=VERSION, source=stream.form().described(), steps=stream.described())
     except (BrokenPipeError, ConnectionResetError):
         sys.exit(0)  # the engine has gone
     with kept_bytecode():

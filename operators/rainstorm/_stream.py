@@ -189,17 +189,6 @@ class Stream:
         """The steps, as the engine is told."""
         return [step.described() for step in self._steps[self.hidden:]]
 
-    def columns(self) -> list[str | None] | None:
-        """Those of the results, where that is known; None among them stands for those of the table that is read."""
-        last = next((step for step in reversed(self._steps) if not isinstance(step, Filter)), None)
-        if last is None:
-            return [None]
-        if isinstance(last, Aggregate):
-            return [*last.names(), last.name]
-        from ._columns import columns_of
-
-        return columns_of(self._steps)
-
 
 def table_of(records: Sequence[Any]) -> str:
     """Dictionaries as the text of a table."""

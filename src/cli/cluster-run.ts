@@ -7,12 +7,7 @@
  */
 import { stat } from 'node:fs/promises';
 import { resolve } from 'node:path';
-import {
-  destinationFileName,
-  headerOf,
-  isPattern,
-  piecesBelowHeader,
-} from '../connectors/index.ts';
+import { isPattern } from '../connectors/index.ts';
 import { Fault, fault, isFault, randomId, sleep, systemRandom } from '../core/index.ts';
 import {
   clusterSpec,
@@ -21,10 +16,8 @@ import {
   type JobPlan,
   type JobSpec,
   planJob,
-  type SinkSpec,
   storedName,
 } from '../job/index.ts';
-import { LatestLines } from '../kernels/index.ts';
 import { isResting, type JobView } from '../leader/index.ts';
 import {
   type ClusterService,
@@ -33,13 +26,16 @@ import {
   type NodeAddresses,
   publishedName,
   type ReachedNode,
+  type ResultWriter,
   reachNode,
+  readOutputWarnings,
   type Service,
   type Submitted,
   storePackage,
   submitToCluster,
   unstorePackage,
 } from '../node/index.ts';
+import { clusterFiles } from './cluster-files.ts';
 import type { ExitCode } from './command.ts';
 import { Following } from './following.ts';
 import { visible } from './format/index.ts';
@@ -47,8 +43,8 @@ import { Interrupts } from './interrupts.ts';
 import { type Io, write } from './io.ts';
 import type { Flags } from './options.ts';
 import { tellOfPackages } from './packages-note.ts';
+import { Printed, printResults } from './printed-results.ts';
 import { commandAt } from './reach-words.ts';
-import { readDestination } from './result-excerpt.ts';
 import { type Retry, retriedText, tellOfRetry } from './retried.ts';
 import { showTransfer } from './transfer.ts';
 
@@ -207,10 +203,11 @@ export async function followInCluster(followed: Followed, job: string): Promise<
   const meet = (members: readonly string[]): void => {
     target = { ...target, addresses: [...new Set([...target.addresses, ...members])] };
   };
+  const printed = new Printed();
   for (;;) {
     const since = io.clock.now();
     try {
-      return await followOnce({ ...followed, target }, job, { startedAt, meet });
+      return await followOnce({ ...followed, target }, job, { startedAt, meet, printed });
     } catch (error) {
       const now = io.clock.now();
       if (now - since > RETRY_MS) until = now + PATIENCE_MS;
@@ -238,6 +235,7 @@ function isLoss(error: unknown): boolean {
 
 interface Progressed {
   readonly startedAt: number;
+  readonly printed: Printed;
   /** Takes the addresses of other nodes, any of which can go on when this one dies. */
   readonly meet: (members: readonly string[]) => void;
 }
@@ -250,7 +248,7 @@ async function livingMembers(cluster: ClusterService): Promise<string[]> {
 async function followOnce(
   { target, io, flags }: Followed,
   job: string,
-  { startedAt, meet }: Progressed,
+  { startedAt, meet, printed }: Progressed,
 ): Promise<ExitCode> {
   const reached = await reachNode(target);
   const { service, cluster, close } = reached;
@@ -258,6 +256,7 @@ async function followOnce(
   if (!target.addresses[0].startsWith('unix:')) meet(await livingMembers(cluster));
   const left = new AbortController();
   let following: Following | null = null;
+  let printing: ResultWriter | null = null;
   const interrupts = new Interrupts(io, {
     detach: () => left.abort(),
     stop: async () => void (await service.stop(job, 'drain')),
@@ -271,10 +270,16 @@ async function followOnce(
     const first = await service.job(job);
     const plan = planJob(first.job, spec);
     const isPrinted = isPipe(spec.sink.file);
-    const printing = flags.print || isPrinted ? new Printing(service, plan, io) : null;
+    const fs = clusterFiles(service, io.clock);
+    printing = flags.print || isPrinted ? printResults({ fs, plan, io, printed }) : null;
+    const broken = Promise.withResolvers<never>();
+    broken.promise.catch(() => undefined); // raced below; finish() throws later failures
+    printing?.start(broken.reject);
+    following.outputWarnings = () => printing?.warnings() ?? [];
     if (isPrinted) io.closed.addEventListener('abort', () => left.abort(), { once: true });
-    const view = await following.watch(first.job, left.signal);
-    await printing?.finish(left.signal.aborted);
+    const view = await Promise.race([following.watch(first.job, left.signal), broken.promise]);
+    const hasEnded = view.state === 'finished' || view.state === 'stopped';
+    if (!left.signal.aborted) await printing?.finish(hasEnded);
     if (isPrinted && io.closed.aborted) {
       await service.stop(first.job, 'now');
       return READER_LEFT;
@@ -284,8 +289,10 @@ async function followOnce(
       await following.say(`job ${view.name} keeps running; follow it with \`${again}\``);
       return 0;
     }
-    if (view.state === 'finished' || view.state === 'stopped') {
+    if (hasEnded && publishedName(plan) !== null) {
       await whenPublished(service, plan, io);
+      const warnings = await readOutputWarnings(fs, plan.id);
+      following.outputWarnings = () => warnings;
     }
     await following.conclude(view, first);
     return 0;
@@ -296,13 +303,14 @@ async function followOnce(
     throw error;
   } finally {
     interrupts.close();
+    left.abort();
     close();
+    await printing?.close();
   }
 }
 
 /** Waits for results that are written to their HyDFS file after the job has ended. */
 async function whenPublished(service: Service, plan: JobPlan, { clock }: Io): Promise<void> {
-  if (publishedName(plan) === null) return;
   for (;;) {
     try {
       await service.stat(exportedFileName(plan.id));
@@ -312,66 +320,6 @@ async function whenPublished(service: Service, plan: JobPlan, { clock }: Io): Pr
     }
     await service.job(plan.id); // JOB_UNKNOWN when it was forgotten meanwhile
     await sleep(clock, PUBLISHED_MS);
-  }
-}
-
-/** Streams the results of a job to stdout; a table of the last results is printed at the end. */
-class Printing {
-  readonly #service: Service;
-  readonly #io: Io;
-  readonly #name: string;
-  readonly #isTable: boolean;
-  readonly #sink: SinkSpec;
-  readonly #stop = new AbortController();
-  readonly #running: Promise<void>;
-  #length = 0;
-
-  constructor(service: Service, plan: JobPlan, io: Io) {
-    this.#service = service;
-    this.#io = io;
-    this.#name = destinationFileName(plan);
-    this.#sink = plan.spec.sink;
-    this.#isTable = this.#sink.keep === 'last';
-    this.#running = this.#isTable ? Promise.resolve() : this.#follow();
-    this.#running.catch(() => undefined); // told by finish
-  }
-
-  /** Prints the rest, unless the user has detached. */
-  async finish(detached: boolean): Promise<void> {
-    this.#stop.abort();
-    await this.#running;
-    if (detached) return;
-    const rest = readDestination(this.#service, this.#name, { from: this.#length });
-    const table = new LatestLines();
-    for await (const bytes of rest) {
-      if (this.#isTable) table.add(bytes);
-      else await this.#print(bytes);
-    }
-    if (this.#length === 0 && !this.#isTable) await write(this.#io.stdout, headerOf(this.#sink));
-    if (!this.#isTable) return;
-    for (const bytes of piecesBelowHeader(this.#sink, table)) await write(this.#io.stdout, bytes);
-  }
-
-  async #print(bytes: Uint8Array): Promise<void> {
-    if (this.#length === 0) await write(this.#io.stdout, headerOf(this.#sink));
-    await write(this.#io.stdout, bytes);
-    this.#length += bytes.length;
-  }
-
-  async #follow(): Promise<void> {
-    const { signal } = this.#stop;
-    while (!signal.aborted) {
-      try {
-        for await (const bytes of this.#service.tail(this.#name, this.#length, signal)) {
-          await this.#print(bytes);
-        }
-        return;
-      } catch (error) {
-        if (signal.aborted) return;
-        if (!isFault(error, 'FILE_MISSING')) throw error;
-        await sleep(this.#io.clock, RETRY_MS, signal); // the last stage creates the file when it starts
-      }
-    }
   }
 }
 

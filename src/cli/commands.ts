@@ -68,6 +68,7 @@ new-files it reads only what no run has read, and appends.
       'to',
       'format',
       'columns',
+      'spreadsheet',
       'name',
       'ui',
       ...PAGE_FLAGS,

@@ -1,6 +1,6 @@
 /** Shows a job while it runs and when it has ended: progress, a summary, the first lines. */
 import { relative } from 'node:path';
-import { locate } from '../connectors/index.ts';
+import { locate, type OutputWarning } from '../connectors/index.ts';
 import { fault } from '../core/index.ts';
 import {
   causeLines,
@@ -13,7 +13,13 @@ import {
 } from '../job/index.ts';
 import { isResting, type JobView } from '../leader/index.ts';
 import { firstDeadLetter, type Service } from '../node/index.ts';
-import { FIRST_LINES_MAX, type JobSummary, ProgressView, renderSummary } from './format/index.ts';
+import {
+  FIRST_LINES_MAX,
+  type JobSummary,
+  ProgressView,
+  renderSummary,
+  visible,
+} from './format/index.ts';
 import { type Io, write } from './io.ts';
 import { progressOf, type SourceSizes } from './progress.ts';
 import { resultExcerpt } from './result-excerpt.ts';
@@ -41,6 +47,9 @@ export interface FollowingOptions {
 }
 
 export class Following {
+  /** Set by whatever writes the job's output. */
+  outputWarnings: () => readonly OutputWarning[] = () => [];
+  readonly #outputTopics = new Set<string>();
   readonly #options: FollowingOptions;
   readonly #view: ProgressView;
   #toldOfFailure = false;
@@ -68,12 +77,14 @@ export class Following {
     const { service, quiet } = this.#options;
     const sizes = await this.#sourceSizes();
     const first = await service.job(job);
+    const isEndless = this.#options.spec.sources.some(({ follow }) => follow);
     let last = first;
     try {
       for await (const seen of service.watch(job, signal)) {
         last = seen;
         if (!isResting(seen.state)) {
           for (const warning of await this.#newWarnings(seen)) this.#view.note(warning);
+          if (isEndless) for (const warning of this.#newOutputWarnings()) this.#view.note(warning);
         }
         if (quiet) continue;
         this.#view.update(progressOf(seen, sizes, this.#elapsed(first)));
@@ -85,6 +96,12 @@ export class Following {
       this.#view.finish();
     }
     return last;
+  }
+
+  #newOutputWarnings(): string[] {
+    const fresh = this.outputWarnings().filter(({ topic }) => !this.#outputTopics.has(topic));
+    for (const { topic } of fresh) this.#outputTopics.add(topic);
+    return fresh.map(({ message }) => `warning: ${visible(message)}`);
   }
 
   /** The warnings that this command has not shown yet. `--quiet` does not hide them. */
@@ -120,6 +137,7 @@ export class Following {
     }
     const summary = await this.#summary(view, first);
     await this.say(renderSummary(summary, io.terminal('stderr')));
+    for (const warning of this.#newOutputWarnings()) await this.say(warning);
     for (const remark of view.remarks ?? []) await this.say(remark);
     const log = this.#options.spec.sources.find(({ follow }) => follow);
     if (view.state === 'stopped' && log !== undefined) {

@@ -17,7 +17,7 @@ import { Following } from './following.ts';
 import { type Io, write } from './io.ts';
 import type { Flags } from './options.ts';
 import { tellOfPackages } from './packages-note.ts';
-import { printResults } from './printed-results.ts';
+import { Printed, printResults } from './printed-results.ts';
 import { commandHere } from './reach-words.ts';
 import { type Retry, retriedText, tellOfRetry } from './retried.ts';
 
@@ -50,7 +50,7 @@ export class LocalRun {
   readonly #piped: number;
   /** Aborted by the first Ctrl-C (L3). */
   readonly #interrupted = new AbortController();
-  readonly #printed = { bytes: 0 };
+  readonly #printed = new Printed();
   #input: PipedInput | null = null;
   /** Known once it was submitted. */
   #job: string | null = null;
@@ -81,6 +81,7 @@ export class LocalRun {
     const broken = Promise.withResolvers<never>();
     broken.promise.catch(() => undefined); // raced below; finish() throws later failures
     results?.start(broken.reject);
+    place.following.outputWarnings = () => results?.warnings() ?? [];
     const left = new AbortController();
     const feeding = AbortSignal.any([left.signal, this.#interrupted.signal]);
     const fed = submitted.kind === 'ended' ? null : this.#feed(service, job, feeding);

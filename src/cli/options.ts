@@ -52,6 +52,7 @@ export const options = {
   to: text('--to BYTE', 'end before this byte'),
   format: text('--format FORMAT', 'how a Python file writes its results: json (default) or csv'),
   columns: text('--columns LIST', 'the columns of a csv table: names with commas between them'),
+  spreadsheet: flag('--spreadsheet', 'write CSV cells that look like formulas as text'),
   name: text('--name NAME', 'what the job is called (default: as its file)'),
   lines: count('--lines N', 'the last N lines'),
   grep: text('--grep RE', 'only lines that match this regular expression'),

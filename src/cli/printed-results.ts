@@ -1,55 +1,134 @@
 /**
- * Prints the results of a job whose destination is `-`.
+ * Prints the results of a job to stdout.
  *
  * P1  Each run prints all results of its job, from the first one on, including those of an interrupted run
  *     before it. So a run with exit code 0 has printed each result once.
  * P2  With `keep: last` the table is printed when the job has ended, because a pipe takes nothing back.
  * P3  Results are read no faster than stdout takes them.
- * P4  A run whose job moves to another process goes on behind what it has printed.
+ * P4  A run that loses its connection to the job continues after what it has printed.
+ * P5  A CSV header that depends on the results is printed when the job ends. If the input may never
+ *     end, it is printed shortly after the first result, and a later new field is an error.
  */
-
-import { destinationFileName, headerOf, piecesBelowHeader, tableOf } from '../connectors/index.ts';
+import {
+  destinationFileName,
+  type OutputWarning,
+  outputLog,
+  type ResultEncoder,
+  resultEncoder,
+  resultsOf,
+  WholeLines,
+} from '../connectors/index.ts';
+import { fault, sleep } from '../core/index.ts';
 import type { WritableFiles } from '../hydfs/index.ts';
-import type { JobPlan } from '../job/index.ts';
+import { isPipe, type JobPlan } from '../job/index.ts';
 import { OutputReader, type ResultWriter } from '../node/index.ts';
 import { type Io, write } from './io.ts';
 
+/** How long the results of an unbounded input are collected before the header is printed (P5). */
+const HEADER_DELAY_MS = 2000;
+
+/** What a run has printed (P4). */
+export class Printed {
+  /** Of the output log, or with `keep: last` of the table. */
+  bytes = 0;
+  /** Set when the header has been printed. */
+  encoder: ResultEncoder | null = null;
+  readonly lines = new WholeLines();
+}
+
 export interface PrintedOptions {
-  readonly fs: WritableFiles;
+  readonly fs: Pick<WritableFiles, 'stat' | 'read' | 'tail'>;
   readonly plan: JobPlan;
-  readonly io: Pick<Io, 'stdout'>;
-  /** counts the bytes that this run has printed (P4) */
-  readonly printed: { bytes: number };
+  readonly io: Pick<Io, 'stdout' | 'clock'>;
+  readonly printed: Printed;
 }
 
 /** Prints the results of `plan`. */
 export function printResults(options: PrintedOptions): ResultWriter {
-  const { fs, plan, io, printed } = options;
-  if (plan.spec.sink.keep === 'last') return new PrintedTable(options);
-  const reader = new OutputReader({
-    fs,
-    name: destinationFileName(plan),
-    from: printed.bytes,
-    take: async (bytes) => {
-      if (printed.bytes === 0) await write(io.stdout, headerOf(plan.spec.sink));
-      await write(io.stdout, bytes);
-      printed.bytes += bytes.length;
-    },
-  });
-  return {
-    start: (broken) => reader.start(broken),
-    finish: async (complete) => {
-      await reader.drain();
-      const isEmpty = complete && printed.bytes === 0;
-      if (isEmpty) await write(io.stdout, headerOf(plan.spec.sink));
-    },
-    close: () => reader.close(),
-  };
+  const isTable = options.plan.spec.sink.keep === 'last';
+  return isTable ? new PrintedTable(options) : new PrintedRows(options);
+}
+
+class PrintedRows implements ResultWriter {
+  readonly #options: PrintedOptions;
+  readonly #reader: OutputReader;
+  readonly #stop = new AbortController();
+  #starting: Promise<void> = Promise.resolve();
+
+  constructor(options: PrintedOptions) {
+    const { fs, plan, printed } = options;
+    this.#options = options;
+    const take = (bytes: Uint8Array): Promise<void> => this.#print(bytes);
+    const name = destinationFileName(plan);
+    this.#reader = new OutputReader({ fs, name, from: printed.bytes, take });
+  }
+
+  start(broken: (error: unknown) => void): void {
+    const { sink, sources } = this.#options.plan.spec;
+    if (sink.header?.newFields !== 'add' || this.#options.printed.encoder !== null) {
+      this.#reader.start(broken);
+    } else if (sources.some(({ file, follow }) => follow || isPipe(file))) {
+      this.#starting = this.#startAfterDelay(broken);
+      this.#starting.catch(broken);
+    }
+  }
+
+  async finish(complete: boolean): Promise<void> {
+    this.#stop.abort();
+    await this.#starting;
+    await this.#reader.drain();
+    if (complete) await this.#printHeader();
+  }
+
+  warnings(): readonly OutputWarning[] {
+    return this.#options.printed.encoder?.warnings() ?? [];
+  }
+
+  async close(): Promise<void> {
+    this.#stop.abort();
+    await Promise.allSettled([this.#starting]); // a failure has gone to `broken`
+    await this.#reader.close();
+  }
+
+  /** P5. */
+  async #startAfterDelay(broken: (error: unknown) => void): Promise<void> {
+    const { fs, plan, io } = this.#options;
+    const { signal } = this.#stop;
+    for await (const _ of fs.tail(destinationFileName(plan), { from: 0, signal })) break;
+    await sleep(io.clock, HEADER_DELAY_MS, signal);
+    if (!signal.aborted) this.#reader.start(broken);
+  }
+
+  /** Prints it once, with the columns of all results so far. */
+  async #printHeader(): Promise<ResultEncoder> {
+    const { fs, plan, io, printed } = this.#options;
+    if (printed.encoder !== null) return printed.encoder;
+    const encoder = resultEncoder(plan.spec.sink);
+    await encoder.scan(() => outputLog(fs, plan));
+    if (encoder.width > 0) await write(io.stdout, encoder.header());
+    printed.encoder = encoder;
+    return encoder;
+  }
+
+  /** @throws RESULT_FIELD_LATE */
+  async #print(bytes: Uint8Array): Promise<void> {
+    const { io, printed } = this.#options;
+    const encoder = await this.#printHeader();
+    const before = encoder.columns;
+    const rows = encoder.encode(printed.lines.push(bytes));
+    if (encoder.width > before.length) {
+      const field = encoder.columns.find((name) => !before.includes(name)) ?? '';
+      throw fault('RESULT_FIELD_LATE', { field, columns: encoder.columns.join(',') });
+    }
+    await write(io.stdout, rows);
+    printed.bytes += bytes.length;
+  }
 }
 
 /** P2. */
 class PrintedTable implements ResultWriter {
   readonly #options: PrintedOptions;
+  #warnings: readonly OutputWarning[] = [];
 
   constructor(options: PrintedOptions) {
     this.#options = options;
@@ -60,14 +139,20 @@ class PrintedTable implements ResultWriter {
   async finish(complete: boolean): Promise<void> {
     if (!complete) return;
     const { fs, plan, io, printed } = this.#options;
+    const encoder = resultEncoder(plan.spec.sink);
     let at = 0;
-    for (const piece of piecesBelowHeader(plan.spec.sink, await tableOf(fs, plan))) {
+    for await (const piece of resultsOf(fs, plan, { kind: 'none' }, encoder)) {
       const fresh = piece.subarray(Math.max(0, printed.bytes - at));
       at += piece.length;
       if (fresh.length === 0) continue;
       await write(io.stdout, fresh);
       printed.bytes += fresh.length;
     }
+    this.#warnings = encoder.warnings();
+  }
+
+  warnings(): readonly OutputWarning[] {
+    return this.#warnings;
   }
 
   async close(): Promise<void> {}

@@ -13,7 +13,8 @@ export async function resultExcerpt(
   const { sink } = plan.spec;
   const location = locate(plan.spec, sink.file);
   if (location.kind === 'pipe') return Buffer.alloc(0);
-  if (location.kind === 'local' && sink.keep === 'last') return beginningOf(location.path, most);
+  const differsFromLog = sink.keep === 'last' || sink.format === 'csv';
+  if (location.kind === 'local' && differsFromLog) return beginningOf(location.path, most);
   const name = location.kind === 'hydfs' ? location.name : destinationFileName(plan);
   const pieces: Uint8Array[] = [];
   for await (const piece of readDestination(service, name, { most })) pieces.push(piece);
@@ -39,7 +40,7 @@ async function beginningOf(path: string, most: number): Promise<Buffer> {
  * The bytes of the destination `name` of an ended job, from `from` up to `most`. None if the job ended before
  * it created the file, or if the file was removed since.
  */
-export async function* readDestination(
+async function* readDestination(
   service: Service,
   name: string,
   { from = 0, most = Number.POSITIVE_INFINITY } = {},

@@ -4,7 +4,14 @@ import { readFile } from 'node:fs/promises';
 import { availableParallelism } from 'node:os';
 import { basename, dirname, join, resolve } from 'node:path';
 import { closingAfter, fault, isFault, reasonOf, sleep } from '../core/index.ts';
-import { type JobSpec, parseJobFile, parsePositional, suggest, withName } from '../job/index.ts';
+import {
+  foreignFormat,
+  type JobSpec,
+  parseJobFile,
+  parsePositional,
+  suggest,
+  withName,
+} from '../job/index.ts';
 import {
   isFreeSoon,
   isLocal,
@@ -23,7 +30,7 @@ import { LocalRun } from './local-run.ts';
 import type { Flags } from './options.ts';
 import { clusterOnHosts, givenHosts } from './provisioning.ts';
 import type { Retry } from './retried.ts';
-import { streamJob } from './stream-job.ts';
+import { outputNameWarning, streamJob } from './stream-job.ts';
 
 /** Runs the job of `line`: a job file, a Python file or the positional form. */
 export async function run(line: CommandLine, io: Io): Promise<ExitCode> {
@@ -145,18 +152,24 @@ function programOf({ positional, words, flags }: CommandLine): string | undefine
 async function readSpec(line: CommandLine, io: Io): Promise<JobSpec> {
   if (line.positional) {
     const isBundled = (run: string): boolean => !existsSync(resolve(io.cwd, run));
-    return parsePositional(line.words, io.cwd, isBundled).spec;
-  }
-  const [, job, ...data] = line.words;
-  const { to, format, columns } = line.flags;
-  if (job.endsWith('.py')) {
-    const spec = streamJob({ script: job, data, to, format, columns, cwd: io.cwd });
-    if (/\.csv$/i.test(to ?? '') && format === undefined && columns === undefined) {
-      await write(io.stderr, `${to} gets lines of JSON; with --format csv it is a table\n`);
+    const { spec } = parsePositional(line.words, io.cwd, isBundled);
+    const kind = foreignFormat(spec.sink.file); // this form has no way to choose a format
+    if (kind !== null) {
+      await write(io.stderr, `warning: ${spec.sink.file} will contain plain text, not ${kind}\n`);
     }
     return spec;
   }
-  const option = (['to', 'format', 'columns'] as const).find((name) => line.given.includes(name));
+  const [, job, ...data] = line.words;
+  const { to, format, columns, spreadsheet } = line.flags;
+  if (job.endsWith('.py')) {
+    const spec = streamJob({ script: job, data, to, format, columns, spreadsheet, cwd: io.cwd });
+    const warning = format === undefined ? outputNameWarning(spec) : null;
+    if (warning !== null) await write(io.stderr, `${warning}\n`);
+    return spec;
+  }
+  const option = (['to', 'format', 'columns', 'spreadsheet'] as const).find((name) =>
+    line.given.includes(name),
+  );
   if (data.length > 0 || option !== undefined) {
     if (!existsSync(resolve(io.cwd, job))) throw fault('USAGE', { problem: noFile(job, io.cwd) });
     const given = option === undefined ? data[0] : `--${option}`;

@@ -9,6 +9,7 @@ import {
   locationKey,
   nameFrom,
   parseLocation,
+  refuseForeignName,
 } from '../job/index.ts';
 
 export interface StreamJobOptions {
@@ -21,25 +22,17 @@ export interface StreamJobOptions {
   readonly format?: string | undefined;
   /** of a table, with commas between them; undefined: as the file knows them */
   readonly columns?: string | undefined;
+  /** escape formulas in CSV output */
+  readonly spreadsheet?: boolean;
   readonly cwd: string;
 }
 
-/** @throws USAGE for too many files, and what `checkWords` throws */
-export function streamJob({
-  script,
-  data,
-  to = '-',
-  columns,
-  format = columns === undefined ? 'json' : 'csv',
-  cwd,
-}: StreamJobOptions): JobSpec {
-  if (format !== 'csv' && (format !== 'json' || columns !== undefined)) {
-    const problem =
-      columns === undefined ? `json or csv, not ${format}` : 'csv when --columns is given';
-    throw fault('USAGE', { problem: `--format is ${problem}` });
-  }
+/** @throws USAGE, DESTINATION_FORMAT, and what `checkWords` throws */
+export function streamJob(options: StreamJobOptions): JobSpec {
+  const { script, data, to = '-', columns, spreadsheet = false, cwd } = options;
+  const format = formatOf(options);
   if (data.length > JOB_SOURCES_MAX) {
-    const problem = `${data.length} files are given and a job takes ${JOB_SOURCES_MAX}; name them by a pattern in quotes, such as 'logs/*.csv', or by their folder`;
+    const problem = `too many input files: ${data.length} were given, and the limit is ${JOB_SOURCES_MAX}; use a quoted pattern such as 'logs/*.csv', or their folder`;
     throw fault('USAGE', { problem });
   }
   checkWords(data, to);
@@ -51,14 +44,41 @@ export function streamJob({
   const sink = {
     file: to,
     ...(format === 'csv' ? table : { format: 'value' }),
+    ...(spreadsheet ? { spreadsheet } : {}),
     again: 'replace',
   };
   const job = { name, sources, stages: [{ name, type: 'transform', run }], sink };
   return checkJob(job, script, cwd);
 }
 
+/** `--columns` and `--spreadsheet` imply CSV. @throws USAGE, DESTINATION_FORMAT */
+function formatOf({ format, columns, spreadsheet, to = '-' }: StreamJobOptions): 'json' | 'csv' {
+  const csvOption = columns !== undefined ? '--columns' : spreadsheet ? '--spreadsheet' : null;
+  if (format === undefined) {
+    refuseForeignName(to, 'pass --format json or --format csv');
+    return csvOption === null ? 'json' : 'csv';
+  }
+  if (format !== 'json' && format !== 'csv') {
+    throw fault('USAGE', { problem: `--format must be json or csv, not ${format}` });
+  }
+  if (format === 'json' && csvOption !== null) {
+    throw fault('USAGE', { problem: `${csvOption} needs --format csv, not --format json` });
+  }
+  return format;
+}
+
+/** For a job without --format: a warning if its output name suggests another text format. */
+export function outputNameWarning({ sink }: JobSpec): string | null {
+  const isJson = sink.format !== 'csv';
+  if (isJson && /\.csv$/i.test(sink.file)) {
+    return `warning: ${sink.file} will contain JSON Lines; pass --format csv to write CSV`;
+  }
+  if (!/\.(tsv|tab|psv|xml|html?|ya?ml|toml|sql)$/i.test(sink.file)) return null;
+  return `warning: ${sink.file} will contain ${isJson ? 'JSON Lines' : 'CSV'}; the output formats are --format json and --format csv`;
+}
+
 /**
- * Finds mistakes that would otherwise be told as those of a job file, which nobody has written.
+ * Reports mistakes in terms of the command line, because the user has not written a job file.
  * @throws LOCATION_INVALID, USAGE for a file that is given twice, DESTINATION_IS_SOURCE
  */
 function checkWords(data: readonly string[], to: string): void {
@@ -66,7 +86,7 @@ function checkWords(data: readonly string[], to: string): void {
   const keys = data.map(locationKey);
   const twice = data.find((_, i) => keys.indexOf(keys[i]) < i);
   if (twice !== undefined)
-    throw fault('USAGE', { problem: `${twice} is given twice; name it once` });
+    throw fault('USAGE', { problem: `${twice} is listed twice; list each input file once` });
   const same = isPipe(to) ? -1 : keys.indexOf(locationKey(to));
   if (same >= 0) throw fault('DESTINATION_IS_SOURCE', { file: data[same] });
 }

@@ -18,17 +18,26 @@ export { openInput } from './open-input.ts';
 export { openSink, type SinkOptions } from './open-sink.ts';
 export { openSource, reopenSource } from './open-source.ts';
 export { forgetPiped, makePipedFiles, PipedInput } from './pipes/piped-input.ts';
-export { headerBehind, headerOf, piecesBelowHeader } from './results/columns.ts';
+export { currentEarlier, readCsvHeader, widenRows } from './results/earlier-csv.ts';
 export {
   claimDestination,
   decideEarlier,
   type EarlierResults,
   type FoundFile,
+  keptLength,
   leftBy,
   readEarlier,
   storeEarlier,
 } from './results/earlier-results.ts';
+export { outputLog, resultsOf } from './results/job-output.ts';
+export {
+  encodeAll,
+  type OutputWarning,
+  type ResultEncoder,
+  resultEncoder,
+} from './results/result-encoder.ts';
 export { earlierTable, tableOf } from './results/result-table.ts';
+export { type Chunks, WholeLines, wholeLines } from './results/whole-lines.ts';
 export { isPattern } from './sets/file-pattern.ts';
 export { filesRead, firstLocation, placeInList, settleInputLists } from './sets/input-list.ts';
 export { InputNames } from './sets/input-names.ts';

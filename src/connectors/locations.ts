@@ -17,8 +17,8 @@ import {
  */
 export function destinationFileName(plan: Pick<JobPlan, 'id' | 'spec'>): string {
   const location = locate(plan.spec, plan.spec.sink.file);
-  const { keep, again, columns } = plan.spec.sink;
-  const isPlain = keep !== 'last' && columns.length === 0;
+  const { keep, again, columns, header, spreadsheet } = plan.spec.sink;
+  const isPlain = keep !== 'last' && columns.length === 0 && header === undefined && !spreadsheet;
   const isDirect = location.kind === 'hydfs' && isPlain && again === 'fail';
   return isDirect ? location.name : outputFileName(plan.id);
 }

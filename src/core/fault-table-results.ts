@@ -1,116 +1,136 @@
-/** Rows of the table of faults that are about destinations and pipes; see `fault-table.ts`. */
+/** Errors about sinks, pipes and dead-letter retries; see `fault-table.ts`. */
 import type { FaultRow } from './fault-row.ts';
 
 export const resultFaults = {
   RESULTS_WITHOUT_KEY: {
     domain: 'user',
     exit: 2,
-    says: '`keep: last` needs a key, and the results of {stage} have none; name the fields that make it with `keyBy:` in the sink, or leave out `keep: last`',
+    says: '`keep: last` needs a key, but the results of {stage} have none; list the key fields under `keyBy:` in the sink, or remove `keep: last`',
   },
   COLUMN_UNKNOWN: {
     domain: 'user',
     exit: 2,
-    says: "the results of {stage} have no column '{column}'; name some of {columns}{guess}",
+    says: "the results of {stage} have no column '{column}'; choose from {columns}{guess}",
   },
   RESULTS_WITHOUT_COLUMNS: {
     domain: 'user',
     exit: 2,
-    says: 'the sink has `format: {format}`, and the columns of what {stage} returns cannot be told before it works; name them, with --columns a,b or with `columns:` beside `format: csv` in the sink; without a format (`format: value`) the results are lines of JSON',
+    says: 'cannot write the results of {stage} with `format: tsv`, which is for key-value operators; use `format: csv` for CSV, or `format: value` for JSON Lines',
   },
   COLUMNS_WITHOUT_RECORDS: {
     domain: 'user',
     exit: 2,
-    says: 'the sink names columns, which are for `format: csv` and the results of a Python file that uses the package rainstorm; leave out `columns:`',
+    says: '`columns:` in the sink needs `format: csv` and a last stage that uses the Python package rainstorm; remove `columns:`',
   },
   RESULT_WITHOUT_FIELDS: {
     domain: 'user',
     exit: 1,
-    says: 'a result of {stage} is no dictionary and has no columns: {result}; return dictionaries, or leave out `format: csv`',
+    says: 'cannot write a result of {stage} as a CSV row, because it is not a dictionary: {result}; return dictionaries, or write JSON Lines instead of CSV',
+  },
+  RESULT_FIELD_LATE: {
+    domain: 'user',
+    exit: 1,
+    says: "cannot add the column '{field}': the CSV header has already been printed; list the columns with --columns {columns} (`columns:` in a job file), or write to a file, and start over with --restart",
+  },
+  RESULT_FIELD_NOT_IN_FILE: {
+    domain: 'user',
+    exit: 1,
+    says: "cannot append to {destination}: a result has the field '{field}', which its header lacks, and a HyDFS file cannot be rewritten; to leave the field out, set `columns: [{columns}]` in the sink, or choose another output file; then start over with --restart",
+  },
+  RESULT_COLUMNS_TOO_MANY: {
+    domain: 'user',
+    exit: 1,
+    says: 'cannot write the results as CSV: they have more than {most} different fields; select some with --columns (`columns:` in a job file), or write JSON Lines, and start over with --restart',
+  },
+  DESTINATION_FORMAT: {
+    domain: 'user',
+    exit: 2,
+    says: 'cannot write {destination}: the name suggests {kind}, but RainStorm writes only uncompressed text, such as JSON Lines and CSV; choose a name such as out.jsonl, or {remedy} to write text under this name',
   },
   DESTINATION_COLUMNS: {
     domain: 'user',
     exit: 2,
-    says: 'the table {destination} begins with {found}, and the results to be appended have the columns {columns}; name another destination, or replace it with --overwrite',
+    says: 'cannot append to {destination}: its header is {found}, but the results need {columns}; choose another output file, or replace it with --overwrite',
   },
   DESTINATION_EXISTS: {
     domain: 'user',
     exit: 2,
-    says: 'the destination {destination} exists already; name another one, replace it with --overwrite, or say in the job file what each new run does: `again: replace` or `again: append`',
+    says: "the output file {destination} already exists; choose another one, replace it with --overwrite, or set `again: replace` or `again: append` in the job file's sink",
   },
   /** The same for a job that has no job file. */
   DESTINATION_OCCUPIED: {
     domain: 'user',
     exit: 2,
-    says: 'the destination {destination} exists already; name another one, or replace it with --overwrite',
+    says: 'the output file {destination} already exists; choose another one, or replace it with --overwrite',
   },
   LOCAL_FILE_EXISTS: {
     domain: 'user',
     exit: 2,
-    says: 'the file {path} exists already; name another one, or replace it with --overwrite',
+    says: 'the file {path} already exists; choose another name, or replace it with --overwrite',
   },
   DESTINATION_CUT: {
     domain: 'user',
     exit: 2,
-    says: 'the destination {destination} had {before} bytes when this run began to append to it, and has {now}; put back what is missing, or begin anew with --restart',
+    says: 'cannot resume appending to {destination}: it had {before} bytes when the job started and now has {now}; restore the missing data, or start over with --restart',
   },
   DESTINATION_UNKNOWN: {
     domain: 'user',
     exit: 2,
-    says: 'the destination {destination} exists, and no earlier run of this job is known whose table could be continued; give another one, or --overwrite to replace it',
+    says: 'cannot update {destination} with `keep: last`: the data directory has no earlier run of this job that wrote it in this format; choose another output file, or replace it with --overwrite',
   },
   DESTINATION_TAKEN: {
     domain: 'user',
     exit: 2,
-    says: 'the destination {destination} belongs to the unfinished job {name} ({job}); run that one to its end, give this one another destination, or give that one up with --overwrite',
+    says: 'the output file {destination} belongs to the unfinished job {name} ({job}); finish that job, choose another output file, or discard that job with --overwrite',
   },
   DESTINATION_UNWRITABLE: {
     domain: 'user',
     exit: 2,
-    says: 'the destination {destination} cannot be written ({reason}); give a path in a folder that you can write to',
+    says: 'cannot write the output file {destination} ({reason}); choose a path in a folder that you can write to',
   },
   DESTINATION_FOLDER_MISSING: {
     domain: 'user',
     exit: 2,
-    says: 'the destination {destination} cannot be written: the folder {folder} does not exist; create it, or give another path',
+    says: 'cannot write the output file {destination}: the folder {folder} does not exist; create it, or choose another path',
   },
   DESTINATION_IS_SOURCE: {
     domain: 'user',
     exit: 2,
-    says: 'the destination is also the source {file}; give another destination',
+    says: '{file} is both an input and the output file; choose another output file',
   },
   STDIN_OTHER: {
     domain: 'user',
     exit: 2,
-    says: 'stdin differs from what this unfinished job has read before, at byte {offset}; give it the same stream again, or begin anew with --restart',
+    says: 'cannot resume the unfinished job: stdin differs at byte {offset} from the input that the job has already read; pipe in the same data, or start over with --restart',
   },
   STDIN_SHORT: {
     domain: 'user',
     exit: 2,
-    says: 'stdin ends after {offset} bytes, and this unfinished job has read {stored} bytes before; give it the same stream again, or begin anew with --restart',
+    says: 'cannot resume the unfinished job: stdin ends after {offset} bytes, but the job has already read {stored}; pipe in the same data, or start over with --restart',
   },
   STDIN_IN_CLUSTER: {
     domain: 'user',
     exit: 2,
-    says: 'a job of a cluster cannot read stdin; make a file with `{create}`, store the stream in it with `{append}`, and give NAME as the source',
+    says: 'a cluster job cannot read stdin; create a file with `{create}`, pipe the data into `{append}`, and use NAME as the source',
   },
   LETTER_UNKNOWN: {
     domain: 'user',
     exit: 2,
-    says: 'there is no dead letter {number} of job {name}, which has {count}; `rainstorm dlq ls` gives their numbers',
+    says: 'job {name} has no dead letter {number}: its dead-letter queue holds {count}; `rainstorm dlq ls` lists their numbers',
   },
   RETRY_LATER: {
     domain: 'user',
     exit: 2,
-    says: 'the job {name} ({job}) is at work, and all its inputs are needed because {reason}; run the command again when the job has ended',
+    says: 'cannot retry the dead letters of job {name} ({job}) while it is running: the retry has to reprocess all input, because {reason}; run this command again after the job has ended',
   },
   RETRY_REFUSED: {
     domain: 'user',
     exit: 2,
-    says: 'the dead letters of job {name} ({job}) cannot be taken in again, because {reason}; run the job again with --overwrite, which reads everything once more',
+    says: 'cannot retry the dead letters of job {name} ({job}), because {reason}; run the job again with --overwrite to reprocess all input',
   },
   RETRY_NEEDS_STREAM: {
     domain: 'user',
     exit: 2,
-    says: 'the job {name} ({job}) has not read its stream to the end; run its own command again with the stream, then take its dead letters in',
+    says: 'cannot retry the dead letters of job {name} ({job}): it has not read stdin to the end; resume it with its original command and input, then retry',
   },
 } as const satisfies Record<string, FaultRow>;

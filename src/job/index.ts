@@ -59,6 +59,7 @@ export {
   leftFileName,
   movedStatesFileName,
   outputFileName,
+  outputWarningsFileName,
   type PlannedEdge,
   type PlannedStage,
   pipedEndFileName,
@@ -107,6 +108,7 @@ export {
   type SaidOfTables,
   type SinkAgain,
   type SinkFormat,
+  type SinkHeader,
   type SinkKeep,
   type SinkSpec,
   type SourceFormat,
@@ -139,6 +141,7 @@ export {
   supportsAll,
   type VersionedNode,
 } from './node-version.ts';
+export { foreignFormat, refuseForeignName } from './output-name.ts';
 export {
   formatPositional,
   formerPositionals,

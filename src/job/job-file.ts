@@ -12,10 +12,11 @@ import { basename, dirname } from 'node:path';
 import { stringify } from 'yaml';
 import { crc32, fault, present } from '../core/index.ts';
 import { formatDuration, parseDuration } from './duration.ts';
-import { type Problem, schemaProblems } from './job-problems.ts';
+import { type Problem, schemaProblems, valueAt } from './job-problems.ts';
 import { ruleProblems } from './job-rules.ts';
 import { type JobFile, jobFileSchema, NAME_FORM, NAME_RULE } from './job-schema.ts';
 import type { JobSpec, StageSpec } from './job-spec.ts';
+import { refuseForeignName } from './output-name.ts';
 import { openYaml, type YamlText } from './yaml-text.ts';
 
 /** Largest job file, in bytes of UTF-8 (F3). */
@@ -49,7 +50,11 @@ export function parseJobFile(text: string, path: string, baseDir = dirname(path)
   const problems = [...found, ...ruleProblems(yaml.value)];
   const placed = [...yaml.mistakes, ...problems.map((problem) => place(yaml, problem))];
   if (placed.length > 0) throw invalid(path, placed);
-  return normalise(present(checked.data, 'a job without problems was parsed'), path, baseDir);
+  const job = present(checked.data, 'a job without problems was parsed');
+  if (valueAt(yaml.value, ['sink', 'format']) === undefined) {
+    refuseForeignName(job.sink.file, 'set `format:` in the sink');
+  }
+  return normalise(job, path, baseDir);
 }
 
 /** As `parseJobFile`, for the `job` that this program has made itself. @throws fault JOB_FILE_INVALID */
@@ -146,5 +151,6 @@ export function formatJobFile(spec: JobSpec): string {
     const written = Object.entries(stage).filter(([key]) => !(key in UNDECIDED));
     return { ...Object.fromEntries(written), deadline: formatDuration(deadlineMs) };
   });
-  return stringify({ ...job, sources, stages, retention: formatDuration(retentionMs) });
+  const sink = { ...spec.sink, header: undefined };
+  return stringify({ ...job, sources, stages, sink, retention: formatDuration(retentionMs) });
 }

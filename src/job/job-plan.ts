@@ -224,6 +224,11 @@ export function outputFileName(job: string): string {
   return `jobs/${job}/output`;
 }
 
+/** The HyDFS name of the warnings about an output file that was written after the job ended (G5). */
+export function outputWarningsFileName(job: string): string {
+  return `jobs/${job}/output-warnings`;
+}
+
 /** The HyDFS name of what a job has read from a pipe as its source number `source` (G5). */
 export function pipedInputFileName(job: string, source: number): string {
   return `jobs/${job}/input-${source}`;

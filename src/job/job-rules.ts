@@ -15,6 +15,7 @@ export function ruleProblems(job: unknown): Problem[] {
     ...repeated(sources, 'sources', 'file', 'the same file twice would give two tuples one id'),
     ...sinkIsSource(job, sources),
     ...followsNewFiles(job, sources),
+    ...spreadsheetWithoutCsv(job),
     ...reservedNames(stages),
     ...repeated(stages, 'stages', 'name', 'give each stage its own name'),
     ...aggregateProcesses(stages),
@@ -81,6 +82,12 @@ function followsNewFiles(job: unknown, sources: readonly unknown[]): Problem[] {
   const follow = formatKeyPath(['sources', at, 'follow']);
   const says = `sink.again cannot be new-files with ${follow}; a job that follows its sources takes new files in by itself`;
   return [{ path, says }];
+}
+
+function spreadsheetWithoutCsv(job: unknown): Problem[] {
+  const path = ['sink', 'spreadsheet'];
+  if (valueAt(job, path) !== true || valueAt(job, ['sink', 'format']) === 'csv') return [];
+  return [{ path, says: 'sink.spreadsheet applies only to CSV; add `format: csv`, or remove it' }];
 }
 
 function reservedNames(stages: readonly unknown[]): Problem[] {

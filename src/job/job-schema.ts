@@ -271,7 +271,7 @@ const sink = field(
     columns: field(
       z.array(fieldName).max(COLUMNS_MAX).default([]),
       'With `format: csv` and a Python stream: the fields of its results that are the columns of the table',
-      'a list of names (default: all that the last aggregate gives)',
+      'a list of names (default: every field of the results)',
     ),
     keep: field(
       z.enum(SINK_KEEP).default('all'),
@@ -287,6 +287,11 @@ const sink = field(
       z.enum(SINK_AGAIN).default('fail'),
       'What another run of the finished job does with its results; new-files: it appends those of inputs that no run has read',
       `one of ${SINK_AGAIN.join(', ')} (default fail)`,
+    ),
+    spreadsheet: field(
+      z.boolean().optional(),
+      'With `format: csv`: write cells that a spreadsheet would run as formulas as text',
+      'true or false (default false)',
     ),
   }),
   'The destination',
@@ -401,6 +406,15 @@ export const jobSpecSchema = z.strictObject({
   }),
   ...jobFields,
   pythonApi: z.literal(2).optional(),
+  sink: sink.extend({
+    header: z
+      .strictObject({
+        columns: z.array(z.string()),
+        newFields: z.enum(['add', 'ignore', 'fail']),
+        inputColumns: z.array(z.string()).optional(),
+      })
+      .optional(),
+  }),
   retentionMs: z.number().int().min(0).max(RETENTION_MS_MAX).default(STORED.job.retentionMs),
   stages: stageList(
     {

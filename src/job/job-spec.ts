@@ -159,6 +159,20 @@ export interface SinkSpec {
   /** Fields of the result that `keep: last` tells results by; none: the key of the tuple. */
   readonly keyBy: readonly FieldRef[];
   readonly again: SinkAgain;
+  /** With `csv`: cells that a spreadsheet would run as formulas are written as text. */
+  readonly spreadsheet?: boolean | undefined;
+  /** Set when a job is accepted whose `csv` sink follows a Python stream. */
+  readonly header?: SinkHeader | undefined;
+}
+
+/** How the columns of a CSV sink are derived from the results, which are logged as JSON. */
+export interface SinkHeader {
+  /** The columns that are known before the first result. */
+  readonly columns: readonly string[];
+  /** What a field does that is not among them. */
+  readonly newFields: 'add' | 'ignore' | 'fail';
+  /** The columns of all input files, if those differ. */
+  readonly inputColumns?: readonly string[] | undefined;
 }
 
 /**

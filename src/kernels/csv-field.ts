@@ -1,7 +1,8 @@
 /** Fields of a CSV line (RFC 4180) in bytes, read as Python's `csv` reads them. */
-import type { ByteSink, Bytes } from './growable.ts';
+import { ByteSink, type Bytes } from './growable.ts';
 
 const COMMA = 44;
+const LF = 10;
 const CR = 13;
 const QUOTE = 34;
 
@@ -65,6 +66,21 @@ export function appendUnquoted(to: ByteSink, bytes: Buffer, at: number, end: num
   for (i += 1; i < end; i++) to.bytes[to.length++] = bytes[i];
 }
 
+/** The cells of one row, which has no line ending. */
+export function csvCells(row: Buffer): Buffer[] {
+  const cells: Buffer[] = [];
+  for (let at = 0; at <= row.length; ) {
+    const end = columnEnd(row, at, row.length, COMMA);
+    const cell = new ByteSink(0);
+    if (isQuoted(row, at, end)) appendUnquoted(cell, row, at, end);
+    cells.push(
+      isQuoted(row, at, end) ? cell.bytes.subarray(0, cell.length) : row.subarray(at, end),
+    );
+    at = end + 1;
+  }
+  return cells;
+}
+
 /** Appends a text as a field, in quotes where it needs them. */
 export function appendCsv(to: ByteSink, from: Bytes, at: number, end: number): void {
   if (!needsQuotes(from, at, end)) {
@@ -87,7 +103,7 @@ export function appendCsv(to: ByteSink, from: Bytes, at: number, end: number): v
 function needsQuotes(from: Bytes, at: number, end: number): boolean {
   for (let i = at; i < end; i++) {
     const byte = from.bytes[i];
-    if (byte === COMMA || byte === QUOTE || byte === CR) return true;
+    if (byte === COMMA || byte === QUOTE || byte === CR || byte === LF) return true;
   }
   return false;
 }

@@ -8,7 +8,8 @@
  *   json   {"key":"...","value":"..."}      ; bytes that are not UTF-8 as \udc80 to \udcff
  *
  * Answers of the form `records` have no key but their line: `kv`, `value` and `json` give the line as it is,
- * `tsv` as a single field, and `csv` as a row of the `columns`.
+ * `tsv` as a single field. A CSV sink logs them as they are, too (`objectsOnly`; see `csv-rows.ts`), except
+ * for a job of data format 2, which logs rows of its `columns`.
  *
  * With `keyed`, each line stands behind its key (escaped as for tsv) and a TAB, so that the key of a line
  * can be told in every format.
@@ -23,6 +24,7 @@ import { columns, parseAnswers } from './answers.ts';
 import { type AnswerFault, answerFault } from './commit.ts';
 import { appendCsv } from './csv-field.ts';
 import { ByteSink, type Bytes, bytesOf } from './growable.ts';
+import { findMember } from './json-member.ts';
 import { appendJsonString } from './json-string.ts';
 import { KeyFields } from './key-fields.ts';
 import { RecordRow } from './record-row.ts';
@@ -37,6 +39,8 @@ export interface FormatSinkArgs extends TupleSelection {
   readonly format: SinkFormat;
   /** of records, which are JSON objects; none: they stay as they are */
   readonly columns?: readonly string[];
+  /** every record must be a JSON object */
+  readonly objectsOnly?: boolean;
   readonly keyed?: boolean;
   /** With `keyed`: the fields of a value that are its key; none: the key of the answer. */
   readonly keyBy?: readonly FieldRef[];
@@ -83,6 +87,8 @@ const SCRATCH_BYTES_KEPT = 1024 * 1024;
 const TAB = 9;
 const CR = 13;
 const BACKSLASH = 92;
+const OPEN_OBJECT = 123;
+const NO_MEMBER = { name: null, index: -1 };
 const TAB_BYTES = bytesOf(Uint8Array.of(TAB));
 
 const out = new ByteSink(64 * 1024);
@@ -93,6 +99,8 @@ export function formatSink(args: FormatSinkArgs): SinkLines | AnswerFault {
   const bad = parseAnswers(answers, args.count, args.form);
   if (bad !== null) return answerFault(args, bad.answer, bad.line);
   const isRecord = args.form === 'records';
+  const other = args.objectsOnly === true ? firstNonObject(answers.bytes) : null;
+  if (other !== null) return { ...answerFault(args, 0, other), lacksFields: true };
   if (isRecord && args.keyed !== true && PLAIN.has(args.format)) {
     const bytes = unsetBytes(args.answers.length);
     bytes.set(args.answers);
@@ -125,6 +133,17 @@ export function formatSink(args: FormatSinkArgs): SinkLines | AnswerFault {
   }
   const missing = fields?.missing ?? [];
   return { kind: 'ok', bytes: out.take(), lines: c.count, filtered: c.filtered, missing };
+}
+
+/** The first of the parsed answers that is not a JSON object. */
+function firstNonObject(bytes: Buffer): string | null {
+  const { count, valueAt, valueEnd } = columns;
+  for (let i = 0; i < count; i++) {
+    const [at, end] = [valueAt[i], valueEnd[i]];
+    const isObject = bytes[at] === OPEN_OBJECT && findMember(bytes, at, end, NO_MEMBER);
+    if (!isObject) return bytes.toString('utf8', at, end);
+  }
+  return null;
 }
 
 /** A layout without a key. */

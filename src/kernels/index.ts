@@ -19,8 +19,11 @@ export { bytesOfText, textOfBytes } from './byte-text.ts';
 export type { KernelArgs, KernelName, KernelResult } from './calls.ts';
 export type { AnswerFault, CommitArgs, Committed } from './commit.ts';
 export { commit } from './commit.ts';
+export { isFormula, TextCells } from './csv-cell.ts';
+export { csvCells } from './csv-field.ts';
+export { CsvRows } from './csv-rows.ts';
 export { type FormatSinkArgs, formatSink, type SinkLines } from './format-sink.ts';
-export { type Bytes, bytesOf } from './growable.ts';
+export { ByteSink, type Bytes, bytesOf } from './growable.ts';
 export { type IngestArgs, type IngestResult, ingest } from './ingest.ts';
 export { jsonValues } from './json-values.ts';
 export {

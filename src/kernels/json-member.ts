@@ -89,7 +89,7 @@ function walk(b: Buffer, at: number, end: number, wanted: MemberRef, depth: numb
   return i + 1;
 }
 
-function skipValue(b: Buffer, at: number, end: number, depth: number): number {
+export function skipValue(b: Buffer, at: number, end: number, depth: number): number {
   const first = b[at];
   if (first === QUOTE) return skipString(b, at, end);
   if (opensJson(first)) return depth < DEPTH_MAX ? walk(b, at, end, NO_MEMBER, depth) : -1;
@@ -97,7 +97,7 @@ function skipValue(b: Buffer, at: number, end: number, depth: number): number {
   return number < 0 ? skipLiteral(b, at) : number;
 }
 
-function skipSpace(b: Buffer, at: number, end: number): number {
+export function skipSpace(b: Buffer, at: number, end: number): number {
   let i = at;
   while (i < end && (b[i] === 32 || b[i] === 9 || b[i] === 10 || b[i] === 13)) i++;
   return i;

@@ -1,5 +1,5 @@
 /**
- * Records of a Python stream, which are JSON objects, as the rows of a table.
+ * The CSV rows that a job of data format 2 logs. Only resumed jobs use this; see `csv-rows.ts`.
  *
  * A field is written as `KeyFields` writes a key: numbers as they are, objects and arrays as JSON, and a text with a line
  * break as a JSON string, so that a row is one line. null, and what a record lacks, is an empty field.

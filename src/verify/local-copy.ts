@@ -1,12 +1,14 @@
 /** Compares a job's local destination with what it is made from. */
 import { type FileHandle, open } from 'node:fs/promises';
 import {
+  type Chunks,
+  currentEarlier,
   destinationFileName,
-  headerBehind,
+  encodeAll,
+  keptLength,
   leftBy,
-  piecesBelowHeader,
-  readEarlier,
-  tableOf,
+  resultEncoder,
+  resultsOf,
 } from '../connectors/index.ts';
 import type { FileSystem } from '../hydfs/index.ts';
 import type { JobPlan } from '../job/index.ts';
@@ -25,8 +27,7 @@ export interface LocalCopyOptions {
 /** What the local file should have, from `base` on. */
 interface Expected {
   readonly base: number;
-  readonly length: number;
-  pieces(to: number): AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
+  readonly chunks: Chunks;
 }
 
 /**
@@ -40,6 +41,9 @@ export async function checkLocalCopy(options: LocalCopyOptions): Promise<void> {
       'copy',
       'the table of the last results is renewed until the job has ended',
     );
+  }
+  if (plan.spec.sink.header?.newFields === 'add' && !exported) {
+    return findings.skip('copy', 'the CSV file may gain columns until the job has ended');
   }
   if ((await leftBy(fs, plan.id)).kind === 'replace') {
     return findings.skip('copy', 'the results of an earlier run are still there');
@@ -58,27 +62,34 @@ export async function checkLocalCopy(options: LocalCopyOptions): Promise<void> {
 }
 
 async function expectedOf({ fs, plan }: LocalCopyOptions): Promise<Expected> {
-  if (plan.spec.sink.keep === 'last') {
-    const pieces = [...piecesBelowHeader(plan.spec.sink, await tableOf(fs, plan))];
-    const length = pieces.reduce((sum, piece) => sum + piece.length, 0);
-    return { base: 0, length, pieces: () => pieces };
-  }
+  const { sink } = plan.spec;
+  const earlier = await currentEarlier(fs, plan);
+  if (sink.keep === 'last') return { base: 0, chunks: resultsOf(fs, plan, earlier) };
   const name = destinationFileName(plan);
-  const earlier = await readEarlier(fs, plan.id);
-  const kept = earlier.kind === 'append' ? earlier.length + (earlier.endsLine ? 0 : 1) : 0;
-  return {
-    base: kept + headerBehind(plan.spec.sink, earlier).length,
-    length: (await cutFile(fs, name))?.length ?? 0,
-    pieces: (to) => (to > 0 ? fs.read(name, { from: 0, to }) : []),
-  };
+  const to = (await cutFile(fs, name))?.length ?? 0;
+  const log = (): Chunks => (to > 0 ? fs.read(name, { from: 0, to }) : []);
+  const base = keptLength(earlier);
+  return { base, chunks: encodeAll(resultEncoder(sink, earlier), log, { header: base === 0 }) };
 }
 
 async function compare(
   { findings, path, exported }: LocalCopyOptions,
   handle: FileHandle,
-  { base, length, pieces }: Expected,
+  { base, chunks }: Expected,
 ): Promise<void> {
   const size = Math.max(0, (await handle.stat()).size - base);
+  let length = 0;
+  let compared = 0;
+  let differsAt: number | null = null;
+  for await (const chunk of chunks) {
+    const expected = chunk.subarray(0, Math.max(0, size - length));
+    length += chunk.length;
+    if (differsAt !== null || expected.length === 0) continue;
+    const found = Buffer.alloc(expected.length);
+    await handle.read(found, 0, found.length, base + compared);
+    if (found.equals(expected)) compared += expected.length;
+    else differsAt = base + compared + firstDifference(found, expected);
+  }
   findings.expect('copy', size <= length, () => {
     return `${path} has ${size} bytes, more than the ${length} of the file in HyDFS`;
   });
@@ -86,17 +97,10 @@ async function compare(
     return `${path} ends after ${size} of ${length} bytes`;
   });
   if (!exported) findings.note('copy', `${size} of ${length} bytes have been copied`);
-  let at = 0;
-  for await (const piece of pieces(Math.min(size, length))) {
-    const found = Buffer.alloc(piece.length);
-    await handle.read(found, 0, found.length, base + at);
-    const same = findings.expect('copy', found.equals(piece), () => {
-      return `${path} differs from the file in HyDFS at byte ${base + at + firstDifference(found, piece)}`;
-    });
-    if (!same) break;
-    at += piece.length;
-  }
-  findings.examined('copy', 'bytes', at);
+  findings.expect('copy', differsAt === null, () => {
+    return `${path} differs from the file in HyDFS at byte ${differsAt}`;
+  });
+  findings.examined('copy', 'bytes', compared);
 }
 
 function firstDifference(a: Uint8Array, b: Uint8Array): number {

@@ -43,5 +43,5 @@ test('logs of an ended job go when they are to, and the job still answers', asyn
   t.true(after.kept < before.kept / 2);
   t.is(after.brief, before.brief);
   const again = await shell(t, cwd, 'rainstorm run --quiet kept.yaml');
-  t.regex(again.stderr, /the destination .*kept\.txt exists already/);
+  t.regex(again.stderr, /the output file .*kept\.txt already exists/);
 });

@@ -1,7 +1,7 @@
 /** What becomes of the results of jobs that run in a cluster. */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import test from 'ava';
+import test, { type ExecutionContext } from 'ava';
 import { silentLog } from '../../src/core/index.ts';
 import { ClusterNode } from '../../src/node/index.ts';
 import { tmpDir } from '../helpers/tmp-dir.ts';
@@ -9,8 +9,7 @@ import { command } from './helpers.ts';
 
 const stages = `stages: [{ name: count, type: aggregate, run: count_by_column, args: ['0'], tasks: 2 }]`;
 
-test('a cluster keeps the last results, goes on with them, replaces them and prints them', async (t) => {
-  const cwd = tmpDir(t);
+async function openNode(t: ExecutionContext, cwd: string): Promise<ClusterNode> {
   const node = await ClusterNode.open({
     data: join(cwd, 'data'),
     bind: '127.0.0.1',
@@ -22,6 +21,12 @@ test('a cluster keeps the last results, goes on with them, replaces them and pri
     console: silentLog,
   });
   t.teardown(() => node.close());
+  return node;
+}
+
+test('a cluster keeps the last results, goes on with them, replaces them and prints them', async (t) => {
+  const cwd = tmpDir(t);
+  const node = await openNode(t, cwd);
   const env = { RAINSTORM_CLUSTER: node.address };
   const run = async (source: string, sink: string, ...flags: string[]) => {
     const job = `name: count\nsources: [{ file: ${source} }]\n${stages}\nsink: ${sink}\n`;
@@ -59,6 +64,41 @@ test('a cluster keeps the last results, goes on with them, replaces them and pri
   t.is(piped.code, 2);
   t.regex(
     piped.stderr,
-    /cannot read stdin; make a file with `rainstorm fs create NAME .*`, .*`rainstorm fs append NAME/,
+    /cannot read stdin; create a file with `rainstorm fs create NAME .*`, .*`rainstorm fs append NAME/,
   );
+});
+
+test('a cluster derives CSV columns from the results, and reports what does not fit', async (t) => {
+  const cwd = tmpDir(t);
+  const node = await openNode(t, cwd);
+  const env = { RAINSTORM_CLUSTER: node.address };
+  const shape = "rows.transform(lambda row: {'id': row.id, row.field: 'a\\nb'})";
+  writeFileSync(
+    join(cwd, 'shape.py'),
+    `import rainstorm\nrows = rainstorm.csv(header=True)\n${shape}\nrows.run()\n`,
+  );
+  for (const [name, rows] of [
+    ['one', '1,x\n=2,y\n'],
+    ['two', '3,z\n'],
+  ]) {
+    await node.service.create(name);
+    await node.service.append(name, Buffer.from(`id,field\n${rows}`));
+  }
+  const run = (source: string, file: string) => {
+    const job = `sources: [{ file: ${source} }]
+stages: [{ name: shape, type: transform, run: shape.py }]
+sink: { file: '${file}', format: csv, again: append }
+`;
+    writeFileSync(join(cwd, 'job.yaml'), job);
+    return command(cwd, ['run', 'job.yaml', '--quiet'], { env });
+  };
+  const expected = 'id,x,y\n1,"a\nb",\n=2,,"a\nb"\n';
+  const printed = await run('one', '-');
+  t.is(printed.stdout, expected, printed.stderr);
+  t.regex(printed.stderr, /warning: .*formulas/);
+  t.regex((await run('one', 'out.csv')).stderr, /warning: .*formulas/);
+  const late = await run('two', 'out.csv');
+  t.is(late.code, 1);
+  t.regex(late.stderr, /cannot append to out\.csv: a result has the field 'z'/);
+  t.is((await command(cwd, ['fs', 'cat', 'out.csv'], { env })).stdout, expected);
 });

@@ -130,7 +130,7 @@ test('what fetching finds is replaced only when told so, and never half', async 
   await command(cwd, ['fs', 'append', 'a'], { stdin: 'new\n' });
   const refused = await command(cwd, ['fs', 'get', 'a', 'mine.txt']);
   t.is(refused.code, 2);
-  t.regex(refused.stderr, /^rainstorm: the file .*mine\.txt exists already; .*--overwrite.*\n$/);
+  t.regex(refused.stderr, /^rainstorm: the file .*mine\.txt already exists; .*--overwrite.*\n$/);
   t.is(readFileSync(join(cwd, 'mine.txt'), 'utf8'), 'precious\n');
   const replaced = await command(cwd, ['fs', 'get', 'a', 'mine.txt', '--overwrite']);
   t.is(replaced.code, 0, replaced.stderr);

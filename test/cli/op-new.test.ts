@@ -45,7 +45,7 @@ test('a file for a table groups by one of its columns', async (t) => {
   await passes(place, 'preise');
   const again = await place.run(['op', 'new', 'preise.py']);
   t.is(again.code, 2);
-  t.regex(again.stderr, /the file preise\.py exists already/);
+  t.regex(again.stderr, /the file preise\.py already exists/);
 });
 
 test('a file for text counts words', async (t) => {

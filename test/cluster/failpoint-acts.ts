@@ -85,6 +85,8 @@ export const failpointsAlone: readonly string[] = [
   'control.proposed-not-durable',
   'control.durable-not-applied',
   'export.before-write',
+  'export.rewriting',
+  'export.before-widen',
   'export.before-marker',
   'publish.before-append',
   'table.before-rename',

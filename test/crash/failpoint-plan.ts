@@ -93,8 +93,13 @@ export const placesOfReplication: readonly string[] = [
 /** Those that only followed logs pass: `rotation.test.ts`. */
 export const placesOfLogs: readonly string[] = ['source.before-log', 'source.logged-not-sent'];
 
-/** Those that only tables and other results that are put in place at the end pass: `results.test.ts`. */
-export const placesOfResults: readonly string[] = ['publish.before-append', 'table.before-rename'];
+/** Those that only tables and other results that are put in place at the end pass: `results.test.ts`, `csv-kills.test.ts`. */
+export const placesOfResults: readonly string[] = [
+  'publish.before-append',
+  'table.before-rename',
+  'export.rewriting',
+  'export.before-widen',
+];
 
 /** Those that only operators pass which tell their state: `stream-kills.test.ts`. */
 export const placesOfStates: readonly string[] = ['task.snapshot-part', 'task.snapshot-logged'];

@@ -35,7 +35,7 @@ test.serial('a file that is there is no destination, unless it is to be replaced
   t.is(refused.code, 2);
   t.regex(
     refused.stderr,
-    /^rainstorm: the destination \S+\/out\.txt exists already; .*--overwrite, .*`again: replace` or `again: append`\n$/,
+    /^rainstorm: the output file \S+\/out\.txt already exists; .*--overwrite, .*`again: replace` or `again: append`\n$/,
   );
   t.is(place.text(), 'precious\n');
   t.deepEqual(await place.list('jobs'), []);
@@ -55,7 +55,7 @@ test.serial(
       await place.done(t, words);
       const refused = await place.run(words);
       t.is(refused.code, 2, refused.stderr);
-      t.regex(refused.stderr, /^rainstorm: the destination \S+ exists already; .*--overwrite.*\n$/);
+      t.regex(refused.stderr, /^rainstorm: the output file \S+ already exists; .*--overwrite.*\n$/);
       t.is(await output(), text);
       const kept = await place.run([...words, '--restart']);
       t.is(kept.code, 2, 'to begin anew is not to replace the results of a finished run');
@@ -174,12 +174,12 @@ test.serial(
       t.is(refused.code, 2);
       t.regex(
         refused.stderr,
-        /^rainstorm: the destination \S+ belongs to the unfinished job first \(\w{8}\); .*--overwrite\n$/,
+        /^rainstorm: the output file \S+ belongs to the unfinished job first \(\w{8}\); .*--overwrite\n$/,
       );
       await place.done(t, [...second, '--overwrite']);
       const back = await place.run(first);
       t.is(back.code, 2, back.stderr);
-      t.regex(back.stderr, /^rainstorm: the destination \S+ exists already; /);
+      t.regex(back.stderr, /^rainstorm: the output file \S+ already exists; /);
     }
     t.is(place.text(), text);
   },
@@ -215,11 +215,11 @@ test.serial('what cannot be a destination is refused before there is a job', asy
   place.write('real/in.txt', text);
   linkSync(place.path('in.txt'), place.path('hard'));
   const cannot = (name: string, why: string): RegExp =>
-    new RegExp(`^rainstorm: the destination \\S*${name} cannot be written \\(${why}\\); .*\\n$`);
+    new RegExp(`^rainstorm: cannot write the output file \\S*${name} \\(${why}\\); .*\\n$`);
   const refusals: readonly (readonly [file: string, says: RegExp])[] = [
     [
       'missing/out.txt',
-      /: the folder \S*\/missing does not exist; create it, or give another path\n$/,
+      /: the folder \S*\/missing does not exist; create it, or choose another path\n$/,
     ],
     ['folder', cannot('/folder', 'it is a directory')],
     ['out/', cannot('/out/', '.*')],
@@ -227,8 +227,11 @@ test.serial('what cannot be a destination is refused before there is a job', asy
     ['in.txt/out', cannot('/in.txt/out', 'ENOTDIR.*')],
     ['dangling', cannot('/dangling', 'it is a link that leads nowhere')],
     ['x'.repeat(300), cannot('/x+', 'ENAMETOOLONG.*')],
-    ['hard', /^rainstorm: the destination is also the source in\.txt; give another destination\n$/],
-    ['alias/in.txt', /^rainstorm: the destination is also the source real\/in\.txt; .*\n$/],
+    [
+      'hard',
+      /^rainstorm: in\.txt is both an input and the output file; choose another output file\n$/,
+    ],
+    ['alias/in.txt', /^rainstorm: real\/in\.txt is both an input and the output file; .*\n$/],
   ];
   const before = place.files();
   for (const [file, says] of refusals) {

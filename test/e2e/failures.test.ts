@@ -55,7 +55,7 @@ test.serial('what somebody has put at the destination of a failed job since is k
   place.write('out.txt', 'notes of mine\n');
   const refused = await place.run(words);
   t.is(refused.code, 2);
-  t.regex(refused.stderr, /exists already/);
+  t.regex(refused.stderr, /already exists/);
   t.is(place.text(), 'notes of mine\n');
 });
 

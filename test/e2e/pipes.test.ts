@@ -66,7 +66,10 @@ test('a stream that comes again is gone on with, over kills, and another one is 
   const other = await sh('tail -n +2 in.txt | run');
   t.is(other.code, 2);
   // a line in front may say that memory ran out, which is so when another test has had that happen
-  t.regex(other.stderr, /^rainstorm: stdin differs from what .* at byte 5; .*--restart\n$/m);
+  t.regex(
+    other.stderr,
+    /^rainstorm: cannot resume the unfinished job: stdin differs at byte 5 .*--restart\n$/m,
+  );
   const ended = await sh('cat in.txt | run');
   t.is(ended.code, 0, ended.stderr);
   t.regex(ended.stderr, /is resumed/);

@@ -111,7 +111,7 @@ test.serial(
       const text = place.text(to);
       const { code, stderr } = await run('one', '--to', to);
       t.is(code, 2);
-      t.regex(stderr, /exists already; name another one, or replace it with --overwrite\n$/);
+      t.regex(stderr, /already exists; choose another one, or replace it with --overwrite\n$/);
       t.is(place.text(to), text);
     };
     await isRefused('thesis');
@@ -283,7 +283,7 @@ rows.run()
   const run = ['run', 'sums.py', 'in.csv', '--to', 'out.csv'];
   t.regex(
     await place.done(t, run),
-    /^out\.csv gets lines of JSON; with --format csv it is a table$/m,
+    /^warning: out\.csv will contain JSON Lines; pass --format csv to write CSV$/m,
   );
   t.deepEqual(JSON.parse(place.text('out.csv').split('\n')[0]), { k: 'b', sums: 4 });
   await place.done(t, [...run, '--format', 'csv']);
@@ -377,7 +377,7 @@ lines.run()
   t.is(refused.code, 2);
   t.regex(
     refused.stderr,
-    /`keep: last` needs a key, and the results of sums have none; .*`keyBy:`/,
+    /`keep: last` needs a key, but the results of sums have none; .*`keyBy:`/,
   );
   await place.done(t, job({ keyBy: 'key' }));
   t.is(place.text('more'), place.text());

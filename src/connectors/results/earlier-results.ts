@@ -25,9 +25,20 @@ export type EarlierResults =
   | { readonly kind: 'none' }
   | { readonly kind: 'replace' }
   /** `length` bytes stay. `endsLine`: otherwise a newline is written first. */
-  | { readonly kind: 'append'; readonly length: number; readonly endsLine: boolean };
+  | {
+      readonly kind: 'append';
+      readonly length: number;
+      readonly endsLine: boolean;
+      /** Of a CSV file to which a job has added columns (`earlier-csv.ts`). */
+      readonly columns?: readonly string[];
+    };
 
 const NONE: EarlierResults = { kind: 'none' };
+
+/** Where a job's output starts in its file: after the earlier results and their last line ending. */
+export function keptLength(earlier: EarlierResults): number {
+  return earlier.kind === 'append' ? earlier.length + (earlier.endsLine ? 0 : 1) : 0;
+}
 
 /**
  * What to do with what was found at a destination (E3); null when it must not be touched.

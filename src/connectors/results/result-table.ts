@@ -5,15 +5,17 @@ import { earlierTableFileName, type JobPlan } from '../../job/index.ts';
 import { LatestLines } from '../../kernels/index.ts';
 import { destinationFileName } from '../locations.ts';
 
+type Files = Pick<WritableFiles, 'read'>;
+
 /** The table that a job goes on with; an empty one when there is none. */
-export async function earlierTable(fs: WritableFiles, job: string): Promise<LatestLines> {
+export async function earlierTable(fs: Files, job: string): Promise<LatestLines> {
   const lines = new LatestLines();
   await addAll(lines, fs, earlierTableFileName(job));
   return lines;
 }
 
 /** The whole table of a job: what it went on with, and all changes since. */
-export async function tableOf(fs: WritableFiles, plan: JobPlan): Promise<LatestLines> {
+export async function tableOf(fs: Files, plan: JobPlan): Promise<LatestLines> {
   const lines = await earlierTable(fs, plan.id);
   if (await addAll(lines, fs, destinationFileName(plan))) {
     // whoever leads a cluster makes this table, and has to answer meanwhile
@@ -25,7 +27,7 @@ export async function tableOf(fs: WritableFiles, plan: JobPlan): Promise<LatestL
 }
 
 /** False when the file is missing, or is removed meanwhile. */
-async function addAll(lines: LatestLines, fs: WritableFiles, name: string): Promise<boolean> {
+async function addAll(lines: LatestLines, fs: Files, name: string): Promise<boolean> {
   try {
     for await (const bytes of fs.read(name)) lines.add(bytes);
     return true;

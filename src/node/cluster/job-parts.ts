@@ -184,7 +184,11 @@ export class JobParts {
     const here = this.#here;
     const common = { leader, control: control.log, fs, clock, random };
     const all = new JobManager({ ...common, operators, here });
-    const jobs = completeJobs(all, (job) => this.#publisher?.pending(job) ?? null);
+    const jobs = completeJobs(
+      all,
+      (job) => this.#publisher?.pending(job) ?? null,
+      (job) => this.#publisher?.failure(job) ?? null,
+    );
     this.#jobsOf.set(leader, jobs);
     return jobs;
   }

@@ -53,13 +53,13 @@ import type {
 import {
   type AcceptedDestination,
   acceptDestination,
-  checkHeader,
   prepareDestination,
 } from '../results/accept-destination.ts';
+import { fitToEarlierCsv } from '../results/append-to-csv.ts';
 import { isExported, outputLength } from '../results/export.ts';
 import { isAsLeft, readLeft } from '../results/left-results.ts';
 import { openResults } from '../results/open-results.ts';
-import { removeHalfTable } from '../results/table-export.ts';
+import { removeTemporaryOutput } from '../results/replace-file.ts';
 import { changedSetting } from './changed-settings.ts';
 import { checkMended, checkOperators } from './check-operators.ts';
 import { checkSources } from './checks.ts';
@@ -396,7 +396,7 @@ export class JobManager implements JobService {
   /** Removes what an ended job has kept, and its record; its destination stays. */
   async #forget({ job }: JobView): Promise<void> {
     const { control, fs } = this.#options;
-    await removeHalfTable(this.#known.planOf(job));
+    await removeTemporaryOutput(this.#known.planOf(job));
     const marker = exportedFileName(job);
     const files = await fs.list(`jobs/${job}/`);
     // The marker goes last: a job without it, but with an output, would be taken for unexported.
@@ -421,15 +421,15 @@ export class JobManager implements JobService {
       await this.#adopt(id, request);
       await checkOperators(this.#options.operators, { id, spec });
       await storeScripts(fs, id, request);
-      const destination = await this.#acceptDestination(request);
+      const accepted = await this.#acceptDestination(request);
       await makePipedFiles(fs, id, spec);
       const seen = await this.#seenBefore(request);
       if (seen !== null) await storeSeen(fs, id, seen);
       const listed = await settleInputLists(fs, id, spec, seen && new SeenFiles(seen));
       const settled = await settleJob(id, listed.spec, this.#options);
       checkClient(request.client, settled.spec);
-      await checkHeader(fs, settled.spec, destination);
-      return { settled: { ...settled, notes: [...listed.notes, ...settled.notes] }, destination };
+      const { spec: fitted, destination } = await fitToEarlierCsv(fs, settled.spec, accepted);
+      return { settled: { spec: fitted, notes: [...listed.notes, ...settled.notes] }, destination };
     });
   }
 

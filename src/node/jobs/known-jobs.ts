@@ -110,7 +110,7 @@ export class KnownJobs {
       .sort((a, b) => b.submittedAt - a.submittedAt)
       .at(0);
     if (ended === undefined) return null;
-    const plan = planJob(ended.job, spec);
+    const plan = this.planOf(ended.job);
     if (!isMadeFromOutput(plan) || (await isExported(this.#options.fs, plan))) return null;
     return (await outputLength(this.#options.fs, plan)) === null ? null : ended.job;
   }

@@ -1,57 +1,72 @@
-/** Completes the sink of a job whose last stage is a Python stream: its columns and its key. */
+/** Completes the sink of a job whose last stage is a Python stream: its header and its key. */
 import { fault } from '../../core/index.ts';
-import { type JobSpec, NO_FIELD, type SinkSpec, suggest } from '../../job/index.ts';
+import {
+  isPipe,
+  type JobSpec,
+  NO_FIELD,
+  type SinkHeader,
+  type SinkSpec,
+  suggest,
+} from '../../job/index.ts';
 import type { StreamDescription } from '../../operator/index.ts';
 
+type Stream = Pick<StreamDescription, 'steps'>;
+
 /**
- * The sink for the results of a stream, which are lines.
- * @param read the columns of the tables that the job reads, where they are known
+ * The sink for the results of a stream.
+ * @param read the columns of all CSV files that the stream reads, if they are known
  * @throws RESULTS_WITHOUT_COLUMNS, COLUMN_UNKNOWN, COLUMNS_WITHOUT_RECORDS, RESULTS_WITHOUT_KEY
  */
-export function sinkOf(
-  spec: JobSpec,
-  last: Pick<StreamDescription, 'steps' | 'columns'>,
-  read: readonly string[] | null,
-): SinkSpec {
-  const { format } = spec.sink;
-  const columns =
-    format === 'csv'
-      ? columnsOfResults(spec.sink, last, read, spec.stages[spec.stages.length - 1].name)
-      : withoutColumns(spec.sink).columns;
-  if (format === 'tsv' || (format === 'csv' && columns.length === 0)) {
-    throw fault('RESULTS_WITHOUT_COLUMNS', {
-      format,
-      stage: spec.stages[spec.stages.length - 1].name,
-    });
-  }
-  return { ...spec.sink, columns, keyBy: keyOfResults(spec, last) };
+export function sinkOf(spec: JobSpec, last: Stream, read: readonly string[] | null): SinkSpec {
+  const { sink } = spec;
+  if (sink.format !== 'csv') withoutColumns(sink);
+  if (sink.format === 'tsv') throw fault('RESULTS_WITHOUT_COLUMNS', { stage: lastStage(spec) });
+  const header = sink.format === 'csv' ? { header: headerOf(spec, last, read) } : {};
+  return { ...sink, ...header, keyBy: keyOfResults(spec, last) };
 }
 
-/** Those that the sink names, or else what the functions of the last stage give; none when nobody knows them. */
-function columnsOfResults(
-  sink: SinkSpec,
-  { columns }: Pick<StreamDescription, 'columns'>,
-  read: readonly string[] | null,
-  stage: string,
-): readonly string[] {
-  const areKnown = columns !== null && (read !== null || !columns.includes(null));
-  const known = areKnown ? [...new Set(columns.flatMap((name) => name ?? read ?? []))] : [];
-  // a row that is too long has further ones
-  const unknown = sink.columns.find((name) => !known.includes(name) && !/^\d+_*$/.test(name));
-  if (known.length > 0 && unknown !== undefined) {
-    const meant = suggest(unknown, known);
-    const guess = meant === null ? '' : `; did you mean '${meant}'?`;
-    throw fault('COLUMN_UNKNOWN', { stage, column: unknown, columns: known.join(', '), guess });
+/** Only aggregates and rows that pass through filters have columns before the first result. */
+function headerOf(spec: JobSpec, { steps }: Stream, read: readonly string[] | null): SinkHeader {
+  const { sink, sources } = spec;
+  const maker = steps.findLast(({ kind }) => kind !== 'filter');
+  const ofAggregate = maker?.kind === 'aggregate' ? [...maker.names, maker.name] : null;
+  const known = [...new Set(maker === undefined ? read : ofAggregate)];
+  const endsWithAggregate = steps.at(-1)?.kind === 'aggregate';
+  if (sink.columns.length > 0) {
+    // A filter after an aggregate may add fields to its results; rows are immutable.
+    if (maker === undefined || endsWithAggregate) checkSelection(spec, known);
+    return { columns: sink.columns, newFields: 'ignore' };
   }
-  return sink.columns.length > 0 ? sink.columns : known;
+  if (endsWithAggregate && isPipe(sink.file)) return { columns: known, newFields: 'fail' };
+  const first = sources[0].header;
+  const filesDiffer = read !== null && typeof first === 'object' && read.length > first.length;
+  const inputs = filesDiffer && known.length === 0 ? { inputColumns: read } : {};
+  return { columns: known, newFields: 'add', ...inputs };
 }
 
-/** Whether the table of results has all columns of the tables that the job reads. */
-export function hasColumnsOfSources(
-  { sink, stages }: JobSpec,
-  last: Pick<StreamDescription, 'columns'>,
-): boolean {
-  return sink.format === 'csv' && stages.length === 1 && last.columns?.includes(null) === true;
+/** @throws COLUMN_UNKNOWN */
+function checkSelection(spec: JobSpec, known: readonly string[]): void {
+  const isPath = (name: string): boolean => known.some((field) => name.startsWith(`${field}.`));
+  // The extra cells of a row that is too long are named by their position.
+  const isExtra = (name: string): boolean => /^\d+_*$/.test(name);
+  const column = spec.sink.columns.find(
+    (name) => !known.includes(name) && !isPath(name) && !isExtra(name),
+  );
+  if (known.length === 0 || column === undefined) return;
+  const meant = suggest(column, known);
+  const guess = meant === null ? '' : `; did you mean '${meant}'?`;
+  throw fault('COLUMN_UNKNOWN', {
+    stage: lastStage(spec),
+    column,
+    columns: known.join(', '),
+    guess,
+  });
+}
+
+/** Whether the columns of the input files may be columns of the CSV output. */
+export function hasColumnsOfSources({ sink, stages }: JobSpec, { steps }: Stream): boolean {
+  const hasAggregate = steps.some(({ kind }) => kind === 'aggregate');
+  return sink.format === 'csv' && stages.length === 1 && !hasAggregate;
 }
 
 /** @throws COLUMNS_WITHOUT_RECORDS */
@@ -60,17 +75,15 @@ export function withoutColumns(sink: SinkSpec): SinkSpec {
   return sink;
 }
 
-/**
- * What `keep: last` tells the results of a stream by: those of an aggregate say it themselves.
- */
-function keyOfResults(
-  { sink, stages }: JobSpec,
-  { steps }: Pick<StreamDescription, 'steps'>,
-): SinkSpec['keyBy'] {
+/** The fields by which `keep: last` identifies a result; an aggregate declares them. */
+function keyOfResults(spec: JobSpec, { steps }: Stream): SinkSpec['keyBy'] {
+  const { sink } = spec;
   if (sink.keep === 'all' || sink.keyBy.length > 0) return sink.keyBy;
   const last = steps.at(-1);
-  if (last?.kind !== 'aggregate') {
-    throw fault('RESULTS_WITHOUT_KEY', { stage: stages[stages.length - 1].name });
-  }
+  if (last?.kind !== 'aggregate') throw fault('RESULTS_WITHOUT_KEY', { stage: lastStage(spec) });
   return last.names.length > 0 ? last.names : [NO_FIELD];
+}
+
+function lastStage({ stages }: JobSpec): string {
+  return stages[stages.length - 1].name;
 }

@@ -2,13 +2,12 @@
  * Decides, when a job is accepted, what becomes of the results that are at its destination; nothing is
  * changed before `prepareDestination`.
  */
-import { createReadStream } from 'node:fs';
 import {
+  currentEarlier,
   decideEarlier,
   destinationFileName,
   type EarlierResults,
   earlierTable,
-  headerOf,
   leftBy,
   locate,
   readEarlier,
@@ -23,6 +22,7 @@ import {
   type JobPlan,
   type JobSpec,
   type SinkAgain,
+  type SinkSpec,
 } from '../../job/index.ts';
 import type { LatestLines } from '../../kernels/index.ts';
 import { checkWritable, findDestination } from '../jobs/checks.ts';
@@ -45,6 +45,8 @@ export interface AcceptedDestination {
   readonly earlier: EarlierResults;
   /** The table that a job with `keep: last` goes on with. */
   readonly table: LatestLines | null;
+  /** The sink that wrote `table`. */
+  readonly tableSink?: SinkSpec | undefined;
   /** A HyDFS file that the job's tasks are to make anew. */
   readonly remove: string | null;
   readonly left: readonly LeftResults[] | null;
@@ -65,44 +67,17 @@ export async function acceptDestination(
   }
   if (found === null) return { earlier, table: null, remove: null, left: question.left };
   await checkWritable(spec);
-  const table =
+  const continued =
     earlier.kind === 'append' ? await tableToContinue(question, dropped !== null) : null;
   const isMadeByTasks =
     location.kind === 'hydfs' && destinationFileName({ id: '', spec }) === location.name;
-  return { earlier, table, remove: isMadeByTasks ? location.name : null, left: question.left };
-}
-
-/**
- * Compares the header of a table with the columns of the results that are to be appended.
- * @throws DESTINATION_COLUMNS
- */
-export async function checkHeader(
-  fs: FileSystem,
-  spec: JobSpec,
-  { earlier }: AcceptedDestination,
-): Promise<void> {
-  const { sink } = spec;
-  if (sink.columns.length === 0 || earlier.kind !== 'append' || earlier.length === 0) return;
-  const header = Buffer.from(headerOf(sink));
-  const found = await beginningOf(fs, spec, Math.min(earlier.length, header.length));
-  if (found.equals(header)) return;
-  const text = (bytes: Buffer): string => JSON.stringify(bytes.toString().trimEnd());
-  const told = { found: text(found), columns: text(header) };
-  throw fault('DESTINATION_COLUMNS', { destination: sink.file, ...told });
-}
-
-/** The first `length` bytes at the destination, which has as many. */
-async function beginningOf(fs: FileSystem, spec: JobSpec, length: number): Promise<Buffer> {
-  const location = locate(spec, spec.sink.file);
-  if (location.kind === 'pipe') return Buffer.alloc(0);
-  const range = { from: 0, to: length };
-  const pieces: Uint8Array[] = [];
-  const bytes =
-    location.kind === 'hydfs'
-      ? fs.read(location.name, range)
-      : createReadStream(location.path, { start: 0, end: length - 1 });
-  for await (const piece of bytes) pieces.push(piece);
-  return Buffer.concat(pieces);
+  return {
+    earlier,
+    table: null,
+    ...continued,
+    remove: isMadeByTasks ? location.name : null,
+    left: question.left,
+  };
 }
 
 /** Carries out what was decided for the job `id`, which is about to be submitted. */
@@ -137,7 +112,10 @@ async function leftAtDestination({
 }: DestinationQuestion): Promise<EarlierResults | null> {
   if (dropped === null || !isSameDestination(spec, dropped.spec)) return null;
   const location = locate(dropped.spec, dropped.spec.sink.file);
-  if (location.kind !== 'hydfs') return leftBy(fs, dropped.id);
+  if (location.kind !== 'hydfs') {
+    const left = await leftBy(fs, dropped.id);
+    return left.kind === 'append' ? currentEarlier(fs, dropped) : left;
+  }
   if (await isMadeBy(fs, location.name, dropped.id)) return { kind: 'none' };
   const earlier = await readEarlier(fs, dropped.id);
   return earlier.kind === 'none' ? null : earlier;
@@ -158,16 +136,18 @@ async function isMadeBy(fs: FileSystem, name: string, job: string): Promise<bool
 async function tableToContinue(
   { fs, spec, dropped, finished }: DestinationQuestion,
   isLeft: boolean,
-): Promise<LatestLines | null> {
+): Promise<Pick<AcceptedDestination, 'table' | 'tableSink'> | null> {
   if (spec.sink.keep !== 'last') return null;
-  if (dropped !== null && isLeft) return earlierTable(fs, dropped.id);
+  if (dropped !== null && isLeft) {
+    return { table: await earlierTable(fs, dropped.id), tableSink: dropped.spec.sink };
+  }
   const known =
     finished !== null &&
     finished.spec.sink.keep === 'last' &&
     finished.spec.sink.format === spec.sink.format &&
     isSameDestination(spec, finished.spec);
   if (!known) throw fault('DESTINATION_UNKNOWN', { destination: spec.sink.file });
-  return tableOf(fs, finished);
+  return { table: await tableOf(fs, finished), tableSink: finished.spec.sink };
 }
 
 function isSameDestination(a: JobSpec, b: JobSpec): boolean {

@@ -11,9 +11,16 @@ export type PendingResults = (job: string) => Promise<void> | null;
 /** What a job is called until then. */
 const BEFORE = { finished: 'finishing', stopped: 'stopping' } as const;
 
-export function completeJobs(jobs: JobService, pending: PendingResults): JobService {
+/** @param failure why the output file of a job cannot be written; such a job is shown as failed */
+export function completeJobs(
+  jobs: JobService,
+  pending: PendingResults,
+  failure: (job: string) => string | null = () => null,
+): JobService {
   const shown = (view: JobView): JobView => {
     const isEnded = view.state === 'finished' || view.state === 'stopped';
+    const reason = isEnded ? failure(view.job) : null;
+    if (reason !== null) return { ...view, state: 'failed', reason };
     return isEnded && pending(view.job) !== null ? { ...view, state: BEFORE[view.state] } : view;
   };
   const own: Pick<JobService, 'jobs' | 'job' | 'watch' | 'stop'> = {
@@ -23,15 +30,15 @@ export function completeJobs(jobs: JobService, pending: PendingResults): JobServ
       for await (const view of jobs.watch(job, signal)) {
         const now = shown(view);
         yield now;
-        if (now === view) continue;
+        if (now === view || now.state === 'failed') continue;
         await pending(view.job);
-        yield view;
+        yield shown(view);
       }
     },
     async stop(job, mode) {
       const view = await jobs.stop(job, mode);
       await pending(view.job);
-      return view;
+      return shown(view);
     },
   };
   return new Proxy(jobs, {

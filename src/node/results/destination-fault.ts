@@ -11,3 +11,10 @@ export function destinationFault(path: string, error: unknown, reason = reasonOf
     return fault('DESTINATION_FOLDER_MISSING', { destination: path, folder }, error);
   return fault('DESTINATION_UNWRITABLE', { destination: path, reason }, error);
 }
+
+/** What a failed write to `path` is called. */
+export function writeFault(path: string, error: unknown): Error {
+  if ((error as NodeJS.ErrnoException).code === 'ENOSPC')
+    return fault('DISK_FULL', { path }, error);
+  return fault('DISK_FAILED', { doing: 'writing', path, reason: reasonOf(error) }, error);
+}

@@ -1,32 +1,41 @@
 /**
- * Writes a job's output to a local path, following the HyDFS file that its last stage appends to.
+ * Writes a job's output to a local path, following the output log that its last stage appends to.
  *
  * Invariants
- *   X1  Behind what was there before the job (`earlier-results.ts`), the local file is always a prefix of
- *       the HyDFS file: bytes are only added at its end. So its length is the position, and there is no
- *       other one to lose.
- *   X2  An existing local file is compared before anything is added; what differs from the HyDFS file
- *       (a torn write after a power cut, results that are replaced) is cut off, once the job has something
- *       to put in its place or has ended.
+ *   X1  After what was there before the job (`earlier-results.ts`), the local file is derived from the
+ *       log alone (`result-encoder.ts`). No position is stored, so none can be lost.
+ *   X2  An existing local file is compared before anything is added. What differs (a torn write after
+ *       a power cut, results that are replaced) is cut off, once the job has output or has ended.
  *   X3  The marker is made after the last byte is synced, and the file's name before any byte: from
  *       then on the local file is the user's, and a power cut leaves no marker without its file.
+ *   X4  When a result adds a CSV column, the job's rows are rewritten in place, and a crash in the
+ *       middle is repaired by X2. Rows of earlier runs are widened first (`earlier-csv.ts`).
  */
+import { createReadStream } from 'node:fs';
 import { type FileHandle, open, realpath } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import {
   claimDestination,
+  currentEarlier,
   destinationFileName,
   type EarlierResults,
-  headerBehind,
-  readEarlier,
+  keptLength,
+  type OutputWarning,
+  outputLog,
+  type ResultEncoder,
+  resultEncoder,
+  WholeLines,
+  wholeLines,
+  widenRows,
 } from '../../connectors/index.ts';
-import { failpoint, fault, reasonOf } from '../../core/index.ts';
+import { failpoint, fault } from '../../core/index.ts';
 import { lengthOf, type WritableFiles } from '../../hydfs/index.ts';
 import { exportedFileName, type JobPlan } from '../../job/index.ts';
 import { type Disk, nodeDisk } from '../../storage/index.ts';
-import { destinationFault } from './destination-fault.ts';
+import { destinationFault, writeFault } from './destination-fault.ts';
 import { noteLeft } from './left-results.ts';
 import { OutputReader } from './output-reader.ts';
+import { replaceFile } from './replace-file.ts';
 
 /** Puts the results of a job where they are wanted, while it runs and at its end. */
 export interface ResultWriter {
@@ -37,6 +46,8 @@ export interface ResultWriter {
    * @param complete the job has ended: nothing will be added
    */
   finish(complete: boolean): Promise<void>;
+  /** Warnings about the output written so far. */
+  warnings(): readonly OutputWarning[];
   /** Lets go of the destination as it is; a second time does nothing. */
   close(): Promise<void>;
 }
@@ -59,40 +70,47 @@ export function outputLength(fs: WritableFiles, plan: JobPlan): Promise<number |
   return lengthOf(fs, destinationFileName(plan));
 }
 
-interface Found {
+interface ExporterOptions {
+  readonly fs: WritableFiles;
+  readonly plan: JobPlan;
+  readonly path: string;
+  readonly disk: Pick<Disk, 'syncDir'>;
   readonly handle: FileHandle;
   readonly earlier: EarlierResults;
-  /** Of a table, in front of the output. */
-  readonly header: Uint8Array;
-  /** Where the output begins. */
-  readonly base: number;
-  /** Bytes of the output that are there. */
-  readonly length: number;
+  /** Length of the output log when the file was opened. */
+  readonly logged: number;
 }
 
-/** Follows a job's output into a local file until it is told that the job has ended. */
+/** Follows a job's output into a local file until the job has ended. */
 export class Exporter implements ResultWriter {
-  readonly #fs: WritableFiles;
-  readonly #plan: JobPlan;
-  readonly #path: string;
-  readonly #found: Found;
+  readonly #options: ExporterOptions;
+  readonly #encoder: ResultEncoder;
   readonly #reader: OutputReader;
-  /** The file has nothing that is to be cut off. */
-  #isClean = false;
+  readonly #lines = new WholeLines();
+  #handle: FileHandle;
+  #earlier: EarlierResults;
+  /** Columns that the file has. */
+  #width: number;
+  /** Bytes of the output log that the file covers. */
+  #logged: number;
+  /** Where the next row goes; null until the file has been reconciled (X2). */
+  #end: number | null = null;
 
-  private constructor(fs: WritableFiles, plan: JobPlan, path: string, found: Found) {
-    this.#fs = fs;
-    this.#plan = plan;
-    this.#path = path;
-    this.#found = found;
-    const name = destinationFileName(plan);
-    const take = (bytes: Uint8Array): Promise<void> => this.#write(bytes);
-    this.#reader = new OutputReader({ fs, name, from: found.length, take });
+  private constructor(options: ExporterOptions) {
+    const { fs, plan, handle, earlier, logged } = options;
+    this.#options = options;
+    this.#handle = handle;
+    this.#earlier = earlier;
+    this.#logged = logged;
+    this.#encoder = resultEncoder(plan.spec.sink, earlier);
+    this.#width = this.#encoder.width;
+    const take = (bytes: Uint8Array): Promise<void> => this.#take(bytes);
+    this.#reader = new OutputReader({ fs, name: destinationFileName(plan), from: logged, take });
   }
 
   /**
-   * Opens the local file at `path`, making it if needed, and keeping what it rightly has (X2).
-   * @param disk syncs the folder in which the file was made (X3)
+   * Opens the local file at `path`, creating it if needed, and brings it up to date (X2).
+   * @param disk syncs the folder in which the file was created (X3)
    * @throws DESTINATION_UNWRITABLE, DESTINATION_CUT
    */
   static async open(
@@ -101,27 +119,21 @@ export class Exporter implements ResultWriter {
     path: string,
     disk: Pick<Disk, 'syncDir'> = nodeDisk,
   ): Promise<Exporter> {
-    const earlier = await readEarlier(fs, plan.id);
+    const earlier = await currentEarlier(fs, plan);
+    const logged = (await outputLength(fs, plan)) ?? 0;
     await makeFile(path, disk).catch((error: unknown) => {
       throw destinationFault(path, error);
     });
     const handle = await open(path, 'r+');
+    const exporter = new Exporter({ fs, plan, path, disk, handle, earlier, logged });
     try {
-      const header = headerBehind(plan.spec.sink, earlier);
-      const base = (await baseOf(earlier, path, handle)) + header.length;
-      const length = await commonLength(fs, plan, handle, base);
-      const exporter = new Exporter(fs, plan, path, { handle, earlier, header, base, length });
-      if (((await outputLength(fs, plan)) ?? 0) > 0) await exporter.#clean();
+      await checkKept(earlier, path, handle);
+      if (logged > 0) await exporter.#reconcile();
       return exporter;
     } catch (error) {
-      await handle.close();
+      await exporter.close();
       throw error;
     }
-  }
-
-  /** Bytes of the output that are in the file. */
-  get length(): number {
-    return this.#reader.at;
   }
 
   start(broken: (error: unknown) => void): void {
@@ -131,55 +143,122 @@ export class Exporter implements ResultWriter {
   async finish(complete: boolean): Promise<void> {
     try {
       await this.#reader.drain();
-      if (complete) await this.#clean();
-      await this.#found.handle.sync();
+      if (complete && this.#end === null) await this.#reconcile();
+      await this.#handle.sync();
     } finally {
       await this.close();
     }
-    if (complete) await markExported(this.#fs, this.#plan); // X3
+    if (complete) await markExported(this.#options.fs, this.#options.plan); // X3
+  }
+
+  warnings(): readonly OutputWarning[] {
+    return this.#end === null ? [] : this.#encoder.warnings();
   }
 
   async close(): Promise<void> {
     await this.#reader.close();
-    await this.#found.handle.close();
+    await this.#handle.close();
   }
 
-  /** X2. */
-  async #clean(): Promise<void> {
-    if (this.#isClean) return;
-    const { handle, earlier, header, base, length } = this.#found;
-    if (earlier.kind === 'replace') await claimDestination(this.#fs, this.#plan.id);
-    if (earlier.kind === 'append' && !earlier.endsLine)
-      await this.#put(Buffer.from('\n'), base - 1);
-    await this.#put(header, base - header.length);
-    await handle.truncate(base + length);
-    this.#isClean = true;
-  }
-
-  async #write(bytes: Uint8Array): Promise<void> {
+  async #take(bytes: Uint8Array): Promise<void> {
     failpoint('export.before-write');
-    await this.#clean();
-    await this.#put(bytes, this.#found.base + this.#reader.at);
+    const lines = this.#lines.push(bytes);
+    if (lines.length === 0) return;
+    this.#logged += lines.length;
+    if (this.#end === null) return this.#reconcile();
+    const rows = this.#encoder.encode(lines);
+    if (this.#encoder.width > this.#width) return this.#reconcile(); // X4
+    await this.#put(rows, this.#end);
+    this.#end += rows.length;
+  }
+
+  /** Makes the file match the log, writing only from the first difference on (X2, X4). */
+  async #reconcile(): Promise<void> {
+    const { fs, plan } = this.#options;
+    // The whole log is scanned, so that many late fields cost one rewrite.
+    await this.#encoder.scan(() => outputLog(fs, plan));
+    await this.#prepareEarlier();
+    let at = keptLength(this.#earlier);
+    let isSame = true;
+    for await (const chunk of this.#content()) {
+      const same: number = isSame ? await this.#commonLength(chunk, at) : 0;
+      if (isSame && same < chunk.length) await this.#handle.truncate(at + same);
+      isSame &&= same === chunk.length;
+      await this.#put(chunk.subarray(same), at + same);
+      at += chunk.length;
+      if (this.#end !== null) failpoint('export.rewriting');
+    }
+    await this.#handle.truncate(at);
+    this.#end = at;
+    this.#width = this.#encoder.width;
+  }
+
+  async *#content(): AsyncGenerator<Uint8Array> {
+    const { fs, plan } = this.#options;
+    if (keptLength(this.#earlier) === 0) yield this.#encoder.header();
+    if (this.#logged === 0) return;
+    const log = outputLog(fs, plan, { from: 0, to: this.#logged });
+    for await (const lines of wholeLines(log)) yield this.#encoder.encode(lines);
+  }
+
+  async #prepareEarlier(): Promise<void> {
+    const { fs, plan } = this.#options;
+    const earlier = this.#earlier;
+    if (earlier.kind === 'replace' && this.#end === null) await claimDestination(fs, plan.id);
+    if (earlier.kind !== 'append' || earlier.length === 0) return;
+    if (this.#encoder.width > this.#width) await this.#widenEarlier(earlier.length);
+    else if (!earlier.endsLine) await this.#put(Buffer.from('\n'), earlier.length);
+  }
+
+  /** The earlier rows exist nowhere else, so they are never rewritten in place (X4). */
+  async #widenEarlier(length: number): Promise<void> {
+    const { plan, disk } = this.#options;
+    const encoder = this.#encoder;
+    checkRelated(plan, encoder, this.#width);
+    const path = await realpath(this.#options.path);
+    const rows = createReadStream(path, { end: length - 1 });
+    const content = widenRows(rows, encoder.header(), encoder.width - this.#width);
+    const beforeRename = (): void => failpoint('export.before-widen');
+    await replaceFile({ path, job: plan.id, content, disk, beforeRename });
+    await this.#handle.close();
+    this.#handle = await open(path, 'r+');
+    const { size } = await this.#handle.stat();
+    this.#earlier = { kind: 'append', length: size, endsLine: true };
+  }
+
+  /** How many bytes of `expected` the file has at `place`. */
+  async #commonLength(expected: Uint8Array, place: number): Promise<number> {
+    const buffer = Buffer.alloc(expected.length);
+    const { bytesRead } = await this.#handle.read(buffer, 0, buffer.length, place);
+    if (bytesRead === expected.length && buffer.equals(expected)) return bytesRead;
+    let same = 0;
+    while (same < bytesRead && buffer[same] === expected[same]) same++;
+    return same;
   }
 
   async #put(bytes: Uint8Array, place: number): Promise<void> {
+    const { path } = this.#options;
     for (let at = 0; at < bytes.length; ) {
-      const { bytesWritten } = await this.#found.handle
+      const { bytesWritten } = await this.#handle
         .write(bytes, at, bytes.length - at, place + at)
         .catch((error: unknown) => {
-          throw writeFault(this.#path, error);
+          throw writeFault(path, error);
         });
-      if (bytesWritten === 0) throw fault('DISK_FULL', { path: this.#path });
+      if (bytesWritten === 0) throw fault('DISK_FULL', { path });
       at += bytesWritten;
     }
   }
 }
 
-/** What a failed write to `path` is called. */
-export function writeFault(path: string, error: unknown): Error {
-  if ((error as NodeJS.ErrnoException).code === 'ENOSPC')
-    return fault('DISK_FULL', { path }, error);
-  return fault('DISK_FAILED', { doing: 'writing', path, reason: reasonOf(error) }, error);
+/**
+ * Refuses to add columns to a file that has none of the results' fields: it holds something else.
+ * @throws DESTINATION_COLUMNS
+ */
+function checkRelated({ spec }: JobPlan, { columns, fields }: ResultEncoder, width: number): void {
+  const found = columns.slice(0, width);
+  if (found.some((name) => fields.includes(name))) return;
+  const names = { found: found.join(','), columns: fields.join(',') };
+  throw fault('DESTINATION_COLUMNS', { destination: spec.sink.file, ...names });
 }
 
 /** Makes the file at `path` unless it is there, with a name that a power cut does not take away. */
@@ -189,38 +268,11 @@ async function makeFile(path: string, disk: Pick<Disk, 'syncDir'>): Promise<void
   await disk.syncDir(dirname(await realpath(path))); // `path` may be a link into another folder
 }
 
-/** Where the output begins, behind earlier results that stay. */
-async function baseOf(earlier: EarlierResults, path: string, handle: FileHandle): Promise<number> {
-  if (earlier.kind !== 'append') return 0;
+/** @throws DESTINATION_CUT */
+async function checkKept(earlier: EarlierResults, path: string, handle: FileHandle): Promise<void> {
+  if (earlier.kind !== 'append') return;
   const { size } = await handle.stat();
   if (size < earlier.length) {
     throw fault('DESTINATION_CUT', { destination: path, before: earlier.length, now: size });
   }
-  return earlier.length + (earlier.endsLine ? 0 : 1);
-}
-
-/** How much of the local file, from `base` on, is the beginning of the HyDFS file. */
-async function commonLength(
-  fs: WritableFiles,
-  plan: JobPlan,
-  handle: FileHandle,
-  base: number,
-): Promise<number> {
-  const { size } = await handle.stat();
-  const total = Math.min(size - base, (await outputLength(fs, plan)) ?? 0);
-  if (total <= 0) return 0;
-  let at = 0;
-  for await (const expected of fs.read(destinationFileName(plan), { from: 0, to: total })) {
-    const found = Buffer.alloc(expected.length);
-    await handle.read(found, 0, found.length, base + at);
-    if (!found.equals(expected)) return at + firstDifference(found, expected);
-    at += expected.length;
-  }
-  return at;
-}
-
-function firstDifference(a: Uint8Array, b: Uint8Array): number {
-  let i = 0;
-  while (i < a.length && a[i] === b[i]) i++;
-  return i;
 }

@@ -1,10 +1,11 @@
 /** Which way the results of a job get to where they are wanted. */
 
-import { locate } from '../../connectors/index.ts';
+import { locate, type OutputWarning } from '../../connectors/index.ts';
 import type { Clock } from '../../core/index.ts';
 import type { WritableFiles } from '../../hydfs/index.ts';
 import type { JobPlan } from '../../job/index.ts';
 import { Exporter, type ResultWriter } from './export.ts';
+import { readOutputWarnings } from './output-warnings.ts';
 import { publishedName, publishResults } from './publish.ts';
 import { TableExport } from './table-export.ts';
 
@@ -20,11 +21,15 @@ export async function openResults(
   const { sink } = plan.spec;
   const location = locate(plan.spec, sink.file);
   if (publishedName(plan) !== null) {
+    let warnings: readonly OutputWarning[] = [];
     return {
       start: () => undefined,
       finish: async (complete) => {
-        if (complete) await publishResults(fs, plan, 1);
+        if (!complete) return;
+        await publishResults(fs, plan, 1);
+        warnings = await readOutputWarnings(fs, plan.id);
       },
+      warnings: () => warnings,
       close: async () => undefined,
     };
   }

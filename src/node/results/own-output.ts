@@ -1,9 +1,8 @@
 /** Whether anything but the job has written to its destination. */
 import { open, stat } from 'node:fs/promises';
-import { locate, readEarlier } from '../../connectors/index.ts';
+import { currentEarlier, keptLength, locate, resultsOf } from '../../connectors/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
 import type { JobPlan } from '../../job/index.ts';
-import { resultsOf } from './results-of.ts';
 
 /**
  * True when the local destination of `plan` has what the job has written, behind what stays of earlier runs,
@@ -17,10 +16,9 @@ export async function hasOnlyOwnOutput(fs: FileSystem, plan: JobPlan): Promise<b
   if (found === null || found.size === 0) return true;
   const handle = await open(destination.path, 'r');
   try {
-    const earlier = await readEarlier(fs, plan.id);
+    const earlier = await currentEarlier(fs, plan);
     const isTable = plan.spec.sink.keep === 'last';
-    let at =
-      earlier.kind === 'append' && !isTable ? earlier.length + (earlier.endsLine ? 0 : 1) : 0;
+    let at = isTable ? 0 : keptLength(earlier);
     for await (const expected of resultsOf(fs, plan, earlier)) {
       const here = Buffer.alloc(expected.length);
       await handle.read(here, 0, here.length, at);

@@ -13,14 +13,20 @@
 import {
   destinationFileName,
   type EarlierResults,
+  keptLength,
   locate,
+  outputLog,
+  type ResultEncoder,
   readEarlier,
+  resultEncoder,
+  resultsOf,
+  tableOf,
 } from '../../connectors/index.ts';
-import { failpoint, isFault } from '../../core/index.ts';
+import { failpoint, fault, isFault } from '../../core/index.ts';
 import { type FileWriter, lengthOf, type WritableFiles } from '../../hydfs/index.ts';
 import { type JobPlan, retriesFileName } from '../../job/index.ts';
 import { isExported, markExported } from './export.ts';
-import { resultsOf } from './results-of.ts';
+import { storeOutputWarnings } from './output-warnings.ts';
 
 /** So much becomes visible at once: most tables do as a whole. */
 const APPEND_BYTES = 4 * 1024 * 1024;
@@ -35,7 +41,7 @@ export function publishedName(plan: JobPlan): string | null {
 /**
  * Completes the HyDFS file of a job that has ended; does nothing when that was done.
  * @param epoch of whoever does it: a later one ends the work of those before
- * @throws FENCED
+ * @throws FENCED, RESULT_FIELD_NOT_IN_FILE, RESULT_COLUMNS_TOO_MANY
  */
 export async function publishResults(
   fs: WritableFiles,
@@ -45,12 +51,35 @@ export async function publishResults(
   const name = publishedName(plan);
   if (name === null || (await isExported(fs, plan))) return;
   const earlier = await readEarlier(fs, plan.id);
-  const isAppended = earlier.kind === 'append' && plan.spec.sink.keep === 'all';
+  const { sink } = plan.spec;
+  // A retry of dead letters may still change a CSV header, so an empty file is replaced.
+  const follows = sink.header === undefined ? earlier.kind === 'append' : keptLength(earlier) > 0;
+  const isAppended = follows && sink.keep === 'all';
+  const encoder = resultEncoder(sink);
+  await checkColumns(fs, plan, encoder);
   const writer = isAppended
     ? await fs.openWriter(name, writerOf(plan), epoch, { create: true })
     : await openOwn(fs, name, plan, epoch);
-  await writeResults(fs, plan, writer, isAppended ? earlier : null);
+  const kept: EarlierResults = isAppended ? earlier : { kind: 'none' };
+  await writeResults(writer, resultsOf(fs, plan, kept, encoder), kept);
+  await storeOutputWarnings(fs, plan.id, encoder.warnings());
   await markExported(fs, plan);
+}
+
+/** Fails before the file is touched. @throws RESULT_FIELD_NOT_IN_FILE, RESULT_COLUMNS_TOO_MANY */
+async function checkColumns(
+  fs: WritableFiles,
+  plan: JobPlan,
+  encoder: ResultEncoder,
+): Promise<void> {
+  const { header, keep, file } = plan.spec.sink;
+  if (header === undefined) return;
+  const table = keep === 'last' ? await tableOf(fs, plan) : null;
+  await encoder.scan(() => table?.pieces() ?? outputLog(fs, plan));
+  const field = encoder.columns.at(header.columns.length);
+  if (header.newFields !== 'fail' || field === undefined) return;
+  const columns = header.columns.join(',');
+  throw fault('RESULT_FIELD_NOT_IN_FILE', { destination: file, field, columns });
 }
 
 function writerOf({ id }: JobPlan): string {
@@ -82,10 +111,9 @@ async function openOwn(
 
 /** U2. */
 async function writeResults(
-  fs: WritableFiles,
-  plan: JobPlan,
   writer: FileWriter,
-  earlier: EarlierResults | null,
+  results: AsyncIterable<Uint8Array>,
+  earlier: EarlierResults,
 ): Promise<void> {
   let { seq } = writer.position;
   const done = Number(Buffer.from(writer.position.meta).toString() || '0');
@@ -99,8 +127,8 @@ async function writeResults(
     parts = [];
     bytes = 0;
   };
-  if (seq === 0 && earlier?.kind === 'append' && !earlier.endsLine) parts.push(Buffer.from('\n'));
-  for await (const piece of resultsOf(fs, plan, earlier ?? { kind: 'none' })) {
+  if (seq === 0 && earlier.kind === 'append' && !earlier.endsLine) parts.push(Buffer.from('\n'));
+  for await (const piece of results) {
     const fresh = piece.subarray(Math.max(0, done - at));
     at += piece.length;
     if (fresh.length === 0) continue;

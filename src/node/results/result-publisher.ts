@@ -3,7 +3,7 @@
  * next goes on with what is not complete.
  */
 import type { ControlLog } from '../../control/index.ts';
-import { type Clock, fault, type Logger, reasonOf, sleep } from '../../core/index.ts';
+import { type Clock, fault, isFault, type Logger, reasonOf, sleep } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
 import type { JobPlan } from '../../job/index.ts';
 import { readablePlan } from '../jobs/job-disk.ts';
@@ -27,6 +27,8 @@ export class ResultPublisher {
   readonly #seen = new Set<string>();
   /** Those whose file is not complete. */
   readonly #pending = new Map<string, Promise<void>>();
+  /** Those whose results do not fit their file, and why. */
+  readonly #failures = new Map<string, string>();
 
   constructor(options: ResultPublisherOptions) {
     this.#options = options;
@@ -43,6 +45,11 @@ export class ResultPublisher {
     return this.#pending.get(job) ?? null;
   }
 
+  /** Why the file of a job cannot be written; null if it can. */
+  failure(job: string): string | null {
+    return this.#failures.get(job) ?? null;
+  }
+
   close(): void {
     this.#over.abort();
     this.#unsubscribe();
@@ -54,6 +61,7 @@ export class ResultPublisher {
       if (!hasEnded) this.#seen.delete(record.job); // one that takes dead letters in again ends again
       if (!hasEnded || this.#seen.has(record.job)) continue;
       this.#seen.add(record.job);
+      this.#failures.delete(record.job);
       const plan = readablePlan(record);
       if (plan === null || publishedName(plan) === null) continue;
       const published = this.#publish(plan).finally(() => this.#pending.delete(record.job));
@@ -67,12 +75,19 @@ export class ResultPublisher {
     const { control, fs, clock, log } = this.#options;
     while (control.state.jobs.has(plan.id)) {
       if (this.#over.signal.aborted) {
-        throw fault('CONTROL_UNAVAILABLE', { reason: 'another node leads' });
+        throw fault('CONTROL_UNAVAILABLE', { reason: 'another node has become the leader' });
       }
       try {
         return await publishResults(fs, plan, this.#term);
       } catch (error) {
-        log.warn('the results of a job are not complete yet', {
+        if (
+          isFault(error, 'RESULT_FIELD_NOT_IN_FILE') ||
+          isFault(error, 'RESULT_COLUMNS_TOO_MANY')
+        ) {
+          this.#failures.set(plan.id, error.message);
+          return;
+        }
+        log.warn('cannot write the output file of a job yet; retrying', {
           job: plan.id,
           reason: reasonOf(error),
         });

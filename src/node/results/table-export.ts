@@ -10,30 +10,30 @@
  *   L4  Writing takes at most a tenth of the time, however large the table is. The last table is written
  *       when the job ends, and only then the marker.
  */
-import { type FileHandle, open, realpath, rename, rm, stat } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
+import { realpath } from 'node:fs/promises';
 import {
   claimDestination,
   destinationFileName,
   earlierTable,
-  locate,
-  piecesBelowHeader,
+  encodeAll,
+  type OutputWarning,
   readEarlier,
+  resultEncoder,
 } from '../../connectors/index.ts';
-import { type Clock, failpoint, isFault, type Timer } from '../../core/index.ts';
+import { type Clock, failpoint, type Timer } from '../../core/index.ts';
 import type { WritableFiles } from '../../hydfs/index.ts';
 import type { JobPlan } from '../../job/index.ts';
 import type { LatestLines } from '../../kernels/index.ts';
 import { type Disk, nodeDisk } from '../../storage/index.ts';
 import { destinationFault } from './destination-fault.ts';
-import { markExported, type ResultWriter, writeFault } from './export.ts';
+import { markExported, type ResultWriter } from './export.ts';
 import { OutputReader } from './output-reader.ts';
+import { replaceFile } from './replace-file.ts';
 
 /** Between two tables, at least. */
 const RENEW_MS = 3000;
 /** How many times as long as it takes to write a table nothing is written (L4). */
 const REST = 9;
-const MODE_BITS = 0o7777;
 
 export interface TableExportOptions {
   readonly fs: WritableFiles;
@@ -53,6 +53,7 @@ export class TableExport implements ResultWriter {
   #timer: Timer | null = null;
   #writing: Promise<void> = Promise.resolve();
   #tookMs = 0;
+  #warnings: readonly OutputWarning[] = [];
   /** There are lines that the file does not have. */
   #isDue = false;
 
@@ -94,6 +95,10 @@ export class TableExport implements ResultWriter {
     if (complete) await markExported(fs, plan);
   }
 
+  warnings(): readonly OutputWarning[] {
+    return this.#warnings;
+  }
+
   async close(): Promise<void> {
     this.#timer?.cancel();
     await this.#reader.close();
@@ -118,69 +123,14 @@ export class TableExport implements ResultWriter {
     const { clock, fs, plan, disk = nodeDisk } = this.#options;
     const startedAt = clock.now();
     this.#isDue = false;
-    const beside = besideName(this.#path, plan.id);
-    try {
-      const handle = await open(beside, 'w');
-      try {
-        await likeBefore(handle, this.#path);
-        const { sink } = plan.spec;
-        for (const piece of piecesBelowHeader(sink, this.#lines)) await writeAll(handle, piece);
-        await handle.sync();
-      } finally {
-        await handle.close();
-      }
+    const encoder = resultEncoder(plan.spec.sink);
+    const content = encodeAll(encoder, () => this.#lines.pieces());
+    const beforeRename = async (): Promise<void> => {
       failpoint('table.before-rename');
       if ((await readEarlier(fs, plan.id)).kind === 'replace') await claimDestination(fs, plan.id);
-      await rename(beside, this.#path);
-      await disk.syncDir(dirname(this.#path));
-    } catch (error) {
-      await rm(beside, { force: true });
-      throw isFault(error) ? error : unwritable(this.#path, error);
-    }
+    };
+    await replaceFile({ path: this.#path, job: plan.id, content, disk, beforeRename });
+    this.#warnings = encoder.warnings();
     this.#tookMs = clock.now() - startedAt;
-  }
-}
-
-/** Where a table is written before it takes its place: one file per job, so a kill leaves one at most. */
-function besideName(path: string, job: string): string {
-  return join(dirname(path), `.rainstorm-${job}`);
-}
-
-/** Removes what a kill has left beside the table of a job that is given up. */
-export async function removeHalfTable({ id, spec }: JobPlan): Promise<void> {
-  const location = locate(spec, spec.sink.file);
-  if (location.kind !== 'local' || spec.sink.keep !== 'last') return;
-  const path = await realpath(location.path).catch(() => location.path); // it may not be there yet
-  await rm(besideName(path, id), { force: true });
-}
-
-/** L3. */
-async function likeBefore(handle: FileHandle, path: string): Promise<void> {
-  const before = await stat(path).catch((error: NodeJS.ErrnoException) => {
-    if (error.code === 'ENOENT') return null;
-    throw error;
-  });
-  if (before === null) return;
-  const { uid, gid } = await handle.stat();
-  if (before.uid !== uid || before.gid !== gid) {
-    await handle.chown(before.uid, before.gid).catch((error: NodeJS.ErrnoException) => {
-      if (error.code !== 'EPERM') throw error;
-    });
-  }
-  await handle.chmod(before.mode & MODE_BITS);
-}
-
-/** A folder may refuse what a file in it allows. */
-function unwritable(path: string, error: unknown): Error {
-  const { code } = error as NodeJS.ErrnoException;
-  if (code === 'ENOSPC' || code === 'EIO') return writeFault(path, error);
-  return destinationFault(path, error);
-}
-
-async function writeAll(handle: FileHandle, bytes: Uint8Array): Promise<void> {
-  for (let at = 0; at < bytes.length; ) {
-    const { bytesWritten } = await handle.write(bytes, at);
-    if (bytesWritten === 0) throw Object.assign(new Error('a short write'), { code: 'ENOSPC' });
-    at += bytesWritten;
   }
 }

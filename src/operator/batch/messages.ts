@@ -33,8 +33,6 @@ const stream = z.object({
       remembers: text.optional(),
     }),
   ),
-  /** those of the results; null among them: all of the table that is read; null instead: nobody knows */
-  columns: z.array(text.nullable()).nullable().default(null),
 });
 
 const failure = z.object({

@@ -30,6 +30,7 @@ export type OutputShape =
       readonly kind: 'lines';
       readonly format: SinkFormat;
       readonly columns: readonly string[];
+      readonly objectsOnly?: boolean;
       readonly keyed: boolean;
       readonly keyBy: readonly FieldRef[];
     };

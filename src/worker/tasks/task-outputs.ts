@@ -312,8 +312,10 @@ function makeOutputs(
 
 function outputShape({ plan }: TaskContext, slots: OutputSlots | null): OutputShape {
   if (slots !== null) return { kind: 'partition', routes: slots.routes };
-  const { format, columns, keep, keyBy } = plan.spec.sink;
-  return { kind: 'lines', format, columns, keyed: keep === 'last', keyBy };
+  const { format, columns, header, keep, keyBy } = plan.spec.sink;
+  const lines = { kind: 'lines', keyed: keep === 'last', keyBy } as const;
+  if (header === undefined) return { ...lines, format, columns };
+  return { ...lines, format: 'value', columns: [], objectsOnly: true };
 }
 
 function outputSlots(

@@ -36,6 +36,7 @@ export interface JobText {
 /** A run under way. */
 export interface Running {
   readonly ended: Promise<Ended>;
+  stdout(): string;
   stderr(): string;
   /** Ctrl-C. */
   interrupt(): void;
@@ -137,6 +138,7 @@ export class Place {
     const ended = runCommandLine(words, io, '0.0.0').then((code) => ({ code, ...texts }));
     return {
       ended,
+      stdout: () => texts.stdout,
       stderr: () => texts.stderr,
       interrupt: () => {
         for (const stop of interrupts) stop('SIGINT');

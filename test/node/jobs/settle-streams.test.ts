@@ -1,7 +1,6 @@
 /** What a Python file and a job file say about the same source. */
 import test from 'ava';
 import { type JobSpec, parseJobFile } from '../../../src/job/index.ts';
-import { sinkOf } from '../../../src/node/jobs/resolve-sink.ts';
 import { readAs } from '../../../src/node/jobs/settle-streams.ts';
 
 function written(settings: string, sink = ''): JobSpec {
@@ -29,32 +28,4 @@ test('a table that only the Python file calls one has the texts of Python alone'
     decimal: '.',
   });
   t.is(readAs(written('').sources[0], { ...rows, decimal: ['a'] }).decimal.toString(), 'a');
-});
-
-test('a table has the columns that the functions give, or those that the sink names', (t) => {
-  const paid = { name: 'paid', kind: 'filter' as const, names: [], columns: [] };
-  const columnsOf = (sink: string, columns: (string | null)[] | null, read: string[] | null) =>
-    sinkOf(written('', sink), { steps: [paid], columns }, read).columns;
-  t.deepEqual(columnsOf(', format: csv', ['k', 'sums'], null), ['k', 'sums']);
-  t.deepEqual(columnsOf(', format: csv', [null, 'tax'], ['k', 'tax', 'n']), ['k', 'tax', 'n']);
-  t.deepEqual(columnsOf(', format: csv, columns: [b, a]', null, ['k']), ['b', 'a']);
-  t.deepEqual(columnsOf(', format: value', ['k'], ['k']), [], 'lines of JSON');
-  t.throws(() => columnsOf(', format: csv, columns: [k, summs]', ['k', 'sums'], null), {
-    code: 'COLUMN_UNKNOWN',
-    message: /no column 'summs'; name some of k, sums; did you mean 'sums'\?$/,
-  });
-  t.throws(() => columnsOf(', columns: [a]', ['a'], null), { code: 'COLUMNS_WITHOUT_RECORDS' });
-});
-
-test('a sink whose columns the results of a Python file do not have is refused', (t) => {
-  const steps = [{ name: 'paid', kind: 'filter' as const, names: [], columns: [] }];
-  for (const columns of [null, [null]]) {
-    for (const format of ['csv', 'tsv']) {
-      t.throws(() => sinkOf(written('', `, format: ${format}`), { steps, columns }, null), {
-        code: 'RESULTS_WITHOUT_COLUMNS',
-        message: /`format: .sv`.* what a returns.*`columns:`.*`format: value`/,
-      });
-    }
-  }
-  t.is(sinkOf(written('', ', format: json'), { steps, columns: null }, null).format, 'json');
 });

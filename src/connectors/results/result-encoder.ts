@@ -1,0 +1,173 @@
+/**
+ * Turns the lines of a job's output log into the bytes of its output file.
+ *
+ * For most sinks they are the same. A CSV sink behind a Python stream (`sink.header`) logs JSON
+ * objects instead, and its header and rows are derived here. So tasks need not agree on columns,
+ * a cell may have line breaks, and every process derives the same file after any crash.
+ */
+import { type SinkSpec, suggest } from '../../job/index.ts';
+import { ByteSink, CsvRows, TextCells } from '../../kernels/index.ts';
+import type { EarlierResults } from './earlier-results.ts';
+import { type Chunks, wholeLines } from './whole-lines.ts';
+
+/** Field names that a warning lists. */
+const FIELDS_SHOWN_MAX = 20;
+const SCRATCH_BYTES_KEPT = 1024 * 1024;
+
+export interface OutputWarning {
+  /** One warning is shown per topic. */
+  readonly topic: string;
+  readonly message: string;
+}
+
+export interface ResultEncoder {
+  readonly columns: readonly string[];
+  /** The fields of the results seen so far. */
+  readonly fields: readonly string[];
+  /** Grows when a result has a new field; the rows encoded before that are too short. */
+  readonly width: number;
+  /** Empty if there are no columns. */
+  header(): Uint8Array;
+  /** Adds the columns of these results. Does not read them if the columns are fixed. */
+  scan(log: () => Chunks): Promise<void>;
+  /** @param lines complete lines of the log */
+  encode(lines: Uint8Array): Uint8Array;
+  /** What the user should know about the results encoded so far. */
+  warnings(): OutputWarning[];
+}
+
+/** @param earlier results that the new ones follow; their columns come first */
+export function resultEncoder(
+  sink: SinkSpec,
+  earlier: EarlierResults = { kind: 'none' },
+): ResultEncoder {
+  if (sink.header === undefined) return new LineEncoder(sink);
+  const kept = earlier.kind === 'append' ? earlier.columns : undefined;
+  const rows = new CsvRows({
+    columns: kept ?? sink.header.columns,
+    isSelection: sink.header.newFields === 'ignore',
+    inputColumns: sink.header.inputColumns ?? [],
+    escapesFormulas: sink.spreadsheet === true,
+  });
+  return new RecordEncoder(sink, rows);
+}
+
+/** The header line of a CSV file with these columns. */
+export function csvHeader(columns: readonly string[], escapesFormulas = false): Uint8Array {
+  return new CsvRows({ columns, isSelection: true, inputColumns: [], escapesFormulas }).header();
+}
+
+/** The header, if wanted, and the rows of a complete log, which is read up to twice. */
+export async function* encodeAll(
+  encoder: ResultEncoder,
+  log: () => Chunks,
+  { header = true } = {},
+): AsyncGenerator<Uint8Array> {
+  await encoder.scan(log);
+  if (header && encoder.width > 0) yield encoder.header();
+  for await (const lines of wholeLines(log())) yield encoder.encode(lines);
+}
+
+class RecordEncoder implements ResultEncoder {
+  readonly #sink: SinkSpec;
+  readonly #rows: CsvRows;
+
+  constructor(sink: SinkSpec, rows: CsvRows) {
+    this.#sink = sink;
+    this.#rows = rows;
+  }
+
+  get columns(): readonly string[] {
+    return this.#rows.columns;
+  }
+
+  get fields(): readonly string[] {
+    return this.#rows.fields;
+  }
+
+  get width(): number {
+    return this.#rows.width;
+  }
+
+  header(): Uint8Array {
+    return this.#rows.header();
+  }
+
+  async scan(log: () => Chunks): Promise<void> {
+    if (this.#sink.header?.newFields === 'ignore') return;
+    for await (const lines of wholeLines(log())) this.#rows.scan(lines);
+  }
+
+  encode(lines: Uint8Array): Uint8Array {
+    return this.#rows.rows(lines);
+  }
+
+  warnings(): OutputWarning[] {
+    const { fields, unseenColumns, formula, width } = this.#rows;
+    const selected = unseenColumns.filter((name) => this.#sink.columns.includes(name));
+    return [
+      ...selected.map((name) => unseenColumnWarning(name, fields, this.#sink.columns)),
+      ...(width === 0 ? [NO_COLUMNS_WARNING] : []),
+      ...formulaWarnings(formula),
+    ];
+  }
+}
+
+/** Lines that the tasks have formatted. With `sink.columns`, a job of data format 2 logs CSV rows. */
+class LineEncoder implements ResultEncoder {
+  readonly columns: readonly string[];
+  readonly fields = [];
+  readonly width: number;
+  /** null: the lines are not CSV */
+  readonly #cells: TextCells | null;
+  readonly #out = new ByteSink(1024);
+
+  constructor({ columns, format, spreadsheet = false }: SinkSpec) {
+    this.columns = columns;
+    this.width = columns.length;
+    this.#cells = format === 'csv' ? new TextCells(spreadsheet) : null;
+  }
+
+  header(): Uint8Array {
+    return csvHeader(this.columns);
+  }
+
+  async scan(): Promise<void> {}
+
+  encode(lines: Uint8Array): Uint8Array {
+    if (this.#cells === null || this.#cells.formula !== null) return lines;
+    this.#out.reset(SCRATCH_BYTES_KEPT);
+    this.#cells.appendLines(this.#out, lines);
+    return this.#out.take();
+  }
+
+  warnings(): OutputWarning[] {
+    return formulaWarnings(this.#cells?.formula ?? null);
+  }
+}
+
+const NO_COLUMNS_WARNING = {
+  topic: 'no columns',
+  message:
+    'the CSV output is empty and has no header, because no result has any fields; to always get a header, list the columns with --columns (`columns:` in a job file)',
+};
+
+function unseenColumnWarning(
+  column: string,
+  fields: readonly string[],
+  selected: readonly string[],
+): OutputWarning {
+  const others = fields.filter((name) => !selected.includes(name));
+  const meant = suggest(column, others);
+  const more = fields.length > FIELDS_SHOWN_MAX ? ', ...' : '';
+  const shown = `${fields.slice(0, FIELDS_SHOWN_MAX).join(', ')}${more}`;
+  const hint = meant === null ? '' : `; did you mean '${meant}'?`;
+  const message = `the column '${column}' is empty, because no result so far has that field (their fields are: ${shown})${hint}`;
+  return { topic: `column ${column}`, message };
+}
+
+function formulaWarnings(formula: string | null): OutputWarning[] {
+  if (formula === null) return [];
+  const message = `the CSV output has cells that a spreadsheet would run as formulas, such as ${JSON.stringify(formula)}; to write them as text, use --spreadsheet (\`spreadsheet: true\` in a job file's sink)`;
+  return [{ topic: 'formulas', message }];
+}

@@ -1,0 +1,87 @@
+/** Cells of CSV output that a spreadsheet would run as formulas. */
+import { appendCsv, appendUnquoted, columnEnd, isQuoted } from './csv-field.ts';
+import { ByteSink, type Bytes, bytesOf } from './growable.ts';
+
+const TAB = 9;
+const LF = 10;
+const CR = 13;
+const APOSTROPHE = 39;
+const PLUS = 43;
+const COMMA = 44;
+const MINUS = 45;
+const EQUALS = 61;
+const AT = 64;
+const SCRATCH_BYTES_KEPT = 64 * 1024;
+/** Bytes of a formula that are kept as an example. */
+const EXAMPLE_BYTES = 40;
+/** A signed number, with any thousands and decimal separators. */
+const NUMBER = /^[+-](?:\d[\d.,]*|[.,]\d+)(?:e[+-]?\d+)?%?$/i;
+
+/** True for text that starts with `=`, `+`, `-` or `@`, unless it is a number or a lone sign. */
+export function isFormula(bytes: Buffer, at: number, end: number): boolean {
+  let i = at;
+  while (i < end && (bytes[i] === TAB || bytes[i] === CR)) i++; // spreadsheets skip these
+  if (end - i < 2) return false;
+  if (bytes[i] === EQUALS || bytes[i] === AT) return true;
+  if (bytes[i] !== PLUS && bytes[i] !== MINUS) return false;
+  return !NUMBER.test(bytes.toString('latin1', i, end));
+}
+
+/** Writes strings as cells, and either escapes formulas or notes the first one. */
+export class TextCells {
+  /** The start of the first formula that was written unescaped. */
+  formula: string | null = null;
+  readonly #escapes: boolean;
+  readonly #escaped = new ByteSink(256);
+  readonly #unquoted = new ByteSink(256);
+
+  /** @param escapes put an apostrophe before each formula, which makes it text to a spreadsheet */
+  constructor(escapes: boolean) {
+    this.#escapes = escapes;
+  }
+
+  append(to: ByteSink, from: Bytes, at: number, end: number): void {
+    if (isFormula(from.bytes, at, end)) this.#appendFormula(to, from, at, end);
+    else appendCsv(to, from, at, end);
+  }
+
+  /** Copies complete lines of CSV that have no line break in a cell, treating their formulas. */
+  appendLines(to: ByteSink, lines: Uint8Array): void {
+    const from = bytesOf(lines);
+    const { bytes } = from;
+    let copied = 0;
+    for (let at = 0, lineEnd = -1; at < bytes.length; ) {
+      if (at > lineEnd) lineEnd = bytes.indexOf(LF, at);
+      const end = columnEnd(bytes, at, lineEnd, COMMA);
+      const hasQuotes = isQuoted(bytes, at, end);
+      if (hasQuotes ? isFormula(bytes, at + 1, end - 1) : isFormula(bytes, at, end)) {
+        to.append(from, copied, at - copied);
+        copied = end;
+        if (hasQuotes) this.#appendQuotedFormula(to, bytes, at, end);
+        else this.#appendFormula(to, from, at, end);
+      }
+      at = end + 1;
+    }
+    to.append(from, copied, bytes.length - copied);
+  }
+
+  #appendQuotedFormula(to: ByteSink, bytes: Buffer, at: number, end: number): void {
+    const text = this.#unquoted;
+    text.reset(SCRATCH_BYTES_KEPT);
+    appendUnquoted(text, bytes, at, end);
+    this.#appendFormula(to, text, 0, text.length);
+  }
+
+  #appendFormula(to: ByteSink, from: Bytes, at: number, end: number): void {
+    if (!this.#escapes) {
+      this.formula ??= from.bytes.toString('utf8', at, Math.min(end, at + EXAMPLE_BYTES));
+      appendCsv(to, from, at, end);
+      return;
+    }
+    const text = this.#escaped;
+    text.reset(SCRATCH_BYTES_KEPT);
+    text.bytes[text.length++] = APOSTROPHE;
+    text.append(from, at, end - at);
+    appendCsv(to, text, 0, text.length);
+  }
+}

@@ -1,0 +1,289 @@
+/**
+ * Turns JSON objects, one per line, into the rows of a CSV file (RFC 4180, lines end with LF).
+ *
+ * 1. Strings are written as they are, numbers with the digits they have, and objects and arrays as
+ *    compact JSON. null and a missing field are empty cells.
+ * 2. A field that is not a column yet becomes the last one, unless the columns were selected. Rows
+ *    returned before that are too short: the caller compares `width` and starts over.
+ * 3. A selected column such as `geo.country` is a path if the record has no field of that name.
+ * 4. A row is never blank, because CSV readers skip blank lines: its only cell is quoted.
+ *
+ * The lines are valid JSON; the sink kernel has checked them.
+ */
+import { assert, fault } from '../core/index.ts';
+import { TextCells } from './csv-cell.ts';
+import { appendCsv } from './csv-field.ts';
+import { ByteSink, type Bytes, bytesOf } from './growable.ts';
+import { findMember, member, opensJson, skipSpace, skipString, skipValue } from './json-member.ts';
+import { appendEscaped, appendUnescaped } from './json-text.ts';
+
+/** As many as a spreadsheet has, and as a CSV source may have. */
+const COLUMNS_MAX = 16_384;
+/** Unselected fields that are remembered for suggestions. */
+const OTHER_FIELDS_MAX = 1000;
+const SCRATCH_BYTES_KEPT = 1024 * 1024;
+const TAB = 9;
+const LF = 10;
+const SPACE = 32;
+const QUOTE = 34;
+const COMMA = 44;
+const BACKSLASH = 92;
+const LETTER_N = 110;
+const CLOSE_OBJECT = 125;
+
+export interface CsvRowsOptions {
+  /** The columns that are known before the first record. */
+  readonly columns: readonly string[];
+  /** The user has selected `columns`: other fields are left out. */
+  readonly isSelection: boolean;
+  /** The columns of all input files. One of them that appears late joins the others (2). */
+  readonly inputColumns: readonly string[];
+  readonly escapesFormulas: boolean;
+}
+
+interface Column {
+  readonly name: Buffer;
+  /** The parts of a selected name with dots (3). */
+  readonly path: readonly Buffer[];
+  /** Some record has this field. */
+  isSeen: boolean;
+  /** Where its value is in the current record; -1 if there is none. */
+  at: number;
+  end: number;
+}
+
+/** A field name as it is spelled in JSON, and its column; null if it is not selected. */
+interface Field {
+  readonly spelling: Buffer;
+  readonly column: Column | null;
+}
+
+export class CsvRows {
+  readonly #options: CsvRowsOptions;
+  readonly #columns: Column[];
+  /** By the bytes of the name, as Latin-1. */
+  readonly #byName: Map<string, Column>;
+  /** The fields of the previous record, which the next one usually repeats. */
+  readonly #expected: Field[] = [];
+  readonly #otherFields = new Set<string>();
+  readonly #cells: TextCells;
+  readonly #out = new ByteSink(1024);
+  readonly #text = new ByteSink(256);
+  readonly #json = new ByteSink(256);
+  #records = 0;
+
+  constructor(options: CsvRowsOptions) {
+    this.#options = options;
+    this.#cells = new TextCells(options.escapesFormulas);
+    this.#byName = new Map();
+    this.#columns = options.columns.map((text) => {
+      const name = Buffer.from(text);
+      const parts = options.isSelection && text.includes('.') ? text.split('.') : [];
+      const path = parts.map((part) => Buffer.from(part));
+      const key = name.toString('latin1');
+      const column = this.#byName.get(key) ?? { name, path, isSeen: false, at: -1, end: -1 };
+      this.#byName.set(key, column);
+      return column;
+    });
+  }
+
+  get width(): number {
+    return this.#columns.length;
+  }
+
+  get columns(): string[] {
+    return this.#columns.map(({ name }) => name.toString());
+  }
+
+  /** The columns that no record has; none before the first record. */
+  get unseenColumns(): string[] {
+    const unseen = this.#records > 0 ? this.#columns.filter(({ isSeen }) => !isSeen) : [];
+    return unseen.map(({ name }) => name.toString());
+  }
+
+  /** The fields that records have, selected or not. */
+  get fields(): string[] {
+    const seen = this.#columns.filter(({ isSeen }) => isSeen);
+    return [...seen.map(({ name }) => name.toString()), ...this.#otherFields];
+  }
+
+  /** The start of the first cell that a spreadsheet would run. */
+  get formula(): string | null {
+    return this.#cells.formula;
+  }
+
+  /** Empty while there are no columns. */
+  header(): Uint8Array {
+    const out = this.#out;
+    out.reset(SCRATCH_BYTES_KEPT);
+    this.#columns.forEach(({ name }, place) => {
+      if (place > 0) appendByte(out, COMMA);
+      this.#cells.append(out, bytesOf(name), 0, name.length);
+    });
+    if (this.width > 0) this.#endRow(0);
+    return out.take();
+  }
+
+  /** Adds the columns of `lines` without making rows. @throws RESULT_COLUMNS_TOO_MANY */
+  scan(lines: Uint8Array): void {
+    const { bytes } = bytesOf(lines);
+    for (let at = 0; at < bytes.length; ) at = this.#readRecord(bytes, at);
+  }
+
+  /** The rows of complete lines. @throws RESULT_COLUMNS_TOO_MANY */
+  rows(lines: Uint8Array): Uint8Array {
+    const from = bytesOf(lines);
+    const out = this.#out;
+    const columns = this.#columns;
+    out.reset(SCRATCH_BYTES_KEPT);
+    for (let at = 0; at < lines.length; ) {
+      at = this.#readRecord(from.bytes, at);
+      const start = out.length;
+      for (let place = 0; place < columns.length; place++) {
+        if (place > 0) appendByte(out, COMMA);
+        const column = columns[place];
+        if (column.at >= 0) this.#appendValue(from, column.at, column.end);
+      }
+      if (columns.length > 0) this.#endRow(start);
+    }
+    return out.take();
+  }
+
+  /** Finds the value of each column in the line at `at`; returns the start of the next line. */
+  #readRecord(bytes: Buffer, at: number): number {
+    const end = bytes.indexOf(LF, at);
+    this.#records += 1;
+    for (const column of this.#columns) column.at = -1;
+    let i = skipSpace(bytes, at + 1, end);
+    for (let place = 0; bytes[i] !== CLOSE_OBJECT; place++) {
+      const { spelling, column } = this.#fieldAt(bytes, i, end, place);
+      const valueAt = skipSpace(bytes, skipSpace(bytes, i + spelling.length, end) + 1, end);
+      const valueEnd = skipValue(bytes, valueAt, end, 1);
+      assert(valueEnd >= 0, 'the results of a CSV sink are JSON objects');
+      if (column !== null) locate(column, valueAt, valueEnd);
+      i = skipSpace(bytes, valueEnd, end);
+      if (bytes[i] === COMMA) i = skipSpace(bytes, i + 1, end);
+    }
+    if (this.#options.isSelection) {
+      for (const column of this.#columns) {
+        if (column.at < 0 && column.path.length > 0) followPath(column, bytes, at, end);
+      }
+    }
+    return end + 1;
+  }
+
+  #fieldAt(bytes: Buffer, at: number, end: number, place: number): Field {
+    const known = place < this.#expected.length ? this.#expected[place] : null;
+    if (known !== null && startsWith(bytes, at, known.spelling)) return known;
+    const close = skipString(bytes, at, end);
+    assert(close >= 0, 'the results of a CSV sink are JSON objects');
+    this.#text.reset(SCRATCH_BYTES_KEPT);
+    appendUnescaped(this.#text, bytes, at + 1, close - 1);
+    const name = this.#text.bytes.toString('latin1', 0, this.#text.length);
+    const column = this.#byName.get(name) ?? this.#addField(Buffer.from(name, 'latin1'));
+    const field = { spelling: Buffer.from(bytes.subarray(at, close)), column };
+    this.#expected[place] = field;
+    return field;
+  }
+
+  #addField(name: Buffer): Column | null {
+    if (this.#options.isSelection) {
+      if (this.#otherFields.size < OTHER_FIELDS_MAX) this.#otherFields.add(name.toString());
+      return null;
+    }
+    if (this.width >= COLUMNS_MAX) throw fault('RESULT_COLUMNS_TOO_MANY', { most: COLUMNS_MAX });
+    const column = { name, path: [], isSeen: false, at: -1, end: -1 };
+    this.#columns.splice(this.#placeOf(name.toString()), 0, column);
+    this.#byName.set(name.toString('latin1'), column);
+    return column;
+  }
+
+  /** The end, or for a late input column the place after the input columns that precede it. */
+  #placeOf(name: string): number {
+    const { inputColumns, columns } = this.#options;
+    const rank = this.#records === 1 ? -1 : inputColumns.indexOf(name);
+    if (rank <= 0) return this.width;
+    const preceding = new Set(inputColumns.slice(0, rank));
+    const last = this.#columns.findLastIndex((column) => preceding.has(column.name.toString()));
+    return last < 0 ? this.width : Math.max(last + 1, columns.length);
+  }
+
+  #appendValue(from: Bytes, at: number, end: number): void {
+    const { bytes } = from;
+    const out = this.#out;
+    if (bytes[at] === QUOTE) {
+      if (!hasBackslash(bytes, at, end)) {
+        this.#cells.append(out, from, at + 1, end - 1);
+        return;
+      }
+      this.#text.reset(SCRATCH_BYTES_KEPT);
+      appendUnescaped(this.#text, bytes, at + 1, end - 1);
+      this.#cells.append(out, this.#text, 0, this.#text.length);
+    } else if (opensJson(bytes[at])) {
+      this.#compact(bytes, at, end);
+      appendCsv(out, this.#json, 0, this.#json.length);
+    } else if (bytes[at] !== LETTER_N) out.append(from, at, end - at);
+  }
+
+  /** Puts the JSON `bytes[at, end)` into `#json`, without whitespace and needless escapes. */
+  #compact(bytes: Buffer, at: number, end: number): void {
+    const [json, text] = [this.#json, this.#text];
+    json.reset(SCRATCH_BYTES_KEPT);
+    for (let i = at; i < end; ) {
+      if (bytes[i] === QUOTE) {
+        const close = skipString(bytes, i, end);
+        text.reset(SCRATCH_BYTES_KEPT);
+        appendUnescaped(text, bytes, i + 1, close - 1);
+        appendEscaped(json, text.bytes, 0, text.length);
+        i = close;
+      } else {
+        if (bytes[i] > SPACE) appendByte(json, bytes[i]);
+        i += 1;
+      }
+    }
+  }
+
+  /** Ends the row that starts at `start`, and quotes it if it is blank (4). */
+  #endRow(start: number): void {
+    const out = this.#out;
+    let i = start;
+    while (i < out.length && (out.bytes[i] === SPACE || out.bytes[i] === TAB)) i++;
+    if (i === out.length) {
+      out.reserve(2);
+      out.bytes.copyWithin(start + 1, start, out.length);
+      out.length += 2;
+      out.bytes[start] = out.bytes[out.length - 1] = QUOTE;
+    }
+    appendByte(out, LF);
+  }
+}
+
+function locate(column: Column, at: number, end: number): void {
+  column.at = at;
+  column.end = end;
+  column.isSeen = true;
+}
+
+function followPath(column: Column, bytes: Buffer, at: number, end: number): void {
+  member.at = at;
+  member.end = end;
+  for (const name of column.path) {
+    if (!findMember(bytes, member.at, member.end, { name, index: -1 }) || member.at < 0) return;
+  }
+  locate(column, member.at, member.end);
+}
+
+function appendByte(to: ByteSink, byte: number): void {
+  to.reserve(1);
+  to.bytes[to.length++] = byte;
+}
+
+function startsWith(bytes: Buffer, at: number, start: Buffer): boolean {
+  for (let i = 0; i < start.length; i++) if (bytes[at + i] !== start[i]) return false;
+  return true;
+}
+
+function hasBackslash(bytes: Buffer, at: number, end: number): boolean {
+  for (let i = at; i < end; i++) if (bytes[i] === BACKSLASH) return true;
+  return false;
+}

@@ -1,0 +1,94 @@
+/** Fits the sink of a new job to the CSV file that it appends to. */
+import { createReadStream } from 'node:fs';
+import { type Chunks, locate, readCsvHeader } from '../../connectors/index.ts';
+import { fault } from '../../core/index.ts';
+import type { FileSystem } from '../../hydfs/index.ts';
+import type { JobSpec, SinkHeader, SinkSpec } from '../../job/index.ts';
+import { csvCells, LatestLines } from '../../kernels/index.ts';
+import type { AcceptedDestination } from './accept-destination.ts';
+
+const TAB = 9;
+const NEWLINE = 10;
+/** Bytes of a file in which its header is looked for. */
+const HEADER_BYTES_MAX = 4 * 1024 * 1024;
+const HEADER_CHARS_SHOWN = 200;
+
+export interface FittedSink {
+  readonly spec: JobSpec;
+  readonly destination: AcceptedDestination;
+}
+
+/**
+ * Makes the file's header the job's first columns.
+ * @throws DESTINATION_COLUMNS if the job is known to have others, DESTINATION_UNKNOWN
+ */
+export async function fitToEarlierCsv(
+  fs: FileSystem,
+  spec: JobSpec,
+  accepted: AcceptedDestination,
+): Promise<FittedSink> {
+  const { sink } = spec;
+  const { earlier } = accepted;
+  const destination = { ...accepted, table: tableFor(sink, accepted) };
+  if (sink.header === undefined || earlier.kind !== 'append' || earlier.length === 0) {
+    return { spec, destination };
+  }
+  const start = startOf(fs, spec, Math.min(earlier.length, HEADER_BYTES_MAX));
+  const { line, columns } = await readCsvHeader(start, sink.spreadsheet);
+  const canGrow = locate(spec, sink.file).kind === 'local' || sink.keep === 'last';
+  if (columns === null || !fits(sink.header, columns)) {
+    const wanted = sink.header.columns.join(',') || 'a header that RainStorm wrote';
+    const found = line.slice(0, HEADER_CHARS_SHOWN);
+    throw fault('DESTINATION_COLUMNS', { destination: sink.file, found, columns: wanted });
+  }
+  const newFields = sink.header.newFields === 'add' && !canGrow ? 'fail' : sink.header.newFields;
+  const header = { ...sink.header, columns, newFields };
+  return { spec: { ...spec, sink: { ...sink, header } }, destination };
+}
+
+/** The file may have further columns, which earlier runs added, unless the user selected them. */
+function fits({ columns, newFields }: SinkHeader, found: readonly string[]): boolean {
+  if (newFields === 'ignore' && found.length !== columns.length) return false;
+  return columns.every((name, place) => name === found[place]);
+}
+
+function startOf(fs: FileSystem, spec: JobSpec, length: number): Chunks {
+  const location = locate(spec, spec.sink.file);
+  if (location.kind === 'pipe') return [];
+  return location.kind === 'hydfs'
+    ? fs.read(location.name, { from: 0, to: length })
+    : createReadStream(location.path, { end: length - 1 });
+}
+
+/** The `keep: last` table to continue, in the form in which `sink` logs its results. */
+function tableFor(sink: SinkSpec, { table, tableSink }: AcceptedDestination): LatestLines | null {
+  if (table === null || tableSink === undefined || table.size === 0) return table;
+  if ((tableSink.header === undefined) === (sink.header === undefined)) return table;
+  if (sink.header === undefined || tableSink.columns.length === 0) {
+    throw fault('DESTINATION_UNKNOWN', { destination: sink.file });
+  }
+  return rowsToRecords(table, tableSink.columns);
+}
+
+/** Converts a table of data format 2, which holds CSV rows, to JSON objects. */
+function rowsToRecords(table: LatestLines, columns: readonly string[]): LatestLines {
+  const names = columns.map((name) => jsonString(Buffer.from(name)));
+  const records = new LatestLines();
+  for (const piece of table.pieces({ keyed: true })) {
+    const bytes = Buffer.from(piece);
+    for (let at = 0; at < bytes.length; ) {
+      const [row, end] = [bytes.indexOf(TAB, at) + 1, bytes.indexOf(NEWLINE, at)];
+      const cells = csvCells(bytes.subarray(row, end));
+      const fields = cells.map((cell, place) => `${names[place]}:${jsonString(cell)}`);
+      const key = bytes.toString('latin1', at, row);
+      records.add(Buffer.from(`${key}{${fields.join(',')}}\n`, 'latin1'));
+      at = end + 1;
+    }
+  }
+  return records;
+}
+
+/** As Latin-1, which keeps every byte. */
+function jsonString(text: Buffer): string {
+  return JSON.stringify(text.toString('latin1'));
+}

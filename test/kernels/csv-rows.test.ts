@@ -1,0 +1,102 @@
+import test from 'ava';
+import { ByteSink, CsvRows, formatSink, TextCells } from '../../src/kernels/index.ts';
+
+type Options = Partial<ConstructorParameters<typeof CsvRows>[0]>;
+
+function convert(lines: readonly string[], options: Options = {}): { csv: string; rows: CsvRows } {
+  const defaults = { columns: [], isSelection: false, inputColumns: [], escapesFormulas: false };
+  const rows = new CsvRows({ ...defaults, ...options });
+  const log = Buffer.from(lines.map((line) => `${line}\n`).join(''));
+  rows.scan(log);
+  return { csv: Buffer.concat([rows.header(), rows.rows(log)]).toString(), rows };
+}
+
+function cells(values: readonly unknown[], options: Options = {}): ReturnType<typeof convert> {
+  return convert(
+    values.map((a) => JSON.stringify({ a })),
+    options,
+  );
+}
+
+test('columns are the fields of all records, in order of first appearance', (t) => {
+  const lines = ['{"b": 1, "a": 2}', '{ "a" : 3 , "c":4 } ', '{}', '{"\\u0061": 5, "a": 6}'];
+  t.is(convert(lines).csv, 'b,a,c\n1,2,\n,3,4\n,,\n,6,\n');
+});
+
+test('numbers keep every digit, and nested values are compact JSON', (t) => {
+  const line =
+    '{"a": 12345678901234567890.1000, "b": [1.50, {"c": "x y\\n"}], "c": null, "d": "null", "e": -1E+400}';
+  t.is(
+    convert([line]).csv,
+    'a,b,c,d,e\n12345678901234567890.1000,"[1.50,{""c"":""x y\\n""}]",,null,-1E+400\n',
+  );
+});
+
+test('line breaks, quotes and backslashes survive in cells and in the header', (t) => {
+  t.is(
+    cells(['1\n2', '1\r2', '"x\\n"', 'C:\\', ' y ']).csv,
+    'a\n"1\n2"\n"1\r2"\n"""x\\n"""\nC:\\\n y \n',
+  );
+  t.is(convert(['{"a\\nb": 1, "c,\\"": 2}']).csv, '"a\nb","c,"""\n1,2\n');
+});
+
+test('a row with one blank cell is not a blank line', (t) => {
+  t.is(cells(['', null, ' \t', 'x']).csv, 'a\n""\n""\n" \t"\nx\n');
+  t.is(convert(['{"": 1}']).csv, '""\n1\n');
+});
+
+test('selected columns leave other fields out, follow paths and report what no record has', (t) => {
+  const lines = [
+    '{"geo": {"city": "Ulm"}, "id": 1}',
+    '{"geo.city": "Bonn", "geo": 2}',
+    '{"geo": 3}',
+  ];
+  const { csv, rows } = convert(lines, { columns: ['geo.city', 'ID'], isSelection: true });
+  t.is(csv, 'geo.city,ID\nUlm,\nBonn,\n,\n');
+  t.deepEqual(rows.unseenColumns, ['ID']);
+  t.deepEqual(rows.fields, ['geo.city', 'geo', 'id']);
+});
+
+test('a column of a later input file joins the other input columns', (t) => {
+  const lines = ['{"id": 1, "price": 2, "x": 3}', '{"price": 4, "tax": 5, "id": 6, "x": 7}'];
+  t.is(
+    convert(lines, { inputColumns: ['id', 'price', 'tax'] }).csv,
+    'id,price,tax,x\n1,2,,3\n6,4,5,7\n',
+  );
+});
+
+test('more fields than a CSV file may have are an error', (t) => {
+  const fields = Array.from({ length: 16_385 }, (_, i) => `"f${i}": 1`);
+  t.throws(() => convert([`{${fields.join(', ')}}`]), { code: 'RESULT_COLUMNS_TOO_MANY' });
+});
+
+test('formulas are noted or escaped; numbers and lone signs are neither', (t) => {
+  const harmless = [-1, '-12.5', '+1', '-1.5e-3', '-.5', '-5%', '-', 'a=b', '-1.234,5'];
+  const plain = cells(harmless);
+  t.is(plain.rows.formula, null);
+  t.is(cells(harmless, { escapesFormulas: true }).csv, plain.csv);
+  for (const formula of ['=1+1', '+1-555-0100', '-2+3', '@SUM(1;2)', '\t=A1']) {
+    t.like(cells([formula]), { csv: `a\n${formula}\n`, rows: { formula } });
+    t.like(cells([formula], { escapesFormulas: true }), {
+      csv: `a\n'${formula}\n`,
+      rows: { formula: null },
+    });
+  }
+  t.is(convert(['{"=a,b": 1}'], { escapesFormulas: true }).csv, `"'=a,b"\n1\n`);
+});
+
+test('formulas are escaped in lines that are CSV already', (t) => {
+  const out = new ByteSink(16);
+  new TextCells(true).appendLines(out, Buffer.from('=a,-1\n"x,=y","=F(""a"",1)"\n,\n"-1,5",@b\n'));
+  t.is(Buffer.from(out.take()).toString(), `'=a,-1\n"x,=y","'=F(""a"",1)"\n,\n"-1,5",'@b\n`);
+});
+
+test('the sink kernel lets only JSON objects into the log of a CSV sink', (t) => {
+  const sink = (line: string) => {
+    const input = { answers: Buffer.from(`{}\n${line}\n`), count: 2, skip: 0 };
+    return formatSink({ ...input, form: 'records', format: 'value', objectsOnly: true });
+  };
+  t.like(sink('{"a": 1}'), { kind: 'ok', lines: 2 });
+  for (const line of ['', 'text', '[1]', '{a}', '{"a": 1} x'])
+    t.like(sink(line), { lacksFields: true, line });
+});
