@@ -11,7 +11,7 @@ import sys
 from rainstorm_fields import field, parse, text
 
 if len(sys.argv) != 2 or sys.argv[1] == '' or sys.argv[1].startswith('-'):
-    sys.exit('usage: count_by_column.py COLUMN   (a name, or a number counted from 0)')
+    sys.exit('usage: count_by_column.py COLUMN   (a field name or a zero-based column number)')
 column = field(sys.argv[1])
 counts = {}
 

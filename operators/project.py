@@ -20,7 +20,7 @@ if args[:1] == ['--key']:
     args = args[2:]
 if not args or any(arg == '' or arg.startswith('-') for arg in args):
     sys.exit('usage: project.py [--key COLUMN] COLUMN [COLUMN ...]   '
-             '(names, or numbers counted from 0)')
+             '(field names or zero-based column numbers)')
 columns = [field(arg) for arg in args]
 
 

@@ -308,7 +308,7 @@ def on_stop(_signal, frame):
     report(b't')
     import traceback
 
-    sys.stderr.write('told to stop; the script was here (most recent call last):\n')
+    sys.stderr.write('stopped by RainStorm while running this code (most recent call last):\n')
     for line in traceback.format_list(script_frames(traceback.extract_stack(frame))):
         sys.stderr.write(line)
     sys.stderr.flush()

@@ -73,6 +73,7 @@ function withRemedy(last: string, { reason }: Pick<DeadLetterLine, 'reason'>): s
   return last.trim() !== '' && raised.startsWith(last.trim()) ? raised : last;
 }
 
+// Stored traces start with these markers, so their spelling is fixed. `readableTrace` translates them.
 const SEVERAL = 'made from records before it: ';
 const BESIDE = 'made beside results that stay: ';
 
@@ -84,6 +85,15 @@ export function madeOfSeveral(value: string): string {
 /** The same of one input, of which other results have gone on. */
 export function madeBeside(value: string): string {
   return `${BESIDE}${value}\n`;
+}
+
+/** The trace as the user sees it. */
+export function readableTrace(trace: string): string {
+  if (trace.startsWith(SEVERAL)) {
+    return `failed on a value derived from several records: ${trace.slice(SEVERAL.length)}`;
+  }
+  if (!trace.startsWith(BESIDE)) return trace;
+  return `failed on one result of this record (its other results were kept): ${trace.slice(BESIDE.length)}`;
 }
 
 /** True where the input of the letter has results already, or is not the one that failed. */
@@ -132,7 +142,7 @@ export function inputOf(letter: DeadLetterLine, { sources, stages }: InputNaming
   const text = JSON.stringify(truncate(value, VALUE_CHARS_MAX));
   if (END.test(id)) return `a result at the end of the input: ${text}`;
   const result = resultNameOf(letter, stages);
-  return `${result ?? (fan ? `a tuple made from ${place}` : place)}: ${text}`;
+  return `${result ?? (fan ? `a record derived from ${place}` : place)}: ${text}`;
 }
 
 /** Why it failed: its trace, or the cause where there is none, as for a key that a record lacks. */
@@ -142,7 +152,7 @@ export function causeLines(letter: DeadLetterLine): string[] {
 
 /** The trace without the frames of libraries, when some are of the script; its last lines. */
 export function traceLines({ trace, reason }: DeadLetterLine): string[] {
-  const lines = trace.trimEnd().split('\n');
+  const lines = readableTrace(trace).trimEnd().split('\n');
   lines.push(withRemedy(lines.pop() ?? '', { reason }));
   const own = lines.some((line) => FRAME.test(line) && !LIBRARY.test(line));
   let inLibrary = false;

@@ -16,6 +16,7 @@ export {
   jsonLines,
   madeBeside,
   madeOfSeveral,
+  readableTrace,
   readDeadLetters,
   resultNameOf,
   traceLines,

@@ -38,7 +38,7 @@ interface PlacedProblem {
 export function parseJobFile(text: string, path: string, baseDir = dirname(path)): JobSpec {
   const bytes = Buffer.byteLength(text);
   if (bytes > JOB_FILE_BYTES_MAX) {
-    const says = `the file has ${bytes} bytes, at most ${JOB_FILE_BYTES_MAX} are allowed`;
+    const says = `the file is too large: ${bytes} bytes, and the limit is ${JOB_FILE_BYTES_MAX}`;
     throw invalid(path, [{ line: 1, column: 1, says }]);
   }
   const yaml = openYaml(text);
@@ -131,7 +131,7 @@ export function nameFrom(path: string): string {
 /** The same job under another name. @throws USAGE */
 export function withName(spec: JobSpec, name: string): JobSpec {
   if (!NAME_FORM.test(name)) {
-    throw fault('USAGE', { problem: `--name is ${NAME_RULE}, not ${JSON.stringify(name)}` });
+    throw fault('USAGE', { problem: `--name must be ${NAME_RULE}, got ${JSON.stringify(name)}` });
   }
   return { ...spec, name };
 }

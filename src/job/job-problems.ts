@@ -60,7 +60,7 @@ function problemsOf(value: unknown, issue: z.core.$ZodIssue, textOf: TextOf): Pr
 
 function invalidKey(path: KeyPath): Problem {
   const key = String(path.at(-1));
-  const says = `${formatKeyPath(path)} is not a variable name; use letters, digits and underscores, not beginning with a digit`;
+  const says = `${formatKeyPath(path)} is not a valid variable name; use letters, digits and underscores, and do not start with a digit`;
   return { path: path.slice(0, -1), says, unknownKey: key };
 }
 
@@ -70,7 +70,7 @@ function unknownKeySays(path: KeyPath, key: string): string {
   const known = schema instanceof z.ZodObject ? Object.keys(schema.shape) : [];
   const meant = suggest(key, known);
   const guess = meant === null ? '' : `; did you mean '${meant}'?`;
-  return `${formatKeyPath([...path, key])} is not a known key${guess} (known here: ${known.join(', ')})`;
+  return `${formatKeyPath([...path, key])} is not a known key${guess} (valid keys: ${known.join(', ')})`;
 }
 
 function valueSays(path: KeyPath, value: unknown, written: string | null): string {
@@ -85,7 +85,7 @@ function hint(path: KeyPath, value: unknown, written: string | null): string {
   const schema = schemaAt(path);
   const last = path.at(-1);
   if (last === 'protocol' && PROTOCOLS_LATER.includes(String(value))) {
-    return `; the ${value} protocol is not in this version, use lines or leave the key out`;
+    return `; the ${value} protocol is not supported by this version; use lines or remove the key`;
   }
   if (last === 'deadline' && typeof value === 'number') return '; add a unit, such as 30s';
   if (schema instanceof z.ZodString && (typeof value === 'number' || typeof value === 'boolean')) {
@@ -104,7 +104,8 @@ function hint(path: KeyPath, value: unknown, written: string | null): string {
 function reasonHint(key: PropertyKey | undefined, value: string): string {
   if (key === 'file') return `: ${locationProblem(value)}`;
   if (key === 'name' && RESERVED_STAGE_NAMES.includes(value)) return ', which is reserved';
-  if (key === 'deadline' && parseDuration(value) === null) return '; write it like 10s';
+  if (key === 'deadline' && parseDuration(value) === null)
+    return '; use a number and a unit, such as 10s';
   return '';
 }
 
@@ -112,10 +113,10 @@ function reasonHint(key: PropertyKey | undefined, value: string): string {
 export function describe(value: unknown, written: string | null = null): string {
   if (value === null) return 'nothing';
   if (Array.isArray(value))
-    return value.length === 0 ? 'an empty list' : `a list of ${value.length}`;
+    return value.length === 0 ? 'an empty list' : `a list of length ${value.length}`;
   if (typeof value === 'object') return 'a map';
   if (typeof value !== 'string') return `the ${typeof value} ${written ?? String(value)}`;
-  if (value === '') return 'an empty text';
+  if (value === '') return 'an empty string';
   const visible = JSON.stringify(value).slice(1, -1).replaceAll('\\"', '"');
   return `'${visible.length > 60 ? `${visible.slice(0, 57)}...` : visible}'`;
 }

@@ -12,12 +12,17 @@ export function ruleProblems(job: unknown): Problem[] {
   const sources = listAt(job, 'sources');
   const stages = listAt(job, 'stages');
   return [
-    ...repeated(sources, 'sources', 'file', 'the same file twice would give two tuples one id'),
+    ...repeated(
+      sources,
+      'sources',
+      'file',
+      'list each file only once, because record IDs are derived from the file name',
+    ),
     ...sinkIsSource(job, sources),
     ...followsNewFiles(job, sources),
     ...spreadsheetWithoutCsv(job),
     ...reservedNames(stages),
-    ...repeated(stages, 'stages', 'name', 'give each stage its own name'),
+    ...repeated(stages, 'stages', 'name', 'give each stage a unique name'),
     ...aggregateProcesses(stages),
     ...aggregateTasks(stages),
     ...fewerThanTasks(stages),
@@ -35,7 +40,7 @@ function protoVariables(stages: readonly unknown[]): Problem[] {
   return stages.flatMap((stage, i) => {
     const path = ['stages', i, 'env'];
     if (valueAt(stage, ['env', '__proto__']) === undefined) return [];
-    const says = `${formatKeyPath(path)} cannot set __proto__`;
+    const says = `${formatKeyPath(path)} cannot set __proto__; choose a different variable name`;
     return [{ path, says, unknownKey: '__proto__' }];
   });
 }
@@ -70,7 +75,7 @@ function sinkIsSource(job: unknown, sources: readonly unknown[]): Problem[] {
   });
   if (at < 0) return [];
   const source = formatKeyPath(['sources', at, 'file']);
-  const says = `sink.file is the file that ${source} reads, '${file}'; give another destination`;
+  const says = `sink.file is the same file as ${source}, '${file}'; choose a different output file`;
   return [{ path, says }];
 }
 
@@ -80,7 +85,7 @@ function followsNewFiles(job: unknown, sources: readonly unknown[]): Problem[] {
   const at = sources.findIndex((source) => valueAt(source, ['follow']) === true);
   if (valueAt(job, path) !== 'new-files' || at < 0) return [];
   const follow = formatKeyPath(['sources', at, 'follow']);
-  const says = `sink.again cannot be new-files with ${follow}; a job that follows its sources takes new files in by itself`;
+  const says = `sink.again cannot be new-files with ${follow}; remove it, because a job that follows its sources already reads new files`;
   return [{ path, says }];
 }
 
@@ -95,7 +100,12 @@ function reservedNames(stages: readonly unknown[]): Problem[] {
     const name = valueAt(stage, ['name']);
     if (typeof name !== 'string' || !RESERVED_STAGE_NAMES.includes(name)) return [];
     const path = ['stages', i, 'name'];
-    return [{ path, says: `${formatKeyPath(path)} cannot be '${name}', which is reserved` }];
+    return [
+      {
+        path,
+        says: `${formatKeyPath(path)} cannot be '${name}', which is reserved; choose a different name`,
+      },
+    ];
   });
 }
 
@@ -108,7 +118,7 @@ function aggregateTasks(stages: readonly unknown[]): Problem[] {
     if (String(valueAt(stage, ['run'])).endsWith('.py')) return [];
     if (typeof tasks !== 'number' || most <= tasks) return [];
     const path = ['stages', i, 'tasksMax'];
-    const says = `${formatKeyPath(path)} cannot be more than tasks for an aggregate, got the number ${most}; raise tasks instead`;
+    const says = `${formatKeyPath(path)} cannot exceed tasks for an aggregate that is not a Python stream, got the number ${most}; increase tasks instead`;
     return [{ path, says }];
   });
 }
@@ -121,7 +131,7 @@ function fewerThanTasks(stages: readonly unknown[]): Problem[] {
     if (typeof most !== 'number' || typeof tasks !== 'number') return [];
     if (most === 0 || most >= tasks) return [];
     const path = ['stages', i, 'tasksMax'];
-    const says = `${formatKeyPath(path)} cannot be less than tasks, which is ${tasks}, got the number ${most}`;
+    const says = `${formatKeyPath(path)} must be at least the value of tasks, ${tasks}, got the number ${most}`;
     return [{ path, says }];
   });
 }
@@ -132,7 +142,7 @@ function aggregateProcesses(stages: readonly unknown[]): Problem[] {
     if (valueAt(stage, ['type']) !== 'aggregate' || typeof processes !== 'number') return [];
     if (processes <= 1) return [];
     const path = ['stages', i, 'processes'];
-    const says = `${formatKeyPath(path)} must be 1 for an aggregate, got the number ${processes}; raise tasks instead`;
+    const says = `${formatKeyPath(path)} must be 1 for an aggregate, got the number ${processes}; increase tasks instead`;
     return [{ path, says }];
   });
 }

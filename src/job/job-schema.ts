@@ -56,7 +56,7 @@ function field<T extends z.ZodType>(schema: T, title: string, description: strin
 
 const nulFree = (text: string): boolean => !text.includes('\0');
 export const NAME_RULE =
-  '1 to 64 letters, digits, dots, underscores or hyphens, beginning with a letter or digit';
+  '1 to 64 letters, digits, dots, underscores or hyphens, starting with a letter or digit';
 
 const name = z.string().regex(NAME_FORM);
 const path = z.string().min(1).max(4096).refine(nulFree);
@@ -66,7 +66,7 @@ const location = z
   .refine((text) => locationProblem(text) === null);
 const rate = field(
   z.number().min(0).max(RATE_MAX).default(0),
-  'Tuples a second',
+  'Rate limit in records per second',
   'a number from 0 to 1000000000 (0 = unlimited)',
 );
 
@@ -76,7 +76,7 @@ function flag(otherwise: boolean, title: string): z.ZodDefault<z.ZodBoolean> {
 
 function count(max: number, title: string): z.ZodDefault<z.ZodNumber> {
   const schema = z.number().int().min(1).max(max).default(1);
-  return field(schema, title, `a whole number from 1 to ${max} (default 1)`);
+  return field(schema, title, `an integer from 1 to ${max} (default 1)`);
 }
 
 function oneOf<const T extends readonly [string, ...string[]]>(values: T, title: string) {
@@ -85,8 +85,8 @@ function oneOf<const T extends readonly [string, ...string[]]>(values: T, title:
 
 const text = field(
   z.string().max(ARG_LENGTH_MAX).refine(nulFree),
-  'A text',
-  `a text of at most ${ARG_LENGTH_MAX} characters without NUL`,
+  'A string',
+  `a string of at most ${ARG_LENGTH_MAX} characters, without NUL characters`,
 );
 
 const environment = z
@@ -100,7 +100,7 @@ function files(title: string) {
       .max(FILES_MAX)
       .default([]),
     title,
-    `a list of at most ${FILES_MAX} files or folders beside the job file`,
+    `a list of at most ${FILES_MAX} files or folders, relative to the job file`,
   );
 }
 
@@ -111,8 +111,8 @@ const fieldName = z
   .refine((name) => nulFree(name) && !name.includes('\n'));
 const fieldRef = field(
   z.union([z.number().int().min(0).max(COLUMNS_MAX), fieldName]),
-  'A field of the value',
-  'a column number from 0, or a name such as country or geo.country',
+  'A field of the record',
+  'a zero-based column number, or a field name such as country or geo.country',
 );
 /** One field stands for a list of one. */
 const keyBy = z
@@ -120,42 +120,48 @@ const keyBy = z
   .default([]);
 
 const stageFields = {
-  name: field(name, 'What the stage is called', `${NAME_RULE}, and neither 'source' nor 'sink'`),
-  type: oneOf(STAGE_TYPES, 'What the stage does with a tuple'),
+  name: field(name, 'Stage name', `${NAME_RULE}, and neither 'source' nor 'sink'`),
+  type: oneOf(STAGE_TYPES, 'Stage type'),
   run: field(
     path,
-    'The operator',
+    'The operator to run',
     'a script or executable: a path relative to the job file, or the name of a bundled operator',
   ),
   args: field(
     z.array(text).max(ARGS_MAX).default([]),
     "The operator's arguments",
-    `a list of at most ${ARGS_MAX} texts, such as [Street, '3']`,
+    `a list of at most ${ARGS_MAX} strings, such as [Street, '3']`,
   ),
-  tasks: count(TASKS_MAX, 'How many tasks share the stage'),
+  tasks: count(TASKS_MAX, 'Number of parallel tasks'),
   tasksMax: field(
     z.number().int().min(0).max(TASKS_MAX).default(0),
-    'How many tasks the stage may have while the job runs (`rainstorm scale`)',
-    `a whole number up to ${TASKS_MAX} (default: as many as tasks)`,
+    'Maximum number of tasks when the running job is scaled (`rainstorm scale`)',
+    `an integer up to ${TASKS_MAX} (default: the value of tasks)`,
   ),
-  processes: count(PROCESSES_MAX, 'Operator processes of each task (aggregates have one)'),
+  processes: count(
+    PROCESSES_MAX,
+    'Number of operator processes per task (always 1 for an aggregate)',
+  ),
   keyBy: field(
     keyBy,
-    'What the tuples are grouped by: fields of the value that become the key',
-    'a column number from 0, a name, or a list of them, such as country or [country, city]',
+    'The fields that records are grouped by; they become the key',
+    'a zero-based column number, a field name, or a list of them, such as country or [country, city]',
   ),
   protocol: field(
     z.enum(['lines', 'text', 'batch']).default('lines'),
-    'How the operator is spoken to',
-    "'lines' (tuples, answered one by one), 'text' (any Unix filter) or 'batch' (a Python file that uses the package rainstorm) (default: found out)",
+    'The protocol between RainStorm and the operator',
+    "'lines' (the line protocol), 'text' (any Unix filter) or 'batch' (a Python file that imports rainstorm); detected by default",
   ),
-  shim: flag(true, 'Start Python scripts through the buffering shim'),
+  shim: flag(
+    true,
+    'Run line-protocol Python scripts through the shim, which buffers their input and output',
+  ),
   env: field(
     environment.default({}),
-    "Added to the operator's environment",
-    `a map of at most ${ENV_MAX} variable names to texts, such as { LANG: C.UTF-8 }`,
+    'Environment variables for the operator',
+    `a map of at most ${ENV_MAX} variable names to strings, such as { LANG: C.UTF-8 }`,
   ),
-  files: files('What the operator needs beside its script'),
+  files: files('Additional files that the operator needs'),
 };
 
 const deadline = field(
@@ -164,7 +170,7 @@ const deadline = field(
     .regex(DURATION_FORM)
     .refine((text) => isDeadline(parseDuration(text)))
     .default('30s'),
-  'How long one tuple may take before its operator counts as hung',
+  'Maximum time for one record, after which the operator is considered hung',
   'a duration from 1ms to 24h such as 500ms, 10s or 2m (default 30s)',
 );
 
@@ -178,7 +184,7 @@ const retention = field(
     .regex(DURATION_FORM)
     .refine((text) => (parseDuration(text) ?? Number.POSITIVE_INFINITY) <= RETENTION_MS_MAX)
     .default('7d'),
-  'How long the logs of the ended job are kept for `rainstorm verify`',
+  'How long the logs are kept for `rainstorm verify` after the job ends',
   'a duration from 0s to 3650d such as 12h or 30d (default 7d)',
 );
 
@@ -199,54 +205,54 @@ function sourceList<T extends z.core.$ZodLooseShape>(
     z.strictObject({
       file: field(
         location,
-        'The file to read, or several: a folder, or a pattern such as logs/*.gz',
-        "a local path, or 'hydfs:' and a HyDFS name",
+        'The file, folder or glob pattern to read, such as logs/*.gz',
+        "a local path, or 'hydfs:' followed by a HyDFS file name",
       ),
       pattern: field(
         z.union([z.literal('auto'), z.boolean()]).default(otherwise.pattern),
-        'Whether *, ? and [ in the name stand for other characters',
-        'true or false (default: false where a file has that very name)',
+        'Whether *, ? and [ in the file name are wildcards',
+        'true or false (default: true unless a file has exactly that name)',
       ),
       rate,
-      follow: flag(false, 'Wait for more at the end of the file'),
+      follow: flag(false, 'Keep reading as the file grows, like tail -F'),
       format: field(
         z.enum(SOURCE_FORMATS).default(otherwise.format),
-        'How the file is cut into tuples',
+        'The input format',
         `one of ${SOURCE_FORMATS.join(', ')} (default lines)`,
       ),
       delimiter: field(
         z
           .union([z.literal('auto'), z.string().regex(/^[^"\r\n\0] ?$/)])
           .default(otherwise.delimiter),
-        'What separates the fields of csv',
-        "one character, such as ';', and a blank when one follows it (default: found out from the file)",
+        'The CSV field delimiter',
+        "one character, such as ';', optionally followed by a space (default: detected from the file)",
       ),
       header: field(
         z
           .union([z.literal('auto'), z.boolean(), z.array(fieldName).min(1).max(COLUMNS_MAX)])
           .default(otherwise.header),
-        'The names of the columns',
-        'true (the first record has them), false, or a list of names (default: found out from the file)',
+        'The CSV header',
+        'true (the first row is the header), false, or a list of column names (default: detected from the file)',
       ),
       encoding: field(
         z
           .string()
           .refine((label) => label === 'auto' || label === 'bytes' || isEncoding(label))
           .default(otherwise.encoding),
-        'How the text is encoded',
-        'a name such as utf-8, utf-16le, windows-1252 or macintosh (default: found out from the file)',
+        'The character encoding',
+        'an encoding such as utf-8, utf-16le, windows-1252 or macintosh (default: detected from the file)',
       ),
       decimal: field(
         z
           .union([z.enum(['auto', '.', ',']), z.array(fieldRef).min(1).max(COLUMNS_MAX)])
           .default(otherwise.decimal),
-        'What stands in front of the decimals of a number',
-        "'.', ',' or a list of the columns with a decimal comma (default: found out from the file)",
+        'The decimal separator',
+        "'.', ',' or a list of the columns with a decimal comma (default: detected from the file)",
       ),
       skip: field(
         z.union([z.literal('auto'), z.number().int().min(0).max(SKIP_MAX)]).default(otherwise.skip),
-        'Lines in front of the first record, such as a title',
-        `a whole number from 0 to ${SKIP_MAX} (default: found out from the file)`,
+        'Number of lines to skip at the start of the file, such as a title',
+        `an integer from 0 to ${SKIP_MAX} (default: detected from the file)`,
       ),
       ...own,
     }),
@@ -262,30 +268,34 @@ function sourceList<T extends z.core.$ZodLooseShape>(
 
 const sink = field(
   z.strictObject({
-    file: field(location, 'The file to write', "a local path, or 'hydfs:' and a HyDFS name"),
+    file: field(
+      location,
+      'The file to write',
+      "a local path, or 'hydfs:' followed by a HyDFS file name",
+    ),
     format: field(
       z.enum(SINK_FORMATS).default('kv'),
-      'How a tuple becomes a line',
+      'The output format',
       `one of ${SINK_FORMATS.join(', ')} (default kv)`,
     ),
     columns: field(
       z.array(fieldName).max(COLUMNS_MAX).default([]),
-      'With `format: csv` and a Python stream: the fields of its results that are the columns of the table',
+      'With `format: csv`: the result fields to write as columns',
       'a list of names (default: every field of the results)',
     ),
     keep: field(
       z.enum(SINK_KEEP).default('all'),
-      'Which results are kept: all of them, or the last one of each key',
+      'Whether to keep all results or only the latest one for each key',
       `one of ${SINK_KEEP.join(', ')} (default all)`,
     ),
     keyBy: field(
       keyBy,
-      'With `keep: last`: the fields of a result that make its key',
-      'a column number from 0, a name, or a list of them (default: the key that the last stage gives)',
+      'With `keep: last`: the result fields that form the key',
+      'a zero-based column number, a field name, or a list of them (default: the key set by the last stage)',
     ),
     again: field(
       z.enum(SINK_AGAIN).default('fail'),
-      'What another run of the finished job does with its results; new-files: it appends those of inputs that no run has read',
+      'What happens when a finished job is run again; new-files appends the results of input files that no earlier run has read',
       `one of ${SINK_AGAIN.join(', ')} (default fail)`,
     ),
     spreadsheet: field(
@@ -294,7 +304,7 @@ const sink = field(
       'true or false (default false)',
     ),
   }),
-  'The destination',
+  'The sink: where the results are written',
   'a map such as { file: counts.txt, format: kv }',
 );
 
@@ -304,22 +314,22 @@ const jobFields = {
       .array(field(path, 'A folder', 'a folder'))
       .max(OPERATOR_DIRS_MAX)
       .default([]),
-    'Further folders to look for operators in',
+    'Additional folders to search for operators',
     `a list of at most ${OPERATOR_DIRS_MAX} folders`,
   ),
-  files: files('What every operator needs beside its script'),
+  files: files('Additional files that all operators need'),
   requirements: field(
     z.union([z.literal(''), path]).default(''),
     'The Python packages that operators need',
-    'a file in the form of pip, such as requirements.txt',
+    'a pip requirements file, such as requirements.txt',
   ),
   rate,
   sink,
-  exactlyOnce: flag(true, 'Whether every effect appears exactly once (false: at least once)'),
+  exactlyOnce: flag(true, 'Exactly-once processing (false: at least once)'),
   logOutputs: field(
     z.enum(OUTPUT_LOGGING).default('sample'),
-    'Which outputs the tasks write into their logs',
-    `one of ${OUTPUT_LOGGING.join(', ')} (default sample: a few a second)`,
+    'Which output records the tasks write to their logs',
+    `one of ${OUTPUT_LOGGING.join(', ')} (default sample: a few per second)`,
   ),
   autoscale: field(
     z
@@ -336,8 +346,8 @@ const jobFields = {
           .refine(({ low, high }) => low < high),
       ])
       .default(false),
-    'Whether stages that can change get more or fewer tasks by themselves',
-    'false, auto, advise, or the marks of one task in tuples a second, such as { low: 500, high: 800 }, where low is the lesser',
+    'Adjust the number of tasks of scalable stages automatically',
+    'false, auto, advise, or thresholds in records per second per task, such as { low: 500, high: 800 }, with low below high',
   ),
 };
 
@@ -350,7 +360,7 @@ function stageList<T extends z.core.$ZodLooseShape>(fields: T, most = STAGES_MAX
   );
   return field(
     z.array(stage).min(1).max(most),
-    'The stages, first to last',
+    'The stages, in processing order',
     `a list of 1 to ${STAGES_MAX} stages, such as [{ name: pick, type: filter, run: filter.py }]`,
   );
 }
@@ -358,11 +368,7 @@ function stageList<T extends z.core.$ZodLooseShape>(fields: T, most = STAGES_MAX
 /** A job as people write it. */
 export const jobFileSchema = field(
   z.strictObject({
-    name: field(
-      name.optional(),
-      'What the job is called',
-      `${NAME_RULE} (default: the name of the job file)`,
-    ),
+    name: field(name.optional(), 'Job name', `${NAME_RULE} (default: the name of the job file)`),
     sources: sourceList(WRITTEN.source, {}),
     stages: stageList({ ...stageFields, deadline }),
     ...jobFields,
@@ -427,7 +433,10 @@ export const jobSpecSchema = z.strictObject({
       anyOrder: z.boolean().default(STORED.stage.anyOrder),
     },
     STAGES_MAX + 1, // `times-stage.ts` adds one
-  ).refine(isGraph, 'each stage gets outputs of earlier ones, and only the last one is not read'),
+  ).refine(
+    isGraph,
+    'each stage must read from earlier stages, and every stage but the last must feed another',
+  ),
 });
 
 /** The JSON Schema of a job file, for editors. */
@@ -443,7 +452,7 @@ export function decodeJobSpec(value: unknown): JobSpec {
   const result = jobSpecSchema.safeParse(value);
   if (result.success) return result.data;
   const problems = result.error.issues.slice(0, 5).map((issue) => {
-    return `${issue.path.join('.') || 'the whole'}: ${issue.message}`;
+    return `${issue.path.join('.') || 'the job'}: ${issue.message}`;
   });
   throw fault('JOB_SPEC_INVALID', { problems: problems.join('; ') });
 }

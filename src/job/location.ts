@@ -34,14 +34,14 @@ export function isPipe(text: string): boolean {
 
 /** Why `name` cannot be a HyDFS name, as the end of a sentence, or null when it can (L2). */
 export function validateFileName(name: string): string | null {
-  if (name === '') return 'it is empty, give a name of 1 to 255 bytes';
+  if (name === '') return 'it is empty; use a name of 1 to 255 bytes';
   if (!name.isWellFormed()) return 'it is not valid Unicode';
   if (name.includes('\0')) return 'it contains a NUL character';
   const bytes = Buffer.byteLength(name);
-  if (bytes > FILE_NAME_BYTES_MAX) return `it has ${bytes} bytes, at most 255 are allowed`;
+  if (bytes > FILE_NAME_BYTES_MAX) return `it is ${bytes} bytes long, and the limit is 255`;
   for (const part of name.split('/')) {
-    if (part === '') return 'it has an empty part (a slash at an end, or two together)';
-    if (part === '.' || part === '..') return `it has the part '${part}'`;
+    if (part === '') return 'it has a leading, trailing or double slash';
+    if (part === '.' || part === '..') return `it contains the path segment '${part}'`;
   }
   return null;
 }
@@ -52,7 +52,7 @@ export function locationProblem(text: string): string | null {
   if (text === '') return 'it is empty';
   if (text.includes('\0')) return 'it contains a NUL character';
   const bytes = Buffer.byteLength(text);
-  return bytes > LOCAL_PATH_BYTES_MAX ? `it has ${bytes} bytes, at most 4096 are allowed` : null;
+  return bytes > LOCAL_PATH_BYTES_MAX ? `it is ${bytes} bytes long, and the limit is 4096` : null;
 }
 
 /**

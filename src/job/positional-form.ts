@@ -89,7 +89,7 @@ export function checkArguments(
     return [...wrong, ...repeatedFiles(argv, places), ...wrongMarks(argv, places)];
   }
   if (!complete && argv.length >= places.length) {
-    return [...wrong, 'the arguments after that cannot be placed until it is corrected'];
+    return [...wrong, 'the remaining arguments cannot be checked until this is corrected'];
   }
   const least = complete ? '' : 'at least ';
   const expected = complete ? places.length : places.length + MORE_AFTER_LAST_COUNT;
@@ -110,8 +110,8 @@ function because(argv: readonly string[], { places, complete }: Layout): string 
 function firstOff(argv: readonly string[], places: readonly Place[]): string {
   const at = Math.min(argv.length, places.length);
   if (argv.length < places.length) return `argument ${at + 1} (${label(places[at])}) is missing`;
-  const hint = argv[at].startsWith('--') ? ', options stand before WorkerBinPath' : '';
-  return `argument ${at + 1}, ${describe(argv[at])}, is one too many${hint}`;
+  const hint = argv[at].startsWith('--') ? '; options must come before WorkerBinPath' : '';
+  return `argument ${at + 1}, ${describe(argv[at])}, is unexpected${hint}`;
 }
 
 function mistake(argv: readonly string[], place: Place, i: number, isBundled: IsBundled): string[] {
@@ -132,7 +132,8 @@ function repeatedFiles(argv: readonly string[], places: readonly Place[]): strin
     const key = locationKey(argv[i]);
     const first = places.findIndex((p, j) => p.name === 'src' && locationKey(argv[j]) === key);
     if (first < 0 || first >= i) return;
-    const remedy = place.name === 'src' ? 'name each source once' : 'give another destination';
+    const remedy =
+      place.name === 'src' ? 'list each source only once' : 'choose a different output file';
     const here = `argument ${i + 1} (${label(place)})`;
     problems.push(`${here} repeats argument ${first + 1}, ${describe(argv[i])}; ${remedy}`);
   });
@@ -144,8 +145,9 @@ function wrongMarks(argv: readonly string[], places: readonly Place[]): string[]
   const at = (name: PlaceName): number => places.findIndex((place) => place.name === name);
   const [low, high] = [Number(argv[at('LW')]), Number(argv[at('HW')])];
   if (!isTrue(argv[at('AutoScalable')]) || !(low >= high)) return [];
-  const remedy = 'with AutoScalable they are the tuples a second of each task';
-  return [`argument ${at('HW') + 1} (HW) must be more than LW, ${low}, got ${high}; ${remedy}`];
+  const remedy =
+    'with AutoScalable, LW and HW are the scaling thresholds in records per second per task';
+  return [`argument ${at('HW') + 1} (HW) must be greater than LW, ${low}, got ${high}; ${remedy}`];
 }
 
 function path(text: string): string | null {
@@ -162,7 +164,7 @@ function whole(low: number, high: number): Check {
   return (text) => {
     const value = /^\d{1,9}$/.test(text) ? Number(text) : Number.NaN;
     if (value >= low && value <= high) return null;
-    return `must be a whole number from ${low} to ${high}, got ${describe(text)}`;
+    return `must be an integer from ${low} to ${high}, got ${describe(text)}`;
   };
 }
 
@@ -182,13 +184,13 @@ export function isTrue(text: string): boolean {
 }
 
 function text(text: string): string | null {
-  return text.includes('\0') ? `must be a text without NUL, got ${describe(text)}` : null;
+  return text.includes('\0') ? `must not contain a NUL character, got ${describe(text)}` : null;
 }
 
 function words(run: string, text: string, isBundled: IsBundled): string | null {
   const result = operatorArguments(run, text, isBundled);
   if (result.kind === 'words') return null;
-  return `must be one text of shell words, got ${describe(text)}: ${result.reason}`;
+  return `must be a string of shell-quoted arguments, got ${describe(text)}: ${result.reason}`;
 }
 
 function stageType(text: string): string | null {

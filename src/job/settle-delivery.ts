@@ -17,6 +17,6 @@ export function settleDelivery({
 }: Pick<JobSpec, 'exactlyOnce' | 'stages'>): SettledDelivery {
   const aggregate = stages.find(({ type }) => type === 'aggregate');
   if (exactlyOnce || aggregate === undefined) return { exactlyOnce, notes: [] };
-  const note = `the job is exactly-once although \`exactlyOnce\` is false: only so the aggregate ${aggregate.name} keeps its results when a process dies`;
+  const note = `the job runs with exactly-once processing although \`exactlyOnce\` is false, because the aggregate ${aggregate.name} needs it to recover its state after a crash`;
   return { exactlyOnce: true, notes: [note] };
 }

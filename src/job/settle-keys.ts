@@ -33,7 +33,7 @@ export function settleKeys(
     hasKeys.push(isGrouped || setsKeys(stage, bundled[i]));
     if (stage.type !== 'aggregate' || isGrouped || stage.tasks === 1) return { ...stage, keyBy };
     notes.push(
-      `${stage.name} runs as one task, not ${stage.tasks}: no stage before it sets a key; to use all tasks, say what to group by, such as \`keyBy: 0\` or \`keyBy: NAME\``,
+      `${stage.name} runs as one task, not ${stage.tasks}: no upstream stage sets a key; to use all tasks, set the field to group by, such as \`keyBy: 0\` or \`keyBy: NAME\``,
     );
     return { ...stage, keyBy, tasks: 1 };
   });

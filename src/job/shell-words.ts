@@ -22,7 +22,9 @@ export function splitShellWords(text: string): ShellWords {
     return name === '' ? undefined : '';
   });
   if (variable !== null) {
-    return refused(`$${variable} would be a variable; put it in single quotes`);
+    return refused(
+      `$${variable} looks like a variable, but variables are not expanded; put it in single quotes`,
+    );
   }
   const words: string[] = [];
   for (const entry of entries) {
@@ -49,9 +51,9 @@ function refused(reason: string): ShellWords {
 
 function operatorReason(entry: object): string {
   if ('pattern' in entry) return `the pattern ${String(entry.pattern)} is not expanded; quote it`;
-  if ('comment' in entry) return 'a # begins a comment; quote it';
+  if ('comment' in entry) return '# starts a comment; quote it';
   const op = 'op' in entry ? String(entry.op) : '?';
-  return `${op} is a shell operator, and no shell is run; quote it`;
+  return `${op} is a shell operator, but no shell is used; quote it`;
 }
 
 /** The quote or backslash that `text` leaves open, or null. */

@@ -80,8 +80,8 @@ export function openYaml(text: string): YamlText {
 
 /** What the parser calls a key where there can be none. */
 const INDENTED: ReadonlySet<string> = new Set(['BLOCK_AS_IMPLICIT_KEY', 'MULTILINE_IMPLICIT_KEY']);
-const TOO_DEEP = 'this is nested too deeply';
-const EMPTY = 'the file is empty; a job has at least the keys sources, stages and sink';
+const TOO_DEEP = 'the YAML is nested too deeply';
+const EMPTY = 'the file is empty; a job needs at least the keys sources, stages and sink';
 
 function read(text: string, lineCounter: LineCounter): Document.Parsed {
   return parseDocument(text, {
@@ -96,15 +96,15 @@ function read(text: string, lineCounter: LineCounter): Document.Parsed {
 
 function plainWords(error: { code: string; message: string }): string {
   if (/call stack|stack overflow/i.test(error.message)) return TOO_DEEP;
-  if (error.code === 'TAB_AS_INDENT') return 'a tab cannot indent in YAML; use spaces';
-  if (error.code === 'MULTIPLE_DOCS') return "a second document begins here; remove the '---'";
+  if (error.code === 'TAB_AS_INDENT') return 'YAML does not allow tabs for indentation; use spaces';
+  if (error.code === 'MULTIPLE_DOCS') return "a second YAML document starts here; remove the '---'";
   if (error.code === 'TAG_RESOLVE_FAILED') return `${error.message}; remove the tag`;
-  if (error.code === 'NON_STRING_KEY') return 'a key must be plain text';
+  if (error.code === 'NON_STRING_KEY') return 'a key must be a string';
   if (INDENTED.has(error.code)) {
-    return 'this does not fit the indentation; begin the keys of a map in one column, and put a text with `: ` in quotes';
+    return 'invalid indentation; align the keys of a map, and quote any string that contains `: `';
   }
-  if (error.code === 'BAD_SCALAR_START') return `${error.message}; put the text in quotes`;
-  return `this is not valid YAML: ${error.message}`;
+  if (error.code === 'BAD_SCALAR_START') return `${error.message}; put the value in quotes`;
+  return `invalid YAML: ${error.message}`;
 }
 
 /** Aliases of nothing, and too many of them. */
@@ -116,13 +116,16 @@ function aliasMistakes(document: Document.Parsed, placeAt: (at: number) => Place
       count += 1;
       const place = placeAt(alias.range?.[0] ?? 0);
       if (count > ALIASES_MAX) {
-        mistakes.push({ ...place, says: `more than ${ALIASES_MAX} aliases; write some out` });
+        mistakes.push({
+          ...place,
+          says: `more than ${ALIASES_MAX} aliases; replace some with their values`,
+        });
         return visit.BREAK;
       }
       if (alias.resolve(document) === undefined) {
         mistakes.push({
           ...place,
-          says: `there is no anchor &${alias.source} before this; put a text that begins with * in quotes: '*${alias.source}'`,
+          says: `the anchor &${alias.source} is not defined; quote a string that starts with *: '*${alias.source}'`,
         });
       }
     },
@@ -141,7 +144,7 @@ function repeatedKeys(document: Document.Parsed, placeAt: (at: number) => Place)
         const place = placeAt(key.range?.[0] ?? 0);
         const first = lines.get(String(key.value));
         if (first === undefined) lines.set(String(key.value), place.line);
-        else mistakes.push({ ...place, says: `${key.value} is set twice, first in line ${first}` });
+        else mistakes.push({ ...place, says: `${key.value} is set twice, first on line ${first}` });
       }
     },
   });

@@ -5,6 +5,7 @@ import {
   deadLettersFileName,
   isRetried,
   type RetryEntry,
+  readableTrace,
   readDeadLetters,
   readRetries,
   resultNameOf,
@@ -85,7 +86,7 @@ function withLetter(
       key: key.slice(0, TEXT_CHARS_MAX),
       value: value.slice(0, TEXT_CHARS_MAX),
       reason,
-      trace: trace.slice(-TEXT_CHARS_MAX),
+      trace: readableTrace(trace).slice(-TEXT_CHARS_MAX),
     },
   };
 }

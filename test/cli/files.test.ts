@@ -58,7 +58,7 @@ test('a name that no file can have is refused before anybody is asked', async (t
   for (const verb of ['create', 'append', 'cat', 'tail', 'get', 'stat', 'merge', 'rm']) {
     const { code, stderr } = await command(cwd, ['fs', verb, long]);
     t.is(code, 2, verb);
-    t.regex(stderr, /^rainstorm: .*it has 2000 bytes, at most 255 are allowed.*\n$/, verb);
+    t.regex(stderr, /^rainstorm: .*it is 2000 bytes long, and the limit is 255.*\n$/, verb);
   }
   t.deepEqual(readdirSync(cwd), []);
 });

@@ -80,7 +80,7 @@ const mistakes: readonly Mistake[] = [
     what: 'invalid YAML',
     text: 'name: x\nsources: [{ file: in.txt }\nstages: []\n',
     code: 2,
-    says: /job\.yaml:3:1: this is not valid YAML/,
+    says: /job\.yaml:3:1: invalid YAML/,
   },
   {
     what: 'a misspelt key',

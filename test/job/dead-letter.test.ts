@@ -4,6 +4,9 @@ import {
   causeOf,
   type DeadLetterLine,
   inputOf,
+  madeBeside,
+  madeOfSeveral,
+  readableTrace,
   readDeadLetters,
   traceLines,
 } from '../../src/job/index.ts';
@@ -65,7 +68,7 @@ test('an input is named by its line as people count, and by what it says', (t) =
   t.is(inputOf(letter, { sources: [], stages: [] }), 'line 5 of in.txt: "fünf\\n"');
   t.is(
     inputOf({ ...letter, id: 'a:b:0-2-1' }, { sources: [], stages: [] }),
-    'a tuple made from line 1 of a:b: "fünf\\n"',
+    'a record derived from line 1 of a:b: "fünf\\n"',
   );
   const sources = [{ file: 'in.txt', format: 'csv' }] as const;
   t.is(inputOf(letter, { sources, stages: [] }), 'record 5 of in.txt: "fünf\\n"');
@@ -86,4 +89,16 @@ test('behind a stream an input is the result of a stage, since no line of a sour
   t.is(inputIn(stage('even', 'lines')), 'line 5 of in.txt: "fünf\\n"');
   t.is(inputIn(stage('even', 'batch')), 'a result of even: "fünf\\n"');
   t.is(inputIn(stage('even', 'batch'), stage('odd', 'lines')), 'a result of odd: "fünf\\n"');
+});
+
+test('the stored markers of a trace are translated for the user', (t) => {
+  t.is(
+    readableTrace(`${madeOfSeveral('7')}KeyError`),
+    'failed on a value derived from several records: 7\nKeyError',
+  );
+  t.is(
+    readableTrace(madeBeside('7')),
+    'failed on one result of this record (its other results were kept): 7\n',
+  );
+  t.is(readableTrace('KeyError'), 'KeyError');
 });

@@ -117,14 +117,19 @@ const mistakes: readonly (readonly [title: string, from: string, to: string, say
   ['a text as a number', ' }]', ", rate: '5' }]", [':1:33: sources[0].rate', 'without quotes']],
   ['a negative rate', ' }]', ', rate: -1 }]', [':1:33: sources[0].rate', 'from 0']],
   ['no tasks', ' }\nsink', ', tasks: 0 }\nsink', ['stages[0].tasks', '1 to 64', 'number 0']],
-  ['half a task', ' }\nsink', ', tasks: 1.5 }\nsink', ['stages[0].tasks', 'whole number']],
+  ['half a task', ' }\nsink', ', tasks: 1.5 }\nsink', ['stages[0].tasks', 'an integer']],
   ['too many tasks', ' }\nsink', ', tasks: 65 }\nsink', ['stages[0].tasks', '1 to 64']],
   ['a bare deadline', ' }\nsink', ', deadline: 5 }\nsink', ['stages[0].deadline', 'unit']],
   ['an odd deadline', ' }\nsink', ', deadline: 5y }\nsink', ["got '5y'", '10s']],
   ['a zero deadline', ' }\nsink', ', deadline: 0s }\nsink', ['from 1ms to 24h']],
   ['a number in args', ' }\nsink', ', args: [3] }\nsink', [':3:56: stages[0].args[0]', "'3'"]],
   ['args as a text', ' }\nsink', ', args: -v }\nsink', ['stages[0].args', 'list', "got '-v'"]],
-  ['a later protocol', ' }\nsink', ', protocol: storm }\nsink', ['storm protocol is not in']],
+  [
+    'a later protocol',
+    ' }\nsink',
+    ', protocol: storm }\nsink',
+    ['storm protocol is not supported'],
+  ],
   ['an unknown protocol', ' }\nsink', ', protocol: x }\nsink', ["must be 'lines'"]],
   ['a bad variable', ' }\nsink', ', env: {2B: x} }\nsink', ['stages[0].env.2B', 'variable name']],
   ['__proto__ in env', ' }\nsink', ', env: {__proto__: x} }\nsink', ['cannot set __proto__']],
@@ -135,24 +140,24 @@ const mistakes: readonly (readonly [title: string, from: string, to: string, say
   ['no sources', '[{ file: in.csv }]', '[]', [':1:10: sources', '1 to 64', 'an empty list']],
   ['missing sources', 'sources: [{ file: in.csv }]\n', '', [':1:1: sources is missing']],
   ['a source as text', '{ file: in.csv }', 'in.csv', [':1:11: sources[0]', '{ file: data.csv }']],
-  ['a bad HyDFS name', 'in.csv', 'hydfs:../x', [':1:19: sources[0].file', "part '..'"]],
+  ['a bad HyDFS name', 'in.csv', 'hydfs:../x', [':1:19: sources[0].file', "segment '..'"]],
   ['an empty file', 'in.csv', "''", [':1:19: sources[0].file', 'it is empty']],
-  ['a destination that is read', 'out.txt', './in.csv', [':4:15: sink.file', 'another dest']],
+  ['a destination that is read', 'out.txt', './in.csv', [':4:15: sink.file', 'different output']],
   ['an unknown format', 'out.txt', 'out.txt, format: jsn', ['sink.format', "'json'?"]],
   ['a repeated key', 'sink:', 'rate: 1\nrate: 2\nsink:', [':5:1: rate is set twice', 'line 4']],
-  ['a tab', '  - {', '\t- {', [':3:1: a tab cannot indent', 'spaces']],
+  ['a tab', '  - {', '\t- {', [':3:1: YAML does not allow tabs', 'spaces']],
   [
     'an unknown anchor',
     'out.txt',
     '*nowhere',
-    [':4:15:', 'no anchor &nowhere', "quotes: '*nowhere'"],
+    [':4:15:', 'anchor &nowhere is not defined', "with *: '*nowhere'"],
   ],
-  ['a key too deep', 'sink:', 'name: a\n   rate: 1\nsink:', ['indentation', 'one column']],
+  ['a key too deep', 'sink:', 'name: a\n   rate: 1\nsink:', ['indentation', 'align the keys']],
   ['a tag', 'out.txt', '!file out.txt', [':4:15:', 'remove the tag']],
   ['a merge key', 'sink:', '<<: {}\nsink:', [':4:1: merge keys', 'write the keys out']],
-  ['a second document', 'sink:', '---\nsink:', [':4:1: a second document', "'---'"]],
-  ['an open bracket', ' }]', ' }', [':', 'not valid YAML']],
-  ['a key that is a list', 'sink:', '? [a]\n: 1\nsink:', [':4:3: a key must be plain text']],
+  ['a second document', 'sink:', '---\nsink:', [':4:1: a second YAML document', "'---'"]],
+  ['an open bracket', ' }]', ' }', [':', 'invalid YAML']],
+  ['a key that is a list', 'sink:', '? [a]\n: 1\nsink:', [':4:3: a key must be a string']],
   ['exactlyOnce as a number', 'sink:', 'exactlyOnce: 1\nsink:', [':4:14:', 'true or false']],
   ['autoscale as nothing', 'sink:', 'autoscale:\nsink:', ['autoscale must be false, auto']],
 ];
@@ -188,11 +193,11 @@ stages:
 sink: { file: out }
 `);
   t.deepEqual(message.split('\n').slice(1), [
-    "job.yaml:1:32: sources[1].file repeats './a' of sources[0].file; the same file twice would give two tuples one id",
-    "job.yaml:4:13: stages[1].name repeats 'x' of stages[0].name; give each stage its own name",
-    'job.yaml:4:52: stages[1].processes must be 1 for an aggregate, got the number 2; raise tasks instead',
-    'job.yaml:5:61: stages[2].tasksMax cannot be more than tasks for an aggregate, got the number 4; raise tasks instead',
-    'job.yaml:6:58: stages[3].tasksMax cannot be less than tasks, which is 4, got the number 2',
+    "job.yaml:1:32: sources[1].file repeats './a' of sources[0].file; list each file only once, because record IDs are derived from the file name",
+    "job.yaml:4:13: stages[1].name repeats 'x' of stages[0].name; give each stage a unique name",
+    'job.yaml:4:52: stages[1].processes must be 1 for an aggregate, got the number 2; increase tasks instead',
+    'job.yaml:5:61: stages[2].tasksMax cannot exceed tasks for an aggregate that is not a Python stream, got the number 4; increase tasks instead',
+    'job.yaml:6:58: stages[3].tasksMax must be at least the value of tasks, 4, got the number 2',
   ]);
 });
 
@@ -222,16 +227,16 @@ test('a file that is empty, a list, or no YAML at all is refused', (t) => {
   for (const text of ['', '\n', '# only a comment\n', '---\n']) {
     t.regex(faultOf(text).message, /job\.yaml:1:1: the file is empty/, JSON.stringify(text));
   }
-  t.regex(faultOf('- a\n').message, /1:1: the job must be a map .* got a list of 1/);
+  t.regex(faultOf('- a\n').message, /1:1: the job must be a map .* got a list of length 1/);
   t.regex(faultOf('just words').message, /1:1: the job must be a map .* got 'just words'/);
 });
 
 test('a file that is too large, too deep or full of aliases is refused without being unfolded', (t) => {
-  t.regex(faultOf('#'.repeat(JOB_FILE_BYTES_MAX + 1)).message, /at most 1048576 are allowed/);
+  t.regex(faultOf('#'.repeat(JOB_FILE_BYTES_MAX + 1)).message, /the limit is 1048576/);
   t.notThrows(() => parseJobFile(`${MINIMAL}#${'x'.repeat(1000)}`, 'job.yaml'));
   t.regex(faultOf('- '.repeat(50_000)).message, /nested too deeply/);
   const brackets = `name: n\nsources: ${'['.repeat(10_000)}${']'.repeat(10_000)}\n`;
-  t.regex(faultOf(brackets).message, /invalid: job\.yaml:2:\d+: this is nested too deeply$/);
+  t.regex(faultOf(brackets).message, /invalid: job\.yaml:2:\d+: the YAML is nested too deeply$/);
   const bomb = Array.from({ length: 30 }, (_, i) => `a${i}: &a${i} [${`*a${i - 1},`.repeat(9)}]\n`);
   t.regex(faultOf(`a: &a-1 [x]\n${bomb.join('')}`).message, /more than 100 aliases/);
 });

@@ -102,26 +102,26 @@ test('formatPositional either says exactly the spec or says that it cannot', (t)
 
 /** A mistake: the place (from 1), the text there, words of the line that must report it. */
 const mistakes: readonly (readonly [at: number, text: string, says: string[]])[] = [
-  [1, '', ['argument 1 (WorkerBinPath) must be a path', 'an empty text']],
-  [2, 'two', ['argument 2 (NStages) must be a whole number from 1 to 16', "got 'two'"]],
+  [1, '', ['argument 1 (WorkerBinPath) must be a path', 'an empty string']],
+  [2, 'two', ['argument 2 (NStages) must be an integer from 1 to 16', "got 'two'"]],
   [2, '0', ['argument 2 (NStages)', '1 to 16', "got '0'"]],
   [2, '17', ['argument 2 (NStages)', '1 to 16']],
   [2, '2.0', ['argument 2 (NStages)']],
-  [3, '-3', ['argument 3 (NTasks) must be a whole number from 1 to 64', "got '-3'"]],
+  [3, '-3', ['argument 3 (NTasks) must be an integer from 1 to 64', "got '-3'"]],
   [4, '', ['argument 4 (Op_Exe of stage 1) must be a path']],
-  [5, 'a\0b', ['argument 5 (Op_Args of stage 1) must be a text without NUL']],
+  [5, 'a\0b', ['argument 5 (Op_Args of stage 1) must not contain a NUL character']],
   [6, 'filtr', ['argument 6 (Op_Type of stage 1)', 'filter, transform, aggregate', "'filter'?"]],
   [9, 'count', ['argument 9 (Op_Type of stage 2) must be one of']],
-  [10, 'x', ["argument 10 (N_SRC) must be a whole number from 1 to 64, got 'x'"]],
+  [10, 'x', ["argument 10 (N_SRC) must be an integer from 1 to 64, got 'x'"]],
   [11, '', ['argument 11 (src 1) must be a file name', 'it is empty']],
-  [12, 'hydfs:a//b', ['argument 12 (src 2)', 'an empty part']],
+  [12, 'hydfs:a//b', ['argument 12 (src 2)', 'double slash']],
   [12, './a.csv', ["argument 12 (src 2) repeats argument 11, './a.csv'", 'once']],
   [13, 'maybe', ['argument 13 (AutoScalable) must be true, false, 1 or 0']],
   [14, 'fast', ['argument 14 (InputRate) must be a number from 0']],
   [15, 'x', ['argument 15 (LW) must be a number']],
   [16, '', ['argument 16 (HW) must be a number']],
   [17, 'hydfs:', ['argument 17 (Dest) must be a file name', 'it is empty']],
-  [17, 'a.csv', ['argument 17 (Dest) repeats argument 11', 'another destination']],
+  [17, 'a.csv', ['argument 17 (Dest) repeats argument 11', 'different output file']],
   [18, 'yes', ['argument 18 (ExactlyOnce) must be true, false, 1 or 0']],
 ];
 
@@ -139,8 +139,8 @@ for (const [text, says] of [
   ['a; rm b', ['; is a shell operator']],
   ['$(id)', ['argument 5 (Op_Args of stage 1)']],
   ['*.csv', ['the pattern *.csv is not expanded', 'quote it']],
-  ['$HOME', ['$HOME would be a variable', 'single quotes']],
-  ['a # b', ['# begins a comment']],
+  ['$HOME', ['$HOME looks like a variable', 'single quotes']],
+  ['a # b', ['# starts a comment']],
   ["'open", ["the quote ' is never closed"]],
   ['open\\', ['the quote \\ is never closed']],
 ] as const) {
@@ -210,9 +210,9 @@ test('a wrong number of arguments says how many were expected and where it goes 
   );
   t.is(
     linesOf([...GOOD, 'x'])[0],
-    "expected 18 arguments for NStages 2 and N_SRC 2, got 19; argument 19, 'x', is one too many",
+    "expected 18 arguments for NStages 2 and N_SRC 2, got 19; argument 19, 'x', is unexpected",
   );
-  t.regex(linesOf([...GOOD, '--print'])[0], /'--print', is one too many, options stand before/);
+  t.regex(linesOf([...GOOD, '--print'])[0], /'--print', is unexpected; options must come before/);
   t.is(
     linesOf(GOOD.with(9, '1'))[0],
     "expected 17 arguments for NStages 2 and N_SRC 1, got 18; argument 12 (AutoScalable) must be true, false, 1 or 0, got 'hydfs:b.csv'",
@@ -227,7 +227,7 @@ test('a wrong number of arguments says how many were expected and where it goes 
   );
   const shifted = linesOf(GOOD.toSpliced(4, 1));
   t.regex(shifted[0], /^argument 6 \(Op_Type of stage 1\) must be one of .* got 'filter.py'/);
-  t.true(shifted.some((line) => line.includes('cannot be placed')));
+  t.true(shifted.some((line) => line.includes('cannot be checked')));
 });
 
 test('every prefix and every single removal is refused, never misread', (t) => {
@@ -244,7 +244,7 @@ test('AutoScalable takes LW and HW as the marks of one task', (t) => {
   }
   t.is(parsePositional(GOOD).spec.autoscale, false);
   const [wrong] = linesOf(GOOD.with(12, 'true').with(14, '800').with(15, '500'));
-  t.regex(wrong, /argument 16 \(HW\) must be more than LW, 800, got 500/);
+  t.regex(wrong, /argument 16 \(HW\) must be greater than LW, 800, got 500/);
 });
 
 test('the positional form is told from a job file and its options', (t) => {

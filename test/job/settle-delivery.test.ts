@@ -16,7 +16,7 @@ exactlyOnce: ${exactlyOnce}
 test('a job with an aggregate is exactly-once, and says so when another thing was asked', (t) => {
   const { exactlyOnce, notes } = settleDelivery(job('aggregate', false));
   t.true(exactlyOnce);
-  t.regex(notes.join(), /the aggregate last keeps its results/);
+  t.regex(notes.join(), /the aggregate last needs it to recover its state/);
   t.deepEqual(settleDelivery(job('aggregate', true)), { exactlyOnce: true, notes: [] });
 });
 

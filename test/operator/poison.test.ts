@@ -92,7 +92,7 @@ for (const fault of ['hang', 'hang-hard']) {
     const [answer] = await through(pool, values, 60);
     t.is(textOf([answer]), expected(values, [20]));
     t.is(answer.dead[0].reason, 'did not respond within 60 s');
-    if (fault === 'hang') t.regex(answer.dead[0].trace, /told to stop[\s\S]*, in hang\n/);
+    if (fault === 'hang') t.regex(answer.dead[0].trace, /stopped by RainStorm[\s\S]*, in hang\n/);
   });
 }
 

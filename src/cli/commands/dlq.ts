@@ -7,6 +7,7 @@ import {
   inputOf,
   isRetried,
   type RetryEntry,
+  readableTrace,
   readDeadLetters,
   readRetries,
   resultNameOf,
@@ -159,7 +160,7 @@ function wholeText(letter: WholeLetter, place: string): string {
     `key: ${key}`,
     `value: ${value}`,
   ];
-  return `${facts.map(visible).join('\n')}\n${visibleLines(trace.trimEnd())}\n\n`;
+  return `${facts.map(visible).join('\n')}\n${visibleLines(readableTrace(trace).trimEnd())}\n\n`;
 }
 
 export const dlqCommands: Readonly<Record<string, Command>> = {
