@@ -118,7 +118,7 @@ async function outcomeInCluster(
 
 function stateOf(submitted: Submitted): string {
   if (submitted.kind !== 'resumed') return 'starts';
-  return submitted.atWork ? 'is running already' : 'is resumed';
+  return submitted.atWork ? 'is already running' : 'resumed';
 }
 
 /** Explains the common mistake of a source that is a local file and not in HyDFS. */
@@ -168,11 +168,11 @@ async function submit(
   const id = randomId(systemRandom);
   const local = await collectPackage(spec);
   for (const name of local.left ?? []) {
-    const remedy = 'if a script opens it, list it under `files:`';
-    const why = 'is large, hidden or not readable, and does not travel with the job';
+    const remedy = 'if a script needs it, list it under `files:` in a job file';
+    const why = 'was not uploaded with the job because it is large, hidden or unreadable';
     await write(io.stderr, `${visible(name)} ${why}; ${remedy}\n`);
   }
-  const title = `storing the files of ${spec.name}`;
+  const title = `uploading the files of ${spec.name}`;
   await showTransfer({ io, quiet: flags.quiet, title }, (tell) =>
     storePackage(service, id, local, tell),
   );
@@ -217,7 +217,7 @@ export async function followInCluster(followed: Followed, job: string): Promise<
         const again = commandAt(followed.target, flags.data, ['attach', job.slice(0, 8)]);
         await write(
           io.stderr,
-          `the job goes on without this command; follow it with \`${again}\`\n`,
+          `the job keeps running in the background; follow it with \`${again}\`\n`,
         );
       }
       if (isOver || !isLoss(error)) throw error;

@@ -100,7 +100,7 @@ function refuseUnknown(argv: readonly string[]): void {
     if (text.startsWith('--') && isFlag(name)) continue;
     const near = suggest(name, Object.keys(options));
     const hint = near === null ? '' : `, did you mean --${kebabCase(near)}?`;
-    throw fault('USAGE', { problem: `there is no option ${text.split('=')[0]}${hint}` });
+    throw fault('USAGE', { problem: `unknown option ${text.split('=')[0]}${hint}` });
   }
 }
 
@@ -114,7 +114,7 @@ function refuseMissingValues(argv: readonly string[]): void {
     if (!text.startsWith('--') || text.includes('=') || !takesText) return;
     const value = own.at(i + 1);
     if (value === undefined || /^-./.test(value)) {
-      throw fault('USAGE', { problem: `${text} takes a value` });
+      throw fault('USAGE', { problem: `${text} requires a value` });
     }
   });
 }
@@ -127,10 +127,10 @@ function refuseBadNumbers(
     const value = flags[name];
     const { type } = options[name];
     if (type === 'number' && !(Number.isInteger(value) && Number(value) >= 0)) {
-      throw fault('USAGE', { problem: `--${kebabCase(name)} takes a whole number` });
+      throw fault('USAGE', { problem: `--${kebabCase(name)} must be a whole number` });
     }
     if (type === 'string' && value === '') {
-      throw fault('USAGE', { problem: `--${kebabCase(name)} takes a value` });
+      throw fault('USAGE', { problem: `--${kebabCase(name)} requires a value` });
     }
   }
 }

@@ -31,28 +31,27 @@ import { PAGE_FLAGS, withPage } from './serve-page.ts';
 export const commands: Readonly<Record<string, Command>> = {
   run: {
     usage: 'run JOB.yaml',
-    summary: 'run a job and follow it; the same command resumes it',
-    help: `A local job runs in this process and reads local files; Ctrl-C suspends it. With --cluster, or with
-the --data of a cluster node, the job runs in the cluster and reads and writes files of HyDFS. Its
-scripts and the files listed under \`files\` are uploaded. It keeps running when this command ends;
-\`rainstorm attach\` follows it again. With --hosts it runs on these hosts, where \`rainstorm up\`
-starts a cluster if there is none.
+    summary: 'run a job and show its progress; run it again to resume',
+    help: `A local job runs in this process and reads local files. Ctrl-C suspends it, and the same command
+resumes it. With --cluster, or with the --data directory of a cluster node, the job runs on the
+cluster and reads and writes HyDFS files. Its scripts and the files listed under \`files\` are
+uploaded. It keeps running after this command exits; \`rainstorm attach\` reconnects to it. With
+--hosts the job runs on those hosts, and a cluster is started there if none is running.
 
-A Python file that uses the package \`rainstorm\` is a job by itself. The files after it are its data (without any, it reads
-stdin); its results go to stdout, or to the file of --to:
+A Python file that uses the \`rainstorm\` package needs no job file. List its input files after it, or
+pipe the input to stdin. Results go to stdout, or to the file given with --to:
 
   rainstorm run revenue.py orders.csv --to revenue.jsonl
   rainstorm run revenue.py orders.csv --to revenue.csv --format csv
 
-Results are lines of JSON, or with --format csv a table with a header.
+Results are written as JSON Lines, or as CSV with a header row if you pass --format csv.
+A job is identified by its name, which defaults to the name of its file. Use --name to run the same
+file on several inputs at once.
 
-A job is known by its name, that of its file unless --name gives another one: under two names one file runs over two sets
-of data at the same time.
-
-In a job file, \`file: '-'\` means stdin for a source and stdout for the sink. \`again\` in the sink says
-what a new run does with the results of a finished one: fail (default), replace or append; with
-new-files it reads only what no run has read, and appends.
---overwrite replaces them once; --restart discards the work of an unfinished run.`,
+In a job file, \`file: '-'\` means stdin for a source and stdout for the sink. The sink's \`again\` key
+sets what a new run does with the output of a finished one: fail (default), replace, append, or
+new-files (read only the files that no earlier run has read, and append). --overwrite replaces the
+output for this run only; --restart discards the progress of an unfinished run.`,
     flags: [
       ...REACH_FLAGS,
       ...HOSTS_FLAGS,
@@ -76,7 +75,7 @@ new-files it reads only what no run has read, and appends.
     optionTexts: {
       to: {
         form: '--to FILE',
-        says: 'write the results of a Python file to this file, not to stdout',
+        says: 'write the results of a Python file to FILE instead of stdout',
       },
     },
     words: [1, Number.POSITIVE_INFINITY],

@@ -122,7 +122,7 @@ export class Following {
     if (letter === null) return; // not written yet
     this.#toldOfFailure = true;
     const what = `${letter.stage} failed on ${await this.#inputOf(job, letter)} (${causeOf(letter)})`;
-    this.#view.note(`${what}; the job goes on without this input`);
+    this.#view.note(`${what}; the record was sent to the dead-letter queue and the job continues`);
   }
 
   /**
@@ -141,7 +141,7 @@ export class Following {
     for (const remark of view.remarks ?? []) await this.say(remark);
     const log = this.#options.spec.sources.find(({ follow }) => follow);
     if (view.state === 'stopped' && log !== undefined) {
-      const says = `a new run reads ${log.file} from its beginning; Ctrl-C suspends a job, and the same command goes on with it`;
+      const says = `a stopped job cannot be resumed, so the next run reads ${log.file} from the beginning; to pause a job instead, press Ctrl-C and resume it with the same command`;
       await this.say(says);
     }
   }
@@ -242,7 +242,7 @@ function countOf(stages: JobView['stages'], count: string): number {
 function countedIn(counts: Readonly<Record<string, number>>): [label: string, count: number][] {
   return Object.entries(counts).flatMap(([name, count]): [string, number][] => {
     const late = /^(.+)\.late$/s.exec(name)?.[1];
-    if (late !== undefined) return [[`too late for ${late}, see late=`, count]];
+    if (late !== undefined) return [[`too late for ${late} (see late=)`, count]];
     return name.startsWith('counted.') ? [[name.slice('counted.'.length), count]] : [];
   });
 }

@@ -38,10 +38,10 @@ export function noCommand(name: string, commands: Commands, rest: readonly strin
     const words = [name, ...rest].map((word) =>
       /^[\w./:@%+=,-]+$/.test(word) ? word : `'${word}'`,
     );
-    return `${name} is no command; to run it: rainstorm run ${words.join(' ')}`;
+    return `${name} is not a command; to run this file, use: rainstorm run ${words.join(' ')}`;
   }
   const near = suggest(name, Object.keys(commands));
-  return `there is no command ${name}${near === null ? '' : `, did you mean ${near}?`}`;
+  return `unknown command ${name}${near === null ? '' : `, did you mean ${near}?`}`;
 }
 
 function about({ usage, summary, help, flags, optionTexts }: Command): string {
@@ -64,7 +64,7 @@ function capital(text: string): string {
 function overview(commands: Commands): string {
   const version = {
     usage: 'version',
-    summary: 'print the version (--json: also commit and data format)',
+    summary: 'print the version (with --json, also the commit and data format)',
   };
   const help = {
     usage: 'help [COMMAND|TOPIC]',
@@ -79,13 +79,13 @@ Usage: rainstorm [options] <command>
 
 ${lines.join('\n')}
 
-The form of the original system also runs a job:
+The original positional command line also runs a job:
   rainstorm [run] [options] <WorkerBinPath> <NStages> <NTasks> (<Op_Exe> <Op_Args> <Op_Type>)xNStages
             <N_SRC> <src>... <AutoScalable> <InputRate> <LW> <HW> <Dest> <ExactlyOnce>
 
 \`rainstorm <command> --help\` lists the options of a command.
 
-Exit codes: 0 done, 1 the job failed or a check was refuted, 2 wrong usage, 3 the data directory or
+Exit codes: 0 success, 1 the job or a check failed, 2 usage error, 3 the data directory or
 cluster cannot be reached, 130 interrupted and resumable.
 
 ${topicList()}`;

@@ -74,7 +74,7 @@ async function dispatch(line: CommandLine, io: Io, version: string): Promise<Exi
   const command = twoWords ?? commands[first];
   if (command === undefined) {
     const problem = commandsBeginning(first)
-      ? `${first} needs one of: ${commandsBeginning(first)}`
+      ? `${first} requires a subcommand: ${commandsBeginning(first)}`
       : noCommand(first, commands, wordsBehind(line));
     throw fault('USAGE', { problem });
   }
@@ -105,7 +105,7 @@ function checkUse(command: Command, line: CommandLine, own: number): void {
   const words = line.words.slice(own);
   if (words.length < least || words.length > most) {
     const wrong =
-      words.length < least ? 'an argument is missing' : `${words[most]} is one too many`;
+      words.length < least ? 'an argument is missing' : `unexpected argument ${words[most]}`;
     throw fault('USAGE', { problem: `${wrong}, usage: rainstorm ${command.usage}` });
   }
   for (const flag of line.given) {

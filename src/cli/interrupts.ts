@@ -54,7 +54,7 @@ export class Interrupts {
     const { stderr } = this.#io;
     try {
       await this.#requests.stop();
-      const text = 'Finishing work in progress; press Ctrl-C again to leave the job running';
+      const text = 'Finishing in-flight records; press Ctrl-C again to leave the job running';
       await write(stderr, `${text}\n`);
     } catch (error) {
       this.#asked = false;

@@ -170,15 +170,15 @@ export class LocalRun {
     }
     if (submitted.kind === 'new') return this.#say(`job ${name} (${id}) starts`);
     if (submitted.kind === 'ended') {
-      return this.#say(`job ${name} (${id}) had finished; its output is being completed`);
+      return this.#say(`job ${name} (${id}) has already finished; writing the rest of its output`);
     }
     if (submitted.kind !== 'resumed') {
       return this.#say(retriedText(submitted, name, this.#retry?.request.letters));
     }
     const nameOf = (file: string): string => (isPipe(file) ? 'stdin' : file);
     const from = submitted.from.map(({ file, line }) => `${nameOf(file)} line ${line + 1}`);
-    const where = from.length === 0 ? '' : `; reading goes on at ${from.join(', ')}`;
-    await this.#say(`job ${name} (${id}) is resumed${where}`);
+    const where = from.length === 0 ? '' : ` at ${from.join(', ')}`;
+    await this.#say(`job ${name} (${id}) resumed${where}`);
   }
 
   /** Opens stdin, after the part that an unfinished run has stored. @throws STDIN_OTHER, STDIN_SHORT */
@@ -198,7 +198,7 @@ export class LocalRun {
     const known = await input.goOn(before, this.#piped);
     if (known !== null) {
       await this.#say(
-        `stdin is empty: the job ends after the ${known} bytes that it has read before`,
+        `stdin is empty, so the job will finish after the ${known} bytes that it read in earlier runs`,
       );
     }
     return { input, begun: null };
@@ -274,7 +274,7 @@ export class LocalRun {
   #interrupt({ service }: Place, job: string): void {
     if (this.#interrupted.signal.aborted) this.#io.exit(INTERRUPTED);
     this.#interrupted.abort();
-    void this.#say('Finishing work in progress; press Ctrl-C again to quit now');
+    void this.#say('Finishing in-flight records; press Ctrl-C again to quit now');
     service.suspend(job).catch((error: unknown) => {
       if (!isFault(error, 'JOB_STATE_REFUSED')) void this.#say(reasonOf(error));
     });
@@ -282,7 +282,7 @@ export class LocalRun {
 
   /** The job is suspended. */
   async #rest(): Promise<ExitCode> {
-    await this.#say('Run the same command again to continue from here');
+    await this.#say('Run the same command again to resume');
     return this.#spec.sources.some(({ follow }) => follow) ? 0 : INTERRUPTED;
   }
 

@@ -26,17 +26,17 @@ function on<T>(notices: Channel, io: Io, textOf: (notice: T) => string): () => v
 }
 
 function waitText({ dir, owner, seconds }: LockWait): string {
-  return `Waiting up to ${seconds} s to see whether process ${owner} still uses ${dir}`;
+  return `Waiting up to ${seconds} s to check whether process ${owner} is still using ${dir}`;
 }
 
 function memoryDeathText({ dir, pid }: MemoryDeath): string {
-  const what = `Process ${pid}, the last one that used ${dir}, was killed`;
-  return `${what}, probably because memory ran out; use fewer \`tasks\` or \`processes\`, or a larger machine`;
+  const what = `The previous process that used ${dir} (PID ${pid}) was killed`;
+  return `${what}, probably because it ran out of memory; run fewer tasks or processes, or use a machine with more memory`;
 }
 
 function fullHeapText({ usedBytes, limitBytes }: FullHeap): string {
   const [used, limit] = [usedBytes, limitBytes].map((bytes) => Math.round(bytes / MEBIBYTE));
-  const what = `Memory is running out: ${used} of the ${limit} MiB that JavaScript may have are used`;
+  const what = `Running out of memory: the JavaScript heap is using ${used} of ${limit} MiB`;
   const more = `, or set NODE_OPTIONS=--max-old-space-size=${2 * limit}`; // the executable ignores it
-  return `${what}; if this process ends, start it again with fewer jobs at a time${isSea() ? '' : more}`;
+  return `${what}; if this process crashes, restart it with fewer concurrent jobs${isSea() ? '' : more}`;
 }

@@ -56,7 +56,7 @@ export async function provisionUp(
   const list = await readHosts(line, io);
   const { voters } = flags;
   if (voters !== 1 && voters !== 3 && voters !== 5) {
-    throw fault('USAGE', { problem: `--voters is 1, 3 or 5, not ${voters}` });
+    throw fault('USAGE', { problem: `--voters must be 1, 3 or 5, not ${voters}` });
   }
   const deployed = await (program === undefined
     ? Program.usual()
@@ -115,7 +115,9 @@ function usualKeyFile(): string {
 export async function readHosts({ flags }: CommandLine, io: Io): Promise<HostList> {
   const text = givenHosts(flags, io);
   if (text === null) {
-    throw fault('USAGE', { problem: 'name the hosts: --hosts FILE or --hosts HOST,HOST' });
+    throw fault('USAGE', {
+      problem: 'no hosts were given; pass --hosts FILE or --hosts HOST,HOST',
+    });
   }
   const path = resolve(io.cwd, text);
   const isFile = await stat(path).then(

@@ -31,25 +31,25 @@ export function retriedText(
   const job = `${name} (${submitted.job.slice(0, 8)})`;
   if (submitted.kind === 'unchanged') {
     if (asked === null || asked.length === 0 || submitted.open === undefined) {
-      return `job ${job} has no dead letter to be taken in again`;
+      return `job ${job} has no dead letters to retry`;
     }
     const taken = asked.length === 1 ? `letter ${asked[0]}` : `letters ${asked.join(', ')}`;
     const were = asked.length === 1 ? 'was' : 'were';
-    return `dead ${taken} of job ${job} ${were} taken in already; ${openText(submitted.open)}`;
+    return `dead ${taken} of job ${job} ${were} already retried; ${openText(submitted.open)}`;
   }
-  if (submitted.letters === 0) return `job ${job} goes on`;
+  if (submitted.letters === 0) return `job ${job} resumed`;
   const inputs = inputsText(submitted.letters);
   return submitted.atWork
-    ? `job ${job} is at work and takes ${inputs} in again`
-    : `job ${job} takes ${inputs} in again`;
+    ? `job ${job} is running and will retry ${inputs}`
+    : `job ${job} is retrying ${inputs}`;
 }
 
 function openText({ count, first }: OpenLetters): string {
-  if (count === 0) return 'no other is open';
+  if (count === 0) return 'no others are left to retry';
   const shown = first.map(([from, to]) => (from === to ? `${from}` : `${from}-${to}`));
   const named = first.reduce((sum, [from, to]) => sum + to - from + 1, 0);
   const more = named < count ? ', ...' : '';
-  return `${count} ${count === 1 ? 'other is' : 'others are'} open: ${shown.join(', ')}${more}`;
+  return `${count} ${count === 1 ? 'other is' : 'others are'} left to retry: ${shown.join(', ')}${more}`;
 }
 
 interface RetryQuestion {
@@ -107,20 +107,19 @@ async function tell(
   again: number,
 ): Promise<ExitCode> {
   const inputs = inputsText(taken);
-  const says =
-    again === 0 ? `${inputs} that had failed got through` : `${again} of ${inputs} failed again`;
+  const says = again === 0 ? `${inputs} succeeded on retry` : `${again} of ${inputs} failed again`;
   await write(io.stderr, `${says}\n`);
   if (again === 0) return 0;
   const { stages } = await service.spec(job);
   const written = stages.find(({ protocol, args }) => protocol === 'text' && args.length > 0);
   if (written !== undefined) {
     const { name, run } = written;
-    const says = `${name} ran ${run} with the \`args\` with which the job began; \`run\` with --restart takes new ones from the job file`;
+    const says = `${name} ran ${run} with the job's original \`args\`; to apply the new ones in the job file, use \`rainstorm run\` with --restart`;
     await write(io.stderr, `${says}\n`);
   }
   if (stages[0].protocol === 'batch') {
     const says =
-      'what the file says about its source, such as `decimal=`, counts when it is run anew: --restart';
+      'a retry does not apply changes to source options such as `decimal=`; to apply them, use `rainstorm run` with --restart';
     await write(io.stderr, `${says}\n`);
   }
   return again === taken ? 1 : 0;
@@ -135,5 +134,5 @@ function lineageOf(id: string): string[] {
 }
 
 function inputsText(count: number): string {
-  return count === 1 ? '1 input' : `${count} inputs`;
+  return count === 1 ? '1 record' : `${count} records`;
 }

@@ -59,7 +59,7 @@ async function runJob(line: CommandLine, io: Io): Promise<ExitCode> {
     const owner = await ownerOf(target.dir);
     if (owner !== null) return runInCluster({ ...run, target: owner });
     throw fault('USAGE', {
-      problem: `--${forCluster} is for jobs of a cluster; give --cluster, or the --data of one of its nodes`,
+      problem: `--${forCluster} only applies to cluster jobs; pass --cluster, or the --data directory of a cluster node`,
     });
   }
   return runHere(run, target.dir);
@@ -138,7 +138,7 @@ function wantsHosts({ flags, given }: CommandLine, io: Io): boolean {
   const elsewhere = given.includes('cluster') || given.includes('data');
   if (flags.hosts !== undefined && elsewhere) {
     throw fault('USAGE', {
-      problem: '--hosts, --cluster and --data each name a target; give only one',
+      problem: '--hosts, --cluster and --data cannot be combined; pass only one of them',
     });
   }
   return !elsewhere && givenHosts(flags, io) !== null;
@@ -173,7 +173,9 @@ async function readSpec(line: CommandLine, io: Io): Promise<JobSpec> {
   if (data.length > 0 || option !== undefined) {
     if (!existsSync(resolve(io.cwd, job))) throw fault('USAGE', { problem: noFile(job, io.cwd) });
     const given = option === undefined ? data[0] : `--${option}`;
-    throw fault('USAGE', { problem: `${given} belongs to a Python file, not to a job file` });
+    throw fault('USAGE', {
+      problem: `${given} can only be used with a Python file, not with a job file`,
+    });
   }
   const path = resolve(io.cwd, job);
   const text = await readFile(path, 'utf8').catch((error: unknown) => {
@@ -193,10 +195,10 @@ function noFile(path: string, cwd: string): string {
 function nodeOptions(flags: Flags, io: Io): Parameters<typeof Node.open>[0] {
   const { transport, sync, threads = kernelThreads(availableParallelism()) } = flags;
   if (transport !== 'in-process' && transport !== 'tcp') {
-    throw fault('USAGE', { problem: `--transport is in-process or tcp, not ${transport}` });
+    throw fault('USAGE', { problem: `--transport must be in-process or tcp, not ${transport}` });
   }
   if (sync !== 'always' && sync !== 'group' && sync !== 'os') {
-    throw fault('USAGE', { problem: `--sync is always, group or os, not ${sync}` });
+    throw fault('USAGE', { problem: `--sync must be always, group or os, not ${sync}` });
   }
   return { data: resolve(io.cwd, flags.data), transport, sync, threads, clock: io.clock };
 }

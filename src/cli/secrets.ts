@@ -40,7 +40,7 @@ export class CliSecrets implements Secrets {
     return this.#once(`passphrase ${path}`, async () => {
       const { flags, env } = this.#sources;
       if (flags.passphraseFile !== undefined) return this.#fromFile(flags.passphraseFile);
-      return env.RAINSTORM_SSH_PASSPHRASE ?? this.#ask(`Passphrase of ${path}: `);
+      return env.RAINSTORM_SSH_PASSPHRASE ?? this.#ask(`Passphrase for ${path}: `);
     });
   }
 
@@ -48,7 +48,7 @@ export class CliSecrets implements Secrets {
     return this.#once(`password ${who}`, async () => {
       const { passwordFile } = this.#sources.flags;
       if (passwordFile !== undefined) return this.#fromFile(passwordFile);
-      return this.#ask(`Password of ${who}: `);
+      return this.#ask(`Password for ${who}: `);
     });
   }
 

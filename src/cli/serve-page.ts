@@ -34,7 +34,7 @@ export function withPage(run: Command['run']): Command['run'] {
     if (!wantsPage(line)) return run(line, io);
     if (line.flags.hosts !== undefined) {
       const problem =
-        '--ui does not go with --hosts; look at these nodes with `rainstorm ui --cluster`';
+        '--ui cannot be combined with --hosts; use `rainstorm ui --cluster` to monitor these nodes';
       throw fault('USAGE', { problem });
     }
     const page = await servePage(line, io, await placeOf(line, io, false));
@@ -103,7 +103,7 @@ export async function servePage(line: CommandLine, io: Io, place: Place): Promis
   const { host, port } = addressOf(uiBind);
   const isOpen = uiCert !== undefined || uiHost !== undefined;
   if (!isOpen && !isLoopback(host)) {
-    const problem = `--ui-bind ${uiBind} can be reached from other machines, which needs --ui-cert, or --ui-host behind a proxy`;
+    const problem = `--ui-bind ${uiBind} is reachable from other machines, so it requires --ui-cert, or --ui-host behind a reverse proxy`;
     throw fault('USAGE', { problem });
   }
   const isNamed = place.isOneNode || line.flags.keyFile !== undefined;
@@ -129,7 +129,7 @@ function addressOf(text: string): { readonly host: string; readonly port: number
   const [, host, port] = /^\[?([^\]]+?)\]?:(\d{1,5})$/.exec(text) ?? [];
   if (host === undefined || isIP(host) === 0 || Number(port) > 65_535) {
     throw fault('USAGE', {
-      problem: `--ui-bind is an address and a port like 127.0.0.1:7080, not ${text}`,
+      problem: `--ui-bind must be an IP address and port such as 127.0.0.1:7080, not ${text}`,
     });
   }
   return { host, port: Number(port) };

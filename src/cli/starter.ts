@@ -45,13 +45,13 @@ export function starter(file: string, data: StarterData | null): string {
 }
 
 function forLines(call: string): string {
-  return `"""How often each word begins a line.   ${call}"""
+  return `"""Count the lines that start with each word.   ${call}"""
 import rainstorm
 
 lines = rainstorm.lines()
 
 @lines.filter
-def filled(line):
+def is_not_blank(line):
     return line.strip() != ''
 
 @lines.transform
@@ -73,17 +73,17 @@ def test_count():
 function forRecords(call: string, { source, field, value, example, list }: Grouping): string {
   const name = JSON.stringify(field);
   const spread = `@records.transform
-def each(document):
+def unnest(document):
     yield from document[${JSON.stringify(list)}]
 
 `;
-  return `"""Records for each ${field.replaceAll(/[\\"]/g, '')}.   ${call}"""
+  return `"""Count the records for each ${field.replaceAll(/[\\"]/g, '')}.   ${call}"""
 import rainstorm
 
 records = rainstorm.${source}
 
 ${list === undefined ? '' : spread}@records.filter
-def filled(record):
+def has_key(record):
     return ${value} not in ('', None)
 
 @records.aggregate(key=${name})

@@ -26,7 +26,7 @@ test('logs of an ended job go when they are to, and the job still answers', asyn
      rainstorm verify brief; rainstorm clean --json && rainstorm verify kept && rainstorm jobs --json > before`,
   );
   t.regex(run.stderr, /the logs of job brief \(.*\) have been removed/);
-  t.regex(run.stderr, /--yes removes these .* of one job/);
+  t.regex(run.stderr, /--yes to remove .* from one job/);
   t.regex(run.stdout, /PROVED/);
   const removed = await shell(
     t,
@@ -34,7 +34,7 @@ test('logs of an ended job go when they are to, and the job still answers', asyn
     `rainstorm clean kept --yes && rainstorm jobs --json > after; rainstorm verify kept`,
   );
   t.is(removed.code, 2);
-  t.regex(removed.stderr, /Removed .* of one job\n.*the logs of job kept/s);
+  t.regex(removed.stderr, /Removed .* from one job\n.*the logs of job kept/s);
   const [before, after] = ['before', 'after'].map((file) => {
     const jobs = JSON.parse(readFileSync(join(cwd, file), 'utf8')) as Listed[];
     return Object.fromEntries(jobs.map(({ name, bytes }) => [name, bytes]));

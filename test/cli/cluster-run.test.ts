@@ -138,7 +138,7 @@ test('a script and what is beside it travel with the job, and --print streams wh
   t.is(ran.code, 0, ran.stderr);
   t.deepEqual(ran.stdout.trimEnd().split('\n').sort(), ['ONE!', 'THREE!', 'TWO!']);
   t.regex(ran.stderr, /job loud \(\w{8}\) starts\n/);
-  t.regex(ran.stderr, /3 tuples in|in +3/);
+  t.regex(ran.stderr, /3 records in|in +3/);
   const [{ job }] = await node.service.jobs();
   await until(async () => (await node.service.list(`jobs/${job}/files/`)).length === 0, {
     what: 'the scripts of the ended job to be removed',
@@ -165,7 +165,7 @@ testUnless(
     t.is(refused.code, 1);
     t.regex(
       refused.stderr,
-      /the Python packages of requirements\.txt could not be installed on 127\.0\.0\.1:\d+ \(.*missing-1\.0/,
+      /the Python packages in requirements\.txt could not be installed on 127\.0\.0\.1:\d+ \(.*missing-1\.0/,
     );
   },
 );
@@ -182,7 +182,7 @@ test('in the data directory of a node of a cluster, a job runs there; elsewhere 
   t.is((await node.service.jobs()).length, 1);
   const alone = await command(cwd, ['run', 'job.yaml', '--data', 'other', '--detach']);
   t.is(alone.code, 2);
-  t.regex(alone.stderr, /--detach is for jobs of a cluster/);
+  t.regex(alone.stderr, /--detach only applies to cluster jobs/);
 });
 
 test('a source that is only here is named with the command that stores it, which works as it stands', async (t) => {
@@ -248,13 +248,13 @@ test('a job is submitted and left, attached to, stopped; its files go with the n
   // Where storing takes long, how far it is would be said as well.
   const twice = await ask('run', 'job.yaml', '--detach', '--quiet');
   t.is(twice.stdout.trim(), id);
-  t.regex(twice.stderr, /^job loud \(\w{8}\) is running already\n$/);
+  t.regex(twice.stderr, /^job loud \(\w{8}\) is already running\n$/);
   const attached = ask('attach', 'loud');
   for await (const view of node.service.watch(id)) {
     if (view.stages.at(-1)?.counts.out === 2) break;
   }
   const stopped = await ask('stop', 'loud');
-  t.regex(stopped.stdout, /is stopped: 2 tuples in, 2 out/);
+  t.regex(stopped.stdout, /is stopped: 2 records in, 2 out/);
   const seen = await attached;
   t.is(seen.code, 0, seen.stderr);
   t.regex(seen.stderr, /ONE!/);
@@ -270,7 +270,7 @@ test('an ended job is shown whether its output is there or not, and a cancelled 
   await ask('stop', 'loud', '--now');
   const cancelled = await ask('attach', 'loud');
   t.is(cancelled.code, 0, cancelled.stderr);
-  t.regex(cancelled.stderr, /^loud was cancelled, its output is incomplete$/m);
+  t.regex(cancelled.stderr, /^loud was cancelled, so its output is incomplete$/m);
   await node.service.remove('out.txt').catch((error: unknown) => {
     if (!isFault(error, 'FILE_MISSING')) throw error; // it was cancelled before it made it
   });
@@ -292,7 +292,11 @@ test('an operator is killed by vm and pid, nothing else is, and the logs tell it
   t.regex(refused.stderr, /no task at 127\.0\.0\.1:\d+ has an operator with the process id/);
   t.is((await ask('kill-task', 'elsewhere', String(pid))).code, 2);
   const killed = await ask('kill-task', node.address, String(pid));
-  t.regex(killed.stdout, /^killed \d+ at .*, an operator of loud\/shout\[0\]\n$/, killed.stderr);
+  t.regex(
+    killed.stdout,
+    /^killed process \d+ on .*, an operator of loud\/shout\[0\]\n$/,
+    killed.stderr,
+  );
   const more = Array.from({ length: 40 }, (_, i) => `line${i}\n`).join('');
   await node.service.append('in.txt', Buffer.from(`three\n${more}`));
   for await (const view of node.service.watch(job)) {
@@ -331,7 +335,7 @@ test('a script that is repaired is the one that a failed job goes on with', asyn
   writeScript(cwd, '?');
   const resumed = await ask('run', 'job.yaml', '--print');
   t.is(resumed.code, 0, resumed.stderr);
-  t.regex(resumed.stderr, /job loud \(\w{8}\) is resumed/);
+  t.regex(resumed.stderr, /job loud \(\w{8}\) resumed/);
   t.is(resumed.stdout, 'ONE?\n');
   t.is((await node.service.jobs()).length, 1);
 });
@@ -412,7 +416,7 @@ sink: { file: out.txt, keep: last }
   t.is((await ask('fs', 'cat', 'out.txt')).stdout, '0: 1\n1: 2\n');
   const again = await ask('dlq', 'retry', 'count', '1');
   t.is(again.code, 1, again.stderr);
-  t.regex(again.stderr, /takes 1 input in again[\s\S]*1 of 1 input failed again\n$/);
+  t.regex(again.stderr, /is retrying 1 record[\s\S]*1 of 1 record failed again\n$/);
   writeFileSync(join(cwd, 'parse.py'), parse("line[7:].removeprefix('bad ')"));
   const mended = await ask('dlq', 'retry', 'count');
   t.is(mended.code, 0, mended.stderr);

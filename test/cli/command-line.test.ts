@@ -28,8 +28,8 @@ test('a job file with many options is no positional form', (t) => {
 test('options are called in messages as they are typed', (t) => {
   for (const [words, says] of [
     [['--key-fil', 'x'], /did you mean --key-file\?/],
-    [['--repair-rate', 'fast'], /--repair-rate takes a whole number/],
-    [['--key-file'], /--key-file takes a value/],
+    [['--repair-rate', 'fast'], /--repair-rate must be a whole number/],
+    [['--key-file'], /--key-file requires a value/],
   ] as const) {
     t.throws(() => readCommandLine(words, names), { message: says });
   }

@@ -6,24 +6,32 @@ import { command, shell } from './helpers.ts';
 
 const mistakes: readonly (readonly [words: string, code: number, says: RegExp])[] = [
   ['jobs', 3, /there is no data directory .*; give the one of your job with --data/],
-  ['jobs now', 2, /now is one too many, usage: rainstorm jobs/],
+  ['jobs now', 2, /unexpected argument now, usage: rainstorm jobs/],
   ['tasks --overwrite', 2, /--overwrite is not an option of rainstorm tasks/],
-  ['tasks --jsn', 2, /there is no option --jsn, did you mean --json\?/],
+  ['tasks --jsn', 2, /unknown option --jsn, did you mean --json\?/],
   ['verify', 2, /an argument is missing, usage: rainstorm verify JOB/],
-  ['jobs --data', 2, /--data takes a value/],
-  ['jobs --data --json', 2, /--data takes a value/],
+  ['jobs --data', 2, /--data requires a value/],
+  ['jobs --data --json', 2, /--data requires a value/],
   [
     'fs',
     2,
-    /fs needs one of: create, append, ls, store, stat, rm, get, cat, tail, merge, get-from-replica, multi-append/,
+    /fs requires a subcommand: create, append, ls, store, stat, rm, get, cat, tail, merge, get-from-replica, multi-append/,
   ],
   ['fs cat', 2, /usage: rainstorm fs cat NAME/],
-  ['fs cat a --from 5 --to 2', 2, /--from 5 is beyond --to 2/],
-  ['fs tail a --lines many', 2, /--lines takes a whole number/],
-  ['frobnicate', 2, /there is no command frobnicate/],
-  ['job', 2, /there is no command job, did you mean jobs\?/],
-  ['node --bind 127.0.0.1:47101', 2, /--bind is an address .*, not 127\.0\.0\.1:47101; .*--port; /],
-  ['sum.py x.csv --to y', 2, /no command; to run it: rainstorm run sum\.py x\.csv --to y;/],
+  ['fs cat a --from 5 --to 2', 2, /--from 5 is greater than --to 2/],
+  ['fs tail a --lines many', 2, /--lines must be a whole number/],
+  ['frobnicate', 2, /unknown command frobnicate/],
+  ['job', 2, /unknown command job, did you mean jobs\?/],
+  [
+    'node --bind 127.0.0.1:47101',
+    2,
+    /--bind must be an address .*, not 127\.0\.0\.1:47101; .*--port; /,
+  ],
+  [
+    'sum.py x.csv --to y',
+    2,
+    /not a command; to run this file, use: rainstorm run sum\.py x\.csv --to y;/,
+  ],
   ['run sum.yp x.csv', 2, /there is no file sum\.yp;/],
   ['op check no-such-script.py', 2, /the operator no-such-script\.py was not found/],
 ];
@@ -57,7 +65,7 @@ test('what does not exist is named', async (t) => {
   t.regex(invalid.stderr, /^rainstorm: the file name "\.\.\/a" is not valid: /);
   const expression = await command(cwd, ['logs', 'nobody', '--grep', '(']);
   t.is(expression.code, 2);
-  t.regex(expression.stderr, /--grep \( is not a regular expression/);
+  t.regex(expression.stderr, /--grep \( is not a valid regular expression/);
   const unmatched = await command(cwd, ['logs', '--grep', 'nobody wrote this']);
   t.is(unmatched.code, 0);
   t.is(unmatched.stderr, 'no log line matches nobody wrote this\n');
@@ -84,7 +92,7 @@ test('each command has a page of help', async (t) => {
   const append = await page('help', 'fs', 'append');
   t.is(append, await page('fs', 'append', '--help'));
   t.regex(await page('run', '--help'), /--to FILE +write the results/);
-  t.regex(await page('fs', 'cat', '--help'), /--to BYTE +end before this byte/);
+  t.regex(await page('fs', 'cat', '--help'), /--to BYTE +stop before this byte/);
   t.regex(append, /^Usage: rainstorm fs append NAME \[LOCAL\]\n[\s\S]*stdin[\s\S]*--data DIR/);
 });
 
@@ -121,7 +129,10 @@ test('what is wrong with an operator is said in plain words', async (t) => {
   writeFileSync(join(cwd, 'table.py'), 'import rainstorm\nrainstorm.csv().run()\n');
   const table = await command(cwd, ['op', 'check', 'table.py']);
   t.is(table.code, 2);
-  t.regex(table.stderr, /table\.py reads a table; try it with `rainstorm run table\.py DATA`; /);
+  t.regex(
+    table.stderr,
+    /table\.py reads a CSV file, .*; try it with `rainstorm run table\.py DATA`; /,
+  );
   writeFileSync(join(cwd, 'broken.py'), "raise ValueError('no such luck')\n");
   const broken = await command(cwd, ['op', 'check', 'broken.py']);
   t.is(broken.code, 1);

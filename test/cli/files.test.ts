@@ -46,7 +46,10 @@ test('a file is made, grown from a path and from stdin, listed, read in part, fe
   await says('fs create jobs/mine');
   const all = await command(cwd, ['fs', 'ls']);
   t.regex(all.stdout, /^NAME .*\njobs\/mine .*\nnotes\/a\.txt .*\n$/);
-  t.regex(all.stderr, /^2 files of jobs not shown; `rainstorm fs ls jobs\/` lists them too\n$/);
+  t.regex(
+    all.stderr,
+    /^2 files under jobs\/ not shown; list them with `rainstorm fs ls jobs\/`\n$/,
+  );
   t.regex(await says('fs ls jobs/'), /^jobs\/7+\/log /m);
   for (const { name } of JSON.parse(await says('fs ls --json'))) await says(`fs rm ${name}`);
   t.is(await says('fs ls'), '');
@@ -76,7 +79,7 @@ test('who waits for an answer is told so, and whoever gets one at once is not', 
   for (const words of [['ls'], ['stat', 'a'], ['store'], ['rm', 'a']]) {
     const waited = await command(cwd, ['fs', ...words], { clock: late });
     t.is(waited.code, 0);
-    t.regex(waited.stderr, /^no answer yet; waiting for .* \(Ctrl-C to give up\)\n$/, words[0]);
+    t.regex(waited.stderr, /^no response yet; waiting for .* \(Ctrl-C to cancel\)\n$/, words[0]);
   }
   t.is((await command(cwd, ['fs', 'ls', '--json'])).stderr, '');
 });
@@ -88,7 +91,7 @@ test('a name cannot colour the screen or move its cursor, neither in a result no
     ['create', 0, `created ${shown} (file id `],
     ['append', 0, `appended 0 bytes to ${shown} (`],
     ['get', 0, `${shown} -> ${shown} (0 bytes)`],
-    ['merge', 0, `merged ${shown}: it has one copy`],
+    ['merge', 0, `merged ${shown}: it has only one replica`],
     ['rm', 0, `removed ${shown}\n`],
     ['ls', 0, `no file name starts with ${shown}\n`],
     ['stat', 1, `rainstorm: there is no file ${shown}; `],

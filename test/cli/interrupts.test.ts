@@ -55,7 +55,7 @@ sink: { file: ${name}.txt, format: value }
 test('Ctrl-C asks, Enter and Ctrl-D go on watching, a second Ctrl-C leaves the job at work', async (t) => {
   const { cwd, env, state } = await place(t);
   const run = startAtTerminal(t, ['run', following(cwd, 'left')], { cwd, env });
-  await run.sees(/ 2 tuples /);
+  await run.sees(/ 2 records /);
   let drawn = '';
   for (const answer of ['\r', CTRL_D]) {
     drawn = run.stdout();
@@ -63,7 +63,7 @@ test('Ctrl-C asks, Enter and Ctrl-D go on watching, a second Ctrl-C leaves the j
     await run.sees(after(drawn, QUESTION));
     drawn = run.stdout();
     run.type(answer);
-    await run.sees(after(drawn, / 2 tuples /));
+    await run.sees(after(drawn, / 2 records /));
   }
   drawn = run.stdout();
   run.type(CTRL_C);
@@ -81,7 +81,7 @@ test('Ctrl-C asks, Enter and Ctrl-D go on watching, a second Ctrl-C leaves the j
 test('at the question `d` leaves the job, `s` stops it and shows how it ended', async (t) => {
   const { cwd, env, state } = await place(t);
   const run = startAtTerminal(t, ['run', following(cwd, 'asked')], { cwd, env });
-  await run.sees(/ 2 tuples /);
+  await run.sees(/ 2 records /);
   run.type(CTRL_C);
   await run.sees(QUESTION);
   run.type('d\r');
@@ -89,13 +89,13 @@ test('at the question `d` leaves the job, `s` stops it and shows how it ended', 
   t.is(await state('asked'), 'running');
 
   const attached = startAtTerminal(t, ['attach', 'asked'], { cwd, env });
-  await attached.sees(/ 2 tuples /);
+  await attached.sees(/ 2 records /);
   attached.type(CTRL_C);
   await attached.sees(QUESTION);
   attached.type('s\r');
   const { code, stdout } = await attached.ended;
   t.is(code, 0, stdout);
-  t.regex(stdout, /Finishing work in progress; press Ctrl-C again to leave the job running/);
+  t.regex(stdout, /Finishing in-flight records; press Ctrl-C again to leave the job running/);
   t.regex(stdout, /asked.* was stopped/);
   t.is(await state('asked'), 'stopped');
 });
@@ -103,7 +103,7 @@ test('at the question `d` leaves the job, `s` stops it and shows how it ended', 
 test('a job that ends while the question is there ends the question', async (t) => {
   const { cwd, env, node } = await place(t);
   const run = startAtTerminal(t, ['run', following(cwd, 'over')], { cwd, env });
-  await run.sees(/ 2 tuples /);
+  await run.sees(/ 2 records /);
   run.type(CTRL_C);
   await run.sees(QUESTION);
   await node.service.stop('over', 'drain');

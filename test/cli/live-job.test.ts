@@ -72,7 +72,7 @@ test.serial(
     await untilCopied(cwd, LINES + 20);
     const stopped = await ask('stop', 'copy');
     t.is(stopped.code, 0, stopped.stderr);
-    t.regex(stopped.stdout, /^job copy \(\w{8}\) is stopped: 320 tuples in, 320 out\n$/);
+    t.regex(stopped.stdout, /^job copy \(\w{8}\) is stopped: 320 records in, 320 out\n$/);
     const ended = await running.ended;
     t.is(ended.code, 0, ended.stderr);
     t.regex(ended.stderr, /^ {2}operator restarts +1$/m, 'the operator that was killed');
@@ -129,13 +129,13 @@ test.serial(
 
     const stopped = await ask('stop', job.job.slice(0, 8));
     t.is(stopped.code, 0, stopped.stdout + stopped.stderr);
-    t.regex(stopped.stdout, /is stopped: 300 tuples in, 300 out/);
+    t.regex(stopped.stdout, /is stopped: 300 records in, 300 out/);
     t.deepEqual(sortedLines(cwd), linesOf(0, LINES).split('\n').filter(Boolean).sort());
     const proof = await ask('verify', 'copy');
     t.is(proof.code, 0, proof.stdout);
     const again = await ask('stop', 'copy', '--now');
     t.is(again.code, 0, again.stderr);
-    t.regex(again.stdout, /is stopped: 300 tuples in, 300 out/);
+    t.regex(again.stdout, /is stopped: 300 records in, 300 out/);
   },
 );
 

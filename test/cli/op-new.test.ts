@@ -32,7 +32,7 @@ test('a file for a table groups by one of its columns', async (t) => {
   const rows = Array.from({ length: 30 }, (_, i) => `${i};${['Öl', 'Gas'][i % 2]};x`);
   place.write('preise.csv', Buffer.from(`nr;Art "neu";egal\n${rows.join('\n')}\n`, 'latin1'));
   const made = await place.run(['op', 'new', 'preise', 'preise.csv']);
-  t.is(made.stdout, 'preise.py is there; try it with `rainstorm run preise.py preise.csv`\n');
+  t.is(made.stdout, 'created preise.py; try it with `rainstorm run preise.py preise.csv`\n');
   const { code, stdout, stderr } = await place.run(['run', 'preise.py', 'preise.csv']);
   t.is(code, 0, stderr);
   t.deepEqual(
@@ -116,7 +116,7 @@ test('a file for one JSON object goes through the list in it, by a field whose v
   const made = (sample: string, isAll: boolean): string =>
     starter('a.py', { name: 'a.json', sample: Buffer.from(sample), isAll });
   const script = made(text, true);
-  t.regex(script, /def each\(document\):\n {4}yield from document\["data"\]\n/);
+  t.regex(script, /def unnest\(document\):\n {4}yield from document\["data"\]\n/);
   t.regex(script, /key="kind"\)/);
   t.is(
     made(text.slice(0, text.indexOf('"id": 3')), false),

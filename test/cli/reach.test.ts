@@ -40,12 +40,12 @@ test('a node is asked over the network, the next address when the first does not
   await until(async () => (await complete()) === 1024, { what: 'a copy of each point' });
   const points = await ask(['points', ...reach]);
   t.regex(points.stdout, new RegExp(`^NODE .*\n${node.address} +1024 +1024 +0\n`), points.stderr);
-  t.regex(points.stdout, /\nall 1,024 points have one copy of the 3 that are wanted/);
+  t.regex(points.stdout, /\nall 1,024 points have one copy instead of the configured 3/);
 
   const keyless = await ask(['members', '--cluster', node.address]);
   t.is(keyless.code, 3);
   t.regex(keyless.stderr, /--key-file/);
   const both = await ask(['jobs', '--data', 'data', ...reach]);
   t.is(both.code, 2);
-  t.regex(both.stderr, /--cluster and --data both name a target/);
+  t.regex(both.stderr, /--cluster and --data cannot be combined/);
 });

@@ -48,7 +48,7 @@ test('a secret is asked for once at a terminal, unseen, and not at all elsewhere
   stdin.write('ss\r');
   t.deepEqual(await both, ['pass', 'pass']);
   t.deepEqual(raw, [true, false]);
-  t.is(String(stderr.read()), '\rPassword of me@web1: \n');
+  t.is(String(stderr.read()), '\rPassword for me@web1: \n');
   t.is(await secretsAt(new PassThrough(), stderr).password('me@web1'), null);
 });
 

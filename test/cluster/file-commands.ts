@@ -38,7 +38,7 @@ export async function fileCommandsWork(t: ExecutionContext, cluster: Cluster): P
   const places: FilePlaces = JSON.parse(await says(2, 'fs', 'ls', NAME, '--json'));
   const addresses = places.replicas.map(({ address }) => address);
   for (const { address, ringId } of places.replicas) t.is(ringId, ringPointOf(address));
-  t.regex(await says(0, 'fs', 'merge', NAME), /^merged shared\.txt: 3 replicas are equal \(/);
+  t.regex(await says(0, 'fs', 'merge', NAME), /^merged shared\.txt: 3 replicas are identical \(/);
   t.like(JSON.parse(await says(1, 'fs', 'merge', NAME, '--json')), { replicas: 3, repaired: [] });
 
   const copies: string[] = [];

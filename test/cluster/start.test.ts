@@ -44,9 +44,13 @@ test.serial('mistakes at the start are told in one sentence each', async (t) => 
       ['--bind', '0.0.0.0', '--port', '0', '--key-file', closed, ...elsewhere],
       /other nodes cannot reach this node at 0\.0\.0\.0:\d+; pass --advertise/,
     ],
-    ['copies', ['--copies', '9', ...elsewhere], /--copies is from 1 to 8/],
-    ['duration', ['--replace-after', 'soon', ...elsewhere], /--replace-after is a duration/],
-    ['rate', ['--repair-rate', '0', ...elsewhere], /--repair-rate is a number of MiB\/s above 0/],
+    ['copies', ['--copies', '9', ...elsewhere], /--copies must be between 1 and 8/],
+    ['duration', ['--replace-after', 'soon', ...elsewhere], /--replace-after must be a duration/],
+    [
+      'rate',
+      ['--repair-rate', '0', ...elsewhere],
+      /--repair-rate must be a positive number of MiB\/s/,
+    ],
   ];
   for (const [name, flags, says] of mistakes) {
     const { code, stderr } = await cluster.run(['node', ...flags]);

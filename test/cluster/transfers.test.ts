@@ -59,7 +59,7 @@ sink: { file: out }
     const submitted = await says('run', 'job.yaml', '--detach');
     t.regex(
       submitted,
-      /^storing the files of copy: \d+%, [\d.]+ \w+ of 8\.0 MiB, .*\/s, elapsed /m,
+      /^uploading the files of copy: \d+%, [\d.]+ \w+ of 8\.0 MiB, .*\/s, elapsed /m,
     );
     t.regex(submitted, /^job copy \(\w+\) starts\n$/m);
     await says('stop', 'copy', '--now');

@@ -257,7 +257,7 @@ test('Ctrl-C commits what is in flight, and the same command goes on', async (t)
   t.regex(ended.stderr, /Run the same command again/);
   await run.isExact('--prefix');
   // from which line depends on what was acknowledged before the last position was logged
-  t.regex(await resumesWell(t, run), /is resumed/);
+  t.regex(await resumesWell(t, run), /\) resumed/);
   await isExact(t, run);
   await run.isVerified();
 });

@@ -44,7 +44,7 @@ test(`${KILLS} kills at random moments over ${LINES} lines leave exact running c
   const run = new KilledRun(t, await workshop.build(), job, ['--quiet']);
   const resumed: number[] = [];
   const note = (said: string): void => {
-    const from = /is resumed; reading goes on at in\.csv line (\d+)/.exec(said);
+    const from = /\) resumed at in\.csv line (\d+)/.exec(said);
     if (from !== null) resumed.push(Number(from[1]));
   };
   let [kills, given] = [0, 0];
@@ -67,7 +67,7 @@ test(`${KILLS} kills at random moments over ${LINES} lines leave exact running c
   }
   const last = run.start('', 300_000);
   // all may have been written by the one before: `stop` would go on with a job that nobody runs
-  await until(() => last.stderr().includes('is resumed'), { what: 'the last run to go on' });
+  await until(() => last.stderr().includes(') resumed'), { what: 'the last run to go on' });
   await wroteAtLeast(total, job.destination, last, Number.POSITIVE_INFINITY);
   t.is((await run.command(['stop', job.title])).code, 0, last.stderr());
   const ended = await last.ended;

@@ -74,6 +74,6 @@ test('inputs that are taken in again count once, whatever is killed', async (t) 
   const verdict = await command(cwd, ['verify', 'numbers']);
   t.is(verdict.code, 0, verdict.stdout);
   const again = await command(cwd, ['dlq', 'retry', 'numbers']);
-  t.regex(again.stderr, /has no dead letter to be taken in again/);
+  t.regex(again.stderr, /has no dead letters to retry/);
   t.is(readFileSync(join(cwd, 'out.txt'), 'utf8'), text);
 });

@@ -122,13 +122,13 @@ const mistakes: readonly Mistake[] = [
     what: 'an unknown transport',
     words: ['run', 'job.yaml', '--transport', 'pigeon'],
     code: 2,
-    says: /--transport is in-process or tcp, not pigeon/,
+    says: /--transport must be in-process or tcp, not pigeon/,
   },
   {
     what: 'a number of threads that is none',
     words: ['run', 'job.yaml', '--threads', 'two'],
     code: 2,
-    says: /--threads takes a whole number/,
+    says: /--threads must be a whole number/,
   },
 ];
 
@@ -241,7 +241,7 @@ for (const [what, script, says] of faults) {
       const correct =
         "import sys\nfor line in sys.stdin:\n    print(('forward\\n' if line[0] == 'k' else '') + line, end='')\n";
       place.write('op.py', correct);
-      t.regex(await place.done(t, words), /is resumed/);
+      t.regex(await place.done(t, words), /\) resumed/);
       t.is(place.text(), 'in.txt:0: one\n');
     },
   );

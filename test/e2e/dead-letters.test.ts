@@ -31,12 +31,12 @@ test('a stage without state gives the results behind the others, and what fails 
 
   const again = await place.run(['dlq', 'retry', 'flat', '2']);
   t.is(again.code, 1);
-  t.regex(again.stderr, /takes 1 input in again[\s\S]*1 of 1 input failed again\n$/);
+  t.regex(again.stderr, /is retrying 1 record[\s\S]*1 of 1 record failed again\n$/);
   const twice = await place.run(['dlq', 'retry', 'flat', '2']);
   t.is(twice.code, 0);
   t.regex(
     twice.stderr,
-    /dead letter 2 of job flat .* taken in already; 3 others are open: 1, 3-4\n$/,
+    /dead letter 2 of job flat .* already retried; 3 others are left to retry: 1, 3-4\n$/,
   );
   place.write('parse.py', `if True\n${mended}`);
   const torn = await place.run(['dlq', 'retry', 'flat']);
@@ -49,7 +49,7 @@ test('a stage without state gives the results behind the others, and what fails 
   t.deepEqual(place.lines().slice(-2).sort(), ['110', '40']);
   const listed = (await place.run(['dlq', 'ls', 'flat'])).stdout.trimEnd().split('\n');
   t.deepEqual(
-    listed.map((line) => line.endsWith('(taken in again)')),
+    listed.map((line) => line.endsWith('(retried)')),
     [true, true, true, true, false],
   );
   const rows = JSON.parse((await place.run(['dlq', 'ls', 'flat', '--json'])).stdout);
@@ -72,7 +72,7 @@ test('a stage without state gives the results behind the others, and what fails 
   t.is(missing.code, 1);
   t.regex(
     missing.stderr,
-    /^rainstorm: job flat has no dead letter 6; `rainstorm dlq ls flat` lists/,
+    /^rainstorm: job flat has no dead letter 6; list them with `rainstorm dlq ls flat`/,
   );
   const unknown = await place.run(['dlq', 'retry', 'flat', '6']);
   t.is(unknown.code, 2);
@@ -101,7 +101,7 @@ print(f'emit\\nkey: all\\nvalue: {total}')
   t.is(place.text(), before);
   const again = await place.run(['dlq', 'retry', 'totals']);
   t.is(again.code, 1, again.stderr);
-  t.regex(again.stderr, /reads everything again[\s\S]*\n3 of 3 inputs failed again\n$/);
+  t.regex(again.stderr, /reads everything again[\s\S]*\n3 of 3 records failed again\n$/);
   t.is(place.text(), before);
   place.write('total.py', totals("line[7:].removeprefix('bad ')"));
 
@@ -157,7 +157,7 @@ test('a followed log goes on with the mended script, and nobody who watches it n
   place.write('parse.py', mended);
   const { code, stderr } = await place.run(['dlq', 'retry', 'live']);
   t.is(code, 0, stderr);
-  t.regex(stderr, /is at work and takes 3 inputs in again/);
+  t.regex(stderr, /is running and will retry 3 records/);
   await place.untilLines(LINES);
   appendFileSync(place.path('in.txt'), 'bad 301\n');
   await place.untilLines(LINES + 1);
@@ -207,11 +207,11 @@ rows.run()
   place.write('in.csv', `id,parts\n${rows.join('\n')}\n`);
   place.write('parts.py', script("int(one['part'])"));
   const run = await place.run(['run', 'parts.py', 'in.csv', '--to', 'out.txt']);
-  t.regex(run.stderr, /without 5 inputs that failed/);
+  t.regex(run.stderr, /5 records failed and are in the dead-letter queue/);
   t.is(place.lines().length, 2 * 1995);
   place.write('parts.py', script("int(one['part'].strip('x'))"));
   const again = await place.run(['dlq', 'retry', 'parts']);
-  t.regex(again.stderr, /5 inputs that had failed got through/);
+  t.regex(again.stderr, /5 records succeeded on retry/);
   const ids = place.lines().map((line) => JSON.parse(line).id);
   const expected = range(0, 2000).flatMap((i) => Array(i % 400 === 7 ? 4 : 2).fill(`${i}`));
   t.deepEqual(ids.toSorted(), expected.toSorted());

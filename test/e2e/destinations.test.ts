@@ -89,7 +89,7 @@ test.serial('an unfinished job goes on by its own command, begins anew by --rest
   await interrupted(place, words);
   const before = place.text();
   t.true(text.startsWith(before));
-  t.regex(await place.doneSoon(t, words), /job job \(\w{8}\) is resumed/);
+  t.regex(await place.doneSoon(t, words), /job job \(\w{8}\) resumed/);
   t.is(place.text(), text);
 
   const other = place.job({ ...slow, name: 'other', sink: { ...sink, file: 'other.txt' } });

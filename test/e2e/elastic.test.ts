@@ -129,8 +129,8 @@ test('what cannot change while a job runs is told with the remedy', async (t) =>
     await refused('count', '3'),
     /cannot scale count .* this aggregate .*`tasks:` in a job file/,
   );
-  t.regex(await refused('sum', '3'), /has no stage sum; name one of same, count/);
-  t.regex(await refused('same', 'many'), /a whole number from 1, not many/);
+  t.regex(await refused('sum', '3'), /has no stage sum; choose one of same, count/);
+  t.regex(await refused('same', 'many'), /a whole number of at least 1, not many/);
   t.is((await place.run(['stop', 'fixed'])).code, 0);
   t.is((await running.ended).code, 0);
 });

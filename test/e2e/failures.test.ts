@@ -91,7 +91,7 @@ test.serial(
     running.interrupt();
     const { code, stderr } = await running.ended;
     t.is(code, 1, stderr);
-    t.is(stderr.match(/the job goes on without this input/g)?.length, 1);
+    t.is(stderr.match(/sent to the dead-letter queue and the job continues/g)?.length, 1);
     place.write('op.py', script('value'));
     const again = place.start(words);
     await place.untilLines(3);

@@ -31,7 +31,7 @@ test.serial(
     await place.untilLines(5);
     const stopped = await place.run(['stop', 'job']);
     t.is(stopped.code, 0, stopped.stderr);
-    t.regex(stopped.stdout, /^job job \(\w{8}\) is stopped: 5 tuples in, 5 out\n$/);
+    t.regex(stopped.stdout, /^job job \(\w{8}\) is stopped: 5 records in, 5 out\n$/);
     const { code, stderr } = await running.ended;
     t.is(code, 0, stderr);
     t.regex(stderr, /\njob (is suspended|was stopped)\n/);
@@ -56,10 +56,9 @@ test.serial('Ctrl-C rests a followed job, and the same command goes on where it 
     running.interrupt();
     const { code, stderr } = await running.ended;
     t.is(code, 0, stderr);
-    if (round > 0)
-      t.regex(stderr, /job job \(\w{8}\) is resumed; reading goes on at in\.txt line \d+\n/);
-    t.regex(stderr, /^Finishing work in progress; press Ctrl-C again to quit now$/m);
-    t.regex(stderr, /\nRun the same command again to continue from here\n$/);
+    if (round > 0) t.regex(stderr, /job job \(\w{8}\) resumed at in\.txt line \d+\n/);
+    t.regex(stderr, /^Finishing in-flight records; press Ctrl-C again to quit now$/m);
+    t.regex(stderr, /\nRun the same command again to resume\n$/);
     t.is(place.text(), text(0, 20 * round + 20));
   }
   const [job] = await place.list<{ state: string }[]>('jobs');
@@ -81,7 +80,7 @@ test.serial(
     const first = await running.ended;
     t.is(first.code, 130, first.stderr);
     t.true(place.lines().length < 150);
-    t.regex(await place.doneSoon(t, words), /is resumed; reading goes on at in\.txt line \d+\n/);
+    t.regex(await place.doneSoon(t, words), /\) resumed at in\.txt line \d+\n/);
     t.is(place.text(), text);
   },
 );

@@ -57,7 +57,7 @@ testUnless(
       first,
       /^job job \(\w+\) starts\nrainstorm: [^\n]*no space left while writing [^\n]*; free some disk space and run the same command again [^\n]*\n$/,
     );
-    t.regex(second, /^job job \(\w+\) is resumed/);
+    t.regex(second, /^job job \(\w+\) resumed/);
     t.deepEqual(place.lines().sort(), lines);
   },
 );

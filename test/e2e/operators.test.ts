@@ -119,7 +119,7 @@ for (const exactlyOnce of [true, false]) {
         place.job({ sources: ['in.txt'], stages, sink, exactlyOnce }),
       );
       t.deepEqual(place.lines().sort(), ['good', 'p', 'q', 'r', 'x', 'y']);
-      const [, id] = /all dead letters: rainstorm dlq ls (\S+)/.exec(said) ?? [];
+      const [, id] = /list all failed records: rainstorm dlq ls (\S+)/.exec(said) ?? [];
       const listed = await place.run(['dlq', 'ls', id ?? '']);
       t.is(listed.stdout.trimEnd().split('\n').length, 5);
       const [{ job }] = await place.list<{ job: string }[]>('jobs');

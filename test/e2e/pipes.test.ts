@@ -72,6 +72,6 @@ test('a stream that comes again is gone on with, over kills, and another one is 
   );
   const ended = await sh('cat in.txt | run');
   t.is(ended.code, 0, ended.stderr);
-  t.regex(ended.stderr, /is resumed/);
+  t.regex(ended.stderr, /\) resumed/);
   t.true(readFileSync(join(dir, 'out.txt'), 'utf8') === text);
 });

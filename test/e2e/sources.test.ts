@@ -37,7 +37,7 @@ test.serial(
     );
     const expected = copiedLines(shapes);
     t.deepEqual(sortedLines(place.bytes()), expected);
-    t.true(said.includes(`tuples in   ${expected.length.toLocaleString('en')}\n`), said);
+    t.true(said.includes(`records in   ${expected.length.toLocaleString('en')}\n`), said);
   },
 );
 

@@ -52,15 +52,15 @@ for (const exactlyOnce of [true, false]) {
     const said = await place.done(t, job(place, { exactlyOnce }));
     const [view] = await place.list<JobView[]>('jobs');
     addsUp(t, view);
-    t.is(fact(said, 'tuples in'), LINES);
+    t.is(fact(said, 'records in'), LINES);
     t.is(fact(said, 'dead letters'), DEAD);
-    t.is(fact(said, 'tuples out'), place.lines().length);
+    t.is(fact(said, 'records out'), place.lines().length);
     t.is(fact(said, 'duplicates dropped'), 0);
-    t.is(fact(said, 'filtered out') + fact(said, 'tuples out') + DEAD, LINES);
+    t.is(fact(said, 'filtered out') + fact(said, 'records out') + DEAD, LINES);
     const [first] = place.lines();
-    t.true(said.includes(`first lines of the output\n    ${first}\n`), said);
+    t.true(said.includes(`first lines of output\n    ${first}\n`), said);
     t.regex(said, /^ {2}output +out\.txt$/m);
-    t.regex(said, /^sums is done, without 3 inputs that failed$/m);
+    t.regex(said, /^sums finished; 3 records failed and are in the dead-letter queue$/m);
   });
 }
 
@@ -73,13 +73,13 @@ test.serial('counts go on over Ctrl-C and the same command', async (t) => {
   const first = await running.ended;
   t.is(first.code, 130, first.stderr);
   t.regex(first.stderr, /^sums is suspended(, without [123] inputs? that failed)?$/m);
-  const before = fact(first.stderr, 'tuples out');
+  const before = fact(first.stderr, 'records out');
   t.is(before, place.lines().length);
   t.true(before >= 100 && before < LINES);
   const said = await place.doneSoon(t, words);
-  t.is(fact(said, 'tuples in'), LINES);
-  t.is(fact(said, 'tuples out'), place.lines().length);
-  t.is(fact(said, 'filtered out') + fact(said, 'tuples out') + DEAD, LINES);
+  t.is(fact(said, 'records in'), LINES);
+  t.is(fact(said, 'records out'), place.lines().length);
+  t.is(fact(said, 'filtered out') + fact(said, 'records out') + DEAD, LINES);
   const [view] = await place.list<JobView[]>('jobs');
   addsUp(t, view);
 });
@@ -91,11 +91,11 @@ test.serial('off a terminal progress is a line at a time, and --quiet leaves it 
   t.is(loud.code, 0, loud.stderr);
   t.regex(
     loud.stderr,
-    /^sums: \w+, \d+%, [\d,]+ tuples.* \| pick [\d,]+ in, [\d,]+ out.* \| fragile .* elapsed.*$/m,
+    /^sums: \w+, \d+%, [\d,]+ records?.* \| pick [\d,]+ in, [\d,]+ out.* \| fragile .* elapsed.*$/m,
   );
   for (const control of ['\u001b', '\r']) t.false(loud.stderr.includes(control));
   t.is(loud.stdout, '');
   const quiet = await place.done(t, [...words, '--overwrite', '--quiet']);
   t.notRegex(quiet, /^sums: /m);
-  t.regex(quiet, /^job sums \(\w{8}\) starts\nsums is done, .*\n {2}tuples in /);
+  t.regex(quiet, /^job sums \(\w{8}\) starts\nsums finished; .*\n {2}records in /);
 });

@@ -44,7 +44,7 @@ test.serial(
     process.kill(paused.pid, 'SIGSTOP');
     const next = run();
     await until(() => /resumed/.test(next.stderr()), { what: 'the job there' });
-    const waits = next.stderr().match(/^Waiting up to 8 s to see whether process .*$/gm) ?? [];
+    const waits = next.stderr().match(/^Waiting up to 8 s to check whether process .*$/gm) ?? [];
     t.is(waits.length, 1, next.stderr());
     appendFileSync(join(cwd, 'in.txt'), lines.slice(LINES / 2).join(''));
     process.kill(paused.pid, 'SIGCONT');

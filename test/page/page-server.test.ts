@@ -199,13 +199,13 @@ test('an address that others reach is refused without a certificate or a proxy',
   t.is(open.code, 2);
   t.regex(
     open.stderr,
-    /0\.0\.0\.0:7080 can be reached from other machines, which needs --ui-cert, or --ui-host/,
+    /0\.0\.0\.0:7080 is reachable from other machines, so it requires --ui-cert, or --ui-host/,
   );
   t.regex(
     (await run('--ui-bind', 'here')).stderr,
-    /an address and a port like 127\.0\.0\.1:7080, not here/,
+    /an IP address and port such as 127\.0\.0\.1:7080, not here/,
   );
-  t.regex((await run('--ui', '--hosts', 'a')).stderr, /--ui does not go with --hosts/);
+  t.regex((await run('--ui', '--hosts', 'a')).stderr, /--ui cannot be combined with --hosts/);
 });
 
 test('a search is for the text as it stands', async (t) => {

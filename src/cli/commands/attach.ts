@@ -10,7 +10,7 @@ async function attach(line: CommandLine, io: Io): Promise<ExitCode> {
   const target = await clusterOf(line, io);
   if (target === null) {
     const problem =
-      'attach follows a job of a cluster; give --cluster, or the --data of one of its nodes';
+      'attach only works with cluster jobs; pass --cluster, or the --data directory of a cluster node';
     throw fault('USAGE', { problem });
   }
   return attached({ target, io, flags: line.flags }, line.words[1]);
@@ -18,9 +18,9 @@ async function attach(line: CommandLine, io: Io): Promise<ExitCode> {
 
 export const attachCommand: Command = {
   usage: 'attach JOB',
-  summary: 'follow a job of a cluster until it ends',
-  help: `JOB is a name, an id, or at least the first six characters of an id. --print streams the results to
-stdout, from the first one on. Ctrl-C asks whether to detach or to stop the job.`,
+  summary: 'show the progress of a cluster job until it ends',
+  help: `JOB is a name, an id, or at least the first six characters of an id. --print streams all results to
+stdout, starting with the first. Ctrl-C asks whether to detach or to stop the job.`,
   flags: [...REACH_FLAGS, 'print', 'quiet'],
   words: [1, 1],
   run: attach,

@@ -41,13 +41,13 @@ async function clean(line: CommandLine, io: Io): Promise<ExitCode> {
     }
     return cleaned;
   });
-  await printListing(line, io, { rows, columns, none: 'no ended job keeps anything to remove' });
+  await printListing(line, io, { rows, columns, none: 'no finished job has files to remove' });
   if (rows.length === 0) return 0;
   const bytes = humanBytes(rows.reduce((sum, row) => sum + row.bytes, 0));
   const jobs = rows.length === 1 ? 'one job' : `${humanCount(rows.length)} jobs`;
   const text = yes
-    ? `Removed ${bytes} of ${jobs}`
-    : `Nothing is removed yet; --yes removes these ${bytes} of ${jobs}`;
+    ? `Removed ${bytes} from ${jobs}`
+    : `Nothing was removed; add --yes to remove ${bytes} from ${jobs}`;
   await write(io.stderr, `${text}\n`);
   return 0;
 }
@@ -77,12 +77,12 @@ async function cleanable(service: Service, wanted: readonly string[]): Promise<C
 
 export const cleanCommand: Command = {
   usage: 'clean [JOB...]',
-  summary: 'list what ended jobs keep on disk, and remove it with --yes',
-  help: `Removes the logs of ended jobs and their copy of the results, which only \`rainstorm verify\` reads. The
-results, the dead letters and the lines in \`rainstorm jobs\` stay. A job that runs or rests keeps all.
-A failed job can continue, so it keeps all as well unless it is named: then it is forgotten.
-Without this command the logs are removed when a job has ended for as long as \`retention\` in its
-job file says (7 days unless given).`,
+  summary: 'list the disk space used by finished jobs; free it with --yes',
+  help: `Removes the logs of finished jobs and their internal copy of the results, which only
+\`rainstorm verify\` reads. Output files, dead letters and the entries in \`rainstorm jobs\` are kept.
+Running and suspended jobs are never cleaned. A failed job can be resumed, so it is skipped unless
+you name it, in which case it is deleted entirely. Logs are also removed automatically once the
+job's \`retention\` period has passed (7 days by default).`,
   flags: [...REACH_FLAGS, 'yes', 'json'],
   words: [0, Number.POSITIVE_INFINITY],
   run: clean,

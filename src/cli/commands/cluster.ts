@@ -35,7 +35,7 @@ const memberColumns: readonly Shown<MemberRow>[] = [
   { title: 'MEMBER', cell: ({ address }) => address },
   { title: 'STATUS', cell: ({ status, isSelf }) => (isSelf ? `${status} (this)` : status) },
   { title: 'TASKS', align: 'right', cell: ({ load }) => load?.tasks ?? '' },
-  { title: 'TUPLES/S', align: 'right', cell: ({ load }) => load?.tuplesInPerSecond ?? '' },
+  { title: 'RECORDS/S', align: 'right', cell: ({ load }) => load?.tuplesInPerSecond ?? '' },
   { title: 'BUSY', align: 'right', cell: ({ load }) => percent(load?.busyPermille) },
   { title: 'LOOP DELAY', align: 'right', cell: ({ load }) => unit(load?.loopDelayMs, 'ms') },
   { title: 'MEMORY', align: 'right', cell: ({ load }) => unit(load?.memoryMiB, 'MiB') },
@@ -67,7 +67,7 @@ async function members(line: CommandLine, io: Io): Promise<ExitCode> {
   await printListing(line, io, {
     rows: flags.ids ? rows : rows.toSorted((a, b) => (a.address < b.address ? -1 : 1)),
     columns: flags.ids ? idColumns : memberColumns,
-    none: flags.suspects ? 'no member is suspected' : 'no members',
+    none: flags.suspects ? 'no members are suspected' : 'no members',
   });
   return 0;
 }
@@ -82,15 +82,17 @@ async function showProtocol(line: CommandLine, io: Io): Promise<ExitCode> {
 async function switchMode(line: CommandLine, io: Io): Promise<ExitCode> {
   const [, protocol, suspicion] = line.words;
   if (protocol !== 'gossip' && protocol !== 'ping') {
-    throw fault('USAGE', { problem: `the protocol is gossip or ping, not ${protocol}` });
+    throw fault('USAGE', { problem: `the protocol must be gossip or ping, not ${protocol}` });
   }
   if (suspicion !== 'suspect' && suspicion !== 'nosuspect') {
-    throw fault('USAGE', { problem: `say suspect or nosuspect, not ${suspicion}` });
+    throw fault('USAGE', {
+      problem: `the suspicion mode must be suspect or nosuspect, not ${suspicion}`,
+    });
   }
   const mode = await askNode(line, io, (cluster) =>
     cluster.switchMode(protocol, suspicion === 'suspect'),
   );
-  const text = `switching to ${protocol} ${suspicion}; all nodes follow within a few seconds`;
+  const text = `switching to ${protocol} ${suspicion}; all nodes will follow within a few seconds`;
   await printResult(line, io, { text, json: mode });
   return 0;
 }
@@ -159,17 +161,17 @@ export const clusterCommands: Readonly<Record<string, Command>> = {
   },
   voters: {
     usage: 'voters',
-    summary: 'show the leader and the voters; --remove takes a vote',
+    summary: 'show the leader and the voters; remove a voter with --remove',
     flags: [...REACH_FLAGS, 'json', 'remove'],
     words: [0, 0],
     run: voters,
   },
   points: {
     usage: 'points',
-    summary: 'show whether all files have their copies',
-    help: `Files lie at 1,024 points of a ring. A point is complete when enough nodes (--copies of \`rainstorm
-node\`) have all its files. It is under repair while copies are missing, and waits when all nodes with
-its files are down.`,
+    summary: 'show the replication health of HyDFS',
+    help: `HyDFS partitions files across 1,024 points on a hash ring. A point is complete when enough nodes
+(\`rainstorm node --copies\`) hold all of its files. It is under repair while replicas are missing, and
+unavailable while every node that holds its files is down.`,
     flags: [...REACH_FLAGS, 'json'],
     words: [0, 0],
     run: points,

@@ -33,10 +33,10 @@ async function list(line: CommandLine, io: Io): Promise<ExitCode> {
       let none = true;
       for await (const { number, stage, input, cause, retried } of rows) {
         none = false;
-        const text = `${number}  ${stage}  ${input}  ${cause}${retried ? '  (taken in again)' : ''}`;
+        const text = `${number}  ${stage}  ${input}  ${cause}${retried ? '  (retried)' : ''}`;
         await write(io.stdout, `${visible(text)}\n`);
       }
-      if (none) await write(io.stderr, 'no input of this job has failed\n');
+      if (none) await write(io.stderr, 'this job has no failed records\n');
     },
     { again: 'refused' },
   );
@@ -73,10 +73,10 @@ async function show(line: CommandLine, io: Io): Promise<ExitCode> {
   );
   if (shown > 0) return 0;
   if (wanted === undefined) {
-    await write(io.stderr, 'no input of this job has failed\n');
+    await write(io.stderr, 'this job has no failed records\n');
     return 0;
   }
-  const says = `job ${job} has no dead letter ${wanted}; \`rainstorm dlq ls ${job}\` lists them`;
+  const says = `job ${job} has no dead letter ${wanted}; list them with \`rainstorm dlq ls ${job}\``;
   await write(io.stderr, `rainstorm: ${says}\n`);
   return 1;
 }
@@ -135,7 +135,9 @@ async function retriesOf(service: Service, job: string): Promise<readonly RetryE
 
 function checkNumber(wanted: string): void {
   if (/^[1-9]\d*$/.test(wanted)) return;
-  throw fault('USAGE', { problem: `${wanted} is not a number that \`dlq ls\` gives` });
+  throw fault('USAGE', {
+    problem: `${wanted} is not a dead letter number; use a number from \`rainstorm dlq ls\``,
+  });
 }
 
 /** The dead letters of a job with their numbers, from 1, and whether they were taken in again. */
@@ -166,31 +168,30 @@ function wholeText(letter: WholeLetter, place: string): string {
 export const dlqCommands: Readonly<Record<string, Command>> = {
   'dlq ls': {
     usage: 'dlq ls JOB',
-    summary: 'list the failed inputs of a job (dead letters)',
+    summary: "list the failed records in a job's dead-letter queue",
     flags: [...REACH_FLAGS, 'json'],
     words: [1, 1],
     run: list,
   },
   'dlq show': {
     usage: 'dlq show JOB [N]',
-    summary: 'print dead letters with the errors of their operators',
-    help: `An input that has crashed its operator three times becomes a dead letter, and the job goes on without
-it. N is a number from \`dlq ls\`. \`rainstorm fs cat jobs/ID/dead-letters\`, with the full id of the
-job, prints dead letters as JSON lines.`,
+    summary: 'print failed records with their operator errors',
+    help: `A record that fails in its operator three times goes to the dead-letter queue, and the job continues
+without it. N is a number from \`rainstorm dlq ls\`. To print the queue as JSON Lines, run
+\`rainstorm fs cat jobs/ID/dead-letters\` with the job's full id.`,
     flags: [...REACH_FLAGS, 'json'],
     words: [1, 2],
     run: show,
   },
   'dlq retry': {
     usage: 'dlq retry JOB [N...]',
-    summary: 'take failed inputs in again, after the script was mended',
-    help: `The inputs go through the stage at which they failed and all behind it, with the scripts as they are
-now, and their results follow the others. Each counts once, whatever is killed and however often the command is
-repeated; what fails again is another dead letter. N are numbers from \`rainstorm dlq ls\`; without any, all that
-were not taken in yet.
-
-Totals that were given at the end of the input come only from all of it: then everything is read again, and the new
-results replace those of the job.`,
+    summary: 'reprocess failed records after fixing the script',
+    help: `The records go through the stage where they failed and all later stages, using the current scripts,
+and their results are appended to the output. Each record is processed exactly once, even if a
+process crashes or you repeat the command. A record that fails again becomes a new dead letter.
+N is a number from \`rainstorm dlq ls\`; by default, every record that has not been retried is used.
+If the job emits totals at the end of its input, the whole input is read again and the new results
+replace the old ones.`,
     flags: [...REACH_FLAGS, 'threads', 'transport', 'sync', 'quiet'],
     words: [1, Number.POSITIVE_INFINITY],
     run: retry,

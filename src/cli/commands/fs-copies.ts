@@ -24,8 +24,8 @@ async function merge(line: CommandLine, io: Io): Promise<ExitCode> {
   const replicas = merged.replicas + 1; // with the primary
   const compared =
     replicas === 1
-      ? 'it has one copy'
-      : `${replicas} replicas are equal (${humanCount(blocks)} blocks compared)`;
+      ? 'it has only one replica'
+      : `${replicas} replicas are identical (${humanCount(blocks)} blocks compared)`;
   const mended = repaired.length === 0 ? '' : `, repaired at ${repaired.join(', ')}`;
   const text = visible(`merged ${name}: ${compared}${mended}`);
   await printResult(line, io, { text, json: { name, replicas, blocks, repaired } });
@@ -42,10 +42,10 @@ async function getFromReplica(line: CommandLine, io: Io): Promise<ExitCode> {
   const bytes = await ask(line, io, async (service) => {
     const pieces = service.copies.readFrom(address, name);
     const { length, trimmedTo } = await service.stat(name);
-    const shown = { io, quiet: line.flags.quiet, title: `fetching ${name} of ${address}` };
+    const shown = { io, quiet: line.flags.quiet, title: `fetching ${name} from ${address}` };
     return fetchBytes(pieces, shown, { path, overwrite, total: length - trimmedTo });
   });
-  const text = visible(`${name} of ${address} -> ${local} (${humanCount(bytes)} bytes)`);
+  const text = visible(`${name} from ${address} -> ${local} (${humanCount(bytes)} bytes)`);
   await printResult(line, io, { text, json: { name, address, path, bytes } });
   return 0;
 }
@@ -88,11 +88,11 @@ function tell(io: Io, where: string, done: MultiAppended): Promise<void> {
 function sourcesOf(vms: readonly string[], paths: readonly string[]): LocalSource[] {
   if (vms.length === 0) {
     throw fault('USAGE', {
-      problem: 'name the nodes whose files are appended: --from vm1,vm2,...',
+      problem: '--from is required; list the nodes that hold the local files, as in --from vm1,vm2',
     });
   }
   if (paths.length !== 1 && paths.length !== vms.length) {
-    const problem = `--from names ${vms.length} nodes, but there are ${paths.length} paths; give one path for each node, or one for all`;
+    const problem = `--from lists ${vms.length} nodes, but ${paths.length} paths were given; pass one path per node, or one path for all`;
     throw fault('USAGE', { problem });
   }
   return vms.map((from, i) => ({ from, path: paths.length === 1 ? paths[0] : paths[i] }));
@@ -112,17 +112,18 @@ export const fsCopyCommands: Readonly<Record<string, Command>> = {
   'fs get-from-replica': {
     usage: 'fs get-from-replica VM NAME [LOCAL]',
     summary: 'copy a file from one of its replicas',
-    help: `VM is host:port as in \`rainstorm fs ls NAME\`, or the host alone if only one node runs there. The local
-file appears when it is complete.`,
+    help: `VM is host:port as shown by \`rainstorm fs ls NAME\`, or just the host if only one node runs there.
+The local file appears only once it is complete.`,
     flags: [...REACH_FLAGS, 'overwrite', 'json', 'quiet'],
     words: [2, 3],
     run: getFromReplica,
   },
   'fs multi-append': {
     usage: 'fs multi-append NAME --from VM,... LOCAL...',
-    summary: 'append local files of several nodes at once',
-    help: `Give one LOCAL for each VM, or one for all. A relative path starts in the working directory of that
-node. Each file is appended in order, in pieces of 2 MiB; pieces of other files may lie between them.`,
+    summary: 'append local files from several nodes concurrently',
+    help: `Pass one LOCAL path per VM, or one path for all. A relative path is resolved against that node's
+working directory. Each file is appended in order, in 2 MiB chunks; chunks of different files may be
+interleaved.`,
     flags: [...REACH_FLAGS, 'from', 'json', 'quiet'],
     words: [2, APPENDS_MAX],
     run: multiAppend,

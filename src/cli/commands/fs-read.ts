@@ -29,14 +29,14 @@ const NEWLINE = 10;
 function toByte({ flags }: CommandLine): number | undefined {
   const { to } = flags;
   if (to === undefined || /^\d{1,15}$/.test(to)) return to === undefined ? to : Number(to);
-  throw fault('USAGE', { problem: '--to takes a whole number' });
+  throw fault('USAGE', { problem: '--to must be a whole number' });
 }
 
 async function cat(line: CommandLine, io: Io): Promise<ExitCode> {
   const to = toByte(line);
   const from = fromByte(line);
   if (from !== undefined && to !== undefined && from > to) {
-    throw fault('USAGE', { problem: `--from ${from} is beyond --to ${to}` });
+    throw fault('USAGE', { problem: `--from ${from} is greater than --to ${to}` });
   }
   const name = givenName(line.words[2]);
   const body = async (service: Service): Promise<void> => {
@@ -85,7 +85,7 @@ async function follow(service: Service, { line, io, name, signal }: Followed): P
 /** @throws USAGE unless --from is a whole number */
 function fromByte({ flags: { from } }: CommandLine): number | undefined {
   if (from === undefined) return undefined;
-  if (!/^\d{1,15}$/.test(from)) throw fault('USAGE', { problem: '--from takes a whole number' });
+  if (!/^\d{1,15}$/.test(from)) throw fault('USAGE', { problem: '--from must be a whole number' });
   return Number(from);
 }
 
@@ -198,7 +198,7 @@ export const fsReadCommands: Readonly<Record<string, Command>> = {
   'fs get': {
     usage: 'fs get NAME [LOCAL]',
     summary: 'copy a file from HyDFS to a local path',
-    help: `LOCAL defaults to the last part of NAME. The local file appears when it is complete.`,
+    help: 'LOCAL defaults to the last component of NAME. The local file appears only once it is complete.',
     flags: [...REACH_FLAGS, 'overwrite', 'json', 'quiet'],
     words: [1, 2],
     run: get,
@@ -213,7 +213,8 @@ export const fsReadCommands: Readonly<Record<string, Command>> = {
   'fs tail': {
     usage: 'fs tail NAME',
     summary: 'print the end of a file and follow it until Ctrl-C',
-    help: `Starts with the last 10 lines, with --lines N (0: only new lines), or at the byte --from.`,
+    help: `Starts with the last 10 lines by default. Use --lines N for another number (0 prints only new lines),
+or --from to start at a byte offset.`,
     flags: [...REACH_FLAGS, 'from', 'lines'],
     words: [1, 1],
     run: tail,

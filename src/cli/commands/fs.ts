@@ -118,7 +118,9 @@ export function atReplicas(places: FilePlaces | null): string {
   if (places === null) return '';
   const missing = missingCopies(places);
   const more =
-    missing === 0 ? '' : `; ${missing} more ${missing === 1 ? 'copy is' : 'copies are'} being made`;
+    missing === 0
+      ? ''
+      : `; ${missing} more ${missing === 1 ? 'replica is' : 'replicas are'} being created`;
   return ` at ${places.replicas.map(({ address }) => address).join(', ')}${more}`;
 }
 
@@ -160,7 +162,7 @@ async function list(line: CommandLine, io: Io): Promise<ExitCode> {
     const files = hidden === 1 ? 'one file' : `${humanCount(hidden)} files`;
     await write(
       io.stderr,
-      `${files} of jobs not shown; \`rainstorm fs ls jobs/\` lists them too\n`,
+      `${files} under jobs/ not shown; list them with \`rainstorm fs ls jobs/\`\n`,
     );
   }
   return 0;
@@ -294,8 +296,8 @@ export const fsCommands: Readonly<Record<string, Command>> = {
   'fs append': {
     usage: 'fs append NAME [LOCAL]',
     summary: 'append a local file or stdin to a file in HyDFS',
-    help: `Without LOCAL, or with -, stdin is appended until it ends. Large inputs are appended in pieces of
-2 MiB; appends of others may lie between them.`,
+    help: `Without LOCAL, or with -, appends everything from stdin. Large inputs are appended in 2 MiB chunks,
+which may be interleaved with appends from other clients.`,
     flags: [...REACH_FLAGS, 'json', 'quiet'],
     words: [1, 2],
     run: append,

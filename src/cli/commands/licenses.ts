@@ -10,7 +10,7 @@ const BESIDE = 'The packages in node_modules each have their own license.\n';
 
 export const licensesCommand: Command = {
   usage: 'licenses',
-  summary: 'print the licenses of this program and its parts',
+  summary: 'print the licenses of RainStorm and its dependencies',
   flags: [],
   words: [0, 0],
   run: async (_line, io) => {

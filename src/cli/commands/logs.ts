@@ -88,7 +88,7 @@ async function printLogs(service: Service, line: CommandLine, io: Io): Promise<E
 /** Logs of nodes that did not answer are missing: that is said, and the command fails. */
 async function tellSilent({ silent }: FoundLogs, io: Io): Promise<ExitCode> {
   for (const { vm, problem } of silent) {
-    await write(io.stderr, `the logs of ${vm} are missing: ${problem}\n`);
+    await write(io.stderr, `cannot fetch the logs of ${vm}: ${problem}\n`);
   }
   return silent.length === 0 ? 0 : 1;
 }
@@ -98,7 +98,7 @@ function patternOf(text: string): RegExp {
     return new RegExp(text, 'u');
   } catch (error) {
     throw fault('USAGE', {
-      problem: `--grep ${text} is not a regular expression (${reasonOf(error)})`,
+      problem: `--grep ${text} is not a valid regular expression (${reasonOf(error)})`,
     });
   }
 }
@@ -160,11 +160,12 @@ async function* linesOf(pieces: AsyncIterable<Uint8Array>): AsyncGenerator<strin
 export const logsCommand: Command = {
   usage: 'logs [JOB [TASK]]',
   summary: 'show the log of a job, or search the logs of all nodes',
-  help: `Without TASK, prints the log of the job (starts, failures, restarts, its end) and lists the log files
-of its tasks; --grep searches all of them. TASK is signs/pick[0], pick[0], or pick for all tasks of the
-stage. The log of a task has its starts, some outputs (\`logOutputs: all\` in the job file: all of them),
-rejected duplicates, and the stderr of its operators. Without JOB, --grep searches the logs of all nodes
-and their tasks; with --json each match is one JSON object per line.`,
+  help: `Without TASK, prints the job's event log (starts, failures, restarts, completion) and lists the log
+files of its tasks; --grep searches all of them. TASK is signs/pick[0], pick[0], or pick for all
+tasks of the stage. A task's log contains its starts, a sample of its outputs (all of them with
+\`logOutputs: all\` in the job file), rejected duplicates, and the stderr of its operators.
+Without JOB, --grep searches the logs of all nodes and their tasks. With --json, each match is
+printed as one JSON object per line.`,
   flags: [...REACH_FLAGS, 'grep', 'json'],
   words: [0, 2],
   run: logs,

@@ -22,7 +22,7 @@ async function metrics(line: CommandLine, io: Io): Promise<ExitCode> {
     return 0;
   }
   if (!Object.hasOwn(FILES, what) || targets.length > 0) {
-    const problem = `metrics prints scrape, alerts or grafana, not ${[what, ...targets].join(' ')}`;
+    const problem = `metrics expects scrape, alerts or grafana, not ${[what, ...targets].join(' ')}`;
     throw fault('USAGE', { problem });
   }
   const path = FILES[what];
@@ -44,10 +44,10 @@ function scrapeConfig(token: string, targets: readonly string[]): string {
 
 export const metricsCommand: Command = {
   usage: 'metrics scrape|alerts|grafana [HOST:PORT...]',
-  summary: 'print the settings for Prometheus, its alerts, or a dashboard for Grafana',
-  help: `Nodes and runs that serve a page (--ui) answer Prometheus at /metrics. \`scrape\` prints how to ask them, with the
-token, which opens nothing else: for nodes with a key give --key-file, for others their --data. HOST:PORT is where
-each one serves its page.`,
+  summary: 'print a Prometheus scrape config, alert rules or a Grafana dashboard',
+  help: `A node or run that serves the web UI (--ui) also exposes Prometheus metrics at /metrics. \`scrape\`
+prints a scrape config with a token that grants access to the metrics only. Pass --key-file for nodes
+that use a cluster key, and --data otherwise. HOST:PORT is the web UI address of each node.`,
   flags: ['data', 'keyFile'],
   words: [1, Number.POSITIVE_INFINITY],
   run: metrics,

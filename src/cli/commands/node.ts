@@ -48,15 +48,17 @@ async function pageOf(node: ClusterNode, line: CommandLine, io: Io): Promise<Ope
 function optionsOf(flags: Flags, io: Io): ClusterNodeOptions {
   const { bind, port, voters, copies, advertise, keyFile } = flags;
   if (bind.includes(':') && isIP(bind) !== 6) {
-    const problem = `--bind is an address like 127.0.0.1 or ::1, not ${bind}; give the port with --port`;
+    const problem = `--bind must be an address such as 127.0.0.1 or ::1, not ${bind}; set the port with --port`;
     throw fault('USAGE', { problem });
   }
-  if (port > 65_535) throw fault('USAGE', { problem: `--port is at most 65535, not ${port}` });
+  if (port > 65_535) throw fault('USAGE', { problem: `--port must be at most 65535, not ${port}` });
   if (voters !== 1 && voters !== 3 && voters !== 5) {
-    throw fault('USAGE', { problem: `--voters is 1, 3 or 5, not ${voters}` });
+    throw fault('USAGE', { problem: `--voters must be 1, 3 or 5, not ${voters}` });
   }
   if (copies !== undefined && !(Number.isInteger(copies) && copies >= 1 && copies <= COPIES_MAX)) {
-    throw fault('USAGE', { problem: `--copies is from 1 to ${COPIES_MAX}, not ${copies}` });
+    throw fault('USAGE', {
+      problem: `--copies must be between 1 and ${COPIES_MAX}, not ${copies}`,
+    });
   }
   return {
     data: resolve(io.cwd, flags.data),
@@ -78,7 +80,9 @@ function optionsOf(flags: Flags, io: Io): ClusterNodeOptions {
 function replaceAfterOf(text: string): number {
   const ms = parseDuration(text);
   if (ms === null) {
-    throw fault('USAGE', { problem: `--replace-after is a duration like 60s or 5m, not ${text}` });
+    throw fault('USAGE', {
+      problem: `--replace-after must be a duration such as 60s or 5m, not ${text}`,
+    });
   }
   return ms;
 }
@@ -87,31 +91,33 @@ function replaceAfterOf(text: string): number {
 function repairRateOf(rate: number | undefined): number | undefined {
   if (rate === undefined) return undefined;
   if (rate > 0 && Number.isFinite(rate)) return rate * MIB;
-  throw fault('USAGE', { problem: `--repair-rate is a number of MiB/s above 0, not ${rate}` });
+  throw fault('USAGE', {
+    problem: `--repair-rate must be a positive number of MiB/s, not ${rate}`,
+  });
 }
 
 function dropRateOf(text: string): number {
   const rate = Number(text);
   if (text === '' || !(rate >= 0 && rate <= 1)) {
-    throw fault('USAGE', { problem: `--drop-rate is a number from 0 to 1, not ${text}` });
+    throw fault('USAGE', { problem: `--drop-rate must be between 0 and 1, not ${text}` });
   }
   return rate;
 }
 
 function syncOf(sync: string): 'always' | 'group' | 'os' {
   if (sync === 'always' || sync === 'group' || sync === 'os') return sync;
-  throw fault('USAGE', { problem: `--sync is always, group or os, not ${sync}` });
+  throw fault('USAGE', { problem: `--sync must be always, group or os, not ${sync}` });
 }
 
 export const nodeCommand: Command = {
   usage: 'node [--join HOST:PORT,...]',
   summary: 'run a cluster node until Ctrl-C or `rainstorm leave`',
-  help: `Start the first node of a cluster without --join, and the others with the address of any node.
-One, three or five voters (--voters) make all decisions. A voter that dies is replaced; without a
-replacement it is removed.
-Each file has three copies; --copies at any one node changes the number for the cluster. Lost copies
-are restored at up to --repair-rate, so that appends continue meanwhile.
-Without --key-file a node listens on loopback only. Ctrl-C and SIGTERM make it leave the cluster.`,
+  help: `Start the first node of a cluster without --join, and every other node with the address of any
+running node. One, three or five nodes (--voters) are Raft voters and elect the leader. A dead voter
+is replaced by another node, or removed if there is no spare node.
+Each file has three replicas; setting --copies on any node changes this for the whole cluster. Lost
+replicas are rebuilt at up to --repair-rate, which leaves bandwidth for appends.
+Without --key-file, a node listens on loopback only. On Ctrl-C or SIGTERM it leaves the cluster.`,
   flags: [
     'data',
     'bind',

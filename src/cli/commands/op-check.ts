@@ -51,7 +51,7 @@ function stageType(text: string | undefined): StageType | null {
   if (text === undefined) return null;
   const type = STAGE_TYPES.find((known) => known === text);
   if (type !== undefined) return type;
-  throw fault('USAGE', { problem: `--text is ${STAGE_TYPES.join(', ')}, not ${text}` });
+  throw fault('USAGE', { problem: `--text must be one of ${STAGE_TYPES.join(', ')}, not ${text}` });
 }
 
 async function checked(
@@ -89,7 +89,7 @@ async function refuseTable(command: OperatorCommand, run: string, io: Io): Promi
   endWaiting(command);
   const file = run.endsWith('.py') ? run : (command.name ?? 'FILE.py');
   throw fault('USAGE', {
-    problem: `${file} reads a table; try it with \`rainstorm run ${file} DATA\``,
+    problem: `${file} reads a CSV file, which op check cannot supply; try it with \`rainstorm run ${file} DATA\``,
   });
 }
 
@@ -120,14 +120,15 @@ function isPiped(): boolean {
 
 export const opCheckCommand: Command = {
   usage: 'op check SCRIPT [ARGS...]',
-  summary: 'try an operator on a few tuples',
-  help: `Prints the answers of the operator, or what is wrong with them. SCRIPT is a path, a bundled operator or
-a program, as in a job file. All words after it are its arguments; options of this command stand before
-\`op\`. The values are up to 100 lines of stdin if something is piped into it, otherwise built-in ones:
+  summary: 'test an operator on a few sample records',
+  help: `Prints the operator's output for each record, or explains what went wrong. SCRIPT is a path, a
+bundled operator or a program, as in a job file. Everything after SCRIPT is passed to it as
+arguments, so put the options of this command before it. The sample values are the first 100 lines
+of stdin if input is piped in, and built-in examples otherwise:
 
   head -5 signs.csv | rainstorm op check filter.py Telspar
 
-With --text, SCRIPT is a Unix filter as \`protocol: text\` runs it, in a stage of that type:
+With --text, SCRIPT is run as a Unix filter (\`protocol: text\`) in a stage of the given type:
 
   rainstorm op check --text transform tr a-z A-Z`,
   flags: ['json', 'text'],

@@ -35,7 +35,7 @@ async function create(line: CommandLine, io: Io): Promise<ExitCode> {
     },
   );
   const run = `rainstorm run ${joinShellWords([file])} ${data === undefined ? 'DATA' : joinShellWords([data])}`;
-  await printResult(line, io, { text: `${file} is there; try it with \`${run}\``, json: { file } });
+  await printResult(line, io, { text: `created ${file}; try it with \`${run}\``, json: { file } });
   return 0;
 }
 
@@ -46,7 +46,7 @@ async function beginningOf(script: string, data: string, cwd: string): Promise<S
   const name = files?.[0] ?? data;
   const location = locate(job, name);
   if (location.kind !== 'local') {
-    throw fault('SOURCE_UNREADABLE', { source: data, reason: 'op new looks at local files' });
+    throw fault('SOURCE_UNREADABLE', { source: data, reason: 'op new can only read local files' });
   }
   const input = await openLocalInput(location.path);
   try {
@@ -66,9 +66,9 @@ async function beginningOf(script: string, data: string, cwd: string): Promise<S
 
 export const opNewCommand: Command = {
   usage: 'op new NAME [DATA]',
-  summary: 'write a Python file to begin with',
-  help: `NAME.py counts something, so it runs at once, and has a test for pytest. With DATA, a table, lines of
-JSON or a text, it is made for that file, folder or pattern:
+  summary: 'create a starter Python job',
+  help: `Creates NAME.py, a ready-to-run job that counts records and includes a pytest test. If you pass DATA
+(a file, folder or pattern of CSV, JSON Lines or text), the job is tailored to that input:
 
   rainstorm op new signs signs.csv
   rainstorm run signs.py signs.csv`,

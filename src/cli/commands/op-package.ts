@@ -35,7 +35,7 @@ async function writePackage(line: CommandLine, io: Io): Promise<ExitCode> {
   // pip takes a name without a slash for that of a package in its index.
   const path = isAbsolute(folder) ? folder : `./${join(folder)}`;
   const install = `python3 -m pip install ${joinShellWords([path])}`;
-  const text = `the package is in ${folder}; install it with \`${install}\``;
+  const text = `wrote the package to ${folder}; install it with \`${install}\``;
   await printResult(line, io, { text, json: { folder, install } });
   return 0;
 }
@@ -49,9 +49,9 @@ async function textAt(path: string): Promise<string | null> {
 
 export const opPackageCommand: Command = {
   usage: 'op package [DIR]',
-  summary: 'write the Python package as a folder for pip',
-  help: `Under \`rainstorm run\` a file finds the package \`rainstorm\` by itself. For \`python3 FILE.py\`, pytest and editors
-pip installs it from DIR (default ${FOLDER}), without network:
+  summary: 'export the Python package so that pip can install it',
+  help: `\`rainstorm run\` provides the \`rainstorm\` package automatically. To use it with \`python3 FILE.py\`,
+pytest or an editor, export it to DIR (default ${FOLDER}) and install it; no network is needed:
 
   rainstorm op package
   python3 -m pip install ./${FOLDER}`,

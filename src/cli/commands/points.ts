@@ -15,7 +15,7 @@ export const storeColumns: readonly Shown<StoreRow>[] = [
 export function pointsText(row: PointsRow, leader: string | null): string {
   const text = decidedText(row);
   if (leader !== null) return text;
-  return `${text}\nthis may be outdated, because the cluster has no leader: start more voters (\`rainstorm voters\`)`;
+  return `${text}\nthis may be out of date because the cluster has no leader; restart the voters that are down (see \`rainstorm voters\`)`;
 }
 
 function decidedText({ copies, health, points, stores }: PointsRow): string {
@@ -23,23 +23,28 @@ function decidedText({ copies, health, points, stores }: PointsRow): string {
   const living = stores.filter(({ address }) => address !== null).length;
   const each = Math.min(copies, living);
   const wanted =
-    each === copies ? '' : ` of the ${copies} that are wanted: the cluster has no more nodes`;
+    each === copies
+      ? ''
+      : ` instead of the configured ${copies}, because the cluster has too few nodes`;
   if (points < RING_POINTS) {
-    const begun = `${humanCount(points)} of ${humanCount(RING_POINTS)} points of the ring have a place`;
-    return `${begun}; the others follow about a second after the first node has joined`;
+    const begun = `${humanCount(points)} of ${humanCount(RING_POINTS)} ring points are assigned to nodes`;
+    return `${begun}; the rest are assigned about a second after the first node joins`;
   }
   const lines = [`${humanCount(complete)} of ${humanCount(points)} points have ${copiesOf(each)}`];
   if (complete === points) lines[0] = `all ${humanCount(points)} points have ${copiesOf(each)}`;
   lines[0] += wanted;
-  if (short > 0) lines.push(`${humanCount(short)} are under repair: copies are being restored`);
+  if (short > 0)
+    lines.push(`${humanCount(short)} are under repair: missing copies are being restored`);
   if (moving > 0)
-    lines.push(`${humanCount(moving)} have their copies and are moving to other nodes`);
+    lines.push(`${humanCount(moving)} are fully replicated and are moving to other nodes`);
   if (lost > 0) {
     const awaited = stores.filter((store) => store.awaited > 0);
     const names = awaited
       .map(({ store, awaited: of }) => `${store} (${humanCount(of)})`)
       .join(', ');
-    lines.push(`${humanCount(lost)} wait for a node with one of the stores ${names} to come back`);
+    lines.push(
+      `${humanCount(lost)} are unavailable until a node with one of the stores ${names} comes back`,
+    );
   }
   return lines.join('\n');
 }

@@ -37,7 +37,7 @@ async function up(line: CommandLine, io: Io): Promise<ExitCode> {
   if (problem !== null || failed !== null) throw problem ?? failed;
   const addresses = rows.map(({ address }) => address).join(',');
   const withKey = key === null ? '' : ` --key-file ${joinShellWords([key.path])}`;
-  await write(io.stderr, `use it with --cluster ${addresses}${withKey}\n`);
+  await write(io.stderr, `connect with --cluster ${addresses}${withKey}\n`);
   return 0;
 }
 
@@ -69,21 +69,21 @@ const reaching = [...HOSTS_FLAGS, 'json', 'quiet'] as const;
 
 export const upCommand: Command = {
   usage: 'up --hosts FILE',
-  summary: 'deploy this executable by SSH and start a cluster',
-  help: `Hosts that have the executable and nodes that run are left alone; after an interruption, run the same
-command again. The hosts file has one host per line, or is YAML:
+  summary: 'deploy this executable over SSH and start a cluster',
+  help: `Hosts that already have the executable and nodes that are already running are left alone, so it is
+safe to repeat the command after an interruption. The hosts file lists one host per line, or is YAML:
 
   user: deploy
   hosts:
     - vm1.example.org
     - { host: 10.0.0.2, port: 2222, identity: ~/.ssh/cluster, bind: 10.0.0.2, fingerprint: 'SHA256:...' }
 
-Keys of a host: host, name, user, port, identity, fingerprint, bind, nodePort, advertise, dir. Besides
-\`hosts\` the file may have user, port, identity, nodePort and dir for all of them, and keyFile. A host is
-trusted by known_hosts or its fingerprint. Login uses the identity, the SSH agent or a default key. A
-passphrase is asked for, or read from --passphrase-file or RAINSTORM_SSH_PASSPHRASE; a password is asked
-for, or read from --password-file. Nodes that other machines can reach get a cluster key, which is
-created if there is none.`,
+Per-host keys: host, name, user, port, identity, fingerprint, bind, nodePort, advertise, dir. At the
+top level, user, port, identity, nodePort and dir set defaults, and keyFile names the cluster key.
+Host keys are verified against known_hosts or the fingerprint. Authentication uses the identity, the
+SSH agent or a default key. A passphrase is read from --passphrase-file or RAINSTORM_SSH_PASSPHRASE,
+and a password from --password-file; otherwise you are prompted. Nodes that other machines can reach
+need a cluster key, which is created if it does not exist.`,
   flags: [...reaching, 'bin', 'keyFile', 'restart', 'voters'] satisfies readonly FlagName[],
   words: [0, 0],
   run: up,
@@ -91,7 +91,7 @@ created if there is none.`,
 
 export const downCommand: Command = {
   usage: 'down --hosts FILE',
-  summary: 'stop the nodes on hosts; --clean also removes their data',
+  summary: 'stop the nodes on the hosts; --clean also removes their data',
   flags: [...reaching, 'clean'] satisfies readonly FlagName[],
   words: [0, 0],
   run: down,

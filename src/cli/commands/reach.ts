@@ -60,7 +60,9 @@ export type Target =
 export function targetOf({ flags, given }: CommandLine, io: Io): Target {
   const named = given.includes('data');
   if (flags.cluster !== undefined && named) {
-    throw fault('USAGE', { problem: '--cluster and --data both name a target; give only one' });
+    throw fault('USAGE', {
+      problem: '--cluster and --data cannot be combined; pass only one of them',
+    });
   }
   const list = flags.cluster ?? (named ? '' : (io.env.RAINSTORM_CLUSTER ?? ''));
   const addresses = list.split(',').filter((address) => address !== '');
@@ -110,7 +112,8 @@ export async function ask<T>(
 /** Runs `body`, and says why there is no answer if it takes long. */
 async function withNotice<T>(io: Io, body: () => Promise<T>): Promise<T> {
   const timer = io.clock.timer(NOTICE_MS, () => {
-    const text = 'no answer yet; waiting for a leader or a node with a copy (Ctrl-C to give up)\n';
+    const text =
+      'no response yet; waiting for a leader or for a node with a replica (Ctrl-C to cancel)\n';
     void write(io.stderr, text);
   });
   try {
@@ -147,7 +150,7 @@ async function reachPatiently(
 /** Says what is waited for, if it takes long. */
 function noticeOfOwner(io: Io): Timer {
   return io.clock.timer(NOTICE_MS, () => {
-    const text = 'waiting for the process that has the data directory (Ctrl-C to give up)\n';
+    const text = 'waiting for the process that holds the data directory (Ctrl-C to cancel)\n';
     void write(io.stderr, text);
   });
 }

@@ -12,7 +12,7 @@ async function scale(line: CommandLine, io: Io): Promise<ExitCode> {
   const [, job, stage, text] = line.words;
   const tasks = Number(text);
   if (!Number.isInteger(tasks) || tasks < 1) {
-    throw fault('USAGE', { problem: `a number of tasks is a whole number from 1, not ${text}` });
+    throw fault('USAGE', { problem: `TASKS must be a whole number of at least 1, not ${text}` });
   }
   const view = await ask(line, io, (service) => scaled(service, { job, stage, tasks }, io));
   const sharing = stageOf(view, stage)?.sharing ?? tasks;
@@ -35,7 +35,7 @@ async function scaled(
 ): Promise<JobView> {
   let view = await service.scale(job, stage, tasks);
   if (stageOf(view, stage)?.sharing !== tasks) {
-    await write(io.stderr, `Moving keys of ${stage} while tuples flow\n`);
+    await write(io.stderr, `Repartitioning the keys of ${stage} while the job keeps running\n`);
   }
   for await (const seen of service.watch(view.job)) {
     view = seen;
@@ -51,10 +51,10 @@ function stageOf({ stages }: JobView, name: string): StageView | undefined {
 
 export const scaleCommand: Command = {
   usage: 'scale JOB STAGE TASKS',
-  summary: 'have more or fewer tasks share a stage while its job runs',
-  help: `The keys of the stage move to other tasks while tuples flow; results stay exactly-once, and tuples of one key in
-their order. A stage can have as many tasks as \`tasksMax\` says in the job file. Totals of the Python package go with their keys;
-other aggregates keep their tasks.`,
+  summary: 'change the number of tasks of a stage while its job is running',
+  help: `The stage's keys are repartitioned without stopping the job. Processing stays exactly-once, and the
+records of each key stay in order. A stage can have up to \`tasksMax\` tasks, as set in the job file.
+The state of a Python \`aggregate\` moves with its keys; other aggregates cannot be scaled.`,
   flags: [...REACH_FLAGS, 'json'],
   words: [3, 3],
   run: scale,

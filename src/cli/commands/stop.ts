@@ -17,7 +17,7 @@ async function stop(line: CommandLine, io: Io): Promise<ExitCode> {
   const [read, written] = [stages.at(0)?.counts.in, stages.at(-1)?.counts.out];
   // unknown for a job that was cancelled after its node had ended
   const counted =
-    read === undefined ? '' : `: ${humanCount(read)} tuples in, ${humanCount(written ?? 0)} out`;
+    read === undefined ? '' : `: ${humanCount(read)} records in, ${humanCount(written ?? 0)} out`;
   const why = reason === null ? '' : ` (${reason})`;
   const text = `job ${name} (${view.job.slice(0, 8)}) is ${state}${why}${counted}`;
   await printResult(line, io, { text, json: view });
@@ -27,7 +27,10 @@ async function stop(line: CommandLine, io: Io): Promise<ExitCode> {
 async function stopped(service: Service, job: string, mode: StopMode, io: Io): Promise<JobView> {
   let view = await service.stop(job, mode);
   if (!isResting(view.state) && mode === 'drain') {
-    await write(io.stderr, `Finishing what ${view.name} has read\n`);
+    await write(
+      io.stderr,
+      `Draining ${view.name}: finishing the records that it has already read\n`,
+    );
   }
   for await (const seen of service.watch(view.job)) view = seen;
   if (isLocal(service)) await service.completeExport(view.job);
@@ -36,9 +39,10 @@ async function stopped(service: Service, job: string, mode: StopMode, io: Io): P
 
 export const stopCommand: Command = {
   usage: 'stop JOB',
-  summary: 'stop a job after finishing what it has read',
-  help: `Waits until the job has ended; its output is then complete for every line that was read. With --now the
-job is cancelled at once. A stopped job cannot be resumed; Ctrl-C in \`rainstorm run\` only suspends it.`,
+  summary: 'stop a job after it has processed everything that it has read',
+  help: `Waits until the job has drained, so that its output covers every record that was read. --now cancels
+the job immediately instead. A stopped job cannot be resumed; to suspend a job, press Ctrl-C in
+\`rainstorm run\`.`,
   flags: [...REACH_FLAGS, 'now', 'json'],
   words: [1, 1],
   run: stop,

@@ -65,7 +65,7 @@ async function tasks(line: CommandLine, io: Io): Promise<ExitCode> {
   const { rows, jobs } = await ask(line, io, (service) => tasksOf(service, job), { brief: true });
   const none =
     job === undefined
-      ? 'no job is running; `rainstorm tasks JOB` lists the tasks of an ended one'
+      ? 'no job is running; use `rainstorm tasks JOB` to list the tasks of a finished job'
       : 'no tasks yet';
   if (line.flags.json) await printJson(io, rows);
   else await printListing(line, io, { rows: rows.flatMap(withSteps), columns: rowColumns, none });
@@ -88,7 +88,7 @@ async function hotKeys(line: CommandLine, io: Io): Promise<ExitCode> {
     { brief: true },
   );
   const sorted = rows.toSorted((a, b) => b.share - a.share);
-  const none = 'no task has had inputs with keys';
+  const none = 'no task has received keyed records yet';
   await printListing(line, io, { rows: sorted, columns: keyColumns, none });
   return 0;
 }
@@ -112,14 +112,15 @@ async function tasksOf(service: Service, job: string | undefined): Promise<Liste
 export const tasksCommand: Command = {
   usage: 'tasks [JOB]',
   summary: 'list the tasks of a job, or of all unfinished jobs',
-  help: `Shows for each task its machine (VM), the process ids of its operators, its name as job/stage[index],
-state, epoch (how often it was started), tuples in and out, tuples per second, for how much of the time its
-operator has something to do, operator and log file. A task with "no keys" belongs to a stage that can grow, and has
-nothing to do until it does. Below a task stand the steps of its stream, if it runs a Python file with several. The log file also has the stderr of the operators. JOB is a name, an id, or at least the
-first six characters of an id. Below the table stands which stage a job waits for, and how many tasks would keep up.
+  help: `For each task, shows its machine (VM), the PIDs of its operators, its name as job/stage[index], its
+state, its epoch (attempt number), records in and out, records per second, how busy its operator is,
+the operator, and its log file, which includes the operator's stderr. A task in the state "no keys"
+is a spare that stays idle until its stage scales up. If a task runs a Python file with several
+steps, they are listed below it. JOB is a name, an id, or at least the first six characters of an id.
 
-With --hot it lists the keys that each task gets most often, by a sample of its inputs: all tuples of one key go to one
-task, so a key with most of them keeps that task busy, however many there are.`,
+A line below the table names the bottleneck stage and the number of tasks that it needs to keep up.
+--hot lists the most frequent keys of each task, based on a sample. All records with the same key go
+to one task, so adding tasks does not relieve a hot key.`,
   flags: [...REACH_FLAGS, 'hot', 'json'],
   words: [0, 1],
   run: tasks,

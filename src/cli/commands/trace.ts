@@ -12,23 +12,27 @@ interface Step {
 
 const columns: readonly Shown<Step>[] = [
   { title: 'WHERE', cell: ({ where }) => where },
-  { title: 'WHAT BECAME OF IT', cell: ({ says }) => says },
+  { title: 'WHAT HAPPENED', cell: ({ says }) => says },
 ];
 
 async function trace(line: CommandLine, io: Io): Promise<ExitCode> {
   const [, job, tuple] = line.words;
   const rows = await ask(line, io, (service) => service.trace(job, tuple));
-  await printListing(line, io, { rows, columns, none: 'nothing is known of this tuple' });
+  await printListing(line, io, {
+    rows,
+    columns,
+    none: 'the logs contain nothing about this record',
+  });
   return 0;
 }
 
 export const traceCommand: Command = {
-  usage: 'trace JOB TUPLE',
-  summary: 'show the way of one tuple through a job, from its logs',
-  help: `TUPLE is an id as \`dlq show\`, the logs and the page give it: a source and the number of a record, from 0, such as
-in.txt:17. All that was made of that record is followed, to its end: a dead letter, a stage that gave nothing for it, the results, or a
-Python stream, which does not say what it has made of each record. Logs that ended jobs no longer keep (\`retention\`) tell
-nothing.`,
+  usage: 'trace JOB RECORD',
+  summary: 'trace one record through a job, using its logs',
+  help: `RECORD is a record id as shown by \`rainstorm dlq show\`, the logs and the web UI: a source name and a
+zero-based record number, such as in.txt:17. The trace follows everything derived from that record
+until it reaches the sink, the dead-letter queue, a stage that dropped it, or a Python stream, which
+does not track individual records. A job cannot be traced once its logs have expired (\`retention\`).`,
   flags: [...REACH_FLAGS, 'json'],
   words: [2, 2],
   run: trace,

@@ -22,12 +22,11 @@ async function ui(line: CommandLine, io: Io): Promise<ExitCode> {
 
 export const uiCommand: Command = {
   usage: 'ui',
-  summary: 'show jobs, dead letters and nodes as a page in the browser, until Ctrl-C',
-  help: `Serves one page on this machine and prints its link. The link ends in a secret: with it you see
-everything, without it nothing. Any node of a cluster is asked, and the next one when it dies; servers open no port for it.
-The page changes nothing; with --ui-actions it can stop jobs.
-
-\`rainstorm run JOB --ui\` serves the same page while the job runs, and \`rainstorm node --ui\` at a node.`,
+  summary: 'serve the web UI for jobs, dead letters and nodes until Ctrl-C',
+  help: `Serves the web UI on this machine and prints its link. The link contains an access token, so anyone
+who has the link can see everything. For a cluster, the web UI queries any node and fails over to
+another; the nodes need no additional open port. It is read-only unless you pass --ui-actions, which
+allows stopping jobs. \`rainstorm run JOB --ui\` and \`rainstorm node --ui\` serve the same web UI.`,
   flags: [...REACH_FLAGS, ...PAGE_FLAGS],
   words: [0, 0],
   run: ui,

@@ -41,16 +41,18 @@ function remarksOf({ id, violations, counterExample, notes }: Check): string[] {
   const refuted =
     counterExample === null
       ? []
-      : [`${id}: ${humanCount(violations)} times, first: ${counterExample}`];
+      : [
+          `${id}: ${humanCount(violations)} ${violations === 1 ? 'violation' : 'violations'}, first: ${counterExample}`,
+        ];
   return [...refuted, ...notes.map((note) => `${id}: ${note}`)].map(visible);
 }
 
 export const verifyCommand: Command = {
   usage: 'verify JOB',
-  summary: 'prove from its logs that a job was exactly-once',
-  help: `Reads all logs of the job again, with its sources, destination and dead letters, and checks them against
-rules that do not depend on the code that wrote them. A refuted check shows its first counter-example
-and makes the exit code 1. A running job is checked as of one moment.`,
+  summary: 'check from its logs that a job processed each record exactly once',
+  help: `Rereads the job's logs, sources, sink and dead-letter queue, and checks them against rules that are
+independent of the code that wrote them. If a check fails, its first violation is shown and the exit
+code is 1. For a running job, a consistent snapshot is checked.`,
   flags: [...REACH_FLAGS, 'json'],
   words: [1, 1],
   run: verify,

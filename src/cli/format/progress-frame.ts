@@ -69,12 +69,7 @@ export function progressLine(
     const more = [...ifAny(stage, 'lag', 'dead', 'restarts'), ...limitTexts(stage)];
     return `${visible(stage.name)} ${[...numbers, ...more].join(', ')}`;
   });
-  const facts = [
-    head,
-    share(snapshot),
-    `${humanCount(source.tuples)} tuples`,
-    ...rateTexts(source),
-  ];
+  const facts = [head, share(snapshot), recordsText(source.tuples), ...rateTexts(source)];
   return [facts.join(', '), ...stageTexts, [elapsed, ...etaTexts(etaMs)].join(', ')].join(' | ');
 }
 
@@ -91,7 +86,7 @@ export function progressLines(
   if (!begun) return [fitText(`${head}  ${humanDuration(elapsedMs)}`, room)];
   const facts = [
     share(snapshot),
-    `${humanCount(source.tuples)} tuples`,
+    recordsText(source.tuples),
     ...rateTexts(source),
     ...(etaMs === null ? [humanDuration(elapsedMs)] : etaTexts(etaMs)),
   ].join('  ');
@@ -125,7 +120,7 @@ function bar(done: number, size: number, unicode: boolean): string {
 
 /** Counts that are shown only above 0. */
 const rare = {
-  lag: 'waiting',
+  lag: 'queued',
   dead: 'failed',
   restarts: 'operator restarts',
 } as const satisfies Partial<Record<keyof StageProgress, string>>;
@@ -143,9 +138,9 @@ function ifAny(stage: StageProgress, ...names: readonly (keyof typeof rare)[]): 
 function limitTexts({ tasks, limit, busy, needed }: StageProgress): string[] {
   const texts = tasks === undefined ? [] : [tasks === 1 ? '1 task' : `${tasks} tasks`];
   if (limit === undefined) return texts;
-  const who = limit === 'task' ? 'one task is the limit' : 'the limit';
+  const who = limit === 'task' ? 'one task is the bottleneck' : 'bottleneck';
   const more = needed === undefined ? [] : [`needs ${needed}`];
-  return [...texts, `${who} (busy ${humanPercent(busy, 1)})`, ...more];
+  return [...texts, `${who} (${humanPercent(busy, 1)} busy)`, ...more];
 }
 
 /** One line per stage, with aligned numbers. */
@@ -155,7 +150,7 @@ function stageLines(stages: readonly StageProgress[]): string[] {
     `in ${humanCount(stage.in)}`,
     `out ${humanCount(stage.out)}`,
     `filtered ${humanCount(stage.filtered)}`,
-    `waiting ${humanCount(stage.lag)}`,
+    `queued ${humanCount(stage.lag)}`,
     [...ifAny(stage, 'dead', 'restarts'), ...limitTexts(stage)].join(', '),
   ]);
   const widths = [0, 1, 2, 3, 4].map((i) => Math.max(0, ...rows.map((r) => displayWidth(r[i]))));
@@ -174,6 +169,10 @@ function share({ source }: ProgressSnapshot): string {
 
 function rateTexts({ rate }: ProgressSnapshot['source']): string[] {
   return rate > 0 ? [humanRate(rate)] : [];
+}
+
+function recordsText(count: number): string {
+  return count === 1 ? '1 record' : `${humanCount(count)} records`;
 }
 
 function etaTexts(etaMs: number | null): string[] {

@@ -51,7 +51,7 @@ export function renderSummary(summary: JobSummary, terminal: Terminal = plainTer
   });
   const shown = summary.firstLines.slice(0, FIRST_LINES_MAX);
   const excerpt = shown.map((line) => `    ${fitText(visible(line), room - 4)}`);
-  const heading = excerpt.length > 0 ? [`  ${style.dim('first lines of the output')}`] : [];
+  const heading = excerpt.length > 0 ? [`  ${style.dim('first lines of output')}`] : [];
   return [
     title(summary, terminal),
     ...lines,
@@ -68,34 +68,37 @@ function failureLines(
   if (firstFailure === null) return [];
   const { stage, input, trace } = firstFailure;
   return [
-    `  ${style.yellow('the first dead letter')}: ${visible(stage)} failed on ${visible(input)}`,
+    `  ${style.yellow('first failed record')}: ${visible(stage)} failed on ${visible(input)}`,
     ...trace.map((line) => `    ${visible(line)}`),
-    `  ${style.dim('all dead letters')}: ${deadLettersCommand}`,
+    `  ${style.dim('list all failed records')}: ${deadLettersCommand}`,
   ];
 }
 
 function title({ name, outcome, deadLetters }: JobSummary, { style }: Terminal): string {
   const [paint, words] = {
-    done: [style.green, 'is done'] as const,
+    done: [style.green, 'finished'] as const,
     suspended: [style.yellow, 'is suspended'] as const,
     stopped: [style.yellow, 'was stopped'] as const,
-    cancelled: [style.yellow, 'was cancelled, its output is incomplete'] as const,
+    cancelled: [style.yellow, 'was cancelled, so its output is incomplete'] as const,
   }[outcome];
-  const without = deadLetters === 1 ? '1 input' : `${humanCount(deadLetters)} inputs`;
-  const but = deadLetters > 0 ? style.yellow(`, without ${without} that failed`) : '';
+  const failed =
+    deadLetters === 1
+      ? '1 record failed and is'
+      : `${humanCount(deadLetters)} records failed and are`;
+  const but = deadLetters > 0 ? style.yellow(`; ${failed} in the dead-letter queue`) : '';
   return `${style.bold(visible(name))} ${paint(words)}${but}`;
 }
 
 function factsOf(summary: JobSummary): [label: string, value: string][] {
   const always: [string, number][] = [
-    ['tuples in', summary.tuplesIn],
-    ['tuples out', summary.tuplesOut],
+    ['records in', summary.tuplesIn],
+    ['records out', summary.tuplesOut],
   ];
   const rare: [string, number][] = [
     ['filtered out', summary.filtered],
     ['dead letters', summary.deadLetters],
     ['operator restarts', summary.restarts],
-    ['sent again', summary.resent],
+    ['redelivered', summary.resent],
     ['duplicates dropped', summary.duplicatesDropped],
     ...summary.counted.map(([label, count]): [string, number] => [label, count]),
   ];

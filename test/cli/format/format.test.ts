@@ -172,15 +172,15 @@ const SUMMARY: JobSummary = {
 test('the summary says what went in, what came out and where it is', (t) => {
   t.is(
     renderSummary(SUMMARY, tty(60)),
-    `signs is done
-  tuples in          100,000
-  tuples out          38,766
+    `signs finished
+  records in         100,000
+  records out         38,766
   filtered out        61,234
   operator restarts        2
   elapsed            3.4 s
   rate               29.4 k/s
   output             counts.txt
-  first lines of the output
+  first lines of output
     Street: 12
     Avenue: ${'9'.repeat(46)}…
     a
@@ -193,13 +193,13 @@ test('the summary shows the first input that failed, why, and the command that l
   const trace = ['Traceback (most recent call last):', 'ValueError: bad\u0007'];
   const firstFailure = { stage: 'parse', input: 'line 2 of in.txt: "x"', trace };
   const text = renderSummary({ ...SUMMARY, deadLetters: 3, firstFailure, firstLines: [] });
-  t.regex(text, /^signs is done, without 3 inputs that failed\n/);
+  t.regex(text, /^signs finished; 3 records failed and are in the dead-letter queue\n/);
   t.true(
     text.endsWith(`
-  the first dead letter: parse failed on line 2 of in.txt: "x"
+  first failed record: parse failed on line 2 of in.txt: "x"
     Traceback (most recent call last):
     ValueError: bad\\u0007
-  all dead letters: rainstorm dlq ls 1`),
+  list all failed records: rainstorm dlq ls 1`),
     text,
   );
   t.false(renderSummary(SUMMARY).includes('dead letter'));

@@ -50,9 +50,9 @@ test('a terminal shows a bar, the rate, what is left, and a line per stage with 
   clock.advance(5000);
   view.update(at(5000));
   t.deepEqual(screen.lines, [
-    'signs  running  ████████████░░░░░░░░░░░░  50%  5,000 tuples  1,000/s  5.0 s left',
-    '  pick          in 5,000  out 12  filtered 1,234  waiting 3  2 failed, 7 operator restarts',
-    '  count by key  in 12     out 12  filtered 0      waiting 4  2 tasks, the limit (busy 97%), needs 3',
+    'signs  running  ████████████░░░░░░░░░░░░  50%  5,000 records  1,000/s  5.0 s left',
+    '  pick          in 5,000  out 12  filtered 1,234  queued 3  2 failed, 7 operator restarts',
+    '  count by key  in 12     out 12  filtered 0      queued 4  2 tasks, bottleneck (97% busy), needs 3',
     '',
   ]);
 });
@@ -65,7 +65,7 @@ test('one busy task among idle ones is named as what the job waits for', (t) => 
   view.finish({ ...rest, stages: [first, { ...second, busy: 0.99, limit: 'task', tasks: 4 }] });
   t.regex(
     screen.all,
-    /restarts \| count by key .*, 4 tasks, one task is the limit \(busy 99%\) \|/,
+    /restarts \| count by key .*, 4 tasks, one task is the bottleneck \(99% busy\) \|/,
   );
 });
 
@@ -78,7 +78,7 @@ test('frames replace each other, at most ten a second, however many snapshots co
   }
   t.true(screen.writes.length >= 10 && screen.writes.length <= 11, `${screen.writes.length}`);
   t.is(screen.lines.length, 4);
-  t.regex(screen.lines[0], / 1,000 tuples /);
+  t.regex(screen.lines[0], / 1,000 records /);
 });
 
 test('nothing is drawn and no timer is kept while nothing happens', (t) => {
@@ -103,13 +103,13 @@ test('elsewhere there is one plain line every two seconds, and one at the end', 
   t.is(
     screen.lines[1],
     [
-      'signs: running, 19%, 1,900 tuples, 1,000/s',
-      'pick 1,900 in, 12 out, 3 waiting, 2 failed, 7 operator restarts',
-      'count by key 12 in, 12 out, 4 waiting, 2 tasks, the limit (busy 97%), needs 3',
+      'signs: running, 19%, 1,900 records, 1,000/s',
+      'pick 1,900 in, 12 out, 3 queued, 2 failed, 7 operator restarts',
+      'count by key 12 in, 12 out, 4 queued, 2 tasks, bottleneck (97% busy), needs 3',
       '1.9 s elapsed, 8.1 s left',
     ].join(' | '),
   );
-  t.regex(screen.lines[3], /^signs: done, 50%, 5,000 tuples/);
+  t.regex(screen.lines[3], /^signs: done, 50%, 5,000 records/);
 });
 
 test('the last frame stays on the screen and the view is silent afterwards', (t) => {
@@ -120,7 +120,7 @@ test('the last frame stays on the screen and the view is silent afterwards', (t)
   view.finish();
   t.is(clock.waiting, 0);
   const { length } = screen.writes;
-  t.regex(screen.lines[0], / 20 tuples /, 'a waiting snapshot is drawn');
+  t.regex(screen.lines[0], / 20 records /, 'a waiting snapshot is drawn');
   view.update(at(30));
   view.finish(at(40));
   clock.advance(10_000);
@@ -150,7 +150,7 @@ test('a note stays above the frame', (t) => {
   view.update(at(300));
   t.is(screen.lines[0], 'resuming at line 7');
   t.is(screen.lines[1], 'task pick[1] was\\u001b[31m restarted');
-  t.regex(screen.lines[2], /^signs {2}running .* 300 tuples/);
+  t.regex(screen.lines[2], /^signs {2}running .* 300 records/);
   t.is(screen.lines.length, 6);
 });
 
@@ -172,7 +172,7 @@ test('a source without an end shows bytes and no estimate', (t) => {
   view.update(at(0, { totalBytes: null, bytes: 0 }));
   clock.advance(5000);
   view.update(at(5000, { totalBytes: null, bytes: 65_536 }));
-  t.is(screen.lines[0], 'signs  running  64.0 KiB  5,000 tuples  1,000/s  5.0 s');
+  t.is(screen.lines[0], 'signs  running  64.0 KiB  5,000 records  1,000/s  5.0 s');
 });
 
 test('a resumed job estimates from what this run read, and an empty source is complete', (t) => {
@@ -208,12 +208,12 @@ test('while a question is on the screen nothing is drawn, and the next frame is 
   screen.write('\n');
   view.hold(false);
   t.is(screen.lines[3], 'well?');
-  t.regex(screen.lines[4], /^signs {2}running .* 5,000 tuples/);
+  t.regex(screen.lines[4], /^signs {2}running .* 5,000 records/);
   view.hold(true);
   screen.write('again? ');
   view.finish(at(9000));
   t.is(screen.lines[7], 'again?', 'the job may end first');
-  t.regex(screen.lines[8], / 9,000 tuples /);
+  t.regex(screen.lines[8], / 9,000 records /);
 });
 
 test('nothing is claimed of a job whose tasks are being started, or estimated of one at rest', (t) => {
@@ -225,5 +225,5 @@ test('nothing is claimed of a job whose tasks are being started, or estimated of
   clock.advance(5000);
   view.finish({ ...at(6000, { rate: 0 }), phase: 'suspended', resting: true });
   t.is(screen.lines[0], 'signs: starting, 10 ms elapsed');
-  t.regex(screen.lines[2], /^signs: suspended, 60%, 6,000 tuples \| .* \| 6\.0 s elapsed$/);
+  t.regex(screen.lines[2], /^signs: suspended, 60%, 6,000 records \| .* \| 6\.0 s elapsed$/);
 });

@@ -40,7 +40,7 @@ test('points are counted by how they are, and stores by what they hold', (t) => 
   t.is(pointsText(placed, 'a:1'), 'all 1,024 points have 3 copies');
   t.regex(
     pointsText(placed, null),
-    /have 3 copies\nthis may be outdated, because the cluster has no leader/,
+    /have 3 copies\nthis may be out of date because the cluster has no leader/,
   );
   const [a, , c] = placed.stores;
   t.deepEqual(
@@ -57,7 +57,7 @@ test('points are counted by how they are, and stores by what they hold', (t) => 
   t.is(moving.health.moving, RING_POINTS);
   t.regex(
     pointsText(moving, 'a:1'),
-    /^0 of 1,024 .*\n1,024 have their copies and are moving to other nodes$/,
+    /^0 of 1,024 .*\n1,024 are fully replicated and are moving to other nodes$/,
   );
 });
 
@@ -76,7 +76,7 @@ test('what lacks copies is under repair, also before anybody has begun with it',
   const few = rowAfter(admit('a'), place(0, ['a']));
   t.is(
     pointsText(few, 'a:1'),
-    'all 1,024 points have one copy of the 3 that are wanted: the cluster has no more nodes',
+    'all 1,024 points have one copy instead of the configured 3, because the cluster has too few nodes',
   );
 });
 
@@ -90,6 +90,6 @@ test('when nobody who holds a point lives, it is told whom it waits for', (t) =>
       ['a', null, RING_POINTS],
     ],
   );
-  t.regex(pointsText(row, 'a:1'), /1,024 wait for a node .* a \(1,024\) to come back$/);
-  t.regex(pointsText(rowAfter(admit('a')), 'a:1'), /^0 of 1,024 points of the ring have a place/);
+  t.regex(pointsText(row, 'a:1'), /1,024 are unavailable until a node .* a \(1,024\) comes back$/);
+  t.regex(pointsText(rowAfter(admit('a')), 'a:1'), /^0 of 1,024 ring points are assigned/);
 });
