@@ -3,7 +3,7 @@
  * is over by itself is let go all the same: its node keeps it until then.
  */
 import { stageSpecOf, taskName } from '../job/index.ts';
-import { type TaskReport, taskStateFromWire } from '../wire/index.ts';
+import { type TaskReport, taskStateFromWire, wireFaultMessage } from '../wire/index.ts';
 import { measure } from './gauge.ts';
 import { type JobTurn, jobTurn } from './job-turn.ts';
 import type { AttemptPhase, AttemptRecord } from './state.ts';
@@ -133,17 +133,17 @@ function recordFailure(job: JobTurn, attempt: AttemptRecord, { fault }: TaskRepo
     return;
   }
   if (fault !== null && PASSING.has(fault.code)) {
-    replace(job, attempt, `stopped by what passes (${fault.message})`, [attempt.node]);
+    replace(job, attempt, `stopped by what passes (${wireFaultMessage(fault)})`, [attempt.node]);
     return;
   }
   if (fault !== null && OF_THE_NODE.has(fault.code)) {
     const unfit = [...job.unfitFor(attempt), attempt.node];
     if ([...coresOf(job).keys()].some((node) => !unfit.includes(node))) {
-      replace(job, attempt, `refused by its node (${fault.message})`, unfit);
+      replace(job, attempt, `refused by its node (${wireFaultMessage(fault)})`, unfit);
       return;
     }
   }
-  const says = fault === null ? 'failed without a word' : fault.message;
+  const says = fault === null ? 'failed without a word' : wireFaultMessage(fault);
   job.noteTask('task-failed', attempt, 'failed', says);
   letGo(job, attempt);
   if (job.run.fault !== null) return;

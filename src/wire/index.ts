@@ -14,7 +14,7 @@
  */
 export { decodeCbor, encodeCbor } from './cbor.ts';
 export { decodeMessage, encodeMessage } from './codec.ts';
-export { fromWireFault, toWireFault, withReleases } from './faults.ts';
+export { fromWireFault, toWireFault, wireFaultMessage, withReleases } from './faults.ts';
 export type { WireFault } from './fields.ts';
 export { FrameParser } from './frame-parser.ts';
 export {

@@ -1,6 +1,11 @@
 import test from 'ava';
 import { fault, releaseName } from '../../src/core/index.ts';
-import { encodeMessage, fromWireFault, toWireFault } from '../../src/wire/index.ts';
+import {
+  encodeMessage,
+  fromWireFault,
+  toWireFault,
+  wireFaultMessage,
+} from '../../src/wire/index.ts';
 
 test('a fault is the same fault at the other end', (t) => {
   const here = fault('FENCED', { writer: 'count[0]', name: 'wal', epoch: 3, newest: 4 });
@@ -60,4 +65,14 @@ test('texts too long to travel are cut, and the fault is still known', (t) => {
   t.notThrows(() =>
     encodeMessage({ kind: 'goodbye', fault: toWireFault(new Error('x'.repeat(1e6))) }),
   );
+});
+
+test('a fault is sent in the wording of the first release and shown in the current one', (t) => {
+  const here = fault('FILE_EXISTS', { name: 'a' });
+  const wire = toWireFault(here);
+  t.is(wire.message, 'the file a exists already; choose another name or remove it first');
+  t.is(here.message, 'the file a already exists; choose another name or remove it first');
+  t.is(fromWireFault(wire, 'n1').message, here.message);
+  t.is(wireFaultMessage(wire), here.message);
+  t.is(wireFaultMessage({ code: 'NEW', message: 'no more tea', parameters: {} }), 'no more tea');
 });
