@@ -120,7 +120,7 @@ test('without a terminal Ctrl-C and SIGTERM leave the job at work and ask nobody
     ['terminated', 'SIGTERM'],
   ] as const) {
     const run = startRainstorm(t, ['run', following(cwd, name)], { cwd, env });
-    await run.untilStderr(/ 2 tuples|2 in/);
+    await run.untilStderr(/ 2 records|2 in/);
     const { code, stderr } = await run.kill(signal);
     t.is(code, 0, stderr);
     t.notRegex(stderr, QUESTION);
