@@ -124,7 +124,7 @@ test('counts of steps, late records and those of the user come with the answers'
 def parse(line):
     if line == '0': rainstorm.count('no time')
     return {'at': int(line)}
-@lines.aggregate(time='at', every='1min')
+@lines.aggregate(time='at', time_format='%s', every='1min')
 def n(row, n=0): return n + 1`;
   const { pool } = await streamOf(t, steps);
   const sums: Record<string, number> = {};
