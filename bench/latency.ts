@@ -155,7 +155,9 @@ async function dueAt(log: string, ended: Promise<string>): Promise<number> {
   let line: string | undefined;
   const isThere = (): boolean => {
     const text = existsSync(log) ? readFileSync(log, 'utf8') : '';
-    line = text.split('\n').find((each) => each.includes('reading begins') && each.endsWith('}'));
+    line = text
+      .split('\n')
+      .find((each) => each.includes('started reading the source') && each.endsWith('}'));
     return line !== undefined;
   };
   await until(isThere, ended);

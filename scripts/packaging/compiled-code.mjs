@@ -59,7 +59,7 @@ export async function startNode([command, ...node], text, compiled, folder) {
   child.stderr.setEncoding('utf8').on('data', (words) => {
     said += words;
     // A second signal would end it before it has written anything.
-    if (told || !said.includes('points have other holders')) return;
+    if (told || !said.includes('reassigned the replicas of ring points')) return;
     told = child.kill('SIGTERM');
   });
   const [code] = await once(child, 'close');

@@ -74,7 +74,7 @@ export class PendingRequests {
     const { promise, resolve, reject } = Promise.withResolvers<Done | null>();
     const { clock, callMs } = this.#options;
     const timer = clock.timer(callMs, () =>
-      this.#fail(id, `no leader decided it within ${callMs / 1000} s`),
+      this.#fail(id, `no leader committed the request within ${callMs / 1000} s`),
     );
     this.#calls.set(id, { id, wish, resolve, reject, timer, place: { kind: 'asked' } });
     this.#options.ask(id, wish);
@@ -87,11 +87,12 @@ export class PendingRequests {
     if (answer.kind === 'lost') {
       // A read that got lost has changed nothing.
       if (call.wish.kind === 'read') call.place = { kind: 'parked' };
-      else this.#fail(call.id, 'the leader was lost on the way; look whether it was decided');
+      else
+        this.#fail(call.id, 'the leader was lost during the request; check whether it took effect');
     } else if (answer.kind === 'refused') {
       const again = answer.why === 'no-leader' || answer.why === 'busy';
       if (again && call.wish.kind !== 'change') call.place = { kind: 'parked' };
-      else this.#fail(call.id, `it was refused: ${answer.why}`);
+      else this.#fail(call.id, `the leader rejected the request: ${answer.why}`);
     } else {
       const term = answer.kind === 'accepted' ? answer.term : null;
       call.place = { kind: 'placed', index: answer.index, term };
@@ -149,7 +150,7 @@ export class PendingRequests {
     if (place.term === null) return this.#end(call, null);
     const done = this.#done.findLast(({ index }) => index === place.index);
     if (done?.term === place.term) return this.#end(call, done);
-    const reason = 'another leader came before it was decided; look whether it was';
+    const reason = 'the leader changed during the request; check whether it took effect';
     this.#fail(call.id, reason);
   }
 

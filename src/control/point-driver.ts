@@ -210,9 +210,10 @@ export class PointDriver {
         at: clock.wall(),
       };
       outcome = await control.propose(command as Command);
-      if (outcome.ok) log.info('points have other holders', { points: plans.length, term });
+      if (outcome.ok)
+        log.info('reassigned the replicas of ring points', { points: plans.length, term });
     } catch (error) {
-      log.debug('a change of points waits', { reason: reasonOf(error) });
+      log.debug('postponed a reassignment of ring points', { reason: reasonOf(error) });
     } finally {
       this.#deciding = false;
       if (outcome?.ok !== true) this.#lastLook = null;

@@ -181,7 +181,9 @@ export class SingleVoterLog implements ControlLog {
   /** Old segments are only space: a failure to free them is told, not suffered. */
   #trim(index: number): void {
     this.#log.trim(index).catch((error: unknown) => {
-      this.#logger.warn('old control segments stay', { reason: reasonOf(error) });
+      this.#logger.warn('cannot delete old segments of the control log', {
+        reason: reasonOf(error),
+      });
     });
   }
 

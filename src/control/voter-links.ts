@@ -150,7 +150,7 @@ export class VoterLinks {
     const way = this.#ways.get(id)?.way;
     this.#ways.delete(id);
     if (way?.kind === 'waiting') way.timer.cancel();
-    if (way?.kind === 'dialling') way.abort.abort(new Error('the voter is not needed any more'));
+    if (way?.kind === 'dialling') way.abort.abort(new Error('the voter is no longer needed'));
     if (way?.kind === 'open') way.connection.close();
   }
 }

@@ -344,7 +344,7 @@ export class VoterLog implements ControlLog {
     };
     const change = nextChange(view);
     if (change === null) return;
-    this.#options.log.info('the members change', { kind: change.kind, voter: change.id });
+    this.#options.log.info('changing the Raft membership', { kind: change.kind, voter: change.id });
     // A change that is refused now is wished for again at the next look.
     this.#runner.take({ kind: 'change', id: KEEPER, change });
   }

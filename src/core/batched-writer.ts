@@ -96,6 +96,6 @@ export class BatchedWriter {
 
   async #writeAll(batch: readonly Uint8Array[], position: number): Promise<void> {
     const whole = await writeWhole(batch, position, (rest, at) => this.#file.writev(rest, at));
-    if (!whole) throw new Error('nothing more was written');
+    if (!whole) throw new Error('the write made no progress');
   }
 }

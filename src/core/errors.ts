@@ -56,7 +56,7 @@ export function isFault(error: unknown, code?: FaultCode): error is Fault {
 export function reasonOf(error: unknown): string {
   if (lacksOpenFiles(error)) return 'this process has too many open files: raise `ulimit -n`';
   if (error instanceof RangeError && error.message === 'Array buffer allocation failed') {
-    return 'memory ran out: end other programs, or use fewer `tasks` or `processes`';
+    return 'out of memory: close other programs, or run fewer tasks or processes';
   }
   return error instanceof Error ? error.message : String(error);
 }

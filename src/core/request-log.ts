@@ -108,7 +108,7 @@ export class RequestLogFile implements RequestLog {
     } catch (error) {
       if (!this.#failing) {
         const facts = { path: this.#options.path, reason: reasonOf(error) };
-        this.#options.log.error('requests are not logged at the moment', facts);
+        this.#options.log.error('cannot write to the request log', facts);
       }
       this.#failing = true;
     }

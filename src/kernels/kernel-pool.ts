@@ -159,7 +159,9 @@ export class KernelPool {
   }
 
   #failed(error: unknown): void {
-    this.#log.warn('a kernel thread failed; its work runs inline', { reason: reasonOf(error) });
+    this.#log.warn('a worker thread failed; its work now runs on the main thread', {
+      reason: reasonOf(error),
+    });
   }
 }
 

@@ -97,10 +97,11 @@ export function encodeRecord(record: WalRecord): Uint8Array[] {
 export function decodeRecord(bytes: Uint8Array): WalRecord {
   if (bytes.length < PREFIX_BYTES) throw invalid('it is shorter than its prefix');
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
-  if (view.getUint32(0, true) !== MAGIC) throw invalid('it does not begin like a record');
+  if (view.getUint32(0, true) !== MAGIC)
+    throw invalid('it does not start with the expected magic number');
   const length = view.getUint32(4, true);
   const end = PREFIX_BYTES + length;
-  if (length > HEADER_BYTES_MAX || end > bytes.length) throw invalid('its header is cut off');
+  if (length > HEADER_BYTES_MAX || end > bytes.length) throw invalid('its header is truncated');
   const headerBytes = bytes.subarray(PREFIX_BYTES, end);
   if (view.getUint32(8, true) !== crc32(headerBytes)) throw invalid('its header fails its CRC');
   const header = parseHeader(headerBytes);
@@ -150,7 +151,7 @@ function parseHeader(bytes: Uint8Array): RecordHeader {
   try {
     return recordHeader.parse(decoder.decode(bytes));
   } catch (error) {
-    throw invalid(`its header is not as described: ${reasonOf(error)}`, error);
+    throw invalid(`its header is malformed: ${reasonOf(error)}`, error);
   }
 }
 

@@ -28,7 +28,7 @@ export function noteMove(job: JobTurn): void {
 /** Writes a line of the job log about dead letters that are taken in again. */
 export function noteRetry(job: JobTurn, letters: number): void {
   const what = letters === 1 ? '1 dead letter' : `${letters} dead letters`;
-  const text = `job ${job.record.name} (${job.id}) goes on and takes ${what} in again`;
+  const text = `job ${job.record.name} (${job.id}) is retrying ${what}`;
   job.note({ kind: 'job-started', text });
 }
 

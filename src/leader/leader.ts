@@ -330,7 +330,10 @@ export class Leader {
   /** What cannot be read is null: a job that has failed fails without it. */
   #look<T>(what: string, job: string, reading: Promise<T>, seen: (found: T | null) => void): void {
     reading.then(seen, (error: unknown) => {
-      this.#log.warn(`no ${what} of a failed job could be read`, { job, reason: reasonOf(error) });
+      this.#log.warn(`cannot read a sample ${what} of a failed job`, {
+        job,
+        reason: reasonOf(error),
+      });
       seen(null);
     });
   }
@@ -338,7 +341,10 @@ export class Leader {
   #propose(command: Command): void {
     const report = (outcome: Outcome): void => {
       if (outcome.ok) return;
-      this.#log.info('a decision was refused', { kind: command.kind, why: outcome.why });
+      this.#log.info('the control log rejected a command', {
+        kind: command.kind,
+        why: outcome.why,
+      });
     };
     this.#control.propose(command).then(report, (error: unknown) => this.#end(error));
   }
@@ -374,7 +380,7 @@ export class Leader {
   #end(reason: unknown): void {
     if (this.#over) return;
     this.#over = true;
-    this.#log.info('this leader has ended', { reason: reasonOf(reason) });
+    this.#log.info('this node is no longer the leader', { reason: reasonOf(reason) });
     for (const off of this.#unsubscribe) off();
     for (const timer of this.#absent.values()) timer.cancel();
     this.#lookTimer?.cancel();

@@ -49,16 +49,16 @@ export function wrongFieldReason(
 ): string {
   if (stage === null) {
     const all = of === 1 ? 'the only result lacks' : `all ${of} results lack`;
-    return `the sink tells results by ${nameOf(field)}, which ${all}; correct \`keyBy:\` in the sink`;
+    return `the sink keys results by ${nameOf(field)}, which ${all}; correct \`keyBy:\` in the sink`;
   }
   const all = of === 1 ? 'its only input' : `all ${of} of its inputs`;
-  const such = sample === null ? '' : ` (one is ${truncate(sample, SAMPLE_CHARS_MAX)})`;
+  const such = sample === null ? '' : ` (for example ${truncate(sample, SAMPLE_CHARS_MAX)})`;
   const remedy =
     typeof field === 'number'
-      ? 'columns are counted from 0'
+      ? 'columns are numbered from 0'
       : spec.sources[0].format === 'lines'
-        ? 'to use the names in the header of a CSV file, give its source `format: csv`'
-        : 'names are those of the header, or of the members of a JSON value';
+        ? 'to refer to the columns of a CSV file by name, set `format: csv` on its source'
+        : 'use a column name from the header or a key of the JSON object';
   return `${spec.stages[stage - 1].name} groups by ${nameOf(field)}, which ${all} lack${such}; ${remedy}`;
 }
 

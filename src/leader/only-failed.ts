@@ -114,9 +114,9 @@ function whatFailed(job: JobTurn, stage: PlannedStage, letter: DeadLetterLine | 
   const count = deadInputs(job, stage);
   if (count === 0 || (letter !== null && isOfEnd(letter))) {
     const dead = deadOf(job, stage);
-    return `there is no result, and ${dead} ${dead === 1 ? 'record' : 'records'} failed in ${name}`;
+    return `the job produced no results, and ${dead} ${dead === 1 ? 'record' : 'records'} failed in ${name}`;
   }
-  return `${count === 1 ? 'the only input' : `each of the ${count} inputs`} of ${name} failed`;
+  return `${count === 1 ? 'the only input' : `all ${count} inputs`} of ${name} failed`;
 }
 
 function reasonFor(job: JobTurn, barrier: PlannedStage, letter: DeadLetterLine | null): string {
@@ -126,6 +126,6 @@ function reasonFor(job: JobTurn, barrier: PlannedStage, letter: DeadLetterLine |
     `${says} (${causeOf(letter)})`,
     `The first was ${inputOf(letter, job.plan.spec)}`,
     ...traceLines(letter),
-    'Correct the cause and run the same command again; the job then begins anew',
+    'Fix the cause and run the same command again; the job will start over',
   ].join('\n');
 }

@@ -4,9 +4,9 @@ import { type JobPlan, tasksOf } from '../job/index.ts';
 import { sumCounts } from './counts.ts';
 import type { JobTurn } from './job-turn.ts';
 
-const REMEDY = 'end its function with `return` and the record, or whether it stays';
+const REMEDY = 'make its function `return` the new record, or True or False if it is a filter';
 const TALK =
-  'something after the end of its input that is no tuple, which was left out; what is no tuple belongs on stderr';
+  'lines that are not records after its input ended, and they were ignored; print diagnostics to stderr';
 
 /** A sentence for each of them. */
 export function operatorRemarks(job: {
@@ -20,7 +20,7 @@ export function operatorRemarks(job: {
     const names = Object.keys(counts).flatMap((name) => /^(.+)\.silent$/s.exec(name)?.[1] ?? []);
     const silent = names
       .filter((name) => counts[`${name}.in`] > 0 && !counts[`${name}.out`])
-      .map((name) => `${name} returns nothing, so no record has passed it; ${REMEDY}`);
+      .map((name) => `${name} returned nothing for every record, so all were dropped; ${REMEDY}`);
     return counts.talk > 0 ? [...silent, `${stage} wrote ${TALK}`] : silent;
   });
 }

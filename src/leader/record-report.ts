@@ -88,14 +88,14 @@ function settledIn(counts: TaskReport['counts']): Map<number, number> {
 
 function noteProgress(job: JobTurn, before: AttemptRecord, now: AttemptRecord): void {
   const began = before.phase !== 'running' && now.phase === 'running' && before.asked === null;
-  if (began && now.epoch === 1) job.noteTask('task-started', now, 'runs');
-  if (began && now.epoch > 1) job.noteTask('task-restarted', now, 'runs again');
+  if (began && now.epoch === 1) job.noteTask('task-started', now, 'started');
+  if (began && now.epoch > 1) job.noteTask('task-restarted', now, 'was restarted');
   // a program that is given text has a process for each batch
   const isKept = now.stage > 0 && stageSpecOf(job.plan, now.stage).protocol !== 'text';
   const fresh = isKept && now.pids.some((pid) => !before.pids.includes(pid));
   if (!began && fresh && now.gone.length > 0 && now.phase === 'running') {
     const gone = now.gone.join(' ');
-    job.noteTask('operator-restarted', now, `has a new operator process in place of ${gone}`);
+    job.noteTask('operator-restarted', now, `restarted its operator (previous pid ${gone})`);
   }
 }
 
@@ -133,17 +133,19 @@ function recordFailure(job: JobTurn, attempt: AttemptRecord, { fault }: TaskRepo
     return;
   }
   if (fault !== null && PASSING.has(fault.code)) {
-    replace(job, attempt, `stopped by what passes (${wireFaultMessage(fault)})`, [attempt.node]);
+    replace(job, attempt, `stopped by a transient error (${wireFaultMessage(fault)})`, [
+      attempt.node,
+    ]);
     return;
   }
   if (fault !== null && OF_THE_NODE.has(fault.code)) {
     const unfit = [...job.unfitFor(attempt), attempt.node];
     if ([...coresOf(job).keys()].some((node) => !unfit.includes(node))) {
-      replace(job, attempt, `refused by its node (${wireFaultMessage(fault)})`, unfit);
+      replace(job, attempt, `rejected by its node (${wireFaultMessage(fault)})`, unfit);
       return;
     }
   }
-  const says = fault === null ? 'failed without a word' : wireFaultMessage(fault);
+  const says = fault === null ? 'failed without reporting an error' : wireFaultMessage(fault);
   job.noteTask('task-failed', attempt, 'failed', says);
   letGo(job, attempt);
   if (job.run.fault !== null) return;
@@ -157,6 +159,6 @@ function replace(
   how: string,
   unfit: readonly string[] = [],
 ): void {
-  job.noteTask('task-lost', attempt, `was ${how} and is replaced`);
+  job.noteTask('task-lost', attempt, `was ${how} and will be rescheduled`);
   letGo(job, attempt, unfit);
 }

@@ -34,7 +34,7 @@ export function rescale(turn: JobTurn): void {
     if (to === from) continue;
     const table = movedSlots(decodeSlots(slots.table), to);
     propose(turn, stage, { version: slots.version + 1, table });
-    turn.note({ kind: 'stage-scaled', text: `${name} goes from ${from} to ${inTasks(to)}` });
+    turn.note({ kind: 'stage-scaled', text: `${name} is scaling from ${from} to ${inTasks(to)}` });
     const moves = new Map(turn.run.moves).set(stage, { to, since: turn.turn.at });
     turn.turn.setRun({ ...turn.run, moves });
   }
@@ -49,7 +49,7 @@ function noteMoved(turn: JobTurn, stage: number): void {
   turn.turn.setRun({ ...turn.run, moves });
   const { name } = stageOf(turn.plan, stage);
   const seconds = ((turn.turn.at - move.since) / 1000).toFixed(1);
-  const text = `${name} has ${inTasks(move.to)}; its keys had moved after ${seconds} s`;
+  const text = `${name} now has ${inTasks(move.to)}; repartitioning took ${seconds} s`;
   turn.note({ kind: 'stage-scaled', text });
 }
 

@@ -52,7 +52,7 @@ function watchStage(turn: JobTurn, stage: number, asked: Asked): void {
   turn.turn.setRun({ ...turn.run, watches });
   if (tasks === null) return;
   const { name } = stageOf(turn.plan, stage);
-  const says = asked === 'advise' ? 'would do better with' : 'is to have';
+  const says = asked === 'advise' ? 'should have' : 'will autoscale to';
   const text = `${name} ${says} ${inTasks(tasks)}: ${causeOf(rule, load, tasks)}`;
   turn.note({ kind: 'stage-scaled', text });
   if (asked === 'advise') return;
@@ -109,9 +109,9 @@ function cooldownOf(asked: AutoscaleSpec): number {
 function causeOf(rule: ScaleRule, { rate, busy, tasks }: StageLoad, wanted: number): string {
   const isMore = wanted > tasks;
   if (rule.kind === 'busy') {
-    const share = `${inTasks(tasks)} had work for ${Math.round(busy * 100)} % of the time`;
-    return isMore || busy < 0.85 ? share : `${share}, and more of them did not help`;
+    const share = `${inTasks(tasks)} ${tasks === 1 ? 'was' : 'were'} busy ${Math.round(busy * 100)}% of the time`;
+    return isMore || busy < 0.85 ? share : `${share}, and adding tasks did not help`;
   }
   const mark = isMore ? `more than ${rule.high}` : `less than ${rule.low}`;
-  return `${inTasks(tasks)} took ${Math.round(rate / tasks)} tuples/s${tasks === 1 ? '' : ' each'}, ${mark}`;
+  return `${inTasks(tasks)} processed ${Math.round(rate / tasks)} records/s${tasks === 1 ? '' : ' each'}, ${mark}`;
 }

@@ -55,7 +55,11 @@ export function keepRunning(turn: JobTurn): void {
 function replacePaused(turn: JobTurn): void {
   for (const attempt of turn.run.attempts.values()) {
     if (attempt.phase !== 'drained') continue;
-    turn.noteTask('task-lost', attempt, 'was paused while its node was away and is replaced');
+    turn.noteTask(
+      'task-lost',
+      attempt,
+      'was paused while its node was unreachable and will be rescheduled',
+    );
     letGo(turn, attempt);
   }
 }

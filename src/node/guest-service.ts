@@ -20,7 +20,8 @@ export function guestService(service: Service, host: GuestHost): RunService {
       const items = host.submitGuest({ ...request, client, environment: environmentHere() });
       // Not read to its end: the job is suspended when the connection ends.
       const { done, value } = await items[Symbol.asyncIterator]().next();
-      if (done === true) throw fault('WIRE_INVALID', { problem: 'a submission has no answer' });
+      if (done === true)
+        throw fault('WIRE_INVALID', { problem: 'the job submission got no response' });
       return value;
     },
   };

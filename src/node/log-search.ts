@@ -40,7 +40,7 @@ export async function* searchFolder(
       left -= lines.length;
       if (lines.length > 0) yield { node, file, lines, problem: null };
       if (left > 0) continue;
-      const problem = `the search ended after ${FOUND_MAX} lines; narrow the pattern`;
+      const problem = `the search stopped after ${FOUND_MAX} lines; use a narrower pattern`;
       yield { node, file, lines: [], problem };
       return;
     }

@@ -255,7 +255,7 @@ function cleaners(options: JobFileCleanerOptions, here: NodeTasks, idle: boolean
   const { control, log } = options;
   const forget = onForgotten(control, (job) => {
     here.forget(job).catch((error: unknown) => {
-      log.warn('logs of a forgotten job stay', { job, reason: reasonOf(error) });
+      log.warn('cannot delete the logs of a removed job', { job, reason: reasonOf(error) });
     });
   });
   if (idle) return [forget];

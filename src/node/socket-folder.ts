@@ -19,6 +19,6 @@ export async function makeSocketFolder({
   if (folder === root) return;
   const { uid, mode } = await lstat(folder);
   if (uid === (process.geteuid?.() ?? uid) && (mode & OTHERS_WRITE) === 0) return;
-  const reason = `its path is long, so that its socket goes to ${folder}, which others can change`;
+  const reason = `its path is too long for a socket, and the fallback folder ${folder} is writable by other users`;
   throw fault('DATA_DIR_UNUSABLE', { dir: root, reason });
 }

@@ -22,7 +22,7 @@ export class BlockReader {
 
   /** An array of exactly `fields` items. */
   array(fields: number): void {
-    if (this.#head(ARRAY) !== fields) throw this.#invalid('an array of another length');
+    if (this.#head(ARRAY) !== fields) throw this.#invalid('an array of the wrong length');
   }
 
   uint(): number {
@@ -40,30 +40,30 @@ export class BlockReader {
   bytes(): Uint8Array {
     const length = this.#head(BYTES);
     const start = this.#at;
-    if (length > this.#bytes.length - start) throw this.#invalid('bytes beyond the end');
+    if (length > this.#bytes.length - start) throw this.#invalid('a length that exceeds the block');
     this.#at = start + length;
     return this.#bytes.subarray(start, this.#at);
   }
 
   /** A typed array of exactly `count` u32, as a view when it is aligned. */
   u32s(count: number): Uint32Array {
-    if (this.#head(TAG) !== TAG_U32_LE) throw this.#invalid('another type of array');
+    if (this.#head(TAG) !== TAG_U32_LE) throw this.#invalid('an array of the wrong type');
     const bytes = this.bytes();
-    if (bytes.length !== count * 4) throw this.#invalid('a column of another length');
+    if (bytes.length !== count * 4) throw this.#invalid('a column of the wrong length');
     const aligned = bytes.byteOffset % 4 === 0 ? bytes : new Uint8Array(bytes);
     return new Uint32Array(aligned.buffer, aligned.byteOffset, count);
   }
 
   /** Nothing may follow. */
   end(): void {
-    if (this.#at !== this.#bytes.length) throw this.#invalid('something behind its end');
+    if (this.#at !== this.#bytes.length) throw this.#invalid('trailing data');
   }
 
   /** The argument of the next item, which must be of type `major` and of definite length. */
   #head(major: number): number {
     const first = this.#bytes[this.#at];
-    if (first === undefined) throw this.#invalid('no more bytes');
-    if (first >>> 5 !== major) throw this.#invalid('another type of item');
+    if (first === undefined) throw this.#invalid('an unexpected end of data');
+    if (first >>> 5 !== major) throw this.#invalid('an item of the wrong type');
     this.#at += 1;
     const info = first & 31;
     if (info < 24) return info;
@@ -72,7 +72,7 @@ export class BlockReader {
   }
 
   #argument(width: number): number {
-    if (this.#at + width > this.#bytes.length) throw this.#invalid('half an item');
+    if (this.#at + width > this.#bytes.length) throw this.#invalid('a truncated item');
     let value = 0;
     for (let i = 0; i < width; i++) value = value * 256 + this.#bytes[this.#at++];
     if (!Number.isSafeInteger(value)) throw this.#invalid('a number beyond 2^53');

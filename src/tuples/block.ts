@@ -82,7 +82,7 @@ export function decodeBlock(bytes: Uint8Array): Block {
   reader.array(FIELDS);
   if (reader.uint() !== VERSION) throw invalid('its version is not 1');
   const count = reader.uint();
-  if (count > BLOCK_TUPLES_MAX) throw invalid(`it claims ${count} tuples`);
+  if (count > BLOCK_TUPLES_MAX) throw invalid(`it claims to have ${count} records`);
   const idHi = reader.u32s(count);
   const idLo = reader.u32s(count);
   const fanEnds = reader.nullable() ? null : reader.u32s(count);
@@ -116,7 +116,7 @@ function fanOf(ends: Uint32Array | null, bytes: Uint8Array | null, count: number
       run = bytes[at] < 0x80 ? 0 : run + 1;
       if (run >= FAN_STEP_BYTES_MAX) throw invalid('a fan-out step is too long');
     }
-    if (run > 0) throw invalid('a fan-out step has no end');
+    if (run > 0) throw invalid('a fan-out step is not terminated');
   }
   return { ends, bytes };
 }
@@ -125,7 +125,7 @@ function checkEnds(what: string, ends: Uint32Array, count: number, length: numbe
   let previous = 0;
   for (let i = 0; i < count; i++) {
     const end = ends[i];
-    if (end < previous) throw invalid(`the ends of its ${what} fall`);
+    if (end < previous) throw invalid(`the end offsets of its ${what} decrease`);
     previous = end;
   }
   if (previous !== length) throw invalid(`its ${what} end at ${previous} of ${length} bytes`);

@@ -79,7 +79,8 @@ export function decodeTextBlock(bytes: Uint8Array): TextBlock {
   const prefix = reader.bytes();
   const text = reader.bytes();
   reader.end();
-  if (text.length < count || text[text.length - 1] !== LF) throw invalid('its text lacks lines');
+  if (text.length < count || text[text.length - 1] !== LF)
+    throw invalid('its text has fewer lines than declared');
   return new TextBlock({
     count,
     source: sourceOf(idHi),
@@ -152,7 +153,7 @@ function behindLines(text: Uint8Array, at: number, lines: number): number {
   let end = at;
   for (let i = 0; i < lines; i++) {
     end = text.indexOf(LF, end) + 1;
-    if (end === 0) throw invalid('its text lacks lines');
+    if (end === 0) throw invalid('its text has fewer lines than declared');
   }
   return end;
 }
@@ -167,7 +168,7 @@ function columnsOf({ count, source, first, keyPrefix, text }: TextBlockArgs): Co
   let [at, keyEnd, valueEnd] = [0, 0, 0];
   for (let i = 0; i < count; i++) {
     const end = text.indexOf(LF, at);
-    if (end < 0) throw invalid('its text lacks lines');
+    if (end < 0) throw invalid('its text has fewer lines than declared');
     values.set(text.subarray(at, end), valueEnd);
     valueEnd += end - at;
     const hi = idHiOf(source, first + i);
@@ -177,7 +178,7 @@ function columnsOf({ count, source, first, keyPrefix, text }: TextBlockArgs): Co
     [idHi[i], idLo[i], keyEnds[i], valueEnds[i]] = [hi, first + i, keyEnd, valueEnd];
     at = end + 1;
   }
-  if (at !== text.length) throw invalid('its text has more lines than it says');
+  if (at !== text.length) throw invalid('its text has more lines than declared');
   assert(valueEnd === values.length, 'the values are the text without its line ends');
   return { idHi, idLo, keyEnds, valueEnds, keys: Buffer.concat(keys), values };
 }

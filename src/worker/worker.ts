@@ -192,7 +192,7 @@ export class Worker {
   #listFor(connection: Connection, order: { term: number }): Attempt[] {
     if (this.#leader !== connection && order.term >= this.#term) this.#leader = null;
     if (!this.#obeys(connection, order)) {
-      const reason = `term ${order.term} is over, the newest heard of is ${this.#term}`;
+      const reason = `term ${order.term} is stale; the current term is ${this.#term}`;
       throw fault('CONTROL_UNAVAILABLE', { reason });
     }
     return [...this.#running.values()].map(({ attempt }) => attempt);
@@ -238,7 +238,7 @@ export class Worker {
   #obeys(connection: Connection, { term }: { term: number }): boolean {
     if (this.#closed) return false;
     if (term < this.#term) {
-      this.#options.log.warn('an order of an old term was not obeyed', {
+      this.#options.log.warn('ignored an order from a stale term', {
         term,
         newest: this.#term,
       });

@@ -302,7 +302,7 @@ test('an operator is killed by vm and pid, nothing else is, and the logs tell it
   for await (const view of node.service.watch(job)) {
     if (view.stages.at(-1)?.counts.out === 43) break;
   }
-  const restarted = /has a new operator process in place of/;
+  const restarted = /restarted its operator \(previous pid/;
   await until(async () => restarted.test((await ask('logs', 'loud')).stdout), {
     what: 'the restart in the job log',
   });
@@ -313,7 +313,7 @@ test('an operator is killed by vm and pid, nothing else is, and the logs tell it
   t.regex(stdout, /job loud \(\w+\) was submitted\n.* starts\n/);
   t.regex(
     stdout,
-    /loud\/shout\[0\] runs \(attempt 1, vm 127\.0\.0\.1:\d+, pid \d+, operator .*shout\.py/,
+    /loud\/shout\[0\] started \(attempt 1, vm 127\.0\.0\.1:\d+, pid \d+, operator .*shout\.py/,
   );
   t.regex(stdout, /TASK +VM +SIZE +LOG FILE/);
   const said = (await ask('logs', 'loud', 'shout[0]')).stdout;
@@ -346,7 +346,7 @@ test('a job in which everything fails has failed for all who ask, and runs anew 
   writeFileSync(join(cwd, 'helpers', 'words.py'), 'def loud(text):\n    return txet.upper()\n');
   writeJob(cwd);
   await store(node, 'one\ntwo\nthree\n');
-  const why = /each of the 3 inputs of shout failed \(NameError: name 'txet' is not defined/;
+  const why = /all 3 inputs of shout failed \(NameError: name 'txet' is not defined/;
   for (const words of [
     ['run', 'job.yaml'],
     ['attach', 'loud'],
@@ -386,7 +386,7 @@ test('bytes that are not those that were submitted are never run, and are put ri
   t.teardown(() => again.close());
   const followed = await ask('attach', job);
   t.is(followed.code, 1);
-  t.regex(followed.stderr, /is damaged: .* bytes in place of/);
+  t.regex(followed.stderr, /is damaged: .* bytes instead of/);
   const resumed = await ask('run', 'job.yaml', '--detach');
   t.is(resumed.code, 0, resumed.stderr);
   for await (const { state } of again.service.watch(job)) if (state === 'running') break;
@@ -439,6 +439,6 @@ print(f'emit\\nkey: all\\nvalue: {total}')
   writeFileSync(join(cwd, 'total.py'), total("line[7:].removeprefix('bad ')"));
   const anew = await ask('dlq', 'retry', 'total');
   t.is(anew.code, 0, anew.stderr);
-  t.regex(anew.stderr, /total reads everything again/);
+  t.regex(anew.stderr, /total is reprocessing all input/);
   t.is((await ask('fs', 'cat', 'all.txt')).stdout, 'all: 15\n');
 });

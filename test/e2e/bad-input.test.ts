@@ -74,7 +74,7 @@ const mistakes: readonly Mistake[] = [
     what: 'a newline in the name of a source',
     job: { sources: ['in\n.txt'] },
     code: 2,
-    says: /the source "in\\n\.txt" cannot be read \(its name has a newline, /,
+    says: /the source "in\\n\.txt" cannot be read \(its name contains a newline, /,
   },
   {
     what: 'invalid YAML',

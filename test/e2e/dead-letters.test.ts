@@ -101,14 +101,17 @@ print(f'emit\\nkey: all\\nvalue: {total}')
   t.is(place.text(), before);
   const again = await place.run(['dlq', 'retry', 'totals']);
   t.is(again.code, 1, again.stderr);
-  t.regex(again.stderr, /reads everything again[\s\S]*\n3 of 3 records failed again\n$/);
+  t.regex(again.stderr, /is reprocessing all input[\s\S]*\n3 of 3 records failed again\n$/);
   t.is(place.text(), before);
   place.write('total.py', totals("line[7:].removeprefix('bad ')"));
 
   place.write('out.txt', 'mine\n');
   const refused = await place.run(['dlq', 'retry', 'totals']);
   t.is(refused.code, 2);
-  t.regex(refused.stderr, /because its destination out\.txt has been changed since; .*--overwrite/);
+  t.regex(
+    refused.stderr,
+    /because its output out\.txt has been modified since the job ended; .*--overwrite/,
+  );
   t.is(place.text(), 'mine\n');
   place.write('out.txt', before);
   place.write('in.txt', `${lines}7\n`.slice(2));
@@ -118,7 +121,10 @@ print(f'emit\\nkey: all\\nvalue: {total}')
   place.write('in.txt', lines);
   const { code, stderr } = await place.run(['dlq', 'retry', 'totals']);
   t.is(code, 0, stderr);
-  t.regex(stderr, /reads everything again, because total needs all of its input/);
+  t.regex(
+    stderr,
+    /is reprocessing all input, because the results of total depend on its whole input/,
+  );
   t.is(place.text(), `${earlier}all: ${sum}\n`);
 });
 

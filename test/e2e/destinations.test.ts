@@ -225,7 +225,7 @@ test.serial('what cannot be a destination is refused before there is a job', asy
     ['out/', cannot('/out/', '.*')],
     ['/dev/null', cannot('/dev/null', 'it is not a regular file')],
     ['in.txt/out', cannot('/in.txt/out', 'ENOTDIR.*')],
-    ['dangling', cannot('/dangling', 'it is a link that leads nowhere')],
+    ['dangling', cannot('/dangling', 'it is a broken symbolic link')],
     ['x'.repeat(300), cannot('/x+', 'ENAMETOOLONG.*')],
     [
       'hard',

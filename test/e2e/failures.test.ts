@@ -28,7 +28,7 @@ for (const sink of ['out.txt', 'hydfs:out']) {
       for (let time = 1; time <= 2; time++) {
         const failed = await place.run(words);
         t.is(failed.code, 1);
-        t.regex(failed.stderr, /each of the 3 inputs of say failed \(NameError: name 'valeu'/);
+        t.regex(failed.stderr, /all 3 inputs of say failed \(NameError: name 'valeu'/);
         t.regex(failed.stderr, /^The first was line [123] of in\.txt: "(one|two|three)"$/m);
         t.regex(failed.stderr, /^ {2}File ".*op\.py", line 6, in <module>$/m);
       }

@@ -127,7 +127,7 @@ test('a leader that only advises changes nothing', (t) => {
     leader.report(`a 1/0 running ${looks * LOOK_MS} busy`);
     t.deepEqual(leader.look(LOOK_MS), []);
   }
-  t.regex(leader.notes.at(-1) ?? '', /^s1 would do better with 2 tasks: 1 task had work for 100 %/);
+  t.regex(leader.notes.at(-1) ?? '', /^s1 should have 2 tasks: 1 task was busy 100%/);
 });
 
 test('a node that was disconnected is told the slot tables again, whose order may have been lost', (t) => {

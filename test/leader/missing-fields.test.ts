@@ -22,11 +22,11 @@ test('a job has failed when no tuple had one of the fields that it groups by', (
   t.is(leader.state, 'failed');
   t.is(
     leader.control.jobs.get('j')?.reason,
-    "s1 groups by 'contry', which all 10 of its inputs lack (one is Köln,DE); to use the names in the header of a CSV file, give its source `format: csv`",
+    "s1 groups by 'contry', which all 10 of its inputs lack (for example Köln,DE); to refer to the columns of a CSV file by name, set `format: csv` on its source",
   );
 });
 
-test('a job has failed when no result has a field that the sink tells results by', (t) => {
+test('a job has failed when no result has a field that the sink keys results by', (t) => {
   const told = (missing: number): Transcript => {
     const leader = new Transcript();
     leader.connect('a');
@@ -40,7 +40,7 @@ test('a job has failed when no result has a field that the sink tells results by
   t.is(leader.state, 'failed');
   t.is(
     leader.control.jobs.get('j')?.reason,
-    "the sink tells results by 'contry', which all 10 results lack; correct `keyBy:` in the sink",
+    "the sink keys results by 'contry', which all 10 results lack; correct `keyBy:` in the sink",
   );
   t.deepEqual(viewJob(told(3).leader, 'j')?.remarks, [
     "3 of 10 results lack 'contry' and share the empty key",

@@ -34,13 +34,13 @@ test('a job has failed when each input of a stage did, in all its tasks together
   t.is(
     failed,
     [
-      'propose failed: nothing got through: each of the 20 inputs of s1 failed (NameError: no valeu)',
+      'propose failed: nothing got through: all 20 inputs of s1 failed (NameError: no valeu)',
       'The first was line 1 of in0: "one"',
       'Traceback (most recent call last):',
       '  File "/jobs/a.py", line 4, in <module>',
       '    x(valeu)',
       'NameError: no valeu',
-      'Correct the cause and run the same command again; the job then begins anew',
+      'Fix the cause and run the same command again; the job will start over',
     ].join('\n'),
   );
   t.is(leader.state, 'failed');
@@ -76,7 +76,7 @@ test('a stream with dead letters has failed when the job is done without a resul
   t.is(failed.state, 'failed');
   t.regex(
     failed.control.jobs.get('j')?.reason ?? '',
-    /^nothing got through: there is no result, and 2 records failed in s1 \(NameError: no valeu\)\nThe first was a result at the end/,
+    /^nothing got through: the job produced no results, and 2 records failed in s1 \(NameError: no valeu\)\nThe first was a result at the end/,
   );
   t.is(ends('batch', ...done('0 out 0 dead')).state, 'finished', 'all was filtered out');
   t.is(ends('batch', ...done('1 out 2 dead')).state, 'finished');
@@ -95,10 +95,7 @@ test('a job that is drained on request has failed, too, when nothing got through
   leader.report('a 0/0 finished', 'a 1/0 finished 10 dead');
   leader.letter(null);
   t.is(leader.state, 'failed');
-  t.is(
-    leader.control.jobs.get('j')?.reason,
-    'nothing got through: each of the 10 inputs of s1 failed',
-  );
+  t.is(leader.control.jobs.get('j')?.reason, 'nothing got through: all 10 inputs of s1 failed');
 });
 
 test('counts of a later attempt prove nothing where they begin anew with each', (t) => {

@@ -11,12 +11,12 @@ test('a filter that returns nothing is told once, for all tasks together', (t) =
     return operatorRemarks({ plan: planJob('j', specOf(1, [2])), taskRecord });
   };
   t.deepEqual(remarksOf({ 'paid.silent': 1 }), [
-    'paid returns nothing, so no record has passed it; end its function with `return` and the record, or whether it stays',
+    'paid returned nothing for every record, so all were dropped; make its function `return` the new record, or True or False if it is a filter',
   ]);
   t.deepEqual(remarksOf({}), []);
   t.regex(
     remarksOf({ talk: 2 }).join(),
-    /^\S+ wrote something after the end of its input that is no tuple/,
+    /^\S+ wrote lines that are not records after its input ended/,
   );
   t.deepEqual(remarksOf({ 'paid.silent': 1, 'paid.in': 0 }), [], 'no record has come so far');
 });

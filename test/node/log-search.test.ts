@@ -37,7 +37,7 @@ test('a search of a node ends after so many lines, and says so', async (t) => {
     all.reduce((sum, { lines }) => sum + lines.length, 0),
     10_000,
   );
-  t.regex(all.at(-1)?.problem ?? '', /ended after 10000 lines; narrow the pattern/);
+  t.regex(all.at(-1)?.problem ?? '', /stopped after 10000 lines; use a narrower pattern/);
 });
 
 test('a line without end does not fill the memory', async (t) => {

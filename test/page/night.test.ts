@@ -45,7 +45,7 @@ test('what happened to many tasks within a minute is one line', (t) => {
     ({ at, kind: 'task-lost', text: 'parking/match[0] was lost' }) as const;
   const events = [
     { at: 1, kind: 'job-submitted', text: 'job parking (a1) was submitted' },
-    { at: 2, kind: 'task-started', text: 'parking/match[0] runs' },
+    { at: 2, kind: 'task-started', text: 'parking/match[0] started' },
     ...[HOUR, HOUR + 1, HOUR + 2].map(lost),
     lost(2 * HOUR),
     { at: 3 * HOUR, kind: 'job-ended', text: 'job parking (a1) failed: no space\nand more' },

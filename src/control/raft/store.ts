@@ -129,7 +129,7 @@ export class RaftStore {
   /** Old segments are only space: a failure to free them is told, not suffered. */
   #trim(index: number): void {
     this.#segments.trim(index).catch((error: unknown) => {
-      this.#log.warn('old segments of the voter stay', { reason: reasonOf(error) });
+      this.#log.warn('cannot delete old segments of the Raft log', { reason: reasonOf(error) });
     });
   }
 }

@@ -22,7 +22,10 @@ export const manifestSchema = z.strictObject({
       }),
     )
     .max(PACKAGE_FILES_MAX)
-    .refine((files) => bytesOf(files) <= PACKAGE_BYTES_MAX, 'the files are too large together'),
+    .refine(
+      (files) => bytesOf(files) <= PACKAGE_BYTES_MAX,
+      'the total size of the files is too large',
+    ),
   /** the script of a stage, by its number; stages without one run what every node has */
   scripts: z.record(z.string().regex(/^\d+$/), path),
 });

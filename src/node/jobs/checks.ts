@@ -14,7 +14,7 @@ export async function checkSources(spec: JobSpec, fs: FileSystem): Promise<void>
   const destination = locate(spec, spec.sink.file);
   for (const source of spec.sources) {
     if (source.file.includes('\n')) {
-      const reason = 'its name has a newline, which the keys of its tuples cannot have';
+      const reason = 'its name contains a newline, which is not allowed in record keys';
       throw fault('SOURCE_UNREADABLE', { source: JSON.stringify(source.file), reason });
     }
     const location = locate(spec, source.file);
@@ -126,7 +126,7 @@ export async function checkWritable(spec: Destination): Promise<void> {
 async function tryToMake(path: string): Promise<void> {
   const neighbour = neighbourOf(path);
   try {
-    if (await isLink(path)) throw new Error('it is a link that leads nowhere');
+    if (await isLink(path)) throw new Error('it is a broken symbolic link');
     const handle = await open(neighbour, 'wx');
     await handle.close();
     await unlink(neighbour);

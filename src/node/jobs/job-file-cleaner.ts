@@ -70,7 +70,9 @@ export class JobFileCleaner {
   #attempt(work: () => Promise<void>): void {
     const working = work()
       .catch((error: unknown) => {
-        this.#options.log.warn('files of an ended job stay', { reason: reasonOf(error) });
+        this.#options.log.warn('cannot delete the files of a finished job', {
+          reason: reasonOf(error),
+        });
       })
       .finally(() => this.#working.delete(working));
     this.#working.add(working);

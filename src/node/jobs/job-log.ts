@@ -76,7 +76,7 @@ export class JobLog {
         if (dropped > 0) this.#log.warn('lines of a job log were dropped', { job, dropped });
       } catch (error) {
         if (isFault(error, 'FILE_MISSING')) continue; // O1
-        this.#log.warn('a job log was not written', { job, reason: reasonOf(error) });
+        this.#log.warn('cannot write to a job log', { job, reason: reasonOf(error) });
       }
     }
   }

@@ -376,7 +376,11 @@ export class JobManager implements JobService {
       await prepareDestination(fs, id, destination);
       await leader.submit(plan.spec, { id, fingerprint: view.fingerprint });
       await this.#forget(view);
-      return { kind: 'new', job: id, notes: [`${name} reads everything again, because ${reason}`] };
+      return {
+        kind: 'new',
+        job: id,
+        notes: [`${name} is reprocessing all input, because ${reason}`],
+      };
     });
   }
 
@@ -443,7 +447,7 @@ export class JobManager implements JobService {
       if (error instanceof Fault && error.domain !== 'user') throw error;
       // Asked again elsewhere meanwhile it may be a job, whose files these are (B2, B3).
       if ((await this.#certain()).jobs.has(id)) {
-        throw fault('CONTROL_UNAVAILABLE', { reason: 'the job has begun' }, error);
+        throw fault('CONTROL_UNAVAILABLE', { reason: 'the job has already started' }, error);
       }
       for (const file of await fs.list(`jobs/${id}/`)) await this.#remove(file);
       await operators.forget(id);

@@ -152,7 +152,11 @@ export async function readManifest(fs: FileSystem, job: string): Promise<Package
   if (line === null) return null;
   const parsed = manifestSchema.safeParse(parsedJson(line));
   if (parsed.success) return parsed.data;
-  throw fault('PACKAGE_DAMAGED', { job, file: manifestName(job), problem: 'it is no manifest' });
+  throw fault('PACKAGE_DAMAGED', {
+    job,
+    file: manifestName(job),
+    problem: 'it is not a valid manifest',
+  });
 }
 
 function parsedJson(line: string): unknown {
@@ -190,10 +194,10 @@ export async function packagedBytes(
     fault('PACKAGE_DAMAGED', { job, file: file.path, problem });
   const name = packagedName(job, file.sha256);
   const { length } = await fs.stat(name);
-  if (length !== file.bytes) throw damaged(`it has ${length} bytes in place of ${file.bytes}`); // G4
+  if (length !== file.bytes) throw damaged(`it has ${length} bytes instead of ${file.bytes}`); // G4
   const bytes = await contents(fs, name, length);
   if (sha256Of(bytes) === file.sha256) return bytes;
-  throw damaged(`its ${bytes.length} bytes do not have the SHA-256 that was submitted`);
+  throw damaged(`its ${bytes.length} bytes do not match the submitted SHA-256`);
 }
 
 async function contents(fs: FileSystem, name: string, to: number): Promise<Uint8Array> {

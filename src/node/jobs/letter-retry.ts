@@ -154,7 +154,7 @@ export class LetterRetry {
     const { fs } = this.#options;
     const isOver = hasEnded(record) && (await isExported(fs, plan));
     if (!isOver || (await hasOnlyOwnOutput(fs, plan))) return;
-    const reason = `its destination ${plan.spec.sink.file} has been changed since`;
+    const reason = `its output ${plan.spec.sink.file} has been modified since the job ended`;
     throw fault('RETRY_REFUSED', { name: record.name, job: record.job.slice(0, 8), reason });
   }
 

@@ -67,7 +67,7 @@ export class MinuteCounts {
     for (const view of jobs()) {
       if (isResting(view.state)) continue;
       await this.#append(view.job, at, lineOf(view, at)).catch((error: unknown) => {
-        log.warn('the counts of a minute were not written', {
+        log.warn('cannot write the per-minute statistics of a job', {
           job: view.job,
           reason: reasonOf(error),
         });

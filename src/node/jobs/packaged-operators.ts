@@ -136,7 +136,7 @@ export class PackagedOperators implements JobOperators {
       if (file.executable) await chmod(path, SCRIPT_MODE);
     } catch (error) {
       if (!TAKEN.has(errorCode(error))) throw error;
-      const problem = 'another file has its place';
+      const problem = 'another file already has that path';
       throw fault('PACKAGE_DAMAGED', { job, file: file.path, problem }, error);
     }
   }

@@ -53,7 +53,7 @@ export async function reasonToRunAnew(
   plan: JobPlan,
   { letters, stages, isOver, rescaled }: LettersOfStages,
 ): Promise<string | null> {
-  if (!plan.spec.exactlyOnce) return 'it is at-least-once and keeps no logs of its inputs';
+  if (!plan.spec.exactlyOnce) return 'it runs at-least-once and does not log its inputs';
   const nameOf = (stage: number): string => stageOf(plan, stage).name;
   const late = letters.find(({ letter }) => isOfEnd(letter) || hasGoneOn(letter));
   if (late !== undefined) return needsInput(late.letter.stage);
@@ -68,7 +68,7 @@ export async function reasonToRunAnew(
 }
 
 function needsInput(stage: string): string {
-  return `${stage} needs all of its input for its results`;
+  return `the results of ${stage} depend on its whole input`;
 }
 
 /** True when an operator of the stage gave tuples after the end of its input. */
@@ -119,7 +119,7 @@ export async function acceptAnew({ fs, view, plan }: AnewQuestion): Promise<Acce
   const changed = await whatChanged(fs, plan);
   if (changed !== null) throw fault('RETRY_REFUSED', { ...about, reason: changed });
   if ((await isExported(fs, plan)) && !(await hasOnlyOwnOutput(fs, plan))) {
-    const reason = `its destination ${sink.file} has been changed since`;
+    const reason = `its output ${sink.file} has been modified since the job ended`;
     throw fault('RETRY_REFUSED', { ...about, reason });
   }
   // what the job has appended to stays
@@ -139,7 +139,7 @@ export async function hasWholeStream(fs: FileSystem, { id, spec }: JobPlan): Pro
 /** Why the sources of a job do not give what it has read, as the end of a sentence; null when they do. */
 async function whatChanged(fs: FileSystem, plan: JobPlan): Promise<string | null> {
   for (const [index, { file, follow }] of plan.spec.sources.entries()) {
-    if (follow) return `${file} was followed and cannot be read again`;
+    if (follow) return `${file} was read with \`follow\` and cannot be read again`;
     const task: TaskRef = { job: plan.id, stage: 0, index };
     const state = await lastState(fs, walFileName(task));
     if (state === null) return 'its logs have been removed';

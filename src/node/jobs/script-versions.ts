@@ -70,7 +70,7 @@ export async function noteOnScripts(
     await append(fs, plan.id, { version, number: before.length + 1 }); // V1
   }
   const have = changed.length === 1 ? 'has' : 'have';
-  return `${changed.map(normalize).join(', ')} ${have} changed since this job began: the results so far were made by the old version; --restart makes all of them anew`;
+  return `${changed.map(normalize).join(', ')} ${have} changed since this job started, so the results so far come from the old version; use --restart to recompute them`;
 }
 
 /** Those scripts of `version` that were others in one of the versions `before`. */

@@ -83,7 +83,7 @@ export class OutboundChannel {
     this.#options.peers.get(route.address).then(
       (connection) => this.#connected(connection),
       (reason: Fault) => {
-        this.#options.log.debug('a channel has to wait', { reason: reason.message });
+        this.#options.log.debug('a channel is waiting to reconnect', { reason: reason.message });
         if (this.#wire.kind === 'connecting') this.#retryLater();
       },
     );

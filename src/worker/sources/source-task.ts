@@ -187,7 +187,7 @@ export class SourceTask implements Task {
 
   #logStart({ source, pacer, log }: SourceSide): void {
     const { clock } = this.#context.services;
-    this.#context.log.info('reading begins', {
+    this.#context.log.info('started reading the source', {
       source: source.name,
       line: log.current.line,
       dueAt: Math.round(clock.wall() - (clock.now() - pacer.origin)),

@@ -69,7 +69,7 @@ export async function* replaySource(
       const step = await source.take(first, records - first);
       if (step.kind === 'unfinished') continue;
       if (step.kind !== 'records') {
-        throw fault('SOURCE_CHANGED', { source: source.name, how: `it lost record ${first}` });
+        throw fault('SOURCE_CHANGED', { source: source.name, how: `record ${first} is missing` });
       }
       for (const { bytes: block, count } of step.blocks) {
         const lost = dead.filter((record) => record >= first && record < first + count);

@@ -149,7 +149,7 @@ export class StateMoves {
     failpoint('task.states-gone');
     for (const [index, { length }] of leaving) {
       const to = taskName(context.plan, { ...from, index });
-      context.journal.line(`${to} has the states of ${length} slots from now on`);
+      context.journal.line(`moved the state of ${length} slots to ${to}`);
     }
   }
 
@@ -167,7 +167,7 @@ export class StateMoves {
     this.#moved = { ...this.#moved, taken: arrived.taken };
     await log.moved(this.#moved);
     goOn();
-    context.journal.line('has taken in states of keys that are its own from now on');
+    context.journal.line('restored the state of the keys that moved to this task');
     await arrived.trim();
   }
 }

@@ -55,7 +55,7 @@ export class TaskJournal implements TaskLogSink {
     this.#log = new TaskLog({ path, clock, logger, ...(outputs === 'all' ? full : {}) });
     this.#duplicates = new Budget(clock, DUPLICATE_LINES, (more) =>
       this.line(
-        `duplicates rejected: ${more} more, at most ${DUPLICATE_LINES} a second have lines`,
+        `duplicates rejected: ${more} more (at most ${DUPLICATE_LINES} are logged per second)`,
       ),
     );
     this.#samples = new Budget(clock, SAMPLE_LINES, () => undefined);
@@ -83,8 +83,8 @@ export class TaskJournal implements TaskLogSink {
   /** Something happened to a process of the operator. */
   operator(event: OperatorEvent): void {
     if (event.kind === 'exited') this.line(`operator pid ${event.pid} ended: ${event.how}`);
-    else if (event.kind === 'restarting') this.line(`operator is started again: ${event.why}`);
-    else if (event.kind === 'started') this.line(`operator runs, pid ${event.pid}`);
+    else if (event.kind === 'restarting') this.line(`restarting the operator: ${event.why}`);
+    else if (event.kind === 'started') this.line(`operator started, pid ${event.pid}`);
     else if (event.kind === 'dead-input') this.line(`dead letter: ${event.reason}`);
   }
 

@@ -137,7 +137,7 @@ export class TaskLife<Live> {
         try {
           await release();
         } catch (error) {
-          this.#log.error('could not release what a task owned', { reason: reasonOf(error) });
+          this.#log.error('cannot release the resources of a task', { reason: reasonOf(error) });
         }
       }
     })();

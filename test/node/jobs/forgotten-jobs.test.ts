@@ -116,7 +116,7 @@ test('what could not be removed is told, and is left to the next leader', async 
   await end(w, JOB, 'cancelled');
   await w.control.propose({ kind: 'job-forget', term: w.control.term, job: JOB, at: 3 });
   await until(() => told.length > 0, { what: 'a warning' });
-  t.deepEqual(told, ['files of an ended job stay']);
+  t.deepEqual(told, ['cannot delete the files of a finished job']);
   first.close();
   w.fs.remove = remove;
   w.lead(HOUR_MS);

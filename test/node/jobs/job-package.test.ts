@@ -74,7 +74,7 @@ test('a file that is longer than it was said to be is not read', async (t) => {
   };
   await t.throwsAsync(packagedBytes(fs, 'job', script), {
     code: 'PACKAGE_DAMAGED',
-    message: /1016 bytes in place of 16/,
+    message: /1016 bytes instead of 16/,
   });
 });
 
@@ -82,7 +82,7 @@ test('a file with other bytes than were submitted is told from it by its SHA-256
   const fs = await stored(t, 'job', Buffer.from('print("FILTER")\n'));
   await t.throwsAsync(packagedBytes(fs, 'job', script), {
     code: 'PACKAGE_DAMAGED',
-    message: /do not have the SHA-256/,
+    message: /do not match the submitted SHA-256/,
   });
 });
 

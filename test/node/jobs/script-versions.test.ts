@@ -37,7 +37,8 @@ test('a script that has changed since results were made is named, also when it i
   await fs.append(outputFileName(id), Buffer.from('1\n'));
   t.is(await note(), null);
   write('new');
-  const said = /^filter\.py has changed since this job began: .* --restart makes all of them anew$/;
+  const said =
+    /^filter\.py has changed since this job started, .* use --restart to recompute them$/;
   t.regex((await note()) ?? '', said);
   t.regex((await note()) ?? '', said);
   write('old');
@@ -58,7 +59,7 @@ for (const [what, file, script] of [
     await fs.append(outputFileName(id), Buffer.from('1\n'));
     t.is(await note(), null);
     writeFileSync(path, 'new');
-    t.true((await note())?.startsWith(`${file} has changed since this job began`));
+    t.true((await note())?.startsWith(`${file} has changed since this job started`));
   });
 }
 
