@@ -79,7 +79,7 @@ export class KilledRun {
   async finishes(deadlineMs = RUN_MS): Promise<Ended> {
     const ended = await this.start('', deadlineMs).ended;
     // The last kill came when the job was complete: the same command is a new run then.
-    const wasComplete = ended.code === 2 && /exists already/.test(ended.stderr) && this.kills > 0;
+    const wasComplete = ended.code === 2 && /already exists/.test(ended.stderr) && this.kills > 0;
     if (ended.code === 0 || wasComplete) return ended;
     const hung = ended.signal === 'SIGKILL';
     const how = hung ? `had not ended after ${deadlineMs} ms` : `ended with ${ended.code}`;

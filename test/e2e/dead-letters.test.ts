@@ -45,7 +45,7 @@ test('a stage without state gives the results behind the others, and what fails 
   place.write('parse.py', parse("line[7:].removeprefix('bad ') if '270' not in line else 'x'"));
   const some = await place.run(['dlq', 'retry', 'flat']);
   t.is(some.code, 0, some.stderr);
-  t.regex(some.stderr, /1 of 3 inputs failed again\n$/);
+  t.regex(some.stderr, /1 of 3 records failed again\n$/);
   t.deepEqual(place.lines().slice(-2).sort(), ['110', '40']);
   const listed = (await place.run(['dlq', 'ls', 'flat'])).stdout.trimEnd().split('\n');
   t.deepEqual(

@@ -72,7 +72,10 @@ test.serial('counts go on over Ctrl-C and the same command', async (t) => {
   running.interrupt();
   const first = await running.ended;
   t.is(first.code, 130, first.stderr);
-  t.regex(first.stderr, /^sums is suspended(, without [123] inputs? that failed)?$/m);
+  t.regex(
+    first.stderr,
+    /^sums is suspended(; [123] records? failed and (is|are) in the dead-letter queue)?$/m,
+  );
   const before = fact(first.stderr, 'records out');
   t.is(before, place.lines().length);
   t.true(before >= 100 && before < LINES);
