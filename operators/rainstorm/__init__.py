@@ -46,13 +46,13 @@ def lines(*, encoding: str | None = None, skip: int = 0) -> Stream:
     return Stream(Format('lines', encoding, skip))
 
 
-def csv(*, delimiter: str | None = None, header: Sequence[str] | None = None, skip: int = 0,
+def csv(*, delimiter: str | None = None, header: bool | Sequence[str] | None = None, skip: int = 0,
         decimal: str | Sequence[str] | None = None, encoding: str | None = None) -> Stream:
     """A stream of the rows of a table, whose fields are texts: `order.price` or `order['price']`.
 
     delimiter  found out when it is one of `,`, `;`, `|` and tab
-    header     the names of the columns; without it the first row has them, unless it has numbers or dates:
-               then it is a record, and the columns are called `'0'`, `'1'`, ...
+    header     True: the first row names the columns; False: it is a record, and the columns are `'0'`, `'1'`, ...;
+               or a list of names. By default the first row is the header unless it looks like the rows below it
     skip       lines above the header, where a title above it is not found by itself
     decimal    `','` reads 1.234,56 as 1234.56 and 1.234 as 1234; or a list of the columns for which it does;
                `'.'` leaves numbers as they are, also where a job file says `format: csv`

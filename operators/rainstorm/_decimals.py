@@ -38,10 +38,9 @@ def decimal_doubts(decimal: str | Sequence[str] | None, names: Sequence[str], re
     if decimal is None and may_have_commas(fields):
         sure, open_ = undecided(names, records, delimiter)
         if sure:
-            yield f"decimal comma in {', '.join(sure)[:SHOWN]}, kept as text (csv(decimal=',') reads it)"
+            yield f"possible decimal commas in {', '.join(sure)[:SHOWN]} are not converted (csv(decimal=',') converts them)"
         if open_:
-            yield (f"the numbers of {', '.join(open_)[:SHOWN]} stay as they are, because they can be thousands or "
-                   "decimals; csv(decimal=',') or csv(decimal='.') says which")
+            yield ambiguous(open_)
     elif decimal is not None and not isinstance(decimal, str):
         unknown = [name for name in decimal if name not in names]
         if unknown:
@@ -54,9 +53,14 @@ def decimal_doubts(decimal: str | Sequence[str] | None, names: Sequence[str], re
             if point and is_read and any(COMMA_NUMBER.fullmatch(text) and not text.lstrip('+-').isdigit() for text in texts):
                 is_read, left = False, point
             if left and is_read:
-                yield f'{left[:SHOWN]!r} in {name} is no such number and stays as it is'
+                yield f'{left[:SHOWN]!r} in {name} is not a plain number and is not converted'
             elif left:
-                yield f'the numbers of {name} stay as they are, because of {left[:SHOWN]!r}'
+                yield f'numbers in {name} are not converted, because {left[:SHOWN]!r} does not use a decimal comma'
+
+
+def ambiguous(columns: Sequence[str]) -> str:
+    return (f"numbers in {', '.join(columns)[:SHOWN]} are not converted, because their separator could mark thousands or "
+            "decimals (set csv(decimal=',') or csv(decimal='.'))")
 
 
 def may_have_commas(fields: str) -> bool:

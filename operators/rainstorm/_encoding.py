@@ -52,7 +52,7 @@ class Decoder:
             try:
                 name = codecs.lookup(encoding).name
             except LookupError:
-                raise Unreadable(f'there is no encoding {encoding!r}; usual ones are utf-8, utf-16, '
+                raise Unreadable(f'unknown encoding {encoding!r}; common ones are utf-8, utf-16, '
                                  'windows-1252 and shift_jis') from None
             self.use(name)
 
@@ -75,8 +75,8 @@ class Decoder:
             try:
                 return self.convert(data, final)
             except UnicodeDecodeError as error:
-                raise Unreadable(f'{self.source} has bytes that are no text in {error.encoding} '
-                                 f'({error.reason}); name its encoding') from None
+                raise Unreadable(f'cannot decode {self.source} as {error.encoding} '
+                                 f'({error.reason}); pass the correct encoding=') from None
         try:
             text, used = codecs.utf_8_decode(data, self.errors, final)
         except UnicodeDecodeError:
@@ -132,8 +132,8 @@ def code_page(data: bytes, source: str) -> str:
 
     words = [len(word) for word in re.findall(rb'[\x80-\xff]+', data)]
     if 2 * sum(length for length in words if length > 2) > sum(words):
-        raise Unreadable(f'{source} is not UTF-8, and its letters say that it is no Western text; '
-                         "name its encoding, as in encoding='shift_jis'")
+        raise Unreadable(f'cannot detect the encoding of {source}: it is neither Unicode nor a Western code page; '
+                         "set it, such as encoding='shift_jis'")
     if b'\r' in data and b'\n' not in data:
         return 'mac-roman'
     letters = re.findall(rb'(?<=[A-Za-z])[\x80-\xff]|[\x80-\xff](?=[A-Za-z])', data)
@@ -141,8 +141,8 @@ def code_page(data: bytes, source: str) -> str:
     windows = sum(letter[0] >= 0xc0 for letter in letters)
     central = len(re.findall(CENTRAL_LETTERS, data))
     if central and central >= mac and WESTERN_MAX * central >= windows:
-        raise Unreadable(f'{source} is not UTF-8, and its letters say that it is no Western text; '
-                         "name its encoding, as in encoding='windows-1250'")
+        raise Unreadable(f'cannot detect the encoding of {source}: it is neither Unicode nor a Western code page; '
+                         "set it, such as encoding='windows-1250'")
     return 'mac-roman' if mac > windows else 'cp1252'
 
 

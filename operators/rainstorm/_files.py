@@ -21,18 +21,11 @@ if TYPE_CHECKING:
     Read = Callable[[int], bytes]
 
 PIECE_BYTES = 64 * 1024
+SAMPLE_PIECES = 4
 LINE_LENGTH = 16 * 1024 * 1024
-# Files that people give for a text by mistake, by their first bytes.
-NOT_TEXT = (
-    (b'PK\x03\x04', 'an Excel or another ZIP file', 'save its table as CSV, or unpack it'),
-    (b'\xd0\xcf\x11\xe0', 'an old Excel or Word file', 'save it as CSV or text'),
-    (b'%PDF-', 'a PDF file', 'save its text'),
-    (b'\xfd7zXZ', 'packed with xz', 'unpack it with `xz -d`'),
-    (b'BZh91AY&SY', 'packed with bzip2', 'unpack it with `bzip2 -d`'),
-    (b'SQLite format 3\0', 'an SQLite database', 'export its table as CSV'),
-    (b'\x7fELF', 'a program', 'name the file that has the data'),
-)
-GZIP, ZSTD = b'\x1f\x8b', b'\x28\xb5\x2f\xfd'
+# Python's names for encodings that the engine knows by another name.
+ENGINE_ENCODINGS = {'utf-8-sig': 'utf-8', 'utf-16-le': 'utf-16le', 'utf-16-be': 'utf-16be', 'latin-1': 'latin1',
+                    'mac-roman': 'macintosh'}
 
 
 class Format:
@@ -47,10 +40,12 @@ class Format:
 
     def described(self) -> dict[str, Any]:
         """The source as a job file writes it."""
+        encoding = self.encoding or 'auto'
         source: dict[str, Any] = {'format': 'json' if self.kind == 'jsonl' else self.kind,
-                                  'encoding': self.encoding or 'auto', 'skip': self.skip}
+                                  'encoding': ENGINE_ENCODINGS.get(encoding.lower().replace('_', '-'), encoding),
+                                  'skip': self.skip}
         if self.dialect is not None:
-            source.update(delimiter=self.dialect.delimiter or 'auto', header=self.dialect.header or 'auto',
+            source.update(delimiter=self.dialect.delimiter or 'auto', header='auto' if self.dialect.header is None else self.dialect.header,
                           decimal=self.dialect.decimal)
         return source
 
@@ -77,17 +72,26 @@ class Format:
 
 def pieces_of(file: Any, source: str, form: Format) -> Iterator[Piece]:
     """The records of an open file, which people call `source`."""
-    read = unpacked(io.BufferedReader(file, PIECE_BYTES), source)
+    from ._archives import text_bytes
+
+    read = text_bytes(io.BufferedReader(file, PIECE_BYTES).read1, source)
     decoder = Decoder(source, form.encoding)
     reader = form.reader(source)
-    skip, rest, data = form.skip, '', b'-'
+    skip, rest, final = form.skip, '', False
     is_open = form.kind == 'jsonl'  # whether its values stand one to a line
-    while data:
+    wants_sample = form.dialect is not None and file.seekable()
+    while not final:
         data = read(PIECE_BYTES)
-        text = rest + decoder.decode(data, not data)
-        end = line_end(text, form.dialect is not None) if data else len(text)
+        final = not data
+        # The format is detected from as much as the engine looks at, where nobody has to wait for that.
+        while wants_sample and not final and len(data) < SAMPLE_PIECES * PIECE_BYTES:
+            more = read(PIECE_BYTES)
+            data, final = data + more, not more
+        wants_sample = False
+        text = rest + decoder.decode(data, final)
+        end = line_end(text, form.dialect is not None) if not final else len(text)
         if end == 0 and len(text) > LINE_LENGTH:
-            raise Unreadable(f'{source} has a line of more than {LINE_LENGTH >> 20} MiB')
+            raise Unreadable(f'cannot read {source}: a line is longer than {LINE_LENGTH >> 20} MiB; check its line endings, or split the line')
         rest, text = text[end:], text[:end]
         while skip and text:
             text = text[line_end(text, True, first=True) or len(text):]
@@ -96,7 +100,7 @@ def pieces_of(file: Any, source: str, form: Format) -> Iterator[Piece]:
             from ._json_values import is_spread, values_in
 
             text, rest = text + rest, ''
-            is_several = is_spread(text, not data)
+            is_several = is_spread(text, final)
             if is_several:
                 yield from values_in(texts_from(text, read, decoder), form.skip + 1, source)
                 return
@@ -104,9 +108,9 @@ def pieces_of(file: Any, source: str, form: Format) -> Iterator[Piece]:
                 rest = text
                 continue
             is_open = False
-            end = line_end(text, False) if data else len(text)
+            end = line_end(text, False) if not final else len(text)
             rest, text = text[end:], text[:end]
-        piece = reader.take(text, not data) if text or not data else None
+        piece = reader.take(text, final) if text or final else None
         if piece is not None:
             yield piece
 
@@ -123,36 +127,7 @@ def line_end(text: str, is_cr_enough: bool, first: bool = False) -> int:
     """Behind the last line of `text` that is whole, or behind its first one; 0 when none is."""
     find = text.find if first else text.rfind
     end = find('\n') + 1
+    if first and is_cr_enough and 0 <= text.find('\r') < end - 2:
+        end = 0
     # A CR at the very end may have its LF in the next piece.
     return end or (find('\r', 0, len(text) - 1) + 1 if is_cr_enough else 0)
-
-
-def unpacked(file: io.BufferedReader, source: str) -> Read:
-    """What reads the content of `file`, which may be packed."""
-    head = file.peek(16)
-    for begin, kind, remedy in NOT_TEXT:
-        if head.startswith(begin):
-            raise Unreadable(f'{source} is {kind}, not a text; give its data as text ({remedy})')
-    if head.startswith(GZIP):
-        import gzip
-
-        return careful(gzip.GzipFile(fileobj=file).read1, source)
-    if head.startswith(ZSTD):
-        try:
-            from compression import zstd  # type: ignore[import-not-found, unused-ignore]
-        except ImportError:
-            raise Unreadable(f'{source} is packed with zstd, which Python reads from 3.14 on; '
-                             'unpack it, as in `zstdcat FILE | python3 ...`') from None
-        return careful(zstd.ZstdFile(file).read1, source)
-    return file.read1
-
-
-def careful(read: Read, source: str) -> Read:
-    import zlib
-
-    def attempt(size: int) -> bytes:
-        try:
-            return read(size)
-        except (EOFError, OSError, zlib.error) as error:
-            raise Unreadable(f'{source} is packed and damaged, or cut off ({error})') from None
-    return attempt

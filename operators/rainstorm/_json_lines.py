@@ -23,4 +23,4 @@ def record(line: str) -> Any:
     try:
         return loads(line)
     except JSONDecodeError as error:
-        raise ValueError(f'no JSON from character {error.pos + 1} on: {error.msg}') from None
+        raise ValueError(f'invalid JSON at character {error.pos + 1}: {error.msg}') from None

@@ -74,7 +74,7 @@ def values_in(texts: Iterator[str], line: int, source: str) -> Iterator[Piece]:
             at = end
         line += text.count('\n', counted, at)
         if is_all and is_open and not text.rstrip().endswith(']'):
-            raise Unreadable(f'{source} was cut off: the array around its records has no end')
+            raise Unreadable(f'cannot read {source}: the file is truncated, because its JSON array is never closed')
         text = text[at:]
         least = 2 * len(text) if not values else 0  # a long value is not read again for each piece of it
         if values:

@@ -10,7 +10,8 @@ from __future__ import annotations
 
 import re
 
-from ._dialect import rows_in, usual_width
+from ._dialect import rows_in
+from ._header import usual_width
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -110,6 +111,18 @@ def quoted_fields(text: str, delimiter: str) -> Iterator[tuple[str, str]]:
             yield found[1], found[2] or ''
 
 
+def runaway_quote(text: str, delimiter: str) -> int | None:
+    """The offset of an unclosed quote that runs into a quoted field of a later row (`isRunaway` in `src/tuples/table-row.ts`)."""
+    between = re.escape(delimiter[0]) + r'\r\n'
+    blanks = ' *' if len(delimiter) > 1 else ''
+    for found in re.finditer(rf'(?<![^{between}]){blanks}"([^"]*(?:""[^"]*)*)(?:"([^{between} ])?|\Z)', text):
+        if found[2] and ('\n' in found[1] or '\r' in found[1]):
+            before = found[1] if delimiter[0] == ' ' else found[1].rstrip(' ')
+            if before[-1] in (delimiter[0], '\r', '\n'):
+                return found.start()
+    return None
+
+
 def has_blank_and_quote(rows: Sequence[Sequence[str]]) -> bool:
     return any(field[:1] == ' ' and field.lstrip(' ')[:1] == '"' for row in rows for field in row)
 
@@ -117,6 +130,6 @@ def has_blank_and_quote(rows: Sequence[Sequence[str]]) -> bool:
 def quote_doubts(text: str, delimiter: str, rows: Sequence[Sequence[str]]) -> Iterator[str]:
     """Quotes that are read as text although they may enclose a field, a sentence each."""
     if '\\"' in text and is_escaped(text, delimiter):
-        yield 'a quote behind a backslash ends its field (a quote inside quotes is "")'
+        yield 'a backslash does not escape a quote here (write "" for a quote inside a quoted field)'
     if ' "' in text and has_blank_and_quote(rows):
-        yield 'quotes behind a blank are text, and do not keep a field together'
+        yield 'quotes that follow a space are read as ordinary characters'

@@ -69,12 +69,12 @@ def is_attribute(name: str) -> bool:
 
 
 def fit(fields: list[str], names: tuple[str, ...]) -> Row | None:
-    """The row of a record that may be too short or too long; None for one without any text.
+    """The row of a record that may be too short or too long; None for a blank row, which has no fields.
 
     What is missing becomes None. A field behind the last column is called by its place, unless it is
     empty, as behind a delimiter at the end of each line.
     """
-    if not any(fields):
+    if not fields:
         return None
     missing = len(names) - len(fields)
     if missing < 0:
@@ -99,7 +99,7 @@ def unique_names(names: Iterable[str]) -> tuple[str, ...]:
         own = chosen = name or str(place)
         number = 2
         while chosen in unique or (chosen != name and chosen in clean):
-            chosen = f'{own}_{number}'
+            chosen = f'{own[:LONGEST_NAME - 1 - len(str(number))]}_{number}'
             number += 1
         unique[chosen] = None
     return tuple(unique)

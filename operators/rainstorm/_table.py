@@ -1,7 +1,7 @@
 """Reads tables: text becomes rows, as much as possible in C.
 
 1. RFC 4180: fields in quotes may hold delimiters, line breaks and doubled quotes. Records end with LF,
-   CR LF or CR. Rows whose fields are all empty are no records, nor are those that repeat the header, as `cat jan.csv feb.csv`
+   CR LF or CR. Rows of delimiters and spaces are no records, nor are those that repeat the header, as `cat jan.csv feb.csv`
    leaves them, where its names are needed or stand above numbers.
 2. Text without quotes is cut by `str.split`, which is twice as fast as the csv module.
 3. Rows of the usual width become `Row`s without a look at each; the others go through `fit`.
@@ -11,7 +11,7 @@ from __future__ import annotations
 import io
 import sys
 from functools import partial
-from itertools import chain, repeat
+from itertools import chain, islice, repeat
 
 from _csv import Error as CsvError
 from _csv import field_size_limit, reader
@@ -27,8 +27,8 @@ if TYPE_CHECKING:
 
     Rows = list[list[str]]
 
-# Behind the last line it is a row of its own, unless a quote is still open.
-MARK = '\x1eend of the text\x1e'
+# Behind the last line it is a row of its own, unless a quote is still open: then its quotes are read as one.
+MARK = '\x1eend""\x1e'
 RECORD_LENGTH = 16 * 1024 * 1024
 # Characters of a line that a sentence shows.
 SHOWN = 80
@@ -41,10 +41,12 @@ class Dialect:
     numbers that can be thousands are pointed out.
     """
 
-    def __init__(self, delimiter: str | None = None, header: Sequence[str] | None = None,
+    def __init__(self, delimiter: str | None = None, header: bool | Sequence[str] | None = None,
                  decimal: str | Sequence[str] | None = None) -> None:
-        self.delimiter = delimiter
-        self.header = header
+        if delimiter not in (None, '', 'auto') and (delimiter[1:] not in ('', ' ') or delimiter[0] in '"\r\n\0'):
+            raise ValueError(f'delimiter= must be one character, optionally followed by a space, not {delimiter!r}')
+        self.delimiter = None if delimiter == 'auto' else delimiter
+        self.header = header_option(header)
         self.decimal = decimal
         self.needed: dict[str, str] = {}  # columns, and which step cannot do without
         self.found: tuple[str, ...] = ()  # names in the first file that has any, for parts without a header
@@ -53,6 +55,18 @@ class Dialect:
         dialect = Dialect(self.delimiter, names or self.header, self.decimal)
         dialect.needed = self.needed
         return dialect
+
+
+def header_option(header: Any) -> Any:
+    """`header=` as None (detect it), True, False or a list of names."""
+    if header is None or isinstance(header, bool):
+        return header
+    if isinstance(header, str) and header == 'auto':
+        return None
+    names = list(header) if hasattr(header, '__iter__') and not isinstance(header, str) else [None]
+    if not all(isinstance(name, str) for name in names):
+        raise TypeError(f'header= must be True, False or a list of column names, not {header!r}')
+    return names or None
 
 
 class TableReader:
@@ -67,6 +81,9 @@ class TableReader:
         self.decimals: Sequence[int] = ()
         self.header: list[str] = []  # as it may stand again further down
         self.rest = ''
+        self.is_in_quotes = False  # whether `rest` ends inside a quoted field
+        self.quote_line = 0  # the line of `rest` at which that record starts, from 0
+        self.integers: tuple[int, ...] | None = None  # columns with only whole numbers so far; None before any row
         self.has_backslashes: bool | None = None  # in front of quotes inside quotes; None: in single rows
 
     def take(self, text: str, final: bool) -> Piece | None:
@@ -74,15 +91,21 @@ class TableReader:
         try:
             return self.read(text, final)
         except CsvError as error:  # NUL characters, before Python 3.11
-            raise Unreadable(f'{self.source} cannot be read as a table by this version of Python: {error}') from None
+            raise Unreadable(f'cannot read {self.source} as CSV: {error}; Python 3.11 and later accept NUL characters') from None
 
     def read(self, text: str, final: bool) -> Piece | None:
         if self.has_backslashes and '\\"' in text:
             from ._quotes import doubled_quotes
 
             text = doubled_quotes(text)
+        waits = self.is_in_quotes and not final and '"' not in text
         text = self.rest + text
-        self.rest = ''
+        if waits:  # parsing all of it again for each piece would take minutes
+            if len(text) > RECORD_LENGTH:
+                raise self.open_quote(self.quote_line)
+            self.rest = text
+            return None
+        self.rest, self.is_in_quotes = '', False
         if not self.names:
             text = self.settle(text, final)
             if not self.names:
@@ -101,13 +124,17 @@ class TableReader:
             if any(header in rows for header in headers):
                 rows = [[] if row in headers else row for row in rows]
                 has_blank = True
+        if self.integers != () and self.delimiter[0] == ';' and self.dialect.decimal is None:
+            from ._late_thousands import warn_of_thousands
+
+            self.integers = warn_of_thousands(self.integers, self.names, rows, text)
         for place in self.decimals:
             with_points(rows, place)
         made: Callable[[Iterator[Any]], Iterator[Any]] = partial(map, partial(tuple.__new__, row_type(self.names)))
         is_usual = not has_blank and set(map(len, rows)) <= {len(self.names)}
         blanks: frozenset[int] = frozenset()
         if not is_usual:
-            blanks = frozenset(place for place, row in enumerate(rows) if not any(row))
+            blanks = frozenset(place for place, row in enumerate(rows) if not row)
             made = partial(fitted, names=self.names)
         line_of: Callable[[int], int] = first.__add__
         if not is_plain:
@@ -122,8 +149,11 @@ class TableReader:
         if not lines[-1]:
             lines.pop()
         self.line += len(lines)
-        has_blank = '' in lines or self.delimiter * (len(self.names) - 1) in lines
-        return list(map(str.split, lines, repeat(self.delimiter))), has_blank
+        rows = list(map(str.split, lines, repeat(self.delimiter)))
+        blank = self.delimiter + ' '
+        if all(map(str.lstrip, lines, repeat(blank))):
+            return rows, False
+        return [row if line.lstrip(blank) else [] for row, line in zip(rows, lines)], True
 
     def cut_quoted(self, text: str, final: bool) -> tuple[Rows, bool]:
         """The same for any text. A record whose quote is still open waits for the next piece."""
@@ -133,17 +163,25 @@ class TableReader:
         if last != [MARK]:
             begin = len(lines) - sum(len(lines_of(field + '.')) - 1 for field in last)
             if final or len(text) > RECORD_LENGTH:
-                raise Unreadable(f'a quote is never closed in the record at line {self.line + begin} '
-                                 f'of {self.source}')
-            self.rest = ''.join(lines[begin:])
+                self.refuse_runaway(text)
+                raise self.open_quote(begin)
+            self.rest, self.is_in_quotes, self.quote_line = ''.join(lines[begin:]), True, 0
             del lines[begin:]
+        if len(rows) < len(lines) or self.rest:
+            self.refuse_runaway(text)
         self.line += len(lines)
-        return rows, [] in rows or [''] * len(self.names) in rows
+        blank = self.delimiter + ' \r\n'
+        if all(map(str.lstrip, lines, repeat(blank))):
+            return rows, False
+        # the last line of a record that spans lines has a quote, so it is never blank
+        source = reader_of(lines, self.delimiter)
+        return [row if lines[source.line_num - 1].lstrip(blank) else [] for row in source], True
 
     def settle(self, text: str, final: bool) -> str:
         """Finds out how the table is written, if there is enough of it; the text behind its header."""
-        from ._decimals import decimals_of
-        from ._dialect import delimiter_of, doubts_of, has_needed, is_above_figures, names_for, rows_in, titles_in, told_delimiter
+        from ._decimals import decimal_doubts, decimals_of
+        from ._dialect import delimiter_of, find_header, header_notes, is_certain, names_for, told_delimiter
+        from ._header import is_other_header, is_same_row
 
         dialect = self.dialect
         told = told_delimiter(text)
@@ -156,53 +194,57 @@ class TableReader:
                 text = doubled
         self.delimiter = dialect.delimiter or delimiter_of(text, told)
         lines = lines_of(text)
-        rows = reader_of(chain(lines, (MARK,)), self.delimiter)
-        if told:
-            next(rows)
-        filled = filter(any, rows)
-        first = next(filled)
-        if dialect.header is None and self.line == 1:  # nobody has said what to skip
-            top = rows_in(''.join(lines[1 if told else 0:]), self.delimiter)
-            if len(top) == 1 and not final:  # a title or the header: the next row tells
-                self.rest = text
-                return ''
-            for _ in range(titles_in(top) if top else 0):
-                first = next(filled)
-        end = rows.line_num
-        if end > len(lines):
-            if final and first != [MARK]:
-                raise Unreadable(f'a quote is never closed in the header of {self.source}')
-            self.rest = text
+        rows, spans = first_rows(lines, self.delimiter)
+        is_open = bool(spans) and spans[-1][1] > len(lines)  # the last row ends inside quotes
+        if is_open:
+            if final and len(rows) == 1:
+                raise self.open_quote(spans[0][0])
+            if len(text) > RECORD_LENGTH:
+                raise self.open_quote(spans[-1][0])
+            del rows[-1]
+        # one row may be a title, the header or a record: the next row decides
+        if not rows or len(rows) == 1 and not final and dialect.header in (None, True):
+            self.rest, self.is_in_quotes, self.quote_line = text, is_open, spans[-1][0] if is_open else 0
             return ''
-        rest = rows_in(''.join(lines[end:]), self.delimiter)
-        names, is_header = names_for(dialect, first, rest)
-        headers = headers_of(first)
-        names_of_row = sorted(first)
-        turned = [row for row in rest if len(row) == len(first) and row[0] in first and row not in headers
-                  and sorted(row) == names_of_row]
-        others = [row for row in rest if row not in headers and row not in turned]
-        if is_header and len(first) > 1 and (dialect.header or has_needed(dialect, names) or is_above_figures(first, others)):
-            self.header, rest = first, others
-            if turned:
-                raise Unreadable(f'{self.source} has a second header with the columns in another order '
-                                 f"({', '.join(turned[0])[:SHOWN]}); "
-                                 'give the files that it was made of')
-        elif dialect.header is not None and len(dialect.header) > 1:
-            self.header = list(dialect.header)
+        place = find_header(dialect, rows, self.line == 1)
+        header, rest = (None, rows) if place is None else (rows[place], rows[place + 1:])
+        if place is not None and spans[place][1] > 1 + place:
+            self.refuse_runaway(''.join(lines[:spans[place][1]]))
+        names = names_for(dialect, header, rest)
+        notes = [f'the title above the header in line {self.line + spans[place][0]} is skipped'] if place else []
+        notes += header_notes(dialect, header, names, rest)
+        repeated = header or (dialect.header if isinstance(dialect.header, list) else [])
+        if repeated and len(names) > 1 and is_certain(dialect, repeated, names, rest):
+            self.header, rest = repeated, [row for row in rest if not is_same_row(row, repeated)]
+            for row in rest:
+                if len(row) == len(repeated) and is_other_header(row, repeated):
+                    raise Unreadable(f'cannot read {self.source}: it has a second header with the columns in another order '
+                                     f"({', '.join(row)[:SHOWN]}); pass the original files instead of concatenating them")
         if '\\"' in text or ' "' in text:
             from ._quotes import quote_doubts
 
-            for doubt in quote_doubts(text, self.delimiter, [first, *rest]):
-                sys.stderr.write(f'{self.source}: {doubt}\n')
-        for doubt in doubts_of(dialect, first, names, is_header, rest, self.delimiter):
-            sys.stderr.write(f'{self.source}: {doubt}\n')
+            notes += quote_doubts(text, self.delimiter, rows)
+        notes += decimal_doubts(dialect.decimal, names, rest, '\n'.join(map('\n'.join, rest)), self.delimiter)
+        for note in notes:
+            sys.stderr.write(f'{self.source}: {note}\n')
         self.name_columns(names)
-        if not is_header:
-            end = 1 if told else 0
-            rest.insert(0, first)
         self.decimals = decimals_of(dialect.decimal, self.names, rest, self.delimiter)
+        end = spans[0][0] if place is None else spans[place][1]
         self.line += end
         return ''.join(lines[end:])
+
+    def refuse_runaway(self, text: str) -> None:
+        """An unclosed quote must not swallow the rows up to the next quoted field."""
+        from ._quotes import runaway_quote
+
+        at = runaway_quote(text, self.delimiter)
+        if at is not None:
+            raise self.open_quote(len(lines_of(text[:at] + '.')) - 1)
+
+    def open_quote(self, lines: int) -> Unreadable:
+        """The error for the record that starts so many lines after the current one."""
+        return Unreadable(f'cannot read {self.source}: a quote in the record at line {self.line + lines} is never closed; '
+                          'close or remove it (write "" for a quote inside a quoted field)')
 
     def name_columns(self, names: tuple[str, ...]) -> None:
         is_empty = names == ('0',)  # what the engine calls the column of a table without any text
@@ -211,6 +253,23 @@ class TableReader:
                 raise Unreadable(f"{self.source} has no column {name!r}, which {step} needs; "
                                  f"its columns are {', '.join(names)}")
         self.names = names
+
+
+def first_rows(lines: Sequence[str], delimiter: str) -> tuple[Rows, list[tuple[int, int]]]:
+    """The first non-blank rows, and the range of lines of each. An open quote makes the last range end past `lines`."""
+    from ._dialect import COMMAND, SAMPLE_ROWS
+
+    rows: Rows = []
+    spans = []
+    source, begin = reader_of(chain(lines, (MARK,)), delimiter), 0
+    for row in islice(source, SAMPLE_ROWS):
+        text = ''.join(row)
+        is_command = not rows and row and row[0] and COMMAND.fullmatch(text)
+        if begin < len(lines) and text.strip() and not is_command:
+            rows.append(row)
+            spans.append((begin, source.line_num))
+        begin = source.line_num
+    return rows, spans
 
 
 def headers_of(header: list[str]) -> tuple[list[str], list[str]]:

@@ -52,8 +52,9 @@ export type {
   SourceStep,
 } from './source.ts';
 export type { SourceIdentity, SourceInput } from './source-input.ts';
+export { checkText } from './text/file-spec.ts';
 export { SourceText, type TextExtent } from './text/source-text.ts';
-export { tellingPiece } from './text/telling-text.ts';
+export { firstLines, tellingPiece } from './text/telling-text.ts';
 export { extentOf } from './text/text-extent.ts';
 export { hasCrc, type TextPosition } from './text/text-identity.ts';
 export { unpackedText } from './text/unpacked-text.ts';

@@ -5,37 +5,37 @@ export const sourceFaults = {
   SOURCE_DAMAGED: {
     domain: 'user',
     exit: 1,
-    says: 'the source {source} cannot be unpacked ({reason}); get a whole copy of it and run the job again',
+    says: 'cannot decompress {source} ({reason}); get a complete copy and run the job again',
   },
   SOURCE_CUT_OFF: {
     domain: 'user',
     exit: 1,
-    says: 'the source {source} was cut off: the array around its records has no end; get a whole copy of it and run the job again',
+    says: 'cannot read {source}: the file is truncated, because its JSON array is never closed; get a complete copy and run the job again',
   },
   ZSTD_UNSUPPORTED: {
     domain: 'user',
     exit: 2,
-    says: 'the source {source} is packed with zstd, which Node {version} cannot read; run rainstorm on Node 22.15 or newer, or unpack the file with `zstd -d`',
+    says: 'cannot decompress {source}: Node {version} does not support zstd; run RainStorm on Node 22.15 or newer, or decompress the file with `zstd -d`',
   },
   SOURCE_NOT_TEXT: {
     domain: 'user',
     exit: 2,
-    says: 'the source {source} is {kind}, not a text; give its data as text ({remedy})',
+    says: 'cannot read {source} as text: it is {kind}; {remedy}, then run the job on the result',
   },
   SOURCE_UNDECODABLE: {
     domain: 'user',
     exit: 1,
-    says: 'the source {source} has bytes that {encoding} does not have ({reason}); give its encoding, such as `encoding: windows-1252`',
+    says: 'cannot decode {source} as {encoding} ({reason}); set the correct encoding, such as `encoding: windows-1252`',
   },
   SOURCE_ENCODING_UNKNOWN: {
     domain: 'user',
     exit: 2,
-    says: 'the text of {source} is neither Unicode nor in a Western code page; name its encoding, such as `encoding: windows-1251`, `gb18030` or `shift_jis`',
+    says: 'cannot detect the encoding of {source}: it is neither Unicode nor a Western code page; set it, such as `encoding: windows-1251`, `gb18030` or `shift_jis`',
   },
   SOURCE_COLUMNS_UNKNOWN: {
     domain: 'user',
     exit: 2,
-    says: 'the columns of {source} are not known, because it has no lines yet; name them, such as `header: [time, level]`, or start the job when it has its first lines',
+    says: 'cannot detect the columns of {source}, because it has no lines yet; name them, such as `header: [time, level]`, or start the job once the first lines are there',
   },
   FIELD_UNKNOWN: {
     domain: 'user',
@@ -45,21 +45,31 @@ export const sourceFaults = {
   SOURCE_HEADERS_DIFFER: {
     domain: 'user',
     exit: 2,
-    says: '{source} has a second header with the columns in another order ({line}); give the files that it was made of',
+    says: 'cannot read {source}: it has a second header with the columns in another order ({line}); pass the original files instead of concatenating them',
   },
   SOURCE_HEADER_UNCLEAR: {
     domain: 'user',
     exit: 2,
-    says: 'the first line of {source} ({line}) can be a record or a header with other names than those of the first file ({names}); name the columns, as in csv(header=[...])',
+    says: 'cannot determine whether the first line of {source} ({line}) is a record or a header, because it has none of the column names of the first file ({names}); use csv(header=True) if every file has a header, or name the columns with csv(header=[...])',
   },
   SOURCE_SETTING_CHANGED: {
     domain: 'user',
     exit: 2,
-    says: 'the unfinished job {name} ({job}) has read {source} with other settings: its {setting} was {before} and is {now}; put that back to continue the job, or begin anew with --restart',
+    says: 'cannot resume the job {name} ({job}): it read {source} with {setting} {before}, which is now {now}; restore that setting to resume, or start over with --restart',
   },
   SOURCE_QUOTE_OPEN: {
     domain: 'user',
     exit: 1,
-    says: 'record {tuple} has an opening quote without a closing one; correct the file, or read it with `format: lines`',
+    says: 'a quote in {place} is never closed; close or remove it (write "" for a quote inside a quoted field), or read the file with `format: lines`',
+  },
+  SOURCE_TOO_MANY_COLUMNS: {
+    domain: 'user',
+    exit: 2,
+    says: 'cannot read {source}: it has too many columns (the limit is {limit}); check its delimiter and line endings, or remove the columns that the job does not need',
+  },
+  JOB_SETTING_INVALID: {
+    domain: 'user',
+    exit: 2,
+    says: 'cannot start the job {name}: {problem}; correct that and run the command again',
   },
 } as const satisfies Record<string, FaultRow>;

@@ -84,6 +84,7 @@ export {
 } from './job-plan.ts';
 export { describe } from './job-problems.ts';
 export {
+  COLUMNS_MAX,
   decodeJobSpec,
   JOB_SOURCES_MAX,
   jobSpecJsonSchema,
@@ -166,6 +167,7 @@ export {
 export { type SettledDelivery, settleDelivery } from './settle-delivery.ts';
 export { type SettledKeys, type StageGroups, settleKeys, stageGroups } from './settle-keys.ts';
 export { joinShellWords, type ShellWords, splitShellWords } from './shell-words.ts';
+export { checkStorable } from './storable-spec.ts';
 export { suggest } from './suggest.ts';
 export { withoutTimes, withTimesStages, writtenStage } from './times-stage.ts';
 export { type JobWarning, readWarnings, warningsFileName } from './warnings.ts';

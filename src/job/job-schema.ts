@@ -36,7 +36,7 @@ const FIELD_NAME_LENGTH_MAX = 1024;
 /** Lines in front of the first record of a file. */
 const SKIP_MAX = 1000;
 /** More than any table has; a record with as many fields still fits a line. */
-const COLUMNS_MAX = 16_384;
+export const COLUMNS_MAX = 16_384;
 
 export const STAGE_TYPES = ['filter', 'transform', 'aggregate'] as const;
 export const OUTPUT_LOGGING = ['sample', 'all', 'none'] as const;

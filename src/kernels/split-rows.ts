@@ -7,7 +7,13 @@
  * 3. Only whole rows are taken, so the result does not depend on how the source is cut into chunks.
  * 4. Most rows have no quotes: those end at the next line break, which is searched word by word.
  */
-import { endOfRow, LINE_BYTES_MAX, newlineFrom, OPEN_QUOTE } from '../tuples/index.ts';
+import {
+  endOfRow,
+  LINE_BYTES_MAX,
+  newlineFrom,
+  OPEN_QUOTE,
+  RUNAWAY_QUOTE,
+} from '../tuples/index.ts';
 import { type Bytes, bytesOf } from './growable.ts';
 import { RecordRouter } from './record-router.ts';
 import type { SplitSourceArgs, SplitSourceResult } from './split-source.ts';
@@ -33,12 +39,13 @@ export function splitRows(args: SplitRowsArgs): SplitSourceResult {
   let unclosed = false;
   while (router.line < last && at < size) {
     const end = rows.endOf(at);
-    const length = (end === OPEN_QUOTE ? size : end) - at;
-    if (length > LINE_BYTES_MAX) {
+    unclosed =
+      end === RUNAWAY_QUOTE || (end === OPEN_QUOTE && (final || size - at > LINE_BYTES_MAX));
+    if (unclosed) break;
+    if (end - at > LINE_BYTES_MAX) {
       overlong = router.line;
       break;
     }
-    unclosed = final && end === OPEN_QUOTE;
     // A CR at the end may have its LF in what follows, and a closing quote another quote.
     if (end === OPEN_QUOTE || (!final && end >= size - 1 && source.bytes[end] !== LF)) break;
     router.add(source, at, end);

@@ -14,7 +14,7 @@
  *    chunk is not well-formed, which one native call finds out.
  */
 import { isUtf8 } from 'node:buffer';
-import { LINE_BYTES_MAX } from '../tuples/index.ts';
+import { isRunaway, LINE_BYTES_MAX } from '../tuples/index.ts';
 import { ColumnNames } from './column-names.ts';
 import { ByteSink, type Bytes, bytesOf } from './growable.ts';
 import { appendJsonText } from './json-string.ts';
@@ -61,10 +61,14 @@ export function splitTable(args: SplitTableArgs): SplitSourceResult {
   const last = firstLine + maxTuples;
   let at = 0;
   let overlong: number | null = null;
+  let unclosed = false;
   while (router.line < last && at < chunk.length) {
     const end = reader.read(at);
     const taken = end === UNFINISHED ? chunk.length : end;
-    if (taken - at > LINE_BYTES_MAX || line.length > LINE_BYTES_MAX) {
+    const isTooLong = taken - at > LINE_BYTES_MAX;
+    unclosed = reader.quote === 'runaway' || (reader.quote === 'open' && (final || isTooLong));
+    if (unclosed) break;
+    if (isTooLong || line.length > LINE_BYTES_MAX) {
       overlong = router.line;
       break;
     }
@@ -76,7 +80,7 @@ export function splitTable(args: SplitTableArgs): SplitSourceResult {
   return {
     consumedBytes: at,
     overlong,
-    unclosed: overlong === null && final && router.line < last && at < chunk.length,
+    unclosed,
     ...router.finish(),
   };
 }
@@ -95,6 +99,9 @@ function headersOf(names: readonly string[], fields: readonly string[]): readonl
 class RecordReader {
   /** False for a row that is no record (2). */
   hasText = false;
+  /** Why the last record is UNFINISHED, where a quote is the reason. */
+  quote: 'closed' | 'open' | 'runaway' = 'closed';
+  readonly #separator: number;
   readonly #source: Bytes;
   readonly #size: number;
   readonly #final: boolean;
@@ -109,6 +116,7 @@ class RecordReader {
     this.#source = bytesOf(chunk);
     this.#size = chunk.length;
     this.#final = final;
+    this.#separator = delimiter.charCodeAt(0);
     this.#classes = classesFor(delimiter.charCodeAt(0), isWellFormed(this.#source.bytes, final));
     this.#isSpaced = delimiter.length > 1;
     this.#names = new ColumnNames(names);
@@ -187,11 +195,17 @@ class RecordReader {
     let from = at;
     for (;;) {
       const close = this.#closingQuote(from);
+      if (close === UNFINISHED) this.quote = 'open';
       if (close === UNFINISHED || (close + 1 === size && !this.#final)) return UNFINISHED;
       if (close + 1 < size && bytes[close + 1] === QUOTE) {
         appendJsonText(line, this.#source, from, close + 1);
         from = close + 2;
         continue;
+      }
+      const hasTextAfter = close + 1 < size && this.#classes[bytes[close + 1]] < DELIMITER;
+      if (hasTextAfter && isRunaway(bytes, at, close, this.#separator)) {
+        this.quote = 'runaway';
+        return UNFINISHED;
       }
       appendJsonText(line, this.#source, from, close);
       return this.#plain(close + 1);

@@ -9,6 +9,7 @@
  * position: who decodes the file again from its beginning finds the same text there.
  */
 import { LeadingLines } from './leading-lines.ts';
+import { refuseNotText, SIGNATURE_BYTES } from './not-text.ts';
 import { type Packing, packingOf, Unpacker } from './packing.ts';
 import { type Transcoder, transcoderFor } from './transcoder.ts';
 
@@ -31,6 +32,9 @@ export class Decoder {
   readonly #lines: LeadingLines;
   /** The first bytes, until they tell how the file is packed. */
   #head: Uint8Array | null = NOTHING;
+  #packing: Packing = 'none';
+  /** The first decompressed bytes, which may show an archive inside the compression. */
+  #inner: Uint8Array = NOTHING;
   #unpacker: Unpacker | null = null;
   #unpacked: Uint8Array | null = null;
   #isEnding = false;
@@ -58,13 +62,14 @@ export class Decoder {
 
   /**
    * Text that follows what was taken before; null when there is none without more bytes.
-   * @throws SOURCE_DAMAGED, SOURCE_UNDECODABLE
+   * @throws SOURCE_DAMAGED, SOURCE_NOT_TEXT, SOURCE_UNDECODABLE
    */
   async take(): Promise<Uint8Array | null> {
     for (;;) {
       const bytes = await this.#nextUnpacked();
       if (bytes === null && (!this.#isEnding || this.#isOver)) return null;
       this.#isOver = bytes === null;
+      if (bytes !== null) this.#checkInner(bytes);
       const text = bytes === null ? this.#transcoder.end() : this.#transcoder.write(bytes);
       const rest = text.subarray(this.#lines.pass(text));
       if (rest.length > 0) return rest;
@@ -75,10 +80,17 @@ export class Decoder {
     this.#unpacker?.close();
   }
 
+  #checkInner(bytes: Uint8Array): void {
+    if (this.#packing === 'none' || this.#inner.length >= SIGNATURE_BYTES) return;
+    this.#inner = Buffer.concat([this.#inner, bytes.subarray(0, SIGNATURE_BYTES)]);
+    refuseNotText(this.#inner, { source: this.#source, inside: this.#packing });
+  }
+
   #begin(packing: Packing | null): void {
     const head = this.#head;
     if (packing === null || head === null) return;
     this.#head = null;
+    this.#packing = packing;
     if (packing !== 'none') this.#unpacker = new Unpacker(packing, this.#source);
     if (head.length > 0) this.#give(head);
   }

@@ -19,7 +19,7 @@ const NUMBER = /^[+-]?[\d.,' \u00a0\u202f]+$/;
  * @param usual the one that is meant where others would do as well
  */
 export function delimiterOf(text: string, isAll: boolean, usual?: string): string {
-  const told = /^sep=([^\r\n])\r?\n/.exec(text)?.[1];
+  const told = /^sep=([^"\r\n\0])\r?\n/.exec(text)?.[1];
   let best: { delimiter: string; score: number } = {
     delimiter: usual ?? ',',
     score: usual === undefined ? 0 : scoreOf(sampleRows(text, usual, isAll), usual),

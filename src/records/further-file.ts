@@ -8,12 +8,15 @@
  *    its names are. Without one, it has the columns of the first file if it has as many.
  * 3. Texts above texts, without any known name, can be a header or a record. For a job file they are a record. A Python
  *    file takes them for names, as Python alone does: where it needs none of them, that could go unnoticed and is refused.
+ * 4. A first row of the same width, with a value that could be data and no known name, is a record.
  */
 import { fault, truncate } from '../core/index.ts';
 import { type SaidOfTables, type SourceSpec, suggest } from '../job/index.ts';
-import { type FoundColumns, isAboveFigures, uniqueNames } from './columns.ts';
+import { checkQuotes, checkWidth } from './check-table.ts';
+import { type FoundColumns, isAboveNumbers, uniqueNames, withoutRepeats } from './columns.ts';
 import { commaColumns, decimalsOf, hasPoint } from './decimals.ts';
 import { delimiterOf, withBlank } from './delimiter.ts';
+import { dataValueIn, isNumeric } from './header.ts';
 import { doubledQuotes } from './quotes.ts';
 import { isBlankRow, type SampleRow, sampleRows, usualWidth } from './sample-rows.ts';
 import { columnsFor, escapesQuotes, recordsOf, type TableFields } from './settle-table.ts';
@@ -71,7 +74,8 @@ export function fieldsOfFurtherFile(
   const cut = cutOf(source, names, sample, lead);
   if (said === undefined || said.header === false) {
     const isRecord = cut.rows.at(lead)?.fields.length === names.length;
-    const columns = cut.header ?? { skip: isRecord ? lead : skip, header: names };
+    const given = typeof said?.skip === 'number' ? said.skip : 0;
+    const columns = cut.header ?? { skip: isRecord ? Math.max(lead, given) : skip, header: names };
     return {
       delimiter: cut.delimiter,
       ...columns,
@@ -79,6 +83,12 @@ export function fieldsOfFurtherFile(
     };
   }
   const columns = ownColumns(source, said, cut);
+  checkQuotes(
+    source.file,
+    { ...sample, delimiter: cut.delimiter, linesBefore: 0 },
+    columns.skip === 'auto' ? 0 : columns.skip,
+  );
+  checkWidth(source.file, columns.header.length);
   checkNeeded(source, said, columns.header);
   const decimal = decimalIn(source, sample, cut, columns);
   const isAlike = columns.header.join('\n') === names.join('\n');
@@ -103,11 +113,14 @@ function ownColumns(source: SourceSpec, said: SaidOfTables, { rows, header }: Cu
   const table = rowsBehind(rows, given);
   const own = columnsFor({ header: said.header, skip }, table, stream);
   const records = recordsOf(table, own.skip);
-  const isHeader = own.hasHeader && (said.header === true || !isUnclear(own, records, known));
-  if (isHeader || (own.hasHeader && stream !== null && stream.columns.length > 0)) {
+  const hasHeader =
+    own.hasHeader &&
+    (said.header === true || !continuesTable(own, records, known, stream !== null));
+  const isHeader = hasHeader && (said.header === true || !isUnclear(own, records, known));
+  if (isHeader || (hasHeader && stream !== null && stream.columns.length > 0)) {
     return { skip: given + own.skip, header: own.names };
   }
-  if (own.hasHeader && stream !== null) {
+  if (hasHeader && stream !== null) {
     const line = truncate(own.names.join(', '), SHOWN_CHARS_MAX);
     const names = truncate(known.join(', '), SHOWN_CHARS_MAX);
     throw fault('SOURCE_HEADER_UNCLEAR', { source: source.file, line, names });
@@ -125,6 +138,25 @@ function rowsBehind(rows: readonly SampleRow[], lines: number): readonly SampleR
   });
 }
 
+/** Whether a first row that could be data is one more record of the first file's table (4). */
+function continuesTable(
+  { headerRow }: FoundColumns,
+  records: readonly SampleRow[],
+  known: readonly string[],
+  isStream: boolean,
+): boolean {
+  if (!couldContinue(headerRow, known)) return false;
+  if (isStream) return headerRow.some(isNumeric);
+  return dataValueIn(headerRow, withoutRepeats(headerRow, records)) !== undefined;
+}
+
+/** Whether a row has as many fields as there are `known` columns, and none of their names. */
+export function couldContinue(row: readonly string[], known: readonly string[]): boolean {
+  const named = known.filter((name, place) => name !== String(place));
+  const names = new Set(named.map((name) => name.toLowerCase()));
+  return row.length === known.length && !row.some((name) => names.has(name.trim().toLowerCase()));
+}
+
 /** Whether the names could be the texts of a record as well, beside the `known` ones (3). */
 function isUnclear(
   { names }: FoundColumns,
@@ -132,7 +164,7 @@ function isUnclear(
   known: readonly string[],
 ): boolean {
   const isNamed = known.some((name, place) => name !== String(place));
-  if (!isNamed || names.length !== known.length || isAboveFigures(names, records)) return false;
+  if (!isNamed || names.length !== known.length || isAboveNumbers(names, records)) return false;
   const others = new Set(known.map((name) => name.toLowerCase()));
   return !names.some((name) => others.has(name.toLowerCase()));
 }
@@ -161,9 +193,11 @@ export function whyNoColumn(file: string, header: readonly string[], field: stri
 function cutOf(source: SourceSpec, names: readonly string[], sample: Sample, lead: number): Cut {
   const { skip, found = [], follow } = source;
   const headerRows = lead + (skip === 'auto' ? 1 : Math.max(1, skip));
+  // Without a header the columns are numbered, and a record may well contain those numbers.
+  const isNamed = names.some((name, place) => name !== String(place));
   const cutAt = (delimiter: string): Cut => {
     const rows = sampleRows(sample.text, delimiter, sample.isAll);
-    return { delimiter, rows, header: headerIn(rows.slice(0, headerRows), names) };
+    return { delimiter, rows, header: isNamed ? headerIn(rows.slice(0, headerRows), names) : null };
   };
   if (!found.includes('delimiter')) return cutAt(source.delimiter);
   // the first rows of a log say nothing about blanks in the next ones

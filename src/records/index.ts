@@ -12,9 +12,15 @@
 export { Decoder, type DecoderOptions } from './decoder.ts';
 export { delimiterOf } from './delimiter.ts';
 export { encodingOf, isPlainAscii, isWholeUtf8 } from './encoding.ts';
-export { fieldsOfFurtherFile, hasNamedColumns, whyNoColumn } from './further-file.ts';
+export {
+  couldContinue,
+  fieldsOfFurtherFile,
+  hasNamedColumns,
+  whyNoColumn,
+} from './further-file.ts';
+export { isNumeric } from './header.ts';
 export { LeadingLines } from './leading-lines.ts';
-export { KIND_BYTES, type NotText, notTextOf } from './not-text.ts';
+export { refuseNotText, SIGNATURE_BYTES, type TextCheck } from './not-text.ts';
 export { MAGIC_BYTES, type Packing, packingOf } from './packing.ts';
 export { QuotedBreaks } from './quoted-breaks.ts';
 export { isBlankRow, type SampleRow, sampleRows } from './sample-rows.ts';

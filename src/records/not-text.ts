@@ -1,26 +1,96 @@
-/** Files that people give for a text by mistake: they are known by their first bytes. */
+/**
+ * Recognizes files that are not text by their first bytes. Each signature includes enough of the
+ * format's header that text starting with the same letters does not match.
+ * `operators/rainstorm/_archives.py` has the same table.
+ */
+import { fault } from '../core/index.ts';
 
-export interface NotText {
-  /** such as `a PDF file` */
-  readonly kind: string;
-  readonly remedy: string;
-}
+/** So many bytes decide it: one tar header. */
+export const SIGNATURE_BYTES = 512;
 
-/** So many bytes tell it. */
-export const KIND_BYTES = 16;
-const KINDS: readonly (readonly [begin: string, kind: string, remedy: string])[] = [
-  ['PK\x03\x04', 'an Excel or another ZIP file', 'save its table as CSV, or unpack it'],
-  ['\xd0\xcf\x11\xe0', 'an old Excel or Word file', 'save it as CSV or text'],
-  ['%PDF-', 'a PDF file', 'save its text'],
-  ['\xfd7zXZ', 'packed with xz', 'unpack it with `xz -d`'],
-  ['BZh91AY&SY', 'packed with bzip2', 'unpack it with `bzip2 -d`'],
-  ['SQLite format 3\x00', 'an SQLite database', 'export its table as CSV'],
-  ['\x7fELF', 'a program', 'name the file that has the data'],
+type Signature = readonly [pattern: string, kind: string, remedy: string];
+
+const EXPORT = 'export its data as CSV or JSON Lines';
+const EXTRACT = 'extract its files';
+
+const ARCHIVES: readonly Signature[] = [
+  [
+    String.raw`PK(?:\x03\x04|\x05\x06|\x07\x08)`,
+    'a ZIP archive or an Excel workbook',
+    'extract it with `unzip`, or save the sheet as CSV',
+  ],
+  [
+    String.raw`.{257}ustar(?:  )?\0|.{100}(?:[0-7 ]{7}\0){3}[0-7 ]{11}[\0 ]`,
+    'a tar archive',
+    'extract it with `tar -xf`',
+  ],
+  [
+    String.raw`BZh[1-9](?:1AY&SY|\x17rE8P\x90)`,
+    'compressed with bzip2',
+    'decompress it with `bzip2 -d`',
+  ],
+  [String.raw`\xfd7zXZ`, 'compressed with xz', 'decompress it with `xz -d`'],
+  [
+    String.raw`[\0-\xe0]\0.{3}\xff{8}\0|\]\0.{8}\0{4}`,
+    'compressed with lzma',
+    'decompress it with `xz -d`',
+  ],
+  [String.raw`\x04"M\x18|\x02!L\x18`, 'compressed with lz4', 'decompress it with `lz4 -d`'],
+  [String.raw`LZIP\x01[\x0c-\xfd]\0`, 'compressed with lzip', 'decompress it with `lzip -d`'],
+  [String.raw`\x89LZO\0`, 'compressed with lzop', 'decompress it with `lzop -d`'],
+  [
+    String.raw`\x1f\x9d[\x09-\x10\x89-\x90]`,
+    'compressed with compress (.Z)',
+    'decompress it with `uncompress`',
+  ],
+  [String.raw`\xff\x06\0\0sNaPpY|\x82SNAPPY\0`, 'compressed with Snappy', 'decompress it'],
+  [String.raw`7z\xbc\xaf'\x1c`, 'a 7z archive', 'extract it with `7z x`'],
+  [String.raw`Rar!\x1a\x07`, 'a RAR archive', 'extract it with `unrar x`'],
+  [String.raw`MSCF\0{4}`, 'a CAB archive', EXTRACT],
+  [String.raw`07070[12][0-9A-Fa-f]{104}[^\0\n]+\0`, 'a cpio archive', EXTRACT],
+  [String.raw`PAR1\x15`, 'a Parquet file', EXPORT],
+  [String.raw`ORC.\0\0`, 'an ORC file', EXPORT],
+  [String.raw`Obj\x01.{1,400}avro\.`, 'an Avro file', EXPORT],
+  [String.raw`ARROW1\0\0`, 'an Arrow file', EXPORT],
+  // Readers decompress one layer of these before they look.
+  [String.raw`\x1f\x8b\x08`, 'compressed with gzip', 'decompress it with `gzip -d`'],
+  [
+    String.raw`\x28\xb5\x2f\xfd|[P-_]\*M\x18`,
+    'compressed with zstd',
+    'decompress it with `zstd -d`',
+  ],
 ];
 
-/** What the file that begins with `head` is instead of a text; null when it may be one. */
-export function notTextOf(head: Uint8Array): NotText | null {
-  const begin = Buffer.from(head).toString('latin1');
-  const [, kind, remedy] = KINDS.find(([magic]) => begin.startsWith(magic)) ?? [];
-  return kind === undefined || remedy === undefined ? null : { kind, remedy };
+const DOCUMENTS: readonly Signature[] = [
+  [String.raw`\xd0\xcf\x11\xe0`, 'an old Excel or Word file', 'save it as CSV or text'],
+  [String.raw`%PDF-\d`, 'a PDF file', 'extract its text'],
+  [String.raw`SQLite format 3\0`, 'an SQLite database', EXPORT],
+  [String.raw`\x7fELF`, 'an executable', 'find the file that contains the data'],
+];
+
+export interface TextCheck {
+  /** what people call the file */
+  readonly source: string;
+  /** the compression that was removed to get the bytes */
+  readonly inside?: string;
+  /** Operators that read raw lines may be meant to get documents, but never archives. */
+  readonly allowsDocuments?: boolean;
+}
+
+/**
+ * Refuses the file that starts with `head`, by the name of its format, unless it may be text.
+ * @throws SOURCE_NOT_TEXT
+ */
+export function refuseNotText(head: Uint8Array, check: TextCheck): void {
+  const { source, inside, allowsDocuments = false } = check;
+  const start = Buffer.from(head.subarray(0, SIGNATURE_BYTES)).toString('latin1');
+  const signatures = allowsDocuments ? ARCHIVES : [...ARCHIVES, ...DOCUMENTS];
+  const found = signatures.find(([pattern]) => new RegExp(`^(?:${pattern})`, 's').test(start));
+  if (found === undefined) return;
+  const [, kind, remedy] = found;
+  throw fault('SOURCE_NOT_TEXT', {
+    source,
+    kind: inside === undefined ? kind : `${kind} (inside ${inside} compression)`,
+    remedy,
+  });
 }

@@ -15,9 +15,13 @@ export type Packing = 'none' | 'gzip' | 'zstd';
 
 /** First bytes that tell an archive from a text. */
 export const MAGIC_BYTES = 4;
+/** The window of `zstd --long=31`; memory is only used as far as a file needs it. */
+const ZSTD_WINDOW_LOG = 31;
 const MAGIC: readonly (readonly [Packing, readonly number[]])[] = [
   ['gzip', [0x1f, 0x8b, 0x08]],
   ['zstd', [0x28, 0xb5, 0x2f, 0xfd]],
+  // A skippable frame may come first, as in the output of pzstd.
+  ...Array.from({ length: 16 }, (_, i) => ['zstd', [0x50 + i, 0x2a, 0x4d, 0x18]] as const),
 ];
 
 /** What the file that begins with `head` is packed with; null while that is too short to tell. */
@@ -94,7 +98,7 @@ export class Unpacker {
 
   #damaged(error: Error): Error {
     const isCut = (error as NodeJS.ErrnoException).code === 'Z_BUF_ERROR';
-    const reason = isCut ? 'it ends in the middle of an archive' : `damaged: ${reasonOf(error)}`;
+    const reason = isCut ? 'the file is truncated' : `the file is corrupt: ${reasonOf(error)}`;
     return fault('SOURCE_DAMAGED', { source: this.#source, reason }, error);
   }
 }
@@ -113,7 +117,12 @@ class Archive {
   #isBusy = false;
 
   constructor(packing: Exclude<Packing, 'none'>, changed: () => void) {
-    this.stream = packing === 'gzip' ? zlib.createGunzip() : zlib.createZstdDecompress();
+    this.stream =
+      packing === 'gzip'
+        ? zlib.createGunzip()
+        : zlib.createZstdDecompress({
+            params: { [zlib.constants.ZSTD_d_windowLogMax]: ZSTD_WINDOW_LOG },
+          });
     this.stream.on('readable', changed);
     this.stream.on('end', () => {
       this.isOver = true;

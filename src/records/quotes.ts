@@ -82,10 +82,12 @@ export function quoteDoubts(
 ): readonly string[] {
   const doubts: string[] = [];
   if (isEscaped(text, delimiter)) {
-    doubts.push('a quote behind a backslash ends its field (a quote inside quotes is "")');
+    doubts.push(
+      'a backslash does not escape a quote here (write "" for a quote inside a quoted field)',
+    );
   }
   if (rows.some(hasBlankAndQuote)) {
-    doubts.push('quotes behind a blank are text, and do not keep a field together');
+    doubts.push('quotes that follow a space are read as ordinary characters');
   }
   return doubts;
 }

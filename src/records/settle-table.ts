@@ -1,17 +1,17 @@
 /** Decides how a table is read, from its beginning and from what the user has said about it. */
 import { fault, truncate } from '../core/index.ts';
 import { type FieldRef, isPipe, type SourceSpec } from '../job/index.ts';
+import { checkQuotes, checkWidth } from './check-table.ts';
 import {
   columnsOf,
   type FoundColumns,
-  hasFigures,
-  isAboveFigures,
+  isAboveNumbers,
   isOtherHeader,
-  repeatedName,
-  withoutHeaders,
+  isSameRow,
 } from './columns.ts';
 import { commaColumns, decimalsOf, type LeftColumn } from './decimals.ts';
 import { delimiterOf } from './delimiter.ts';
+import { dataValueIn, isNumeric } from './header.ts';
 import { LeadingLines } from './leading-lines.ts';
 import { doubledQuotes, escapesIn, quoteDoubts } from './quotes.ts';
 import { isBlankRow, type SampleRow, sampleRows } from './sample-rows.ts';
@@ -47,7 +47,7 @@ const TEXT_TOLD = 40;
  * @param text the beginning of the source, in UTF-8
  * @param isAll whether that is the whole source, and nothing will follow
  * @param stream of the Python file that reads it, if one does
- * @throws SOURCE_COLUMNS_UNKNOWN, SOURCE_HEADERS_DIFFER
+ * @throws SOURCE_COLUMNS_UNKNOWN, SOURCE_HEADERS_DIFFER, SOURCE_QUOTE_OPEN, SOURCE_TOO_MANY_COLUMNS
  */
 export function settleTable(
   source: SourceSpec,
@@ -66,15 +66,17 @@ export function settleTable(
   const rows = sampleRows(sample, delimiter, isAll || !/[\r\n]/.test(sample));
   const columns = columnsFor(source, rows, stream);
   const { names } = columns;
+  checkQuotes(source.file, { text: sample, delimiter, isAll, linesBefore: given }, columns.skip);
+  checkWidth(source.file, names.length);
   const headerRow = columns.hasHeader ? columns.headerRow : names;
   const below = recordsOf(rows, columns.skip);
   const isCertain =
     typeof source.header !== 'string' || (stream !== null && hasNeeded(names, stream));
-  const records = columns.hasHeader ? withoutHeaders(below, headerRow, isCertain) : below;
   const isNamed = columns.hasHeader || typeof source.header === 'object';
   const skipsHeaders =
-    isNamed && names.length > 1 && (isCertain || isAboveFigures(names, ownRecords(names, records)));
-  if (skipsHeaders) refuseOtherOrder(source, names, records);
+    isNamed && names.length > 1 && (isCertain || isAboveNumbers(headerRow, below));
+  const records = skipsHeaders ? below.filter((row) => !isSameRow(row.fields, headerRow)) : below;
+  if (skipsHeaders) refuseOtherOrder(source, headerRow, records);
   const decimals = decimalsFor(source, records, names, delimiter);
   const fields: TableFields = {
     delimiter,
@@ -85,16 +87,47 @@ export function settleTable(
     ...(skipsHeaders && { skipsHeaders }),
     ...(skipsHeaders && headerRow.join('\n') !== names.join('\n') && { headerRow }),
   };
-  if (rows.length === 0) return { fields, found: ['it is empty'] };
-  const doubts =
-    stream === null ? [] : doubtsOf(source, columns, records, { ...stream, delimiter });
-  const quotes = escapes ? ['a quote inside quotes has a backslash'] : [];
-  quotes.push(...quoteDoubts(sample, delimiter, rows));
-  if (records.length < below.length) quotes.push('rows that repeat the header are no records');
-  return {
-    fields,
-    found: [...tell(delimiter, columns, given), ...quotes, ...decimals.found, ...doubts],
-  };
+  if (rows.length === 0) return { fields, found: ['the file is empty'] };
+  const option: Option = stream === null ? jobFileOption : pythonOption;
+  const found = [
+    delimiter[0] === '\t' ? 'tab-separated' : `delimiter '${delimiter[0]}'`,
+    ...aboutHeader(columns, records, { given, isCertain, option }),
+    ...(records.length < below.length ? ['repeated header rows are skipped'] : []),
+    ...(escapes ? ['quotes are escaped with a backslash'] : []),
+    ...quoteDoubts(sample, delimiter, rows),
+    ...decimals.found,
+    ...(stream === null || stream.saysDecimal || source.decimal !== '.'
+      ? []
+      : decimalWarnings(records, names, delimiter)),
+  ];
+  return { fields, found };
+}
+
+/** Spells a setting the way the user would write it. */
+type Option = (header: boolean) => string;
+const jobFileOption: Option = (header) => `\`header: ${header}\``;
+const pythonOption: Option = (header) => `csv(header=${header ? 'True' : 'False'})`;
+
+/** What was decided about the header and, where it was a close call, how to override it. */
+function aboutHeader(
+  { names, titles, skip, hasHeader, headerRow }: FoundColumns,
+  records: readonly SampleRow[],
+  { given, isCertain, option }: { given: number; isCertain: boolean; option: Option },
+): string[] {
+  const columns = `${names.length === 1 ? '1 column' : `${names.length} columns`} (${listed(names)})`;
+  if (!hasHeader) {
+    const why = `: the first row looks like the rows below it (${option(true)} overrides this)`;
+    return [columns, `no header${isCertain ? '' : why}`];
+  }
+  const isSure = isCertain || isAboveNumbers(headerRow, records);
+  const below = records.map(({ fields }) => fields);
+  const value = isSure ? undefined : dataValueIn(headerRow, below);
+  const doubt =
+    value === undefined
+      ? ''
+      : `, although '${truncate(value, TEXT_TOLD)}' could be data (${option(false)} overrides this)`;
+  const title = titles === 0 ? [] : ['the title above it is skipped'];
+  return [columns, `header in line ${given + skip}${doubt}`, ...title];
 }
 
 /** Whether quotes inside quotes have a backslash in front; undefined where none has. */
@@ -121,7 +154,7 @@ export function columnsFor(
 ): FoundColumns {
   if (header === 'auto' && stream !== null) {
     const named = columnsOf(rows, true, skip === 'auto');
-    return hasNeeded(named.names, stream) ? named : columnsOf(rows, 'texts', skip === 'auto');
+    return hasNeeded(named.names, stream) ? named : columnsOf(rows, 'auto', skip === 'auto');
   }
   if (typeof header !== 'object') return columnsOf(rows, header, skip === 'auto');
   const { skip: lead } = columnsOf(rows, false, false);
@@ -138,13 +171,8 @@ export function columnsFor(
 
 /** Whether these are names for certain, because the Python file uses them; a number can also be a place. */
 function hasNeeded(names: readonly string[], { columns }: Pick<StreamTable, 'columns'>): boolean {
-  const isWord = columns.length > 0 && !hasFigures({ fields: columns });
+  const isWord = columns.length > 0 && !columns.some(isNumeric);
   return isWord && columns.every((column) => names.includes(column));
-}
-
-/** Without headers of other tables that were put behind this one. */
-function ownRecords(names: readonly string[], records: readonly SampleRow[]): readonly SampleRow[] {
-  return records.filter((row) => !isOtherHeader(row, names));
 }
 
 /** Behind a header with the same names in another order each value would be in a wrong column. */
@@ -161,36 +189,22 @@ function refuseOtherOrder(
   throw fault('SOURCE_HEADERS_DIFFER', { source: isPipe(file) ? 'stdin' : file, line });
 }
 
-/** What a Python file may read in another way than it is meant. */
-function doubtsOf(
-  { header, decimal }: SourceSpec,
-  { names, hasHeader }: FoundColumns,
+/** Columns that a Python function would misread with `float()`. */
+function decimalWarnings(
   records: readonly SampleRow[],
-  stream: StreamTable & { readonly delimiter: string },
+  names: readonly string[],
+  delimiter: string,
 ): string[] {
-  const doubts: string[] = [];
-  const isGuess = header === 'auto' && hasHeader && !hasNeeded(names, stream);
-  const again = isGuess ? repeatedName(names, records) : null;
-  if (again !== null) {
-    doubts.push(
-      `that line looks like a record, because '${again}' stands again below; if it is one, name the columns with csv(header=[...])`,
-    );
-  }
-  if (decimal !== '.' || stream.saysDecimal) return doubts;
-  const { sure, open } = decimalsOf(records, names.length, stream.delimiter);
-  if (sure.length > 0) {
-    doubts.push(
-      `decimal comma in ${namesAt(sure, names)}, kept as text (csv(decimal=',') reads it)`,
-    );
-  }
-  if (open.length > 0) {
-    doubts.push(openDecimals(open, names, "csv(decimal=',') or csv(decimal='.')"));
-  }
-  return doubts;
+  const { sure, open } = decimalsOf(records, names.length, delimiter);
+  const commas = `possible decimal commas in ${namesAt(sure, names)} are not converted (csv(decimal=',') converts them)`;
+  return [
+    ...(sure.length > 0 ? [commas] : []),
+    ...(open.length > 0 ? [openDecimals(open, names, "csv(decimal=',') or csv(decimal='.')")] : []),
+  ];
 }
 
 function openDecimals(open: readonly number[], names: readonly string[], remedy: string): string {
-  return `the numbers of ${namesAt(open, names)} stay as they are, because they can be thousands or decimals (${remedy} says which)`;
+  return `numbers in ${namesAt(open, names)} are not converted, because their separator could mark thousands or decimals (set ${remedy})`;
 }
 
 /** What is no number with a decimal comma, in columns of such numbers. */
@@ -198,8 +212,8 @@ function leftAsWritten(left: readonly LeftColumn[], names: readonly string[]): s
   return left.slice(0, NAMES_TOLD).map(({ column, text, isWhole }) => {
     const shown = `'${text.slice(0, TEXT_TOLD)}'`;
     return isWhole
-      ? `the numbers of ${names[column]} stay as they are, because of ${shown}`
-      : `${shown} in ${names[column]} is no such number and stays as it is`;
+      ? `numbers in ${names[column]} are not converted, because ${shown} does not use a decimal comma`
+      : `${shown} in ${names[column]} is not a plain number and is not converted`;
   });
 }
 
@@ -248,16 +262,7 @@ function unknownColumns(columns: readonly FieldRef[], names: readonly string[]):
     typeof column === 'number' ? column >= names.length : !names.includes(column),
   );
   if (unknown.length === 0) return [];
-  return [`\`decimal\` names ${listed(unknown.map(String))}, which is no column of it`];
-}
-
-function tell(delimiter: string, columns: FoundColumns, given: number): string[] {
-  const { names, titles, skip, hasHeader } = columns;
-  const shown = delimiter[0] === '\t' ? 'tabs' : `'${delimiter[0]}'`;
-  const what = names.length === 1 ? 'one column' : `${names.length} columns`;
-  const from = hasHeader ? `named in line ${given + skip}` : 'without names in the file';
-  const above = titles === 0 ? [] : ['what is above them is left out'];
-  return [`${shown} between fields`, `${what} ${from} (${listed(names)})`, ...above];
+  return [`\`decimal\` names ${listed(unknown.map(String))}, but the file has no such column`];
 }
 
 function listed(names: readonly string[]): string {

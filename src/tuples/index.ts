@@ -47,7 +47,7 @@ export {
   slotOf,
   slotOfHash,
 } from './slots.ts';
-export { endOfRow, OPEN_QUOTE, withDoubledQuotes } from './table-row.ts';
+export { endOfRow, isRunaway, OPEN_QUOTE, RUNAWAY_QUOTE, withDoubledQuotes } from './table-row.ts';
 export { decodeTextBlock, encodeTextBlock, TEXT_TUPLES, TextBlock } from './text-block.ts';
 export type { TextForm } from './text-form.ts';
 export {

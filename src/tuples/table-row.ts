@@ -8,6 +8,8 @@ const BACKSLASH = 92;
 
 /** Instead of an offset: the row has a quote that is not closed. */
 export const OPEN_QUOTE = -1;
+/** Instead of an offset: an unclosed quote runs into a quoted field of a later row. */
+export const RUNAWAY_QUOTE = -2;
 
 /**
  * The offset of the line break that ends the row at `from`, or the length of `bytes` when it has none.
@@ -20,8 +22,10 @@ export function endOfRow(bytes: Buffer, from: number, delimiter: string): number
   for (let at = from; at < bytes.length; at++) {
     while (isSpaced && bytes[at] === BLANK) at += 1;
     if (bytes[at] === QUOTE) {
-      at = behindQuotes(bytes, at + 1);
+      const start = at + 1;
+      at = behindQuotes(bytes, start);
       if (at === OPEN_QUOTE) return OPEN_QUOTE;
+      if (isRunaway(bytes, start, at - 1, separator)) return RUNAWAY_QUOTE;
     }
     while (at < bytes.length && bytes[at] !== separator) {
       if (bytes[at] === LF || bytes[at] === CR) return at;
@@ -29,6 +33,20 @@ export function endOfRow(bytes: Buffer, from: number, delimiter: string): number
     }
   }
   return bytes.length;
+}
+
+/**
+ * Whether the quote at `close` opens a field of a later row, rather than closing the field whose text
+ * begins at `start`: that text has a line break, and the quote starts a field and has text after it.
+ */
+export function isRunaway(bytes: Buffer, start: number, close: number, separator: number): boolean {
+  const isBoundary = (byte: number): boolean => byte === separator || byte === LF || byte === CR;
+  const next = close + 1 < bytes.length ? bytes[close + 1] : LF;
+  if (isBoundary(next) || next === BLANK) return false;
+  let before = close - 1;
+  while (bytes[before] === BLANK && separator !== BLANK) before -= 1;
+  const text = bytes.subarray(start, close);
+  return isBoundary(bytes[before]) && (text.includes(LF) || text.includes(CR));
 }
 
 /** Behind the quote that closes the field whose text begins at `from`; a doubled one closes nothing. */

@@ -180,7 +180,7 @@ test('a further file whose encoding only the user can know is refused by its nam
   const source = await (await accept(fs, 'format: csv'))();
   await t.throwsAsync(valuesOf(source), {
     code: 'SOURCE_ENCODING_UNKNOWN',
-    message: /in\/2 .*name its encoding/,
+    message: /cannot detect the encoding of .*in\/2: /,
   });
   await source.close();
   await fs.close();

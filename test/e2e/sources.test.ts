@@ -162,7 +162,7 @@ test.serial(
     });
     const failed = await place.run(words);
     t.is(failed.code, 1);
-    t.regex(failed.stderr, /opening quote without a closing one; correct the file/);
+    t.regex(failed.stderr, /a quote in record .* is never closed; close or remove it/);
     t.is((await place.run(words)).code, 1, 'the same file fails again');
     place.write('in.csv', 'n,text\n1,closed\n2,b\n');
     await place.done(t, words);

@@ -97,7 +97,7 @@ rows.run()
   );
   const { stdout, stderr } = await place.run(['run', 'val.py', '1.csv', '2.csv']);
   t.is(stdout, '{"total": 12.0}\n', stderr);
-  t.regex(stderr, /2\.csv is read as csv: .*; they are called as in 1\.csv/);
+  t.regex(stderr, /2\.csv is read as csv: .*; column names are taken from 1\.csv/);
 });
 
 test.serial(

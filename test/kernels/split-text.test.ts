@@ -12,10 +12,11 @@ const anyText = (characters: string): fc.Arbitrary<string> =>
 const rows: Split = (args) => splitRecords({ ...args, format: { kind: 'text', delimiter: ',' } });
 const lines: Split = (args) => splitRecords({ ...args, format: { kind: 'text', delimiter: null } });
 
-/** The rows of a table, character by character; null when a quote stays open. */
+/** The rows of a table, character by character; null when a quote stays open or runs into a later row. */
 function rowsOf(text: string): string[] | null {
   const found: string[] = [];
   let row = '';
+  let field = '';
   let state: 'begin' | 'plain' | 'quoted' = 'begin';
   for (let i = 0; i < text.length; i++) {
     const one = text[i];
@@ -23,6 +24,9 @@ function rowsOf(text: string): string[] | null {
       row += one;
       if (one === '"' && text[i + 1] === '"') row += text[++i];
       else if (one === '"') state = 'plain';
+      const opensField = state === 'plain' && text[i + 1] === 'a' && /[,\r\n]$/.test(field);
+      if (opensField && /[\r\n]/.test(field)) return null;
+      field = state === 'plain' ? '' : field + one;
     } else if (one === '\n' || one === '\r') {
       found.push(row);
       [row, state] = ['', 'begin'];

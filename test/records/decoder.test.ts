@@ -114,7 +114,7 @@ test('an archive that was cut or damaged is an error that says so', async (t) =>
   for (const packed of [zlib.gzipSync(text), zlib.zstdCompressSync(text)]) {
     const cut = packed.subarray(0, packed.length - 5);
     const error = await t.throwsAsync(decode(cut), { code: 'SOURCE_DAMAGED' });
-    t.regex(error.message, /ends in the middle/);
+    t.regex(error.message, /is truncated/);
     const longer = Buffer.concat([packed, Buffer.from('and more')]);
     await t.throwsAsync(decode(longer), { code: 'SOURCE_DAMAGED' });
     await t.throwsAsync(decode(longer, {}, [1]), { code: 'SOURCE_DAMAGED' });
@@ -123,7 +123,7 @@ test('an archive that was cut or damaged is an error that says so', async (t) =>
   for (const size of [1, filled.length]) t.deepEqual(await decode(filled, {}, [size]), text);
   const damaged = zlib.gzipSync(text);
   damaged[damaged.length - 8] ^= 1;
-  await t.throwsAsync(decode(damaged), { code: 'SOURCE_DAMAGED', message: /damaged/ });
+  await t.throwsAsync(decode(damaged), { code: 'SOURCE_DAMAGED', message: /is corrupt/ });
 });
 
 test('a byte that an encoding does not have is an error that names it', async (t) => {

@@ -86,6 +86,10 @@ test('another file of a folder that lacks what a Python file needs is refused', 
     message: /field 'k', but the columns of in are A, K, V;/,
   };
   t.throws(() => read('A,K,V\nM,S,10\n', ['k']), unknown);
-  const unclear = { code: 'SOURCE_HEADER_UNCLEAR', message: /of in \(M, S, b\) can be a record/ };
-  t.throws(() => read('M,S,b\nM,T,c\n', []), unclear);
+  t.like(read('M,S,b\nM,T,c\n', []), { skip: 0, header: known }, 'it looks like the row below');
+  const unclear = {
+    code: 'SOURCE_HEADER_UNCLEAR',
+    message: /of in \(M, S, b\) is a record or a header/,
+  };
+  t.throws(() => read('M,S,b\nN,T,c\n', []), unclear);
 });

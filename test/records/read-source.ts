@@ -3,12 +3,13 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
 import { openInput, SourceText } from '../../src/connectors/index.ts';
+import { fault } from '../../src/core/index.ts';
 import type { FileSystem } from '../../src/hydfs/index.ts';
 import { parseJobFile, type SourceSpec } from '../../src/job/index.ts';
 import { recordFormatOf, splitRecords } from '../../src/kernels/index.ts';
 import { settleSource } from '../../src/node/jobs/settle-source.ts';
 import { tmpDir } from '../helpers/tmp-dir.ts';
-import { valuesOf } from '../kernels/chunks.ts';
+import { type Split, valuesOf } from '../kernels/chunks.ts';
 
 /** No source of these tests is in HyDFS. */
 const noFiles = {} as FileSystem;
@@ -53,7 +54,12 @@ export async function readSource(
   const { path, source, note } = await settle(t, ...about);
   const text = await textOf(path, source);
   const format = recordFormatOf(source);
-  return { values: valuesOf((args) => splitRecords({ ...args, format }), text), note };
+  const split: Split = (args) => {
+    const result = splitRecords({ ...args, format });
+    if (result.unclosed === true) throw fault('SOURCE_QUOTE_OPEN', { place: source.file });
+    return result;
+  };
+  return { values: valuesOf(split, text), note };
 }
 
 async function textOf(path: string, source: SourceSpec): Promise<Buffer> {

@@ -29,19 +29,24 @@ for (const [table, names, what] of headers) {
 
 /** Tables that a Python file reads: names, lines in front of the records, and what is pointed out. */
 const streams: readonly (readonly [string, readonly string[], number, RegExp])[] = [
-  ['1,Berlin,1.50\n2,Ulm,2.50\n', ['0', '1', '2'], 0, /without names in the file/],
-  ['Ulm,paid\nBonn,open\nUlm,open\n', ['Ulm', 'paid'], 1, /'Ulm' stands again below/],
-  ['a,b\n1,2,3\n4,5,6\n', ['a', 'b'], 1, /named in line 1 \(a, b\)$/],
-  ['land,2024\nDE,7\n', ['land', '2024'], 1, /named in line 1 \(land, 2024\)$/],
+  [
+    '1,Berlin,1.50\n2,Ulm,2.50\n',
+    ['0', '1', '2'],
+    0,
+    /no header: the first row looks like the rows below it/,
+  ],
+  ['Ulm,paid\nBonn,open\nUlm,open\n', ['Ulm', 'paid'], 1, /although 'Ulm' could be data/],
+  ['a,b\n1,2,3\n4,5,6\n', ['a', 'b'], 1, /\(a, b\); header in line 1$/],
+  ['land,2024\nDE,7\n', ['land', '2024'], 1, /\(land, 2024\); header in line 1$/],
   [
     'a;n;price\nA;1.234;1,50\nB;12.000;2,75\n',
     ['a', 'n', 'price'],
     1,
-    /decimal comma in price, kept as text .*; the numbers of n stay as they are/,
+    /decimal commas in price are not converted .*; numbers in n are not converted/,
   ],
-  ['k;v\nDE;1.000\nDE;2.500,50\n', ['k', 'v'], 1, /decimal comma in v, kept as text/],
-  ['k;v\nDE;1.234\nDE;2.500\n', ['k', 'v'], 1, /numbers of v stay as they are/],
-  ['k;v;w\nDE;1.234;2.5\n', ['k', 'v', 'w'], 1, /\(k, v, w\)$/],
+  ['k;v\nDE;1.000\nDE;2.500,50\n', ['k', 'v'], 1, /decimal commas in v are not converted/],
+  ['k;v\nDE;1.234\nDE;2.500\n', ['k', 'v'], 1, /numbers in v are not converted/],
+  ['k;v;w\nDE;1.234;2.5\n', ['k', 'v', 'w'], 1, /\(k, v, w\); header in line 1$/],
 ];
 
 for (const [table, header, skip, told] of streams) {
@@ -80,9 +85,9 @@ test('tables that were put together are one, and their headers no records', asyn
   const two = 'city;people\nBonn;1,5\ncity;people\nUlm;2\n';
   const { values, note } = await readSource(t, two);
   t.deepEqual(values, ['{"city":"Bonn","people":"1.5"}', '{"city":"Ulm","people":"2"}']);
-  t.regex(note ?? '', /rows that repeat the header are no records/);
+  t.regex(note ?? '', /repeated header rows are skipped/);
   const texts = 'a,b\nx,y\na,b\n';
-  t.is((await readSource(t, texts)).values.length, 3, 'all of them can be records');
+  t.is((await readSource(t, texts)).values.length, 2, 'the last row may be a record');
   t.deepEqual((await readSource(t, texts, 'format: csv, header: true')).values, [
     '{"a":"x","b":"y"}',
   ]);
@@ -123,7 +128,7 @@ test('rows that are longer than the header do not make it a title', async (t) =>
 test('a number that could be a thousand stays as it is, and is pointed out', async (t) => {
   const table = 'city;people\nBonn;1,234\nKöln;5,678\n';
   const open = await readSource(t, table);
-  t.regex(open.note ?? '', /numbers of people .*`decimal: ','`/);
+  t.regex(open.note ?? '', /numbers in people .*`decimal: ','`/);
   t.is(open.values[0], '{"city":"Bonn","people":"1,234"}');
   const told = await readSource(t, table, 'format: csv, decimal: ","');
   t.is(told.values[0], '{"city":"Bonn","people":"1.234"}');
@@ -142,10 +147,10 @@ test('a column whose decimals begin far down has them where the job file says so
 const commas: readonly (readonly [string, readonly string[], readonly string[], RegExp])[] = [
   ['thousands', ['1.234', '2.500'], ['1234', '2500'], /decimal comma in v$/],
   ['millions', ['1.552.704', '7'], ['1552704', '7'], /decimal comma in v$/],
-  ['a currency', ['1,5 €', '1.234'], ['1,5 €', '1234'], /'1,5 €' in v is no such number/],
+  ['a currency', ['1,5 €', '1.234'], ['1,5 €', '1234'], /'1,5 €' in v is not a plain number/],
   ['words', ['n/a', 'n/a', '1.234'], ['n/a', 'n/a', '1234'], /decimal comma in v$/],
-  ['points', ['52.5', '1.234'], ['52.5', '1.234'], /numbers of v stay as they are, .*'52\.5'/],
-  ['a zero in front', ['0.125', '1.234'], ['0.125', '1.234'], /stay as they are, .*'0\.125'/],
+  ['points', ['52.5', '1.234'], ['52.5', '1.234'], /numbers in v are not converted, .*'52\.5'/],
+  ['a zero in front', ['0.125', '1.234'], ['0.125', '1.234'], /are not converted, .*'0\.125'/],
   ['addresses', ['192.168.100.200', '10.0.0.1'], ['192.168.100.200', '10.0.0.1'], /'10\.0\.0\.1'/],
 ];
 
@@ -165,7 +170,7 @@ test('thousands of a table with decimal points stay, whatever is said of the tab
   const both = 'units,price\n"1,200",3.50\n40,"1,000.50"\n';
   const { values, note } = await readSource(t, both, 'format: csv, decimal: ","');
   t.deepEqual(values, ['{"units":"1,200","price":"3.50"}', '{"units":"40","price":"1,000.50"}']);
-  t.regex(note ?? '', /the numbers of units stay as they are, because of '3\.50'/);
+  t.regex(note ?? '', /numbers in units are not converted, because '3\.50'/);
   const fuel = 'litre;lat\n1,759;52.51\n';
   t.deepEqual((await readSource(t, fuel, 'format: csv, decimal: ","')).values, [
     '{"litre":"1.759","lat":"52.51"}',
@@ -211,13 +216,17 @@ test('plain lines keep their bytes, as in jobs of format 1', async (t) => {
 test('a table that is read by lines and not as it was meant is pointed out', async (t) => {
   const rows = 'id,note\n1,ok\n'.repeat(50_000);
   const cases: readonly (readonly [string | Buffer, string, RegExp | null])[] = [
-    [`${rows}2,"two\nlines"\n${rows}`, 'in.csv', /line break inside quotes; `format: csv`/],
+    [`${rows}2,"two\nlines"\n${rows}`, 'in.csv', /line break inside quotes; set `format: csv`/],
     [zlib.gzipSync(`${rows}2,"two\nlines"\n`), 'in.csv.gz', /line break inside quotes/],
-    ['a;b\n1;2\n', 'in.txt', /separated by ';', not by commas; `format: csv`/],
+    ['a;b\n1;2\n', 'in.txt', /separated by ';', not by commas; set `format: csv`/],
     [Buffer.from('stadt\nK\xf6ln\n', 'latin1'), 'in.txt', /windows-1252.*`encoding: windows-1252`/],
     [`${rows}2,"quoted, ""well""",5" pipe\n`, 'in.csv', null],
     ['it,said: "a\nb"\n', 'in.txt', null],
-    ['host1 GET /\nhost2 GET /\n', 'in.txt', /no commas, so column 0 is all of "host1 GET \/"/],
+    [
+      'host1 GET /\nhost2 GET /\n',
+      'in.txt',
+      /no commas, so column 0 is the whole line, such as "host1 GET \/"/,
+    ],
     ['host1\nhost2\n', 'in.txt', null],
   ];
   for (const [content, name, says] of cases) {
@@ -234,9 +243,9 @@ test('json is read in UTF-16 as well', async (t) => {
 
 test('a code page is told with a word to judge it by, and foreign letters are not guessed', async (t) => {
   const german = await settle(t, Buffer.from('stadt;x\nK\xf6ln;1\n', 'latin1'));
-  t.regex(german.note ?? '', /windows-1252, as in 'Köln'/);
+  t.regex(german.note ?? '', /windows-1252 \(guessed; check that 'Köln'/);
   const json = await settle(t, Buffer.from('{"a":"K\xf6ln"}\n', 'latin1'), 'format: json');
-  t.regex(json.note ?? '', /windows-1252, as in 'Köln'/);
+  t.regex(json.note ?? '', /windows-1252 \(guessed; check that 'Köln'/);
   const russian = Buffer.from('\xcc\xee\xf1\xea\xe2\xe0;1\n', 'latin1');
   for (const format of ['csv', 'json']) {
     await t.throwsAsync(settle(t, russian, `format: ${format}`), {
@@ -258,5 +267,5 @@ test('a few stray bytes do not make another encoding of UTF-8', async (t) => {
   ]);
   const { values, note } = await readSource(t, mixed);
   t.deepEqual(values, ['{"id":"1","city":"Köln"}', '{"id":"2","city":"K\\udcf6ln"}']);
-  t.regex(note ?? '', /not UTF-8 are kept/);
+  t.regex(note ?? '', /invalid UTF-8 bytes are passed through/);
 });

@@ -81,6 +81,15 @@ class DecimalCheck(unittest.TestCase):
             run(lambda row: float(row.price) * float(row.units), ['units;price', '1.200;3,50', '1,5;2'],
                 decimal=['price'])
 
+    def test_thousands_that_begin_far_down_get_a_warning(self):
+        towns = [f'{100 + i // 4}' for i in range(3000)]
+        for last, expected in ((['1.234', '9.100'], 1), (['1.234', '9.5'], 0), (['7'], 0)):
+            with self.subTest(last), mock.patch('rainstorm._late_thousands.warn') as warn:
+                run(CONVERSIONS['float'], prices(*towns, *last))
+                self.assertEqual(warn.call_count, expected)
+                for call in warn.call_args_list:
+                    self.assertRegex(call.args[1], r"numbers in price .*csv\(decimal=','\)")
+
 
 if __name__ == '__main__':
     unittest.main()

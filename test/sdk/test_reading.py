@@ -70,16 +70,16 @@ class Encodings(unittest.TestCase):
 
     def test_other_letters_need_a_name(self):
         data = 'имя\nПривет\n'.encode('cp1251')
-        with self.assertRaisesRegex(Unreadable, 'name its encoding'):
+        with self.assertRaisesRegex(Unreadable, 'cannot detect the encoding'):
             read(rainstorm.lines(), data)
         self.assertEqual(read(rainstorm.lines(encoding='cp1251'), data), [(1, 'имя'), (2, 'Привет')])
-        with self.assertRaisesRegex(Unreadable, "no encoding 'utf-9'"):
+        with self.assertRaisesRegex(Unreadable, "unknown encoding 'utf-9'"):
             read(rainstorm.lines(encoding='utf-9'), data)
 
     def test_gzip_is_unpacked_and_damage_is_told(self):
         packed = gzip.compress(TABLE.encode())
         self.assertEqual(rows(rainstorm.csv(), packed), RECORDS)
-        with self.assertRaisesRegex(Unreadable, 'test.csv is packed and damaged'):
+        with self.assertRaisesRegex(Unreadable, 'cannot decompress test.csv: the file is corrupt or truncated'):
             read(rainstorm.csv(), packed[:-9])
 
 
@@ -103,8 +103,8 @@ class Tables(unittest.TestCase):
                 (r'"say \"hi, there\" x",1', r'say "hi, there" x', ''), (r'"pipe 5\"",7', 'pipe 5"', ''),
                 (r'"C:\dir\",7', 'C:\\dir\\', ''), (r'"{""a"":""x\"", y""}",7', r'{"a":"x\", y"}', ''),
                 (r'5\" pipe,7', r'5\" pipe', ''), (' "c, ""d""",3', 'c, "d"', ''),
-                (' "c" d,3', ' "c" d', 'quotes behind a blank are text'),
-                ('"C:\\" x,1\n"D:\\",7', 'C:\\ x', 'a quote behind a backslash ends its field')):
+                (' "c" d,3', ' "c" d', 'quotes that follow a space'),
+                ('"C:\\" x,1\n"D:\\",7', 'C:\\ x', 'a backslash does not escape a quote here')):
             with self.subTest(data=data), mock.patch('sys.stderr', io.StringIO()) as said:
                 found = rows(rainstorm.csv(), f'k,v\n{data}\n"b",8\n"c",9\n'.encode())
                 self.assertEqual([found[0]['k'], *(row['k'] for row in found[-2:])], [expected, 'b', 'c'])
@@ -141,11 +141,11 @@ class Tables(unittest.TestCase):
     def test_who_says_that_decimals_have_a_comma_has_said_what_thousands_are(self):
         for texts, expected, told in (
                 (['1.234', '2.500'], ['1234', '2500'], ''), (['1.552.704', '7'], ['1552704', '7'], ''),
-                (['1,5 €', '1.234'], ['1,5 €', '1234'], "'1,5 €' in v is no such number"),
+                (['1,5 €', '1.234'], ['1,5 €', '1234'], "'1,5 €' in v is not a plain number"),
                 (['n/a', 'n/a', '1.234'], ['n/a', 'n/a', '1234'], ''),
-                (['52.5', '1.234'], ['52.5', '1.234'], "numbers of v stay as they are, because of '52.5'"),
-                (['0.125', '1.234'], ['0.125', '1.234'], "because of '0.125'"),
-                (['192.168.100.200', '10.0.0.1'], ['192.168.100.200', '10.0.0.1'], "because of '10.0.0.1'")):
+                (['52.5', '1.234'], ['52.5', '1.234'], "numbers in v are not converted, because '52.5'"),
+                (['0.125', '1.234'], ['0.125', '1.234'], "because '0.125'"),
+                (['192.168.100.200', '10.0.0.1'], ['192.168.100.200', '10.0.0.1'], "because '10.0.0.1'")):
             with self.subTest(texts=texts), mock.patch('sys.stderr', io.StringIO()) as said:
                 data = ''.join(['k;v\n', *(f'DE;{text}\n' for text in texts)]).encode()
                 self.assertEqual([row['v'] for row in rows(rainstorm.csv(decimal=','), data)], expected)
@@ -156,7 +156,7 @@ class Tables(unittest.TestCase):
         with mock.patch('sys.stderr', io.StringIO()) as said:
             found = rows(rainstorm.csv(decimal=','), b'units,price\n"1,200",3.50\n40,"1,000.50"\n')
         self.assertEqual(found, [{'units': '1,200', 'price': '3.50'}, {'units': '40', 'price': '1,000.50'}])
-        self.assertIn("the numbers of units stay as they are, because of '3.50'", said.getvalue())
+        self.assertIn("numbers in units are not converted, because '3.50'", said.getvalue())
         self.assertEqual(rows(rainstorm.csv(decimal=','), b'litre;lat\n1,759;52.51\n'), [{'litre': '1.759', 'lat': '52.51'}])
 
     def test_decimals_may_begin_further_down_than_anybody_looks(self):
@@ -185,8 +185,8 @@ class Tables(unittest.TestCase):
             keyed = rainstorm.csv()
             keyed.aggregate(key='land')(lambda row, state=0: state + 1)
             self.assertEqual(rows(keyed, b'land,2024\nDE,7\n'), [{'land': 'DE', '2024': '7'}])
-        self.assertEqual(told.getvalue().count('is a record, not a header'), 2)
-        self.assertIn('test.csv: the first line (1, Berlin, 1.50) is a record', told.getvalue())
+        self.assertEqual(told.getvalue().count('looks like the rows below it'), 2)
+        self.assertIn('test.csv: no header: the first row (1, Berlin, 1.50)', told.getvalue())
 
     def test_a_later_file_without_header_has_the_names_of_the_first(self):
         stream = rainstorm.csv()
@@ -201,15 +201,15 @@ class Tables(unittest.TestCase):
             self.assertEqual(rows(stream, b'Status,code\nopen,x\n'), [{'Status': 'open', 'code': 'x'}])
             self.assertEqual(told.getvalue(), '')
             self.assertEqual(rows(stream, b'Bonn,open\nKiel,late\n'), [{'Bonn': 'Kiel', 'open': 'late'}])
-        self.assertIn('the header (Bonn, open) has other names than the first file (city, status)', told.getvalue())
+        self.assertIn('(Bonn, open) is read as the header, although the first file has other column names (city, status)', told.getvalue())
 
     def test_doubts_are_told(self):
         thousands = b'item;number;price\nA;1.234;1,50\nB;12.000;2,75\n'
         for data, options, expected in (
-                (thousands, {}, 'the numbers of number stay as they are'), (thousands, {'decimal': ['Price']}, 'names Price'),
-                (b'k;v\nDE;1.000\nDE;2.500,50\n', {}, 'decimal comma in v, kept as text'),
-                (b'k;v\nDE;1.234\nDE;2.500\n', {}, 'the numbers of v stay as they are'), (thousands, {'decimal': '.'}, ''),
-                (b'item,weight\nA,1.234\nB,1.5\n', {}, ''), (b'Ulm,paid\nBonn,open\nUlm,open\n', {}, "'Ulm' stands again below"),
+                (thousands, {}, 'numbers in number are not converted'), (thousands, {'decimal': ['Price']}, 'names Price'),
+                (b'k;v\nDE;1.000\nDE;2.500,50\n', {}, 'decimal commas in v are not converted'),
+                (b'k;v\nDE;1.234\nDE;2.500\n', {}, 'numbers in v are not converted'), (thousands, {'decimal': '.'}, ''),
+                (b'item,weight\nA,1.234\nB,1.5\n', {}, ''), (b'Ulm,paid\nBonn,open\nUlm,open\n', {}, "although 'Ulm' could be data"),
                 (b'Ulm,paid\nUlm,open\n', {'header': ['city', 'status']}, '')):
             with self.subTest(data=data, options=options), mock.patch('sys.stderr', io.StringIO()) as told:
                 read(rainstorm.csv(**options), data)
@@ -222,7 +222,8 @@ class Tables(unittest.TestCase):
     def test_rows_of_other_widths_lose_nothing_and_empty_ones_are_none(self):
         data = b'a,b\n1\n1,2,3\n1,2,\n\n,\n""\n4,5\n'
         self.assertEqual(rows(rainstorm.csv(), data),
-                         [{'a': '1', 'b': None}, {'a': '1', 'b': '2', '2': '3'}, {'a': '1', 'b': '2'}, {'a': '4', 'b': '5'}])
+                         [{'a': '1', 'b': None}, {'a': '1', 'b': '2', '2': '3'}, {'a': '1', 'b': '2'},
+                          {'a': '', 'b': None}, {'a': '4', 'b': '5'}])
 
     def test_rows_that_repeat_the_header_are_none(self):
         tables = [(b'a,b\n1,x\na,b\n2,"y"\n"a",b\n', [{'a': '1', 'b': 'x'}, {'a': '2', 'b': 'y'}]),
@@ -264,7 +265,7 @@ class Tables(unittest.TestCase):
             self.assertEqual(rows(rainstorm.csv(), b'a,b\r1,2\r3,4\r', size), [{'a': '1', 'b': '2'}, {'a': '3', 'b': '4'}])
 
     def test_a_quote_that_is_never_closed_is_told_with_its_line(self):
-        with self.assertRaisesRegex(Unreadable, 'never closed in the record at line 3 of test.csv'):
+        with self.assertRaisesRegex(Unreadable, 'test.csv: a quote in the record at line 3 is never closed'):
             read(rainstorm.csv(), b'a,b\n1,2\n3,"x\n4,5\n')
 
     def test_records_and_their_lines_do_not_depend_on_how_a_file_is_cut(self):
@@ -293,7 +294,7 @@ class Lines(unittest.TestCase):
     def test_json_lines(self):
         clicks = rainstorm.jsonl()
         self.assertEqual(clicks.test('{"a": [1, 2.5]}', '', ' "x" ', '7'), [{'a': [1, 2.5]}, 'x', 7])
-        with self.assertRaisesRegex(ValueError, 'no JSON from character 7 on'):
+        with self.assertRaisesRegex(ValueError, 'invalid JSON at character 7'):
             clicks.test('{"a": }')
 
 
@@ -337,7 +338,7 @@ class Json(unittest.TestCase):
         for size in (1, 65536):
             self.assertEqual(self.values(' [ \n]\n', size), ([], []))
             for text in (b'[{"a": 1}, {"a": 2},\n', b'[\n{"a": 1},\n{"a": '):
-                with self.assertRaisesRegex(Unreadable, 'the array around its records has no end'):
+                with self.assertRaisesRegex(Unreadable, 'its JSON array is never closed'):
                     read(rainstorm.jsonl(), text, size)
 
     def test_what_is_cut_off_costs_its_line_only(self):

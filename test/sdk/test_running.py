@@ -140,7 +140,7 @@ class Running(unittest.TestCase):
         said = self.run_file('keys.py', given='{"at": 1}\n{"user": "a", "at": "soon"}\n{oops\n', code=1).stderr
         self.assertIn("stdin, line 1: KeyError: 'user' (the key of seen)", said)
         self.assertIn("stdin, line 2: ValueError: cannot parse the time 'soon'", said)
-        self.assertIn('stdin, line 3: ValueError: no JSON from character 2 on', said)
+        self.assertIn('stdin, line 3: ValueError: invalid JSON at character 2', said)
 
     def test_counters_the_log_and_late_records_are_told(self):
         self.write('tell.py', 'import rainstorm\nlines = rainstorm.lines()\n@lines.transform\ndef number(line):\n'

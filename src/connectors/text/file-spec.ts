@@ -1,18 +1,19 @@
-import { fault, unsetBytes } from '../../core/index.ts';
+import { fault } from '../../core/index.ts';
 import type { SourceSpec } from '../../job/index.ts';
 import {
   encodingOf,
   fieldsOfFurtherFile,
   hasNamedColumns,
   isPlainAscii,
-  KIND_BYTES,
   MAGIC_BYTES,
-  notTextOf,
   packingOf,
+  refuseNotText,
+  SIGNATURE_BYTES,
+  type TextCheck,
 } from '../../records/index.ts';
 import type { SourceInput } from '../source-input.ts';
 import { SourceText, type TextExtent } from './source-text.ts';
-import { fillFrom, tellingPiece } from './telling-text.ts';
+import { firstLines, tellingPiece } from './telling-text.ts';
 
 /** Beginning of a file that tells how its records are written. */
 export const SAMPLE_BYTES = 64 * 1024;
@@ -49,16 +50,17 @@ export async function specOfFurtherFile(
   source: SourceSpec,
   file: FurtherFile,
 ): Promise<SourceSpec | null> {
+  const { found = [], pattern } = source;
+  const wantsBytes = pattern === true && source.encoding === 'bytes' && !found.includes('utf-16');
+  const allowsDocuments = source.format === 'lines' && !found.includes('encoding');
+  if (!wantsBytes) await checkText(file.input, { source: file.input.name, allowsDocuments });
   const encoding = await encodingOfFurtherFile(source, file);
   if (encoding === null) return null;
   const decoded = { ...source, encoding };
   if (!hasNamedColumns(source)) return decoded;
   const fields = await withText(decoded, file, async (text) => {
-    const sample = unsetBytes(sizeFor(file, SAMPLE_BYTES));
-    const length = await fillFrom(text, sample, 0);
-    const isAll = length < sample.length && text.end !== null;
-    const named = { ...decoded, file: file.input.name };
-    return fieldsOfFurtherFile(named, sample.subarray(0, length), isAll);
+    const { sample, isAll } = await firstLines(text, sizeFor(file, SAMPLE_BYTES));
+    return fieldsOfFurtherFile({ ...decoded, file: file.input.name }, sample, isAll);
   });
   return fields === null ? null : { ...decoded, ...fields };
 }
@@ -70,7 +72,6 @@ async function encodingOfFurtherFile(
   const { encoding, found = [], follow, format } = source;
   const isOpen = found.includes('encoding');
   if (!isOpen && !found.includes('utf-16')) return encoding;
-  if (isOpen && !follow) await checkText(file.input);
   let isAll = false;
   const telling = await withText({ ...source, encoding: 'utf-8' }, file, async (text) => {
     const size = sizeFor(file, ENCODING_BYTES);
@@ -91,10 +92,18 @@ async function encodingOfFurtherFile(
   return own ?? 'utf-8';
 }
 
-async function checkText(input: SourceInput): Promise<void> {
-  const head = new Uint8Array(KIND_BYTES);
-  const other = notTextOf(head.subarray(0, await input.read(head, 0)));
-  if (other !== null) throw fault('SOURCE_NOT_TEXT', { source: input.name, ...other });
+/**
+ * Refuses a file that is not text. The decoder checks what is inside a compressed one.
+ * @throws SOURCE_NOT_TEXT
+ */
+export async function checkText(input: SourceInput, check: TextCheck): Promise<void> {
+  const memory = new Uint8Array(SIGNATURE_BYTES);
+  let length = 0;
+  for (let got = 1; got > 0 && length < memory.length; length += got) {
+    got = await input.read(memory.subarray(length), length);
+  }
+  const head = memory.subarray(0, length);
+  if (packingOf(head, true) === 'none') refuseNotText(head, check);
 }
 
 /** Lets `use` read the text from its first line on. */

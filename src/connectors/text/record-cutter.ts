@@ -89,7 +89,7 @@ export class RecordCutter {
       });
       const tuple = `${file}:${result.overlong ?? first + result.lines}`;
       if (result.overlong !== null) throw fault('SOURCE_LINE_TOO_LONG', { tuple });
-      if (result.unclosed === true) throw fault('SOURCE_QUOTE_OPEN', { tuple });
+      if (result.unclosed === true) throw fault('SOURCE_QUOTE_OPEN', { place: `record ${tuple}` });
       const text = chunk.subarray(0, result.consumedBytes);
       if (text.length > 0) return this.#used(text, result);
       // A record longer than expected: look at more.

@@ -1,6 +1,7 @@
 /** Looks into a text to find out how it is written. The answer depends on the text alone, however it is read. */
 import { unsetBytes } from '../../core/index.ts';
 import { isPlainAscii } from '../../records/index.ts';
+import { LINE_BYTES_MAX } from '../../tuples/index.ts';
 import type { SourceText } from './source-text.ts';
 
 /** How far the first letter beyond ASCII is looked for: a tenth of a second. */
@@ -9,6 +10,8 @@ const ASCII_BYTES_MAX = 64 * 1024 * 1024;
 const PIECES_A_READ = 8;
 /** Of a character that is cut off at the end of a piece; the next piece begins with them. */
 const CUT_BYTES = 3;
+const LF = 10;
+const CR = 13;
 
 /** Fills `into` with the text from `offset` on; gives less than its length when there is no more now. */
 export async function fillFrom(
@@ -23,6 +26,26 @@ export async function fillFrom(
     length += got;
   }
   return length;
+}
+
+/**
+ * At least `size` bytes from the start of a text, and more where that is needed to hold a whole
+ * header and a record.
+ */
+export async function firstLines(
+  text: SourceText,
+  size: number,
+): Promise<{ readonly sample: Uint8Array; readonly isAll: boolean }> {
+  for (let wanted = size; ; wanted *= 4) {
+    const memory = unsetBytes(wanted);
+    const sample = memory.subarray(0, await fillFrom(text, memory, 0));
+    if (sample.length < wanted) return { sample, isAll: text.end !== null };
+    if (wanted >= LINE_BYTES_MAX || hasTwoLines(sample)) return { sample, isAll: false };
+  }
+}
+
+function hasTwoLines(bytes: Uint8Array): boolean {
+  return [LF, CR].some((end) => bytes.indexOf(end) < bytes.lastIndexOf(end));
 }
 
 /**

@@ -75,8 +75,8 @@ async function absentFields(
   );
   const shown = truncate(first.first ?? '', SHOWN_CHARS_MAX);
   return absent.map((field) => {
-    const name = typeof field === 'number' ? `column ${field}, counted from 0` : `'${field}'`;
-    return `${stage} uses ${name}, which no input has so far; the first one is ${shown}`;
+    const name = typeof field === 'number' ? `column ${field} (counted from 0)` : `'${field}'`;
+    return `${stage} uses ${name}, which none of the first records has; the first record is ${shown}`;
   });
 }
 
@@ -112,5 +112,5 @@ async function whyNot(job: Job, index: number, field: string): Promise<string | 
   const lines = Buffer.from(text).toString().split(/\r?\n/);
   const example = lines.find((line) => line !== '');
   if (example === undefined || lines.some((line) => line.startsWith('{'))) return null;
-  return `the lines of ${file} have no names (${truncate(example, SHOWN_CHARS_MAX)}); give the source \`format: csv\` to use those of its header, or say the column's number, counted from 0`;
+  return `the lines of ${file} have no named fields (${truncate(example, SHOWN_CHARS_MAX)}); set \`format: csv\` on the source to use the names in its header, or give the column number, counted from 0`;
 }

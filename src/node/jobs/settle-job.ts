@@ -2,7 +2,7 @@
 import type { Clock } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
 import type { JobSpec, SourceSpec, StageSpec } from '../../job/index.ts';
-import { settleDelivery, settleKeys, writtenStage } from '../../job/index.ts';
+import { checkStorable, settleDelivery, settleKeys, writtenStage } from '../../job/index.ts';
 import { noteOnParts, noteOnRecords, type OperatorCommand } from '../../operator/index.ts';
 import type { StreamTable } from '../../records/index.ts';
 import { checkFields } from './check-fields.ts';
@@ -11,7 +11,7 @@ import type { JobOperators } from './operators.ts';
 import { readColumns } from './read-columns.ts';
 import { hasColumnsOfSources, sinkOf } from './resolve-sink.ts';
 import { settleOrder } from './settle-order.ts';
-import { lookAhead, settleSource } from './settle-source.ts';
+import { lookAhead, type SettledSource, settleSource } from './settle-source.ts';
 import { settleStates } from './settle-states.ts';
 import { settleStreams } from './settle-streams.ts';
 import { withSharedNames } from './shared-names.ts';
@@ -46,6 +46,7 @@ export async function settleJob(
     : [];
   const streams = await settleStreams(written, commands, clock);
   const { spec, notes: streamNotes, table, readsJson, remembering, last } = streams;
+  checkStorable({ ...written, sources: spec.sources });
   const bundled = spec.stages.map((_, i) => {
     return commands[writtenStage(spec.stages, i + 1) - 1].bundled ?? null;
   });
@@ -60,7 +61,14 @@ export async function settleJob(
   const each = await Promise.all(
     written.sources.map((source, i) => settleSource({ ...options, table: tableOf(source) }, i)),
   );
-  const sources = table === null ? each : withSharedNames(spec.sources, each);
+  const withoutHeader = (i: number): Promise<SettledSource> => {
+    const sources = spec.sources.with(i, { ...spec.sources[i], header: false });
+    return settleSource(
+      { ...options, spec: { ...spec, sources }, table: tableOf(written.sources[i]) },
+      i,
+    );
+  };
+  const sources = table === null ? each : await withSharedNames(spec.sources, each, withoutHeader);
   const notes = [
     ...sources.map(({ note }) => note),
     noteOnRecords(keys.stages[0], spec.sources),

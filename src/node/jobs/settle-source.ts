@@ -131,9 +131,10 @@ function foundIn(source: SourceSpec, isStream: boolean): readonly FoundSetting[]
 function settleByFirst(options: SettleSourceOptions, index: number): Promise<SettledSource> {
   const source = options.spec.sources[index];
   return SourceSample.with(options, index, async (sample) => {
-    // scripts of other stages may read lines of any bytes
-    const other = options.isStream || source.format !== 'lines' ? await sample.notText() : null;
-    if (other !== null) throw fault('SOURCE_NOT_TEXT', { source: nameOf(source), ...other });
+    // Scripts that are not streams may read lines of any bytes.
+    const allowsDocuments = !options.isStream && source.format === 'lines';
+    const wantsBytes = allowsDocuments && source.encoding === 'bytes';
+    if (!wantsBytes) await sample.checkText({ source: nameOf(source), allowsDocuments });
     if (source.format === 'lines') return settleLines(source, sample, options, index);
     const encoding = await sample.encoding(options.ahead?.[index]);
     if (encoding === null) throw fault('SOURCE_ENCODING_UNKNOWN', { source: nameOf(source) });
@@ -151,11 +152,15 @@ function settleByFirst(options: SettleSourceOptions, index: number): Promise<Set
 /** What the user is told about the encoding; of a code page, which is a guess, a word to judge it by. */
 function aboutEncoding(source: SourceSpec, encoding: string, text: Uint8Array): string[] {
   if (encoding === 'utf-8') {
-    return isWholeUtf8(text) ? [] : ['bytes that are not UTF-8 are kept as they are'];
+    return isWholeUtf8(text) ? [] : ['invalid UTF-8 bytes are passed through unchanged'];
   }
   const word = BEYOND_ASCII.exec(Buffer.from(text).toString())?.[0];
   const isGuess = source.encoding === 'auto' && !encoding.startsWith('utf-16');
-  return [isGuess && word !== undefined ? `${encoding}, as in '${word}'` : encoding];
+  return [
+    isGuess && word !== undefined
+      ? `encoding ${encoding} (guessed; check that '${word}' is spelled correctly)`
+      : `encoding ${encoding}`,
+  ];
 }
 
 function nameOf({ file }: SourceSpec): string {
@@ -195,7 +200,7 @@ async function settleLines(
   }
   const isTable = doubts.length > 1 || !isUnread || TABLE_NAME.test(source.file);
   const remedy = isTable ? '`format: csv`' : `\`encoding: ${found ?? 'NAME'}\``;
-  const note = `${nameOf(source)} is read line by line, but ${doubts.join(' and ')}; ${remedy} at the source reads it as meant`;
+  const note = `${nameOf(source)} is read line by line, but ${doubts.join(' and ')}; set ${remedy} on the source to read it correctly`;
   return { source: settled, note };
 }
 
@@ -209,7 +214,7 @@ async function noteOnWords(
   const lines = Buffer.from(text).toString().split(LINE_ENDS);
   const first = lines.find((line) => WORDS.test(line));
   if (first === undefined || lines.some((line) => line.includes(','))) return null;
-  return `the lines of ${nameOf(source)} have no commas, so column 0 is all of ${JSON.stringify(truncate(first, SHOWN_CHARS_MAX))}; where the first word is meant, a stage in front can give it as the key`;
+  return `the lines of ${nameOf(source)} have no commas, so column 0 is the whole line, such as ${JSON.stringify(truncate(first, SHOWN_CHARS_MAX))}; to group by the first word, add an upstream stage that makes it the key`;
 }
 
 /** Text does not pass as it is where its values do not stand one to a line. */

@@ -4,22 +4,32 @@
  */
 import { fault, truncate } from '../../core/index.ts';
 import type { SourceSpec } from '../../job/index.ts';
+import { couldContinue, isNumeric } from '../../records/index.ts';
 import type { SettledSource } from './settle-source.ts';
 
 /** Characters of a line, or of the names of columns, that are shown. */
 const SHOWN_CHARS_MAX = 80;
 
 /**
- * @param written the sources before their headers were found out
+ * @param written the sources before their headers were detected
+ * @param withoutHeader resolves source number `index` again, as a file without a header
  * @throws SOURCE_HEADER_UNCLEAR
  */
-export function withSharedNames(
+export async function withSharedNames(
   written: readonly SourceSpec[],
-  settled: readonly SettledSource[],
-): readonly SettledSource[] {
-  const first = settled.findIndex(({ source }) => isNamed(source.header));
-  const names = settled.at(first)?.source.header;
-  if (first < 0 || !Array.isArray(names)) return settled;
+  detected: readonly SettledSource[],
+  withoutHeader: (index: number) => Promise<SettledSource>,
+): Promise<readonly SettledSource[]> {
+  const first = detected.findIndex(({ source }) => isNamed(source.header));
+  const names = detected.at(first)?.source.header;
+  if (first < 0 || !Array.isArray(names)) return detected;
+  const settled = await Promise.all(
+    detected.map((each, i) => {
+      const isRecord =
+        i > first && written[i].header === 'auto' && startsWithData(each.source, names);
+      return isRecord ? withoutHeader(i) : each;
+    }),
+  );
   return settled.map((each, i) => {
     const { header, decimal } = each.source;
     if (i > first && written[i].header === 'auto') refuseUnclear(each.source, names);
@@ -28,9 +38,15 @@ export function withSharedNames(
     const renamed = Array.isArray(decimal)
       ? decimal.map((column) => names[header.indexOf(String(column))] ?? column)
       : decimal;
-    const note = `${each.note}; they are called as in ${settled[first].source.file}`;
+    const note = `${each.note}; column names are taken from ${settled[first].source.file}`;
     return { source: { ...each.source, header: names, decimal: renamed }, note };
   });
+}
+
+/** A first row with a number or a date, and without a known name, is a record. */
+function startsWithData({ header }: SourceSpec, known: readonly string[]): boolean {
+  if (typeof header !== 'object' || !couldContinue(header, known)) return false;
+  return header.some((name, place) => name !== String(place) && isNumeric(name));
 }
 
 /** A first row without a known name, above texts, may be a record: nobody would see that it is missing. */

@@ -1,6 +1,8 @@
 /** Reads what a source begins with, to find out how it is written. */
 import {
+  checkText,
   extentOf,
+  firstLines,
   firstLocation,
   openInput,
   type SourceInput,
@@ -11,14 +13,7 @@ import { unsetBytes } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
 import type { FieldRef, JobSpec, SourceSpec } from '../../job/index.ts';
 import { recordFormatOf, splitRecords } from '../../kernels/index.ts';
-import {
-  beginsWithMark,
-  encodingOf,
-  KIND_BYTES,
-  type NotText,
-  notTextOf,
-  packingOf,
-} from '../../records/index.ts';
+import { beginsWithMark, encodingOf, packingOf, type TextCheck } from '../../records/index.ts';
 import { evenSlots } from '../../tuples/index.ts';
 import { firstValue } from './first-value.ts';
 
@@ -66,10 +61,9 @@ export class SourceSample {
     }
   }
 
-  /** What the file is when it cannot be a text; null when it may be one. */
-  async notText(): Promise<NotText | null> {
-    const head = unsetBytes(KIND_BYTES);
-    return notTextOf(head.subarray(0, await this.#input.read(head, 0)));
+  /** @throws SOURCE_NOT_TEXT */
+  checkText(check: TextCheck): Promise<void> {
+    return checkText(this.#input, check);
   }
 
   /** Whether the file is text as it is: not packed, and without a byte order mark. */
@@ -104,13 +98,13 @@ export class SourceSample {
 
   /** The beginning of the text, and whether that is all there will ever be. */
   async text(encoding: string): Promise<{ readonly text: Uint8Array; readonly isAll: boolean }> {
-    const parts: Uint8Array[] = [];
-    let length = 0;
-    for await (const piece of this.pieces(encoding, SAMPLE_BYTES)) {
-      parts.push(piece);
-      length += piece.length;
+    const text = this.#textIn(encoding, 0);
+    try {
+      const { sample, isAll } = await firstLines(text, SAMPLE_BYTES);
+      return { text: sample, isAll };
+    } finally {
+      text.close();
     }
-    return { text: Buffer.concat(parts), isAll: this.#end !== null && length < SAMPLE_BYTES };
   }
 
   /** Whether there is nothing but white space. */

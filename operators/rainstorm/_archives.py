@@ -1,0 +1,145 @@
+"""Decompresses gzip and zstd, and refuses other archives and binary files by the name of their format.
+
+Each signature includes enough of the format's header that text starting with the same letters does
+not match. `src/records/not-text.ts` has the same table.
+"""
+
+from __future__ import annotations
+
+import io
+
+from ._encoding import Unreadable
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Callable
+    from typing import Any
+
+    Read = Callable[[int], bytes]
+
+# So many bytes decide the format: one tar header.
+SIGNATURE_BYTES = 512
+GZIP = (b'\x1f\x8b\x08',)
+# A zstd file starts with a data frame, or with one of sixteen skippable frames.
+ZSTD = (b'\x28\xb5\x2f\xfd', *(bytes([first]) + b'*M\x18' for first in range(0x50, 0x60)))
+# The window of `zstd --long=31`.
+ZSTD_WINDOW_LOG = 31
+# Every signature has a byte outside this set, or starts with one of PRINTABLE_STARTS.
+PRINTABLE = bytes(range(0x20, 0x7f)) + b'\t\r\n'
+PRINTABLE_STARTS = (b'BZh', b'%PDF-')
+
+EXPORT = 'export its data as CSV or JSON Lines'
+EXTRACT = 'extract its files'
+SIGNATURES = (
+    (rb'PK(?:\x03\x04|\x05\x06|\x07\x08)',
+     'a ZIP archive or an Excel workbook', 'extract it with `unzip`, or save the sheet as CSV'),
+    (rb'.{257}ustar(?:  )?\0|.{100}(?:[0-7 ]{7}\0){3}[0-7 ]{11}[\0 ]', 'a tar archive', 'extract it with `tar -xf`'),
+    (rb'BZh[1-9](?:1AY&SY|\x17rE8P\x90)', 'compressed with bzip2', 'decompress it with `bzip2 -d`'),
+    (rb'\xfd7zXZ', 'compressed with xz', 'decompress it with `xz -d`'),
+    (rb'[\0-\xe0]\0.{3}\xff{8}\0|\]\0.{8}\0{4}', 'compressed with lzma', 'decompress it with `xz -d`'),
+    (rb'\x04"M\x18|\x02!L\x18', 'compressed with lz4', 'decompress it with `lz4 -d`'),
+    (rb'LZIP\x01[\x0c-\xfd]\0', 'compressed with lzip', 'decompress it with `lzip -d`'),
+    (rb'\x89LZO\0', 'compressed with lzop', 'decompress it with `lzop -d`'),
+    (rb'\x1f\x9d[\x09-\x10\x89-\x90]', 'compressed with compress (.Z)', 'decompress it with `uncompress`'),
+    (rb'\xff\x06\0\0sNaPpY|\x82SNAPPY\0', 'compressed with Snappy', 'decompress it'),
+    (rb'7z\xbc\xaf\x27\x1c', 'a 7z archive', 'extract it with `7z x`'),
+    (rb'Rar!\x1a\x07', 'a RAR archive', 'extract it with `unrar x`'),
+    (rb'MSCF\0{4}', 'a CAB archive', EXTRACT),
+    (rb'07070[12][0-9A-Fa-f]{104}[^\0\n]+\0', 'a cpio archive', EXTRACT),
+    (rb'PAR1\x15', 'a Parquet file', EXPORT),
+    (rb'ORC.\0\0', 'an ORC file', EXPORT),
+    (rb'Obj\x01.{1,400}avro\.', 'an Avro file', EXPORT),
+    (rb'ARROW1\0\0', 'an Arrow file', EXPORT),
+    (rb'\x1f\x8b\x08', 'compressed with gzip', 'decompress it with `gzip -d`'),
+    (rb'\x28\xb5\x2f\xfd|[P-_]\*M\x18', 'compressed with zstd', 'decompress it with `zstd -d`'),
+    (rb'\xd0\xcf\x11\xe0', 'an old Excel or Word file', 'save it as CSV or text'),
+    (rb'%PDF-\d', 'a PDF file', 'extract its text'),
+    (rb'SQLite format 3\0', 'an SQLite database', EXPORT),
+    (rb'\x7fELF', 'an executable', 'find the file that contains the data'),
+)
+
+
+def text_bytes(read: Read, source: str) -> Read:
+    """Wraps `read`, which returns what is available, so that it returns decompressed text or raises Unreadable."""
+    head = data = read(SIGNATURE_BYTES * 128)
+    while data and any(magic.startswith(head) for magic in GZIP + ZSTD):
+        data = read(SIGNATURE_BYTES)
+        head += data
+    whole = Prefixed(head, read, has_ended=not data)
+    if head.startswith(GZIP):
+        return checked(gunzipped(whole, source), source, ' (inside gzip compression)')
+    if head.startswith(ZSTD):
+        return checked(unzstded(whole, source), source, ' (inside zstd compression)')
+    return checked(whole.take, source, '')
+
+
+class Prefixed(io.RawIOBase):
+    """A file whose first bytes have been read already."""
+
+    def __init__(self, head: bytes, read: Read, has_ended: bool) -> None:
+        self.head = head
+        self.read_more = read
+        self.has_ended = has_ended
+
+    def take(self, size: int) -> bytes:
+        data, self.head = self.head[:size], self.head[size:]
+        return data if data or self.has_ended else self.read_more(size)
+
+    def readinto(self, buffer: Any) -> int:
+        data = self.take(len(buffer))
+        buffer[:len(data)] = data
+        return len(data)
+
+    def readable(self) -> bool:
+        return True
+
+
+def checked(read: Read, source: str, inside: str) -> Read:
+    """Checks the first bytes as they pass, so that a live pipe is never held back."""
+    head = b''
+
+    def read_checked(size: int) -> bytes:
+        nonlocal head
+        data = read(size)
+        if data and len(head) < SIGNATURE_BYTES:
+            head = (head + data)[:SIGNATURE_BYTES]
+            refuse_not_text(head, source, inside)
+        return data
+    return read_checked
+
+
+def refuse_not_text(head: bytes, source: str, inside: str) -> None:
+    if not head.translate(None, PRINTABLE) and not head.startswith(PRINTABLE_STARTS):
+        return  # saves compiling the patterns for most files
+    import re
+
+    for pattern, kind, remedy in SIGNATURES:
+        if re.match(pattern, head, re.DOTALL):
+            raise Unreadable(f'cannot read {source} as text: it is {kind}{inside}; {remedy}, then read the result')
+
+
+def gunzipped(file: Prefixed, source: str) -> Read:
+    import gzip
+    import zlib
+
+    # The gzip module expects each read to return all the bytes it asks for.
+    return reporting(gzip.GzipFile(fileobj=io.BufferedReader(file)).read1, source, zlib.error)
+
+
+def unzstded(file: Prefixed, source: str) -> Read:
+    try:
+        from compression import zstd  # type: ignore[import-not-found, unused-ignore]
+    except ImportError:
+        raise Unreadable(f'cannot read {source}: it is compressed with zstd, which needs Python 3.14; '
+                         'use `rainstorm run`, or `zstdcat --long=31 FILE | python3 ...`') from None
+    options = {zstd.DecompressionParameter.window_log_max: ZSTD_WINDOW_LOG}
+    return reporting(zstd.ZstdFile(file, options=options).read1, source, zstd.ZstdError)
+
+
+def reporting(read: Read, source: str, error_type: type[Exception]) -> Read:
+    def attempt(size: int) -> bytes:
+        try:
+            return read(size)
+        except (EOFError, OSError, error_type) as error:
+            raise Unreadable(f'cannot decompress {source}: the file is corrupt or truncated ({error})') from None
+    return attempt
