@@ -15,6 +15,8 @@ import { RING_POINTS } from './ring.ts';
 const NAME_CHARS_MAX = 1024;
 /** Longest reason, in characters: a sentence with a short traceback. */
 export const REASON_CHARS_MAX = 8192;
+/** Longest name of a task's count, in characters. */
+const COUNT_NAME_CHARS_MAX = 64;
 /** Copies that may be wished for. */
 export const COPIES_MAX = 8;
 /** Stores in one list of a configuration: all copies may have to move to other stores at once. */
@@ -68,7 +70,19 @@ function areStores(numbers: readonly number[], stores: readonly string[]): boole
 export const stateSchema = z.enum(jobStates as [JobState, ...JobState[]]);
 
 /** Named totals of a task: tuples in, out, filtered, ... */
-export const countsSchema = z.record(z.string().max(64), z.number());
+export const countsSchema = z.record(z.string().max(COUNT_NAME_CHARS_MAX), z.number());
+
+/** `counts` with names that fit an entry. Users name their steps and counters, at any length. */
+export function storableCounts(counts: Counts): Counts {
+  const half = COUNT_NAME_CHARS_MAX / 2;
+  const stored = new Map<string, number>();
+  for (const [name, count] of Object.entries(counts)) {
+    const fits = name.length <= COUNT_NAME_CHARS_MAX;
+    const short = fits ? name : `${name.slice(0, half - 1)}…${name.slice(-half)}`.toWellFormed();
+    stored.set(short, (stored.get(short) ?? 0) + count);
+  }
+  return Object.fromEntries(stored);
+}
 
 const isTable = (value: unknown): boolean =>
   value instanceof Uint8Array && value.length === TABLE_BYTES;

@@ -23,6 +23,7 @@ export {
   REASON_CHARS_MAX,
   REPLICAS_MAX,
   type Refusal,
+  storableCounts,
 } from './command.ts';
 export type { Applied, ControlLog, Role } from './control-log.ts';
 export { COPIES_DEFAULT, encodePlans, type HydfsState, type PointPlan } from './hydfs-state.ts';

@@ -11,6 +11,7 @@ import {
 import { fault, type Random } from '../core/index.ts';
 import {
   canMoveState,
+  checkStorable,
   decodeJobSpec,
   isElastic,
   type JobPlan,
@@ -64,6 +65,7 @@ export class Requests {
       return job;
     }
     const job = options.id ?? uuid(this.#options.random);
+    checkStorable(spec);
     const { name } = spec;
     const wish = { kind: 'job-submit', job, name, spec: storedSpec(spec), fingerprint } as const;
     const outcome = await this.#options.propose(wish);

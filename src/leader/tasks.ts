@@ -16,7 +16,7 @@
  *    node was away while the job was suspended and resumed, replaces it.
  */
 
-import { taskKey } from '../control/index.ts';
+import { storableCounts, taskKey } from '../control/index.ts';
 import { present } from '../core/index.ts';
 import {
   consumersOf,
@@ -229,7 +229,7 @@ export function recordFinished(turn: JobTurn): void {
         stage,
         index,
         epoch,
-        counts: gauge.counts,
+        counts: storableCounts(gauge.counts),
         at,
       });
     }

@@ -26,6 +26,7 @@ import {
   taskHostRequests,
 } from '../api/index.ts';
 import type { DataDir } from '../data-dir.ts';
+import { CLUSTER_SPEC_BYTES_MAX } from '../jobs/check-spec.ts';
 import { forAnyRelease } from '../jobs/client-versions.ts';
 import { firstDeadLetter } from '../jobs/first-dead-letter.ts';
 import { onEnded, onForgotten } from '../jobs/forgotten-jobs.ts';
@@ -183,7 +184,12 @@ export class JobParts {
     const operators = this.#operators;
     const here = this.#here;
     const common = { leader, control: control.log, fs, clock, random };
-    const all = new JobManager({ ...common, operators, here });
+    const all = new JobManager({
+      ...common,
+      operators,
+      specBytesMax: CLUSTER_SPEC_BYTES_MAX,
+      here,
+    });
     const jobs = completeJobs(
       all,
       (job) => this.#publisher?.pending(job) ?? null,

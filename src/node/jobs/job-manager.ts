@@ -25,7 +25,6 @@ import type { FileSystem } from '../../hydfs/index.ts';
 import {
   decodeJobSpec,
   exportedFileName,
-  formerPositionals,
   type JobSpec,
   notesOnOldNodes,
   planJob,
@@ -62,11 +61,12 @@ import { openResults } from '../results/open-results.ts';
 import { removeTemporaryOutput } from '../results/replace-file.ts';
 import { changedSetting } from './changed-settings.ts';
 import { checkMended, checkOperators } from './check-operators.ts';
+import { checkSpec } from './check-spec.ts';
 import { checkSources } from './checks.ts';
 import { checkClient } from './client-versions.ts';
 import { JobDisk } from './job-disk.ts';
 import { adoptPackage } from './job-package.ts';
-import { KnownJobs } from './known-jobs.ts';
+import { destinationTaken, isSameJob, KnownJobs } from './known-jobs.ts';
 import { LetterRetry } from './letter-retry.ts';
 import type { NodeTasks } from './node-tasks.ts';
 import type { JobOperators } from './operators.ts';
@@ -76,6 +76,7 @@ import { noteOnScripts, storeScripts } from './script-versions.ts';
 import { seenBy } from './seen-by.ts';
 import { type SettledJob, settleJob } from './settle-job.ts';
 import { hasLostSource, notesOnGrowth } from './source-changes.ts';
+import { forgetUnreadable } from './unreadable-jobs.ts';
 
 interface Checked {
   readonly settled: SettledJob;
@@ -96,6 +97,7 @@ export interface JobManagerOptions {
   readonly random: Random;
   /** Jobs at work belong to the processes that wait for them: none is ended for another one. */
   readonly sparesWorking?: boolean;
+  readonly specBytesMax?: number;
 }
 
 export class JobManager implements JobService {
@@ -133,6 +135,7 @@ export class JobManager implements JobService {
     const { jobs } = await this.#certain();
     if (request.id !== undefined && jobs.has(request.id)) return { kind: 'new', job: request.id };
     if (retry !== undefined) return this.#retry(request, retry);
+    await forgetUnreadable(this.#options);
     await this.#endCancelled(spec.name);
     const before = this.#known.unfinished(spec);
     if (before !== null) this.#spare([before], 'JOB_NAME_AT_WORK');
@@ -433,6 +436,7 @@ export class JobManager implements JobService {
       const settled = await settleJob(id, listed.spec, this.#options);
       checkClient(request.client, settled.spec);
       const { spec: fitted, destination } = await fitToEarlierCsv(fs, settled.spec, accepted);
+      checkSpec(fitted, this.#options.specBytesMax);
       return { settled: { spec: fitted, notes: [...listed.notes, ...settled.notes] }, destination };
     });
   }
@@ -491,14 +495,4 @@ export class JobManager implements JobService {
       if (!isFault(error, 'FILE_MISSING')) throw error; // the sweep was there first
     });
   }
-}
-
-function destinationTaken(spec: JobSpec, { name, job }: JobView): Error {
-  return fault('DESTINATION_TAKEN', { destination: spec.sink.file, name, job: job.slice(0, 8) });
-}
-
-/** True when `spec` is what `view` was made of, by this version or by format 1. */
-function isSameJob({ fingerprint }: JobView, spec: JobSpec): boolean {
-  if (fingerprint === specFingerprint(spec)) return true;
-  return formerPositionals(spec).some((former) => fingerprint === specFingerprint(former));
 }

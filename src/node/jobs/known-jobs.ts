@@ -6,6 +6,7 @@ import type { FileSystem } from '../../hydfs/index.ts';
 import {
   decodeJobSpec,
   formatLocation,
+  formerPositionals,
   type JobPlan,
   type JobSpec,
   planJob,
@@ -129,4 +130,14 @@ export class KnownJobs {
 
 function isResumable(view: JobView): boolean {
   return isLive(view.state) || (view.state === 'failed' && !hadOnlyFailed(view));
+}
+
+export function destinationTaken(spec: JobSpec, { name, job }: JobView): Error {
+  return fault('DESTINATION_TAKEN', { destination: spec.sink.file, name, job: job.slice(0, 8) });
+}
+
+/** True when `spec` is what `view` was made of, by this version or by format 1. */
+export function isSameJob({ fingerprint }: JobView, spec: JobSpec): boolean {
+  if (fingerprint === specFingerprint(spec)) return true;
+  return formerPositionals(spec).some((former) => fingerprint === specFingerprint(former));
 }
