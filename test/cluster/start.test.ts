@@ -156,7 +156,7 @@ test.serial('SIGTERM and `leave` are clean, and the last node still decides alon
 test.serial('who reaches no seed says so and keeps trying until one is there', async (t) => {
   const seed = cluster.addressOf(21);
   const lonely = cluster.start({ place: 22, join: [seed] });
-  await lonely.says(/no seed .* has answered/);
+  await lonely.says(/no seed .* has responded/);
   t.true(lonely.isRunning);
   const late = cluster.start({ place: 21, join: [] });
   await late.listening();

@@ -76,7 +76,7 @@ test('a stage without state gives the results behind the others, and what fails 
   );
   const unknown = await place.run(['dlq', 'retry', 'flat', '6']);
   t.is(unknown.code, 2);
-  t.regex(unknown.stderr, /no dead letter 6 of job flat, which has 5/);
+  t.regex(unknown.stderr, /job flat has no dead letter 6: its dead-letter queue holds 5/);
 });
 
 test('totals of the whole input are made anew, unless a file has changed since', async (t) => {

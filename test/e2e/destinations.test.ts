@@ -35,7 +35,7 @@ test.serial('a file that is there is no destination, unless it is to be replaced
   t.is(refused.code, 2);
   t.regex(
     refused.stderr,
-    /^rainstorm: the output file \S+\/out\.txt already exists; .*--overwrite, .*`again: replace` or `again: append`\n$/,
+    /^rainstorm: the output file \S+\/out\.txt already exists; .*--overwrite, .*`again: replace` or `again: append` in the job file's sink\n$/,
   );
   t.is(place.text(), 'precious\n');
   t.deepEqual(await place.list('jobs'), []);
