@@ -98,7 +98,7 @@ class Loop:
     def call(self, fn: Any, *others: str) -> str:
         """What `fn` makes of the record and others, for the line that is added next."""
         body = self.inliner and self.inliner.body(fn)
-        if body and self.inliner and len(body.parameters) == 1 + len(others):
+        if body and self.inliner and body.tree and len(body.parameters) == 1 + len(others):
             try:
                 return self.inliner.write(fn, body, body.tree, (self.form, *others), self.is_text)
             except KeyError:
@@ -137,11 +137,8 @@ class Loop:
         self.count()
         depth, form = self.depth, self.form
         self.enter('try:')
-        if self.inliner:
-            self.form = {name: value if value.isidentifier() else self.keep(value) for name, value in fields.items()}
-            result = dictionary(self.form)
-        else:
-            self.form = result = self.keep(dictionary(fields))
+        self.form = {name: value if value.isidentifier() else self.keep(value) for name, value in fields.items()}
+        result = dictionary(self.form)  # made again for a failure, because a step may have changed its own copy
         self.is_sure = False
         self.write(self.behind)
         self.add(f'put({self.record})')
@@ -175,6 +172,7 @@ class Loop:
         lines = [f'def run(records, failed, {parameters}):', *(f'    {line}' for line in before),
                  *(f'    n{place} = 0' for place in range(len(self.counters)))]
         roles, losses = {}, list[str]()
+        failed_line = 'error.__traceback__.tb_lineno' + (f' % {self.inliner.line_shift}' if self.inliner else '')
         for line in around.format(result=f'{result}, ({counts})').splitlines():
             margin = line[:-len(BODY)] if line.endswith(BODY) else None
             if margin is None:
@@ -184,7 +182,7 @@ class Loop:
                 continue
             first = len(lines) + 1
             roles = {first + place: role for place, role in self.roles.items()}
-            losses = [f'            {name} += {first + start} <= error.__traceback__.tb_lineno < {first + end}'
+            losses = [f'            {name} += {first + start} <= {failed_line} < {first + end}'
                       for name, start, end in self.losses]
             lines += ['    ' + margin + one for one in self.body]
         self.roles = roles

@@ -17,7 +17,6 @@ rows = rainstorm.SOURCE
 '''
 LINES = ['a,1', 'b,2', 'a,3', 'x', 'c,x', '', 'a,5', 'b,0', 'a,-1', 'é,7', 'a,4']
 
-NAMES = 'global names that the loop has for something else'
 # Steps for lines that look like 'a,1', some of which fail.
 STREAMS = {
     'fields of a dictionary, a running total and a text': '''
@@ -105,7 +104,7 @@ def last(line, state=0):
 def half(row):
     return 1 / row['last']
 ''',
-    NAMES: '''
+    'global names that the loop has for something else': '''
 r = w1 = 5
 @rows.filter
 def long(line):
@@ -187,7 +186,7 @@ class Inlined(unittest.TestCase):
             with self.subTest(name):
                 called, inlined = self.outcome(steps, 1000), self.outcome(steps, 0)
                 self.assertEqual(inlined[0], called[0])
-                self.assertEqual((called[1], inlined[1]), (0, int(name != NAMES)))
+                self.assertEqual((called[1], inlined[1]), (0, 1))
                 failed = [one for _, _, members in called[0] for one in members.get('failed', ())]
                 self.assertGreater(len(failed), 1)
 
@@ -234,7 +233,7 @@ def size(line):
         names = self.load(steps)
         self.assertIs(loop_of(names).__globals__, names)
         hiding = self.load('TypeError = None' + steps)
-        self.assertIsNot(loop_of(hiding).__globals__, hiding)
+        self.assertIs(loop_of(hiding).__globals__, hiding)
         names = self.load(steps)
         with mock.patch('sys.getprofile', return_value=print):
             self.assertIsNot(loop_of(names).__globals__, names)
