@@ -75,9 +75,9 @@ VALUES = ['3', "'a'", 'None', 'replacement', 'defaultdict(float)']
 
 # By the kind of the record `x`.
 READS = {
-    'text': ['x', 'x[0]', 'x[-1]', 'x[1:]', "x.split(',')[0]", "x.split(',')[1]", "x.split(',')[-1]", "x.split(',')[-2]",
-             "x.split(',', 1)[1]", 'x.split()[1]', 'x.split(None)[2]', "x.split(',')[True]", "x.split(',')[1:]",
-             "x.split('')[0]", "x.split(sep=',')[2]", "x.split(',')[0].split()[0]"],
+    'text': ['x', 'x[0]', 'x[-1]', 'x[1:]', "x.split(',')[0]", "x.split(',')[1]", "x.split(',')[-1]",
+             "x.split(',')[-2]", "x.split(',', 1)[1]", 'x.split()[1]', 'x.split(None)[2]', "x.split(',')[True]",
+             "x.split(',')[1:]", "x.split('')[0]", "x.split(sep=',')[2]", "x.split(',')[0].split()[0]"],
     'dict': ['x', "x['a']", "x['a']", "x['b']", "x['b']", "x['c']", "x.get('a')", 'x.a', "{**x, 'a': 1}"],
     'result': ["x['fold']", "x['fold']", "x['a']", 'x', 'x.fold'],
     'spy': ['x', 'x.size', "x.get('a')", 'x.copy()', "x.split(',')[1]", 'x[0]', 'sorted(x)'],
@@ -85,8 +85,8 @@ READS = {
     'any': ['x'],
 }
 FORMS = ['({} and {})', '({} or {})', '(not {})', '({} if {} else {})', '({} == {})', '({} < {} < {})', '({} + {})',
-         'len({})', 'abs({})', 'int({})', 'str({})', '[{}, {}]', 'TABLE[{}]', 'TABLE.get({}, {})', 'SEEN[{}]', '({} in TABLE)',
-         '(6 // {})', 'f"{{str({})}}!"', '({}\n        or {})']
+         'len({})', 'abs({})', 'int({})', 'str({})', '[{}, {}]', 'TABLE[{}]', 'TABLE.get({}, {})',
+         'SEEN[{}]', '({} in TABLE)', '(6 // {})', 'f"{{str({})}}!"', '({}\n        or {})']
 # The state occurs once and is never quoted, so it grows at most linearly.
 FOLDS = ['{}', 's + {}', 's or {}', '[s, {}]']
 # Steps that are always called: those that make a kind of record, and those that change something.
@@ -137,7 +137,8 @@ class Generator:
 
     def rebinding(self):
         """Statements that give the shadowed names a new value."""
-        return ''.join(f'{name} = {self.random.choice(VALUES)}\n' for name in self.shadowed if self.random.random() < 0.6)
+        names = [name for name in self.shadowed if self.random.random() < 0.6]
+        return ''.join(f'{name} = {self.random.choice(VALUES)}\n' for name in names)
 
     def script(self):
         steps = [self.step(f'before{place}') for place in range(self.random.randrange(1, 3))]
