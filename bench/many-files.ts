@@ -110,7 +110,7 @@ async function measured(files: number): Promise<Outcome> {
     });
     const mebibytes = Math.max(...cluster.living.map(({ pid }) => peakMebibytes(pid)));
     await list(cluster, files);
-    const falseDeaths = countOf(cluster.nodes, /(\S+) is taken for dead/g, killedId);
+    const falseDeaths = countOf(cluster.nodes, /(\S+) is declared dead/g, killedId);
     const suspected = countOf(cluster.nodes, /(\S+) is suspected/g, killedId);
     const listed = listings.sort((a, b) => a.ms - b.ms)[LISTINGS >> 1];
     const outcome = { files, made, listed, joined, died, left, falseDeaths, suspected, mebibytes };

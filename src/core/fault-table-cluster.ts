@@ -5,67 +5,67 @@ export const clusterFaults = {
   SOURCE_NOT_STORED: {
     domain: 'user',
     exit: 2,
-    says: 'the source {name} is not in HyDFS, but {path} is a file here; put it there with `{command}` and run the same command again',
+    says: 'the source {name} is not in HyDFS, but there is a local file {path}; upload it with `{command}` and run the same command again',
   },
   SOURCE_UNSTORED: {
     domain: 'user',
     exit: 2,
-    says: 'the source {name} is not in HyDFS, where a job of a cluster reads; put a local file there with `{command}`, or correct the name',
+    says: 'the source {name} is not in HyDFS, where cluster jobs read their input; upload a local file with `{command}`, or correct the name',
   },
   SOURCE_REPEATED: {
     domain: 'user',
     exit: 2,
-    says: 'the source {name} is given twice, which would give two tuples one id; give each file once',
+    says: 'the source {name} is listed twice, which would give two records the same ID; give each file once',
   },
   PACKAGE_FILE_UNUSABLE: {
     domain: 'user',
     exit: 2,
-    says: 'the file {file} that {where} lists under `files` cannot be brought along ({reason}); give files and folders beside the job file',
+    says: 'cannot upload {file}, which {where} lists under `files` ({reason}); give only files and folders inside the folder of the job file',
   },
   PACKAGE_TOO_LARGE: {
     domain: 'user',
     exit: 2,
-    says: 'the files that the job brings are too many or too large at {file}: at most {files} files and {mebibytes} MiB; put data into HyDFS and list only what operators need',
+    says: 'cannot upload {file}: the files of a job are limited to {files} files and {mebibytes} MiB; put data into HyDFS and list only what the operators need',
   },
   PACKAGE_DAMAGED: {
     domain: 'environment',
     exit: 1,
-    says: 'what job {job} brought is damaged: {file}, {problem}; submit the job again',
+    says: 'the uploaded files of job {job} are corrupt: {file}, {problem}; submit the job again',
   },
   PACKAGE_UNWRITABLE: {
     domain: 'environment',
     exit: 1,
-    says: 'what job {job} brought cannot be written to {path} ({reason}); free some space on that machine, or stop its node',
+    says: 'cannot write the files of job {job} to {path} ({reason}); free some space on that machine, or stop its node',
   },
   PATH_IN_CLUSTER: {
     domain: 'user',
     exit: 2,
-    says: "'{text}' is no HyDFS name ({reason}), and a job of a cluster reads and writes HyDFS only; put a local file there with `rainstorm fs create NAME FILE` and give its NAME",
+    says: "'{text}' is not a valid HyDFS name ({reason}), and cluster jobs read and write only HyDFS; upload a local file with `rainstorm fs create NAME FILE` and use its NAME",
   },
   VM_UNKNOWN: {
     domain: 'user',
     exit: 2,
-    says: 'no node is called {vm}; give one of {vms}',
+    says: 'there is no node named {vm}; use one of {vms}',
   },
   PID_UNKNOWN: {
     domain: 'user',
     exit: 2,
-    says: 'no task at {vm} has an operator with the process id {pid}, and nothing else is killed; look at `rainstorm tasks`',
+    says: 'no task on {vm} has an operator with process ID {pid}, so nothing was killed; see `rainstorm tasks` for the process IDs',
   },
   LOG_FILE_MISSING: {
     domain: 'environment',
     exit: 1,
-    says: '{vm} has no log file {file} any more; list those that exist with `rainstorm logs JOB`',
+    says: 'the log file {file} no longer exists on {vm}; list the available logs with `rainstorm logs JOB`',
   },
   NODES_TOO_OLD: {
     domain: 'user',
     exit: 2,
-    says: 'cannot run {name}: it needs features ({features}) that the release on {nodes} lacks, and the leader or the node you connected to is too old to keep tasks off those nodes; upgrade them',
+    says: 'cannot run {name}: the release on {nodes} lacks features that the job uses ({features}), and an old leader could place its tasks there; upgrade these nodes, or connect to an upgraded node once one leads',
   },
   CLIENT_TOO_OLD: {
     domain: 'user',
     exit: 2,
-    says: 'cannot run {name}: it needs features ({features}) that the release of your rainstorm command, or of the node it connected to, lacks; use version {version} for both',
+    says: 'cannot run {name}: your rainstorm command, or the node it connected to, is too old for features that the job uses ({features}); use version {version} for both',
   },
   LEADER_TOO_OLD: {
     domain: 'environment',
@@ -80,21 +80,21 @@ export const clusterFaults = {
   CLUSTER_OTHER: {
     domain: 'environment',
     exit: 3,
-    says: '{address} belongs to another cluster than this node, so neither takes part in the other; if one of them was begun by mistake, stop it, remove its data directory and start it with --join',
+    says: '{address} belongs to another cluster, so it and this node ignore each other; if one of them was started by mistake, stop it, remove its data directory and start it with --join',
   },
   CLUSTER_NOT_BEGUN: {
     domain: 'environment',
     exit: 3,
-    says: 'no voter has been heard of for {seconds} s, so nothing is decided; if this is a new cluster, start one of its nodes without --join',
+    says: 'no voter has been seen for {seconds} s, so the cluster cannot elect a leader; if this is a new cluster, start one of its nodes without --join',
   },
   LEADERLESS: {
     domain: 'environment',
     exit: 3,
-    says: 'nobody has led the cluster for {seconds} s, so nothing is decided; more than half of its voters ({voters}) must run and reach each other, start those that are missing',
+    says: 'the cluster has had no leader for {seconds} s; more than half of its voters ({voters}) must be running and able to reach each other, so start the missing ones',
   },
   LEADER_MISSING: {
     domain: 'environment',
     exit: 3,
-    says: 'no node answers for the jobs of the cluster at this moment ({reason}); more than half of the voters must be up and reach each other, try again shortly',
+    says: 'the cluster has no reachable leader ({reason}); check that more than half of the voters are running and can reach each other, then try again',
   },
 } as const satisfies Record<string, FaultRow>;

@@ -72,7 +72,7 @@ export function decodeEntry(
     const request = { writer: ANONYMOUS, epoch: 0, seq: 0, bytes, meta: NO_META };
     return { request: { kind: 'append', ...request }, data };
   }
-  checkForm(kind === KIND.append, 'it is of no known kind');
+  checkForm(kind === KIND.append, 'its kind is unknown');
   return decodeAppend(state, input);
 }
 
@@ -134,7 +134,7 @@ export function decodeSnapshot(bytes: Uint8Array): FileState {
   state.length = input.varint();
   for (let count = input.varint(); count > 0; count--) {
     const name = input.text();
-    checkForm(!state.writers.has(name), 'a writer is in it twice');
+    checkForm(!state.writers.has(name), 'it lists a writer twice');
     const writer = addWriter(state, name);
     writer.epoch = input.varint();
     writer.seq = input.varint();
@@ -153,7 +153,7 @@ export function nameInSnapshot(bytes: Uint8Array): string {
 function formatOf(input: ByteReader): number {
   const format = input.u8();
   const known = format === SNAPSHOT_FORMAT || format === SNAPSHOT_WITHOUT_TOKEN;
-  checkForm(known, 'it has no known format');
+  checkForm(known, 'its format is unknown');
   return format;
 }
 
@@ -196,7 +196,7 @@ export function readable<B, T>(dir: string, bytes: B, decode: (bytes: B) => T): 
     return decode(bytes);
   } catch (error) {
     if (!(error instanceof Malformed)) throw error;
-    const reason = `what its checksum covers is not readable (${error.message})`;
+    const reason = `its checksummed content is unreadable (${error.message})`;
     throw fault('LOG_CORRUPT', { path: dir, offset: 0, reason }, error);
   }
 }

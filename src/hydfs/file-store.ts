@@ -310,7 +310,7 @@ export class FileStore {
     const path = this.#dirs.of(name);
     const state = readable(path, snapshot, decodeSnapshot);
     if (state.name === name) return state;
-    const reason = 'it was to be replaced by the file of another name';
+    const reason = 'its replacement has a different name';
     throw fault('LOG_CORRUPT', { path, offset: 0, reason });
   }
 
@@ -359,7 +359,7 @@ export class FileStore {
   }
 
   #reportDamage(what: string, reason: string): void {
-    this.#options.log.error('a file is damaged and does not count', { what, reason });
+    this.#options.log.error('ignoring a corrupt file', { what, reason });
   }
 
   async #close(name: string): Promise<void> {

@@ -5,15 +5,15 @@ import type { DeathCause, MemberEvent } from './effects.ts';
 
 const causes: Readonly<Record<DeathCause, string>> = {
   unanswered: 'it does not answer',
-  told: 'others report it',
-  superseded: 'its address has a new node',
+  told: 'reported by other nodes',
+  superseded: 'a new node has taken its address',
 };
 
 const accusations: Readonly<Record<Status, string>> = {
-  alive: 'others know this node in a state that it was never in',
-  suspect: 'others suspected this node',
-  dead: 'others took this node for dead',
-  left: 'others said that this node had left',
+  alive: 'other nodes reported an unknown incarnation of this node',
+  suspect: 'other nodes suspected this node',
+  dead: 'other nodes declared this node dead',
+  left: 'other nodes reported that this node had left',
 };
 
 /** A busy machine stops everybody a little now and then. */
@@ -26,11 +26,13 @@ export function report(log: Logger, event: MemberEvent): void {
     case 'left':
       return log.info(`${nodeIdOf(event.node)} left`);
     case 'suspected':
-      return log.warn(`${nodeIdOf(event.node)} is suspected${event.first ? '' : ' by others'}`);
+      return log.warn(
+        `${nodeIdOf(event.node)} is suspected${event.first ? '' : ' by other nodes'}`,
+      );
     case 'alive':
       return log.info(`${nodeIdOf(event.node)} is alive again`, { was: event.was });
     case 'dead':
-      return log.warn(`${nodeIdOf(event.node)} is taken for dead: ${causes[event.cause]}`);
+      return log.warn(`${nodeIdOf(event.node)} is declared dead: ${causes[event.cause]}`);
     default:
       return reportOfSelf(log, event);
   }
@@ -44,9 +46,9 @@ function reportOfSelf(log: Logger, event: MemberEvent): void {
       return log.info(`failure detection is now ${protocol} ${kind} suspicion`, { version });
     }
     case 'refuted':
-      return log.warn(`${accusations[event.accused]}; it objected`);
+      return log.warn(`${accusations[event.accused]}; it refuted the claim`);
     case 'connected':
-      return log.info('the cluster answered');
+      return log.info('connected to the cluster');
     case 'unanswered': {
       const seeds = event.seeds.join(', ');
       return log.warn(fault('SEEDS_SILENT', { seeds, tries: event.tries }).message);
@@ -54,9 +56,9 @@ function reportOfSelf(log: Logger, event: MemberEvent): void {
     case 'stalled': {
       const ms = Math.round(event.lateMs);
       const level = ms < STALL_WARNING_MS ? 'debug' : 'warn';
-      return log[level](`this node was stopped for ${ms} ms`);
+      return log[level](`this node was paused for ${ms} ms`);
     }
     case 'departed':
-      return log.info('the others know that this node leaves');
+      return log.info('notified the other nodes that this node is leaving');
   }
 }

@@ -22,7 +22,7 @@ export type View =
 export function readView(name: string, members: string, voters: string): View {
   const [rows, control] = [memberRows.safeParse(json(members)), controlRow.safeParse(json(voters))];
   if (!rows.success || !control.success) {
-    return { kind: 'silent', name, says: 'its answer is of another version' };
+    return { kind: 'silent', name, says: 'it runs an incompatible version' };
   }
   return { kind: 'answers', name, members: rows.data, leader: control.data.leader };
 }
@@ -48,6 +48,6 @@ export function troubles(views: readonly View[]): string[] {
     const missed = views.filter((other) => other !== view && !alive.has(selfOf(other)?.id ?? ''));
     const unseen = missed.map((other) => `${view.name} does not list ${other.name} as alive`);
     if (unseen.length > 0 || view.leader !== null) return unseen;
-    return [`${view.name} knows of no leader`];
+    return [`${view.name} has no leader`];
   });
 }

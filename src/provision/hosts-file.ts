@@ -63,7 +63,7 @@ export function parseHostsFile(text: string, path: string): HostList {
   }
   const hosts = checked(read.found, read.defaults, mistakes);
   if (hosts.length === 0 && mistakes.length === 0) {
-    mistakes.push({ line: 1, says: 'there is no host in it; write one per line' });
+    mistakes.push({ line: 1, says: 'it lists no hosts; write one per line' });
   }
   if (mistakes.length > 0) throw invalid(path, mistakes);
   return { hosts, keyFile: read.defaults.keyFile ?? null };
@@ -158,7 +158,7 @@ function checked(found: readonly Found[], defaults: Defaults, mistakes: Mistake[
     const host = completed(parsed.data, defaults);
     const first = names.get(host.name);
     if (first !== undefined) {
-      const says = `there are two hosts named ${host.name}, first in line ${first}; give one another name`;
+      const says = `there are two hosts named ${host.name}, the first in line ${first}; rename one of them`;
       mistakes.push({ line, says });
     }
     names.set(host.name, first ?? line);

@@ -21,11 +21,11 @@ export async function readPrivateKey(path: string, secrets: Secrets): Promise<Pr
   }
   const plain = await parseKey(text);
   if (!(plain instanceof Error)) return usable(plain) ?? problem('which is a public key');
-  if (!/encrypted/i.test(plain.message)) return problem('which holds no usable private key');
+  if (!/encrypted/i.test(plain.message)) return problem('which contains no usable private key');
   const passphrase = await secrets.passphrase(path);
   if (passphrase === null) return problem('which needs a passphrase');
   const opened = await parseKey(text, passphrase);
-  if (opened instanceof Error) return problem('which the passphrase given does not open');
+  if (opened instanceof Error) return problem('for which the passphrase is wrong');
   return usable(opened) ?? problem('which is a public key');
 }
 

@@ -48,7 +48,9 @@ export class LoginAttempts {
     const words = [...counts].map(([says, count]) =>
       count === 1 ? says : `${count} times ${says}`,
     );
-    return words.length === 0 ? 'nothing, there is neither a key nor an agent' : words.join(', ');
+    return words.length === 0
+      ? 'nothing, because there is no key and no SSH agent'
+      : words.join(', ');
   }
 
   /**
@@ -80,7 +82,8 @@ export class LoginAttempts {
       if (key !== undefined) ofAgent.add(key);
     }
     for (const key of keys) {
-      if (!identitiesOnly && !ofAgent.has(key)) yield this.#agentKey(key, 'a key of the agent');
+      if (!identitiesOnly && !ofAgent.has(key))
+        yield this.#agentKey(key, 'a key from the SSH agent');
     }
     for (const path of defaultKeys) {
       const publicKey = await readPublicKey(path);

@@ -41,7 +41,7 @@ export function platformOf(facts: RemoteFacts): Platform {
   if (processor === undefined) {
     return unfit(`its processor is ${fact('machine')}, and nodes run on x86_64 and aarch64 only`);
   }
-  if (fact('bits') === '32') return unfit('its system has 32 bits, and nodes need 64');
+  if (fact('bits') === '32') return unfit('it is a 32-bit system, and nodes need a 64-bit one');
   const library = libraryProblem(fact('libc'));
   return library === null ? { kind: 'fit', processor } : unfit(library);
 }
@@ -50,7 +50,7 @@ export function platformOf(facts: RemoteFacts): Platform {
 function libraryProblem(libc: string): string | null {
   const wanted = `glibc ${GLIBC_MIN} or newer`;
   if (/musl/i.test(libc)) {
-    return `its C library is musl, as on Alpine Linux, and nodes need ${wanted}; use Debian, Ubuntu, Fedora or their like`;
+    return `its C library is musl, as on Alpine Linux, and nodes need ${wanted}; use Debian, Ubuntu, Fedora or a similar distribution`;
   }
   const [, version] = libc.match(/(\d+\.\d+)\s*$/) ?? [];
   if (version === undefined || isAtLeast(version, GLIBC_MIN)) return null;

@@ -77,7 +77,7 @@ export class RemoteHost {
     const facts = readRemoteFacts(stdout);
     const failed = facts.get('failed');
     if (code === 0 || (failed === undefined && facts.has('differs'))) return facts;
-    const ended = `its shell ended with ${code ?? 'a signal'}`;
+    const ended = `its shell exited with ${code ?? 'a signal'}`;
     const reason = failed ?? (stderr.trim().split('\n').at(-1) || ended);
     throw fault('HOST_UNFIT', { host: this.host.name, reason });
   }

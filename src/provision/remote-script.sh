@@ -92,22 +92,22 @@ is_elsewhere() {
 claim() {
   if ! is_ours; then
     if [ -L "$dir" ] || { [ -e "$dir" ] && [ ! -d "$dir" ]; }; then
-      fail "$dir there is not a directory; give another one with dir"
+      fail "$dir is not a directory; set another dir in the hosts file"
     fi
     if [ -d "$dir" ] && [ -n "$(ls -A "$dir")" ] && ! is_ours; then
-      fail "the directory $dir there holds other files; give another one with dir"
+      fail "the directory $dir contains other files; set another dir in the hosts file"
     fi
-    mkdir -p "$dir" && : >"$dir/.rainstorm-node" || fail "the directory $dir cannot be made there"
+    mkdir -p "$dir" && : >"$dir/.rainstorm-node" || fail "cannot create the directory $dir"
   fi
   draft=$dir/.rainstorm-host.$name.$$
-  printf '%s\n' "$name" "$machine" >"$draft" || fail "$dir cannot be written there"
+  printf '%s\n' "$name" "$machine" >"$draft" || fail "cannot write to $dir"
   if is_recorded "$dir" 1 "$name" || is_recorded "$dir" 2 "$machine"; then
     mv -f -- "$draft" "$dir/.rainstorm-host"
     return
   fi
   problem=$(ln -- "$draft" "$dir/.rainstorm-host" 2>&1) && made=yes || made=no
   rm -f -- "$draft"
-  [ "$made" = yes ] || [ -f "$dir/.rainstorm-host" ] || fail "$dir cannot be claimed: $problem"
+  [ "$made" = yes ] || [ -f "$dir/.rainstorm-host" ] || fail "cannot reserve $dir for this host: $problem"
   [ "$made" = yes ]
 }
 
@@ -130,12 +130,12 @@ platform() {
 probe() {
   say address "$server"
   has sha256sum || has shasum || has openssl ||
-    fail "none of sha256sum, shasum and openssl is there; install one"
+    fail "sha256sum, shasum and openssl are all missing; install one of them"
   for tool in zstd gzip; do has $tool && say "has_$tool" yes; done
   until claim; do find_own; done
   say dir "$dir"
   [ "$dir" = "$base" ] || say shared "$base"
-  chmod 700 "$dir" && mkdir -p "$dir/incoming" "$dir/versions" || fail "$dir cannot be written there"
+  chmod 700 "$dir" && mkdir -p "$dir/incoming" "$dir/versions" || fail "cannot write to $dir"
   say key "$([ -f "$dir/cluster.key" ] && hash_of "$dir/cluster.key")"
   if [ -d "$dir/data/control" ]; then say data yes; else say data no; fi
   program="$dir/versions/$1/rainstorm"
@@ -150,7 +150,7 @@ receive() {
   part="$dir/incoming/$1" block=65536
   have=0
   [ ! -f "$part" ] || have=$(wc -c <"$part") # a device has no length
-  [ "$have" -le "$2" ] || { have=0 && : >"$part"; } || fail "$part cannot be written"
+  [ "$have" -le "$2" ] || { have=0 && : >"$part"; } || fail "cannot write $part"
   say from $((have / block * block))
   problem=$(LC_ALL=C dd of="$part" bs=$block seek=$((have / block)) conv=notrunc 2>&1) ||
     fail "$(printf '%s' "$problem" | grep -m 1 dd:)"
@@ -164,7 +164,7 @@ install() {
     zstd) problem=$(zstd -dcq <"$part" 2>&1 >"$fresh") ;;
     gzip) problem=$(gzip -dc <"$part" 2>&1 >"$fresh") ;;
     *) problem=$(cp -- "$part" "$fresh" 2>&1) ;;
-  esac || { rm -f -- "$fresh" "$part"; fail "unpacking failed: $problem"; }
+  esac || { rm -f -- "$fresh" "$part"; fail "decompression failed: $problem"; }
   got=$(hash_of "$fresh")
   if [ "$got" != "$3" ]; then
     rm -f -- "$fresh" "$part"
@@ -172,19 +172,19 @@ install() {
     exit 1
   fi
   chmod 700 "$fresh" && mkdir -p "$dir/versions/$3" && mv -f -- "$fresh" "$dir/versions/$3/rainstorm" ||
-    fail "the program cannot be put into $dir/versions"
+    fail "cannot install the executable in $dir/versions"
   rm -f -- "$part"
 }
 
 # adopt <hash>: proves that the version runs here, and makes it the current one.
 adopt() {
   version=$("$dir/versions/$1/rainstorm" version 2>&1 </dev/null) ||
-    fail "the program does not run there: $version"
+    fail "the executable does not run on this host: $version"
   say version "$version"
-  ln -sfn "versions/$1" "$dir/current.$$" || fail "the link $dir/current cannot be made"
+  ln -sfn "versions/$1" "$dir/current.$$" || fail "cannot create the link $dir/current"
   mv -fT "$dir/current.$$" "$dir/current" 2>/dev/null ||
     { rm -f -- "$dir/current" && mv -f "$dir/current.$$" "$dir/current"; } ||
-    fail "the link $dir/current cannot be replaced"
+    fail "cannot replace the link $dir/current"
   forget_old "$1"
 }
 
@@ -201,7 +201,7 @@ forget_old() {
 # place_key <file>: incoming/<file> becomes the cluster key.
 place_key() {
   chmod 600 "$dir/incoming/$1" && mv -f -- "$dir/incoming/$1" "$dir/cluster.key" ||
-    fail "the cluster key cannot be put into $dir"
+    fail "cannot write the cluster key to $dir"
 }
 
 # Sets $detach to the command that starts a process which outlives this login.
@@ -215,7 +215,7 @@ choose_detach() {
   [ "$(loginctl show-session -p KillUserProcesses 2>/dev/null)" = KillUserProcesses=yes ] || return 0
   [ "$(id -u)" != 0 ] || return 0
   problem=$(loginctl enable-linger 2>&1) ||
-    fail "its systemd ends a node when $(id -un) logs out; have \`loginctl enable-linger $(id -un)\` run there by root ($problem)"
+    fail "systemd would stop the node when $(id -un) logs out; run \`loginctl enable-linger $(id -un)\` there as root ($problem)"
   XDG_RUNTIME_DIR=${XDG_RUNTIME_DIR:-/run/user/$(id -u)}
   export XDG_RUNTIME_DIR
   detach="$detach systemd-run --user --scope --quiet"
@@ -230,7 +230,7 @@ start() {
   if [ "$node" = running ]; then say_node; return; fi
   version=$1
   shift
-  cd "$dir" || fail "$dir cannot be entered"
+  cd "$dir" || fail "cannot change to the directory $dir"
   [ -f node.log ] && mv -f node.log node.log.1
   choose_detach
   # stdout is this shell's until the program takes over: the substitution ends when it has.
@@ -241,7 +241,7 @@ start() {
     shift 2
     record() { printf "%s %s %s\n" "$$" "${20}" "$version"; }
     remember() { set -- ${stat##*) }; record "$@" >node.pid.new && mv -f node.pid.new node.pid; }
-    remember || { echo "node.pid cannot be written"; exit 1; }
+    remember || { echo "cannot write node.pid"; exit 1; }
     exec "$program" "$@" >>node.log 2>&1
   ' sh "$dir/versions/$version/rainstorm" "$version" "$@" </dev/null 2>node.log 9>&- &)
   [ -z "$problem" ] || fail "$problem"
@@ -265,24 +265,24 @@ members() {
 # stop <signal>: asks the node to end; whether it has is seen by `state`.
 stop() {
   find_node
-  [ "$node" != running ] || kill -s "$1" "$pid" || fail "process $pid cannot be ended"
+  [ "$node" != running ] || kill -s "$1" "$pid" || fail "cannot stop process $pid"
   say_node
 }
 
 # clean: removes what `up` made for this host, and the directory if nothing else is in it.
 clean() {
-  is_ours || fail "$dir is not a directory that \`rainstorm up\` made"
+  is_ours || fail "$dir was not created by \`rainstorm up\`"
   find_node
-  [ "$node" != running ] || fail "its node, process $pid, still runs"
-  cd "$dir" || fail "$dir cannot be entered"
+  [ "$node" != running ] || fail "its node (process $pid) is still running"
+  cd "$dir" || fail "cannot change to the directory $dir"
   rm -rf -- versions incoming data current cluster.key node.pid node.pid.new node.log node.log.1 start.lock \
-    .rainstorm-host .rainstorm-host.* || fail "not everything in $dir can be removed"
+    .rainstorm-host .rainstorm-host.* || fail "cannot remove all files in $dir"
   left=$(ls -A | grep -vx -e '\.rainstorm-node' -e hosts | head -n 3 | tr '\n' ' ')
   say left "$left"
   [ -n "$left" ] && return
   cd /
   if [ "$dir" != "$base" ]; then
-    rm -f -- "$dir/.rainstorm-node" && rmdir -- "$dir" || fail "$dir cannot be removed"
+    rm -f -- "$dir/.rainstorm-node" && rmdir -- "$dir" || fail "cannot remove $dir"
   fi
   remove_shared
 }
@@ -292,7 +292,7 @@ remove_shared() {
   [ ! -d "$base/hosts" ] || rmdir -- "$base/hosts" 2>/dev/null || return 0
   [ "$(ls -A "$base" 2>/dev/null)" = .rainstorm-node ] || return 0
   rm -f -- "$base/.rainstorm-node"
-  rmdir -- "$base" 2>/dev/null || [ ! -d "$base" ] || fail "$base cannot be removed"
+  rmdir -- "$base" 2>/dev/null || [ ! -d "$base" ] || fail "cannot remove $base"
 }
 
 third() { printf '%s' "${3:-}"; }
@@ -317,7 +317,7 @@ main() {
   find_own
   case $task in
     state | platform | probe | receive | install | adopt | place_key | start | members | stop | clean) "$task" "$@" ;;
-    *) fail "there is no task $task" ;;
+    *) fail "unknown task $task" ;;
   esac
 }
 

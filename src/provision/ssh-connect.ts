@@ -116,7 +116,9 @@ async function loginBehind(connection: Connection, through: Destination): Promis
 function forwarded(jump: Client, destination: Destination): Promise<Duplex> {
   const { host, port } = destination;
   return new Promise((resolve, reject) => {
-    jump.once('close', () => reject(unreachable(destination, 'the jump host hung up')));
+    jump.once('close', () =>
+      reject(unreachable(destination, 'the jump host closed the connection')),
+    );
     jump.forwardOut('127.0.0.1', 0, host, port, (error, channel) =>
       error === undefined || error === null
         ? resolve(channel)
@@ -136,7 +138,7 @@ async function login(
   const client = new ssh2.Client();
   const { promise, resolve, reject } = Promise.withResolvers<void>();
   const patience = new Patience(clock, connectMs, () =>
-    reject(unreachable(destination, `nothing was heard for ${Math.round(connectMs / 1000)} s`)),
+    reject(unreachable(destination, `no response for ${Math.round(connectMs / 1000)} s`)),
   );
   const config: ConnectConfig = {
     host: destination.host,
@@ -169,7 +171,7 @@ async function login(
     if (!('level' in error) || error.level !== 'agent')
       reject(connectFault(destination, error, attempts));
   });
-  client.once('close', () => reject(unreachable(destination, 'it was closed')));
+  client.once('close', () => reject(unreachable(destination, 'the connection was closed')));
   try {
     patience.start();
     client.connect(config);

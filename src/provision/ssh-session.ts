@@ -109,7 +109,7 @@ export class SshSession {
   }
 
   #lostFault(): Fault {
-    const reason = this.#error === null ? 'it was closed' : reasonOf(this.#error);
+    const reason = this.#error === null ? 'the connection was closed' : reasonOf(this.#error);
     return this.#lostWith(reason, this.#error);
   }
 

@@ -115,8 +115,7 @@ export class UpWork {
     const facts = await this.far.task('probe', [this.#program.sha256], PROBE_MS);
     const bind = host.bind ?? facts.get('address') ?? '';
     if (bind === '') {
-      const reason =
-        'its SSH server does not tell its address; give it with bind in the hosts file';
+      const reason = 'its SSH server does not report its address; set bind in the hosts file';
       throw fault('HOST_UNFIT', { host: this.name, reason });
     }
     this.#found = {
@@ -132,7 +131,7 @@ export class UpWork {
     this.#runs = this.#found.runs;
     const shared = facts.get('shared');
     if (shared !== undefined)
-      this.say(`another host has ${shared}, so this one has ${facts.get('dir')}`);
+      this.say(`another host uses ${shared}, so this one uses ${facts.get('dir')}`);
   }
 
   async #programFor(platform: Platform): Promise<Program> {
@@ -146,7 +145,7 @@ export class UpWork {
     } catch (error) {
       if (!isFault(error, 'PROGRAM_MISSING')) throw error;
       const other = `${program.path}-${processor}`;
-      const reason = `its processor is ${processor}, ${program.path} is for another one and there is no ${other}; \`npm run package\` makes both`;
+      const reason = `its processor is ${processor}, ${program.path} is built for a different one and ${other} does not exist; \`npm run package\` builds both`;
       throw unfit(reason, error);
     }
   }
@@ -177,7 +176,7 @@ export class UpWork {
     const { onProgress } = this.#context;
     const program = this.#program;
     const { packing } = this.#looked;
-    if (packing !== 'plain') this.say('packing');
+    if (packing !== 'plain') this.say('compressing');
     const { name, bytes } = await program.packed(packing);
     const total = bytes.length;
     const resumed = await this.far.put({
@@ -185,7 +184,7 @@ export class UpWork {
       bytes,
       onBytes: (done) => onProgress({ host: this.name, step: 'copying', bytes: { done, total } }),
     });
-    this.say('unpacking');
+    this.say('decompressing');
     const facts = await this.far.task('install', [name, packing, program.sha256], INSTALL_MS);
     const got = facts.get('differs');
     if (got !== undefined) {

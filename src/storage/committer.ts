@@ -114,7 +114,7 @@ export class Committer {
     const open = this.#open;
     this.#open = null;
     open?.file.close(true).catch((error: unknown) => {
-      this.#options.log.warn('a file was not closed', { reason: reasonOf(error) });
+      this.#options.log.warn('cannot close a file', { reason: reasonOf(error) });
     });
   }
 

@@ -40,7 +40,7 @@ export class LogCursor {
       const open = this.#open;
       const found = await scanSome(open);
       open.skip -= found.skipped;
-      if (open.scan.invalid) throw corrupt(open, 'an entry does not fit its checksum');
+      if (open.scan.invalid) throw corrupt(open, 'an entry does not match its checksum');
       if (found.entries.length > 0) {
         this.index += found.entries.length;
         return found.entries;

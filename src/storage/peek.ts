@@ -68,6 +68,6 @@ async function* entriesOf(disk: Disk, opened: Opened): AsyncGenerator<Uint8Array
   }
   const { position: end } = scan;
   if (end < size && (await acknowledgedBehind(disk, segment, end))) {
-    throw damage(segment, end, 'later entries prove that it was once whole');
+    throw damage(segment, end, 'later entries show that it was once intact');
   }
 }

@@ -98,7 +98,7 @@ function refuseTooShort(
   at: { readonly segment: Segment; readonly end: number } | null,
 ): void {
   if (nextIndex >= durableIndex) return;
-  const reason = `it ends with entry ${nextIndex} and was durable up to ${durableIndex}`;
+  const reason = `it ends with entry ${nextIndex} but was durable up to ${durableIndex}`;
   throw fault('LOG_CORRUPT', { path: at?.segment.path ?? dir, offset: at?.end ?? 0, reason });
 }
 
@@ -116,7 +116,7 @@ async function recoverBefore(
   const tail = await scanTail(options.disk, newest);
   const whole = tail.header !== null && tail.end === tail.size;
   if (!whole || newest.firstIndex + tail.count !== torn.firstIndex) {
-    throw damage(newest, tail.end, 'it was complete when the segment after it was begun');
+    throw damage(newest, tail.end, 'it was complete when the next segment was created');
   }
   return opened(segments, newest, tail);
 }
@@ -143,7 +143,7 @@ async function scanTail(disk: Disk, segment: Segment): Promise<Tail> {
   });
   const end = tail.header === null ? 0 : tail.end;
   if (end < tail.size && (await acknowledgedBehind(disk, segment, end))) {
-    throw damage(segment, end, 'later entries prove that it was once whole');
+    throw damage(segment, end, 'later entries show that it was once intact');
   }
   return tail;
 }
@@ -197,7 +197,11 @@ async function repair(options: RecoverOptions, segment: Segment, tail: Tail): Pr
   const file = await disk.open(segment.path, 'write');
   try {
     if (cut > 0) {
-      log.warn('cut a torn tail', { path: segment.path, at: tail.end, bytes: cut });
+      log.warn('truncated an incomplete write at the end of a log', {
+        path: segment.path,
+        at: tail.end,
+        bytes: cut,
+      });
       await file.truncate(tail.end);
     }
     if (sync !== 'os') await rewrite(file, tail.base, tail.end);

@@ -42,8 +42,8 @@ export function isLoopbackIp(ip: string): boolean {
 function problemOf(at: number, host: string, port: string, bracketed: boolean): string | null {
   if (at < 0) return 'it has no port';
   if (host === '') return 'it has no host';
-  if (bracketed && isIP(host) !== 6) return 'what is in brackets is not an IPv6 address';
-  if (!bracketed && host.includes(':')) return 'an IPv6 address is written in brackets';
+  if (bracketed && isIP(host) !== 6) return 'the text in brackets is not an IPv6 address';
+  if (!bracketed && host.includes(':')) return 'an IPv6 address must be in brackets';
   if (!/^\d{1,5}$/.test(port) || Number(port) > 65_535) return `'${port}' is not a port`;
   return null;
 }

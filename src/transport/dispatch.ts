@@ -18,7 +18,7 @@ export function dispatch(connection: Connection, receivers: readonly Receiver[])
   connection.serve({
     message(message) {
       for (const receiver of receivers) if (receiver.receive(message)) return;
-      throw fault('WIRE_INVALID', { problem: `${message.kind} is not expected here` });
+      throw fault('WIRE_INVALID', { problem: `${message.kind} is an unexpected message` });
     },
     closed(reason) {
       for (const receiver of receivers) receiver.closed(reason);

@@ -91,7 +91,7 @@ export class InProcessTransport implements Transport {
     signal?.throwIfAborted();
     const service = this.#hub.find(address);
     if (service === undefined)
-      throw fault('PEER_UNREACHABLE', { address, reason: 'nobody listens there' });
+      throw fault('PEER_UNREACHABLE', { address, reason: 'nothing is listening there' });
     const wire = new Wire();
     this.#hub.joined(address, wire);
     const link = this.#link(wire.near, asPeer(service.identity));

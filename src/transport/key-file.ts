@@ -77,15 +77,15 @@ export function parseKeyFile(bytes: Uint8Array, path: string): ClusterKeys {
     if (!/^[0-9a-fA-F]{64}$/.test(text)) throw bad(`line ${number} is not 64 hexadecimal digits`);
     return keyFrom(Buffer.from(text, 'hex'), bad);
   });
-  if (keys.length === 0) throw bad('it has no line with a key');
-  if (keys.length > 2) throw bad(`it has ${keys.length} keys, and two is the most`);
+  if (keys.length === 0) throw bad('it contains no key');
+  if (keys.length > 2) throw bad(`it has ${keys.length} keys, but at most two are allowed`);
   const [current, other = null] = keys;
   if (current.id === other?.id) throw bad('both keys are the same');
   return { current, other };
 }
 
 function heading(id: string): string {
-  return `# RainStorm cluster key ${id}. Copy it to every node; whoever reads it can join.\n`;
+  return `# RainStorm cluster key ${id}. Copy it to every node; anyone who can read it can join.\n`;
 }
 
 async function opened(path: string): Promise<FileHandle> {
@@ -109,7 +109,7 @@ async function checkPrivate(file: FileHandle, path: string): Promise<void> {
 }
 
 function keyFrom(secret: Uint8Array, bad: (reason: string) => Fault): ClusterKey {
-  if (new Set(secret).size < DIFFERENT_BYTES_MIN) throw bad('a key is a pattern and not random');
+  if (new Set(secret).size < DIFFERENT_BYTES_MIN) throw bad('a key is not random');
   return new ClusterKey(secret);
 }
 

@@ -40,7 +40,7 @@ const settings: SecureContextOptions = {
 };
 
 const UNANSWERED =
-  'it closed the connection unanswered: it is full, is no RainStorm node, or has no cluster key';
+  'it closed the connection without answering: it has too many connections, is not a RainStorm node, or has no cluster key';
 
 /** A socket that has not proved the key, and its error, if any. */
 interface Stranger {
@@ -51,7 +51,7 @@ interface Stranger {
 /** A handshake that ended well without the key: never seen, and then the last line (E3). */
 class Unproven extends Error {
   readonly code = 'ERR_SSL_UNPROVEN';
-  readonly reason = 'it did not prove that it knows a cluster key';
+  readonly reason = 'it did not authenticate with a cluster key';
 }
 
 /**
@@ -103,7 +103,7 @@ function keyedServer(keys: () => ClusterKeys, random: Random, events: ServerEven
       events.ready(raw, raw);
     } else {
       const [path, from] = [pathOf(raw), raw.remoteAddress ?? ''];
-      const stranger: Stranger = { raw, reason: 'it left before it had proved anything' };
+      const stranger: Stranger = { raw, reason: 'it disconnected before authenticating' };
       unauthenticated.set(path, stranger);
       // The address is read now: an error of a closed stream no longer has it.
       raw.once('close', () => {

@@ -104,7 +104,9 @@ export class Redial {
       closed: (reason) => {
         handler.closed(reason);
         const peer = connection.peer;
-        this.#wait(reason ?? fault('PEER_CLOSED', { peer, reason: 'it has no more to say' }));
+        this.#wait(
+          reason ?? fault('PEER_CLOSED', { peer, reason: 'the connection is no longer needed' }),
+        );
       },
     });
   }

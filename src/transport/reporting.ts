@@ -68,5 +68,5 @@ export async function answerOf(
     last = data;
   }
   if (last?.kind === 'answer') return last.answer;
-  throw fault('WIRE_INVALID', { problem: 'a method that reports has ended without its answer' });
+  throw fault('WIRE_INVALID', { problem: 'a request ended without its result' });
 }

@@ -56,7 +56,9 @@ export class RpcClient implements Receiver {
   ): Promise<unknown> {
     const { promise, resolve, reject } = Promise.withResolvers<unknown>();
     const unexpected = (): void => {
-      throw fault('WIRE_INVALID', { problem: `${method} has one answer, and an item came` });
+      throw fault('WIRE_INVALID', {
+        problem: `${method} returned a stream instead of a single result`,
+      });
     };
     const open = { item: unexpected, done: resolve, failed: reject };
     const id = this.#ask({ method, params, credit: 0 }, data, signal, open);
@@ -116,7 +118,8 @@ export class RpcClient implements Receiver {
 
   closed(reason: Fault | null): void {
     const peer = this.#connection.peer;
-    this.#ended = reason ?? fault('PEER_CLOSED', { peer, reason: 'it has no more to say' });
+    this.#ended =
+      reason ?? fault('PEER_CLOSED', { peer, reason: 'the connection is no longer needed' });
     const open = [...this.#open.values()];
     this.#open.clear();
     for (const each of open) each.failed(this.#ended);
@@ -173,7 +176,7 @@ export class RpcClient implements Receiver {
 
   #find(id: number): Open | undefined {
     if (id < 1 || id > this.#lastId)
-      throw fault('WIRE_INVALID', { problem: `an answer to request ${id}, which was not made` });
+      throw fault('WIRE_INVALID', { problem: `an answer to request ${id}, which was never sent` });
     return this.#open.get(id);
   }
 }

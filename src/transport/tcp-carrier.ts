@@ -134,7 +134,8 @@ export class TcpCarrier implements Carrier {
     if (this.#phase.kind === 'ending') this.#phase.linger.cancel();
     if (this.#phase.kind === 'dead') return;
     this.#phase = { kind: 'dead' };
-    const reason = this.#error === null ? 'it ended without a goodbye' : socketReason(this.#error);
+    const reason =
+      this.#error === null ? 'the peer disconnected unexpectedly' : socketReason(this.#error);
     this.#events.lost(reason, this.#error);
     this.#socket.destroy();
   }

@@ -95,7 +95,7 @@ export class TcpListener implements Listener {
   #arrived(raw: Socket): boolean {
     const from = raw.remoteAddress ?? '';
     if (!this.#count.admit(from)) {
-      this.#refusals.note(from, 'too many connections have not said hello');
+      this.#refusals.note(from, 'too many connections have not completed the handshake');
       return false;
     }
     const { clock, limits } = this.#options;
@@ -115,7 +115,7 @@ export class TcpListener implements Listener {
       clock,
       limits,
       explain: (peer, error) =>
-        fault('PEER_LOST', { peer, reason: error?.message ?? 'it said no hello' }),
+        fault('PEER_LOST', { peer, reason: error?.message ?? 'it did not start the handshake' }),
       done: (outcome) => {
         this.#known(raw);
         if (!(outcome instanceof Fault)) return accept(outcome);

@@ -82,7 +82,7 @@ export class TcpTransport implements Transport {
       const timer = this.#clock.timer(connectMs, () =>
         giveUp(`no answer within ${connectMs / 1000} s`),
       );
-      const abort = (): void => giveUp('the attempt was given up');
+      const abort = (): void => giveUp('the attempt was cancelled');
       signal?.addEventListener('abort', abort, { once: true });
     });
   }

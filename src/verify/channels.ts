@@ -32,23 +32,23 @@ export function checkChannel({ findings, from, to, complete, atWork }: ChannelOp
   const committedSeq = to.rules.committedSeqs[to.producer];
   const channel = `${from.name} -> ${to.name}`;
   if (committedSeq === null || committedSeq === undefined) {
-    findings.note('outputs', `${channel}: what was consumed is in no part of the log that is left`);
+    findings.note('outputs', `${channel}: the remaining log does not show what was consumed`);
     return;
   }
   findings.examined('outputs', 'channels');
   const { placed } = from;
   if (placed !== null) {
     findings.expect('outputs', committedSeq <= placed, () => {
-      return `${channel}: ${committedSeq} was consumed, of ${placed} placed`;
+      return `${channel}: ${committedSeq} were consumed, but only ${placed} were sent`;
     });
     findings.expect('outputs', !complete || committedSeq >= placed, () => {
-      return `${channel}: ${placed} were placed, only ${committedSeq} were consumed`;
+      return `${channel}: ${placed} were sent, but only ${committedSeq} were consumed`;
     });
   }
   findings.expect('outputs', !complete || to.rules.ended[to.producer], () => {
     return `${channel}: the job is complete, but the end was never consumed`;
   });
   findings.expect('outputs', atWork || from.acked <= committedSeq, () => {
-    return `${channel}: ${from.acked} was acknowledged, of ${committedSeq} consumed`;
+    return `${channel}: ${from.acked} were acknowledged, but only ${committedSeq} were consumed`;
   });
 }

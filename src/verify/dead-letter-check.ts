@@ -44,7 +44,7 @@ export class DeadLetterCheck {
     this.#findings.examined('letters', 'lines');
     const letter = parsed(entry.data);
     const readable = this.#findings.expect('letters', letter !== null, () => {
-      return `the dead letter ${entry.seq} of ${entry.writer} is not a line of JSON`;
+      return `dead letter ${entry.seq} of ${entry.writer} is not a line of JSON`;
     });
     if (letter === null || !readable) return;
     const mine = this.#unclaimed.get(entry.writer) ?? new Map<number, number>();
@@ -69,8 +69,8 @@ export class DeadLetterCheck {
     const isSame = texts.some((text) => found === digest(letterText(letter, text)));
     this.#findings.expect('letters', isSame, () => {
       const problem =
-        found === undefined ? 'is not in the file' : 'says something else in the file';
-      return `the dead letter ${seq} of ${writer}, tuple ${letter.id}, ${problem}`;
+        found === undefined ? 'is not in the file' : 'differs from the one in the file';
+      return `dead letter ${seq} of ${writer}, record ${letter.id}, ${problem}`;
     });
   }
 
@@ -80,7 +80,7 @@ export class DeadLetterCheck {
       if (unseen.has(writer)) continue;
       const [seq] = mine.keys();
       this.#findings.expect('letters', seq === undefined, () => {
-        return `the dead letter ${seq} of ${writer} was never recorded by its task`;
+        return `dead letter ${seq} of ${writer} was never recorded by its task`;
       });
     }
   }

@@ -61,7 +61,7 @@ export class DealtOutputs {
       if (tasks[slotOf(keys, start, keyEnds[i])] === receiver.index) continue;
       this.#findings.expect('outputs', false, () => {
         const key = JSON.stringify(Buffer.from(keys.subarray(start, keyEnds[i])).toString());
-        return `${this.#from} sent ${key} to ${taskName(this.#plan, receiver)}, which did not have that key`;
+        return `${this.#from} sent ${key} to ${taskName(this.#plan, receiver)}, which did not own that key`;
       });
       return;
     }

@@ -60,7 +60,7 @@ export class Destination {
     const known = newest(entry.writer) !== undefined;
     const whose = findings.expect('sink', known, () => {
       const { name } = this.#options;
-      return `${name}: entry ${entry.index} is of ${entry.writer || 'nobody'}, no task of the last stage`;
+      return `${name}: entry ${entry.index} was written by ${entry.writer || 'an unnamed writer'}, which is not a task of the last stage`;
     });
     if (!whose) return;
     const standing = this.#rules.take(entry);
@@ -89,7 +89,7 @@ export class Destination {
     if (found === undefined && (!due || this.#holes.has(writer))) return;
     mine?.delete(seq);
     findings.expect('sink', found !== undefined, () => {
-      return `${name}: append ${seq} of ${writer} was logged and is not there`;
+      return `${name}: append ${seq} of ${writer} was logged but is missing`;
     });
     if (found === undefined) return;
     findings.expect('sink', found.length === bytes.length && found.crc === crc32(bytes), () => {
@@ -115,7 +115,7 @@ export class Destination {
     findings.examined('sink', 'appends');
     findings.examined('sink', 'lines', lines);
     findings.expect('sink', data.length === 0 || data[data.length - 1] === NEWLINE, () => {
-      return `${name}: append ${seq} of ${writer} ends within a line`;
+      return `${name}: append ${seq} of ${writer} ends in the middle of a line`;
     });
     this.#lines.set(writer, this.lines(writer) + lines);
     return lines;

@@ -37,20 +37,18 @@ interface Expected {
 export async function checkLocalCopy(options: LocalCopyOptions): Promise<void> {
   const { findings, fs, path, exported, plan } = options;
   if (plan.spec.sink.keep === 'last' && !exported) {
-    return findings.skip(
-      'copy',
-      'the table of the last results is renewed until the job has ended',
-    );
+    return findings.skip('copy', 'the latest results are rewritten until the job ends');
   }
   if (plan.spec.sink.header?.newFields === 'add' && !exported) {
     return findings.skip('copy', 'the CSV file may gain columns until the job has ended');
   }
   if ((await leftBy(fs, plan.id)).kind === 'replace') {
-    return findings.skip('copy', 'the results of an earlier run are still there');
+    return findings.skip('copy', 'the output file still has the results of an earlier run');
   }
   const handle = await open(path, 'r').catch((error: NodeJS.ErrnoException) => error);
   if (handle instanceof Error) {
-    if (handle.code === 'ENOENT' && !exported) return findings.skip('copy', 'there is no copy yet');
+    if (handle.code === 'ENOENT' && !exported)
+      return findings.skip('copy', 'the output file has not been written yet');
     findings.expect('copy', false, () => `${path} cannot be read (${handle.message})`);
     return;
   }

@@ -26,7 +26,7 @@ export interface SourceLinesOptions {
 export async function sourceLines(options: SourceLinesOptions): Promise<SourceAgain | string> {
   const { plan, sourceIndex } = options;
   const isSet = plan.spec.sources[sourceIndex].pattern === true;
-  if (isSet && isFollowedLog(plan, sourceIndex)) return 'its logs were read side by side';
+  if (isSet && isFollowedLog(plan, sourceIndex)) return 'its files were followed concurrently';
   const { identity, position, stopAt, slots = [] } = options.state;
   const beginning = { identity, offset: 0, crc: 0 };
   const logged = { ...position, identity };
@@ -34,15 +34,14 @@ export async function sourceLines(options: SourceLinesOptions): Promise<SourceAg
   try {
     const counter = new RecordCounter(options, kernels);
     const read = await counter.count(beginning, logged);
-    if (counter.lines !== position.line) return 'it has other records now';
-    if (hasCrc(position) && read.crc !== position.crc)
-      return 'what was read of it is different now';
+    if (counter.lines !== position.line) return 'its records have changed';
+    if (hasCrc(position) && read.crc !== position.crc) return 'the part that was read has changed';
     if (slots.length > 0) counter.placed = position.placed;
     await counter.count(logged, stopAt === null ? null : { ...stopAt, identity });
     return { lines: counter.lines, placed: counter.placed };
   } catch (error) {
     const why = isFault(error, 'SOURCE_CHANGED') ? error.parameters.how : reasonOf(error);
-    return `it cannot be read again as it was (${why})`;
+    return `it cannot be read again (${why})`;
   } finally {
     await kernels.close();
   }

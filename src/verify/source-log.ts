@@ -54,7 +54,7 @@ export class SourceLog {
     this.#findings.examined('inputs', 'source positions');
     const sent = position.placed.reduce((sum, count) => sum + count, 0);
     this.#findings.expect('counts', sent === position.line * this.#consumerStages, () => {
-      return `${where}: ${position.line} lines were read and ${sent} tuples sent`;
+      return `${where}: ${position.line} lines were read but ${sent} records were sent`;
     });
     if (this.last === null) return;
     const { position: before, identity: known, stopAt: end } = this.last;
@@ -67,9 +67,13 @@ export class SourceLog {
     });
     const same =
       !this.#isOneFile || (identity.size === known.size && identity.inode === known.inode);
-    this.#findings.expect('inputs', same, () => `${where}: it read another file than before`);
+    this.#findings.expect(
+      'inputs',
+      same,
+      () => `${where}: the source switched to a different file`,
+    );
     this.#findings.expect('inputs', end === null || stopAt?.line === end.line, () => {
-      return `${where}: the stream was ended at line ${end?.line}, and again elsewhere`;
+      return `${where}: the stream ended at line ${end?.line} and again at another position`;
     });
   }
 }

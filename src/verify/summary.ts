@@ -10,14 +10,13 @@ export function summaryOf(
   if (refuted.length > 0) {
     const [first] = refuted;
     const more = refuted.length > 1 ? ` (and ${refuted.length - 1} more)` : '';
-    return `REFUTED: ${job} breaks "${first.claim}"${more}: ${first.counterExample}`;
+    return `REFUTED: ${job} violates "${first.claim}"${more}: ${first.counterExample}`;
   }
   const proved = checks.filter(({ outcome }) => outcome === 'proved').length;
-  if (checks[0].outcome !== 'proved')
-    return `${job} has written nothing yet that could be looked at`;
+  if (checks[0].outcome !== 'proved') return `${job} has not written anything to verify yet`;
   const what = exactlyOnce
     ? "every input's effect is in the output exactly once"
-    : 'what at-least-once promises holds, repeats are allowed';
-  const far = complete ? '' : ', as far as the job has come';
+    : 'the at-least-once guarantee holds; duplicates are allowed';
+  const far = complete ? '' : ', so far';
   return `PROVED: ${job}: ${what}${far} (${proved} of ${checks.length} checks apply)`;
 }

@@ -37,7 +37,7 @@ export class TaskLog {
   async read(fs: FileSystem): Promise<void> {
     const { file, findings } = this.#options;
     if (file.trimmedTo > 0) {
-      const rest = `a checkpoint in the rest of ${file.name} says where it stood`;
+      const rest = `verification starts at a checkpoint in the remaining part of ${file.name}`;
       for (const id of ['inputs', 'outputs', 'counts'] as const) findings.note(id, rest);
     }
     await eachEntry(fs, file, findings, (entry) => this.take(entry));

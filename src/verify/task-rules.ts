@@ -139,7 +139,7 @@ export class TaskRules {
     this.#last = batch.where;
     const open = this.ended.findIndex((ended, i) => !ended && !repeats.includes(i));
     findings.expect('outputs', open < 0 || !batch.continues, () => {
-      return `${batch.where}: the operator was asked for its last answer, but producer ${open} had not ended`;
+      return `${batch.where}: the operator was flushed, but producer ${open} had not ended`;
     });
   }
 
@@ -187,14 +187,14 @@ export class TaskRules {
         return `${batch.where}: output ${firstSeq} for receiver ${port} follows number ${before}`;
       });
       findings.expect('outputs', toFile || tuples === numbers, () => {
-        return `${batch.where}: a block for receiver ${port} says ${numbers} tuples and holds ${tuples}`;
+        return `${batch.where}: a block for receiver ${port} declares ${numbers} records but contains ${tuples}`;
       });
     }
     batch.acked.forEach((seq, port) => {
       this.acked[port] = Math.max(this.acked[port] ?? 0, seq);
       const placed = this.placed[port] ?? null;
       findings.expect('outputs', placed === null || seq <= placed, () => {
-        return `${batch.where}: receiver ${port} acknowledged ${seq}, of ${placed} placed`;
+        return `${batch.where}: receiver ${port} acknowledged ${seq}, but only ${placed} were sent`;
       });
     });
   }
@@ -211,16 +211,16 @@ export class TaskRules {
       grew('dead'),
     ];
     findings.expect('inputs', consumed === null || tuplesIn === consumed, () => {
-      return `${batch.where}: ${tuplesIn} tuples were processed of the ${consumed} it consumed`;
+      return `${batch.where}: ${tuplesIn} records were processed, but ${consumed} were consumed`;
     });
     findings.expect('inputs', batch.kept === null || batch.kept === tuplesIn, () => {
-      return `${batch.where}: ${batch.kept} inputs were kept of the ${tuplesIn} processed`;
+      return `${batch.where}: ${batch.kept} inputs were logged, but ${tuplesIn} were processed`;
     });
     findings.expect(toFile ? 'sink' : 'outputs', batch.tuples === out * receiverStages, () => {
-      return `${batch.where}: ${out} outputs were counted, ${batch.tuples} are there`;
+      return `${batch.where}: ${out} outputs were counted, but ${batch.tuples} were logged`;
     });
     findings.expect('letters', batch.dead.length === dead, () => {
-      return `${batch.where}: ${dead} dead letters were counted, ${batch.dead.length} are there`;
+      return `${batch.where}: ${dead} dead letters were counted, but ${batch.dead.length} were logged`;
     });
     findings.examined('counts', 'batches');
     findings.examined('counts', 'tuples', tuplesIn);
@@ -228,7 +228,7 @@ export class TaskRules {
     const answered = tuplesIn - filtered - (batch.last ? 0 : dead);
     const adds = batch.fanOut ? answered >= 0 && out >= answered : out === answered;
     findings.expect('counts', adds && filtered >= 0, () => {
-      return `${batch.where}: ${tuplesIn} in, ${filtered} filtered and ${dead} dead, but ${out} out`;
+      return `${batch.where}: ${tuplesIn} in, ${filtered} filtered and ${dead} failed, but ${out} out`;
     });
   }
 

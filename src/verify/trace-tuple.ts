@@ -75,7 +75,7 @@ class Trace {
     const { id, line, source } = this.#wanted;
     const file = id.slice(0, id.lastIndexOf(':'));
     if (!spec.exactlyOnce) {
-      this.#say(file, 'the job is at-least-once, so its stages keep no log of tuples');
+      this.#say(file, 'the job is at-least-once, so its stages do not log records');
       return this.#steps;
     }
     let arrivals = await sourceArrivals(this.#plan, this.#fs, this.#wanted);
@@ -84,7 +84,7 @@ class Trace {
     if (arrivals?.length !== 0) this.#say(file, `${what} went to ${this.#namesOf(arrivals)}`);
     else {
       const mayCome = this.#isLive && isPipe(spec.sources[source].file);
-      this.#say(file, mayCome ? `${what} is not there yet` : `has no ${what}`);
+      this.#say(file, mayCome ? `${what} has not arrived yet` : `has no ${what}`);
     }
     for (const { index: stage } of stages.slice(1)) {
       if (arrivals?.length === 0) break;
@@ -103,7 +103,7 @@ class Trace {
   }
 
   #namesOf(arrivals: readonly Arrival[] | null): string {
-    if (arrivals === null) return 'a task that is not known any more';
+    if (arrivals === null) return 'a task that is no longer known';
     return [...new Set(arrivals.map(({ to }) => this.#nameOf(to)))].join(', ');
   }
 
@@ -156,33 +156,33 @@ class Trace {
     const name = this.#nameOf(task);
     for (const { reason } of dead) this.#say(name, `dead letter: its operator ${reason}`);
     if (went.length > 0) {
-      const count = went.length === 1 ? 'forwarded' : `made ${went.length} tuples of it,`;
+      const count = went.length === 1 ? 'forwarded' : `emitted ${went.length} records`;
       this.#say(name, `${count} to ${this.#namesOf(went)}`);
     } else if (dead.length > 0 || own === null) return dead.length > 0 ? [] : null;
     else if (isOlder) {
-      this.#say(name, 'took it; what it made of it is older than its log');
+      this.#say(name, 'processed it; its outputs have been trimmed from the log');
       return null;
-    } else if (batch === null) this.#say(name, 'has not taken it yet');
+    } else if (batch === null) this.#say(name, 'has not processed it yet');
     else if (isLastStage(this.#plan, task.stage)) {
       this.#aggregated(name, linesOf(batch), linesSince);
     } else if (this.#isStream(task.stage)) {
-      this.#say(name, 'took it; a Python stream does not say which of its results were made of it');
+      this.#say(name, 'processed it; a Python stream does not link results to input records');
     } else if (isStateful(this.#plan, task.stage)) {
-      this.#say(name, 'took it in, and gave no result for it alone');
-    } else this.#say(name, 'took it and gave nothing for it');
+      this.#say(name, 'aggregated it without emitting a result for it');
+    } else this.#say(name, 'processed it and emitted nothing');
     return went;
   }
 
   /** An aggregate at the end gives the results of an input with its batch, or later. */
   #aggregated(name: string, lines: number, since: number): void {
     if (lines + since === 0) {
-      return this.#say(name, 'took it in, and has given no result for it yet');
+      return this.#say(name, 'aggregated it and has not emitted a result yet');
     }
-    this.#say(name, 'took it');
+    this.#say(name, 'processed it');
     const got =
       lines > 0
         ? `${linesText(lines)} for its batch`
-        : `${linesText(since)} since, as an aggregate gives results later`;
+        : `${linesText(since)} since then, because an aggregate emits its results later`;
     this.#say(this.#plan.spec.sink.file, `got ${got}`);
   }
 
@@ -196,15 +196,15 @@ class Trace {
       const [death] = this.#deathsIn(deaths);
       if (death !== undefined) return this.#say(name, `dead letter: its operator ${death.reason}`);
       if (!hasTaken(committedSeqs, own)) continue;
-      this.#say(name, 'took it');
+      this.#say(name, 'processed it');
       const lines = countLines(entry.data);
-      const place = `${linesText(lines)} for its batch, behind byte ${humanCount(entry.offset)}`;
+      const place = `${linesText(lines)} for its batch, starting at byte ${humanCount(entry.offset)}`;
       return this.#say(
         this.#plan.spec.sink.file,
         lines === 0 ? 'got nothing for its batch' : `got ${place}`,
       );
     }
-    if (own !== null) this.#say(name, 'has not taken it yet');
+    if (own !== null) this.#say(name, 'has not processed it yet');
   }
 
   #deathsIn<T extends { readonly id: string }>(dead: readonly T[]): T[] {

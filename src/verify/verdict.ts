@@ -3,15 +3,15 @@ import type { JobState } from '../control/index.ts';
 
 /** The checks, in the order they are shown, with what each claims. New ones come last: programs know the others by their place. */
 export const claims = {
-  intact: 'every log can be read and has every entry',
-  epochs: 'epochs never fall, and nothing was written under an epoch that was not opened',
-  inputs: 'no input was consumed twice or left out',
-  outputs: 'each output was sent once it was logged, and once only',
-  sink: 'the lines of the destination are the committed outputs',
-  counts: 'every tuple that went in came out, was filtered, or is a dead letter',
-  letters: 'each dead letter is in the dead letter file once',
-  copy: 'the local file is the file in HyDFS',
-  groups: 'all tuples of one group went to one task',
+  intact: 'every log is readable and complete',
+  epochs: 'epochs never decrease, and every write belongs to an open epoch',
+  inputs: 'no input was consumed twice or skipped',
+  outputs: 'each output was logged and then sent exactly once',
+  sink: 'the sink contains exactly the committed outputs',
+  counts: 'every input record was emitted, filtered out or dead-lettered',
+  letters: 'each failed record is in the dead-letter queue once',
+  copy: 'the local output file matches the file in HyDFS',
+  groups: 'all records of a group went to the same task',
 } as const;
 
 export type CheckId = keyof typeof claims;

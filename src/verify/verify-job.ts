@@ -227,12 +227,12 @@ class Verification {
   #missingLog(task: TaskRef): void {
     const name = walFileName(task);
     this.#findings.expect('intact', !this.#complete, () => `the log ${name} is missing`);
-    if (!this.#complete) this.#findings.note('intact', `${name} was never begun`);
+    if (!this.#complete) this.#findings.note('intact', `${name} has not been created yet`);
   }
 
   #noDestination(): void {
     const name = destinationFileName(this.#plan);
-    this.#findings.expect('intact', !this.#complete, () => `the destination ${name} is missing`);
+    this.#findings.expect('intact', !this.#complete, () => `the sink ${name} is missing`);
   }
 
   /** Reads all logs; names the writers of which something cannot be seen any more. */
@@ -360,7 +360,7 @@ class Verification {
     if (placed === 0) return;
     checkChannel({
       findings: this.#findings,
-      from: { name: 'dead letters that were taken in again', placed, acked: 0 },
+      from: { name: 'retried dead letters', placed, acked: 0 },
       to: { name: this.#nameOf(task), rules, producer: this.#producers(task.stage).length },
       complete: this.#complete,
       atWork: this.#atWork,
@@ -407,13 +407,13 @@ class Verification {
       'sink',
       !this.#complete || counts === null || lines === counts.out,
       () => {
-        return `${this.#nameOf(task)} counted ${counts?.out} outputs, the destination has ${lines} lines of it`;
+        return `${this.#nameOf(task)} counted ${counts?.out} outputs, but the sink has ${lines} lines from it`;
       },
     );
     if (this.#lastCommit !== 'log') return;
     const [acked] = rules.acked;
     this.#findings.expect('sink', this.#atWork || acked <= destination.lastSeq(writer), () => {
-      return `${this.#nameOf(task)} had ${acked} appends acknowledged, the destination has ${destination.lastSeq(writer)}`;
+      return `${this.#nameOf(task)} had ${acked} appends acknowledged, but the sink has ${destination.lastSeq(writer)}`;
     });
   }
 
@@ -422,7 +422,7 @@ class Verification {
     const location = locate(spec, spec.sink.file);
     if (location.kind !== 'local') {
       const where = location.kind === 'pipe' ? 'stdout' : 'in HyDFS';
-      this.#findings.skip('copy', `the destination is ${where}`);
+      this.#findings.skip('copy', `the sink is ${where}`);
       return;
     }
     await checkLocalCopy({
@@ -435,7 +435,7 @@ class Verification {
   }
 
   #skipAfterDamage(): void {
-    const reason = 'not all of it was looked at, because a log is damaged';
+    const reason = 'not fully checked, because a log is corrupt';
     for (const id of [
       'inputs',
       'outputs',
@@ -450,11 +450,11 @@ class Verification {
   }
 
   #skipAtLeastOnce(): void {
-    const reason = 'the job is at-least-once: its stages keep no log to be compared with';
+    const reason = 'the job is at-least-once: its stages keep no log to compare with';
     for (const id of ['outputs', 'letters'] as const) this.#findings.skip(id, reason);
     this.#findings.skip('inputs', 'the job is at-least-once: an input may be processed again');
     for (const { index } of this.#plan.stages) this.#groupsOf(index)?.takePlan();
-    this.#findings.note('sink', 'at-least-once: only the numbering of appends was looked at');
+    this.#findings.note('sink', 'at-least-once: only the sequence numbers of appends were checked');
     this.#findings.note('counts', 'at-least-once: only the lines of the sources were counted');
   }
 

@@ -78,7 +78,7 @@ export class WriterRules {
     });
     const given = newest(writer);
     findings.expect('epochs', given === null || epoch <= given, () => {
-      return `${this.#where(entry)}: epoch ${epoch} was opened, the newest ever given out is ${given}`;
+      return `${this.#where(entry)}: epoch ${epoch} was opened, but the newest assigned epoch is ${given}`;
     });
     const before = fromStart ? 0 : null;
     this.#writers.set(writer, { epoch, seq: row === undefined ? before : row.seq });
@@ -107,17 +107,17 @@ export class WriterRules {
     if (last === null || entry.seq > last) row.seq = entry.seq;
     if (last === null) return 'after-hole';
     const once = findings.expect(repeat, entry.seq > last, () => {
-      return `${this.#where(entry)}: number ${entry.seq} comes again after number ${last}`;
+      return `${this.#where(entry)}: number ${entry.seq} is repeated after number ${last}`;
     });
     if (!once) return 'repeat';
     const whole = findings.expect(hole, entry.seq === last + 1, () => {
-      return `${this.#where(entry)}: it follows number ${last}, what was between is missing`;
+      return `${this.#where(entry)}: it follows number ${last}, so entries are missing`;
     });
     return whole ? 'next' : 'after-hole';
   }
 
   #where({ writer, seq, index, kind }: FileEntry): string {
     const what = kind === 'open' ? `entry ${index}` : `append ${seq} (entry ${index})`;
-    return `${this.#options.file}: ${what} of ${writer === '' ? 'nobody' : writer}`;
+    return `${this.#options.file}: ${what} of ${writer === '' ? 'an unnamed writer' : writer}`;
   }
 }

@@ -84,7 +84,7 @@ function decodeWhole(bytes: Uint8Array): Message {
   if (number === DATA) return readData(bytes);
   if (number === ACK) return readAck(bytes);
   const definition = byNumber.get(number);
-  if (definition === undefined) throw invalid(`there is no message ${number}`);
+  if (definition === undefined) throw invalid(`unknown message type ${number}`);
   const problem = scanCbor(bytes);
   if (problem !== null) throw invalid(`${definition.kind} has ${problem}`);
   return checkFields(definition, bytes);
@@ -137,7 +137,7 @@ function encodeData(message: Data): Uint8Array[] {
 
 function encodeControl(message: Exclude<Message, { kind: 'data' | 'ack' }>): Uint8Array[] {
   const definition = byKind.get(message.kind);
-  if (definition === undefined) throw invalid(`there is no message ${String(message.kind)}`);
+  if (definition === undefined) throw invalid(`unknown message type ${String(message.kind)}`);
   const { kind, ...fields } = message;
   const checked = definition.schema.safeParse(fields);
   if (!checked.success) throw invalid(`${kind}: ${firstIssue(checked.error)}`);
@@ -210,7 +210,8 @@ function checkSize(number: number, length: number): void {
 
 function checkFields(definition: AnyDefinition, bytes: Uint8Array): Message {
   const { kind, fields, bulk } = definition;
-  if (bytes[0] !== 0xa1 + fields.length) throw invalid(`${kind} has not ${fields.length} fields`);
+  if (bytes[0] !== 0xa1 + fields.length)
+    throw invalid(`${kind} does not have ${fields.length} fields`);
   const raw = readMap(bytes, kind);
   const named: Record<string, unknown> = {};
   for (let i = 0; i < fields.length; i++) {

@@ -15,7 +15,7 @@ const remaining = new Uint32Array(DEPTH_MAX + 1);
 const inMap = new Uint8Array(DEPTH_MAX + 1);
 
 /** The problem of bytes that end too early. */
-export const CUT_OFF = 'cut off';
+export const CUT_OFF = 'truncated';
 
 const UNSIGNED = 0;
 const NEGATIVE = 1;

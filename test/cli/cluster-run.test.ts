@@ -196,7 +196,7 @@ test('a source that is only here is named with the command that stores it, which
   const { code, stderr } = await shell(t, dir, run);
   t.is(code, 2);
   t.deepEqual(await node.service.list(''), [], 'nothing was left behind');
-  const [, typed] = stderr.match(/put it there with `(.*)` and run the same command again/) ?? [];
+  const [, typed] = stderr.match(/upload it with `(.*)` and run the same command again/) ?? [];
   t.regex(typed, /^rainstorm fs create in\.txt .* --cluster 127\.0\.0\.1:\d+$/, stderr);
   const ended = await shell(t, dir, `${typed} && ${run} --print 2>/dev/null`);
   t.regex(ended.stdout, /^ONE!$/m, ended.stderr);
@@ -289,7 +289,7 @@ test('an operator is killed by vm and pid, nothing else is, and the logs tell it
   const [pid] = tasks[1].pids;
   const refused = await ask('kill-task', node.address, String(process.pid));
   t.is(refused.code, 2);
-  t.regex(refused.stderr, /no task at 127\.0\.0\.1:\d+ has an operator with the process id/);
+  t.regex(refused.stderr, /no task on 127\.0\.0\.1:\d+ has an operator with process ID/);
   t.is((await ask('kill-task', 'elsewhere', String(pid))).code, 2);
   const killed = await ask('kill-task', node.address, String(pid));
   t.regex(
@@ -386,7 +386,7 @@ test('bytes that are not those that were submitted are never run, and are put ri
   t.teardown(() => again.close());
   const followed = await ask('attach', job);
   t.is(followed.code, 1);
-  t.regex(followed.stderr, /is damaged: .* bytes instead of/);
+  t.regex(followed.stderr, /are corrupt: .* bytes instead of/);
   const resumed = await ask('run', 'job.yaml', '--detach');
   t.is(resumed.code, 0, resumed.stderr);
   for await (const { state } of again.service.watch(job)) if (state === 'running') break;

@@ -5,7 +5,7 @@ import { tmpDir } from '../helpers/tmp-dir.ts';
 import { command, shell } from './helpers.ts';
 
 const mistakes: readonly (readonly [words: string, code: number, says: RegExp])[] = [
-  ['jobs', 3, /there is no data directory .*; give the one of your job with --data/],
+  ['jobs', 3, /there is no data directory .*; pass the directory that your job used with --data/],
   ['jobs now', 2, /unexpected argument now, usage: rainstorm jobs/],
   ['tasks --overwrite', 2, /--overwrite is not an option of rainstorm tasks/],
   ['tasks --jsn', 2, /unknown option --jsn, did you mean --json\?/],

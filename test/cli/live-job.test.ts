@@ -61,7 +61,7 @@ test.serial(
 
     const verdict = await ask('verify', 'copy');
     t.is(verdict.code, 0, verdict.stdout);
-    t.regex(verdict.stdout, /PROVED: job copy \(\w{8}, running\): .*as far as the job has come/);
+    t.regex(verdict.stdout, /PROVED: job copy \(\w{8}, running\): .*exactly once, so far/);
     t.regex(
       (await ask('logs', 'copy', 'say', '--grep', 'in\\.txt:29$')).stdout,
       /^seen in\.txt:29\n$/,

@@ -100,9 +100,9 @@ test.serial('a first node that comes back without its data harms no decision', a
   await every([second, third], isGone, 'the removal of the first');
   const before = await (await cluster.leader([second, third])).control();
   const again = cluster.start({ place: 21, join: [] });
-  await again.says(/belongs to another cluster than this node/);
+  await again.says(/belongs to another cluster, so it and this node/);
   // whoever led when it came; on a busy machine another one may by now
-  const told = [second, third].map((node) => node.says(/belongs to another cluster than this/));
+  const told = [second, third].map((node) => node.says(/belongs to another cluster, so/));
   await Promise.any(told);
   for (const telling of told) telling.catch(() => undefined);
   const leader = await cluster.leader([second, third]);

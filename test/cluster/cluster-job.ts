@@ -90,7 +90,7 @@ export class ClusterJob {
     const accepted = async (): Promise<boolean> => {
       const ended = await this.#cluster.run(['run', file, '--detach', ...flags, ...where], at);
       // a busy machine may be choosing its leader: the sentence says to try again
-      if (ended.code === 0 || /no node answers for the jobs/.test(ended.stderr))
+      if (ended.code === 0 || /the cluster has no reachable leader/.test(ended.stderr))
         return ended.code === 0;
       throw new Error(`${this.title} was not submitted: ${ended.stderr}`);
     };

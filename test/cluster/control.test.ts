@@ -112,7 +112,7 @@ test.serial('a leader that was stopped obeys the next one when it goes on', asyn
   );
   await cluster.complete();
   const [stale] = stopped.stderr.slice(before).split('this node leads now');
-  t.false(stale.includes(`decided: node-remove ${admitted}`), 'a stale order took effect');
+  t.false(stale.includes(`committed: node-remove ${admitted}`), 'a stale order took effect');
   const areNodes = async (): Promise<boolean> => {
     const { nodes } = await (await cluster.leader()).control(); // only voters hear of every decision
     return nodes.includes(admitted) && nodes.includes(stoppedId);
@@ -141,7 +141,8 @@ test.serial('who is left without a leader says which voters are missing, once', 
   );
   const before = last.stderr.length; // on a busy machine it may have been without a leader already
   await Promise.all(cluster.living.filter((each) => each !== last).map((each) => each.kill()));
-  const missing = /nobody has led the cluster for \d+ s, .*voters \(127\.\S+, 127\.\S+, 127\.\S+\)/;
+  const missing =
+    /the cluster has had no leader for \d+ s; .*voters \(127\.\S+, 127\.\S+, 127\.\S+\)/;
   await until(() => missing.test(last.stderr.slice(before)), { what: 'the missing voters' });
-  t.is(last.stderr.slice(before).match(/nobody has led/g)?.length, 1);
+  t.is(last.stderr.slice(before).match(/has had no leader/g)?.length, 1);
 });

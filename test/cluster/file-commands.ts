@@ -57,7 +57,7 @@ export async function fileCommandsWork(t: ExecutionContext, cluster: Cluster): P
     ...['--cluster', nodes[0].address],
   ]);
   t.is(refused.code, 2);
-  t.regex(refused.stderr, /holds no replica of shared\.txt; its replicas are at 127/);
+  t.regex(refused.stderr, /holds no replica of shared\.txt; use one of 127/);
 
   for (const [i, node] of nodes.entries()) {
     const stored = JSON.parse(await says(i, 'fs', 'store', '--json'));

@@ -31,7 +31,7 @@ test('nodes that lose every twentieth datagram declare nobody dead', async (t) =
 test('what counts as an accusation', (t) => {
   const text = [
     '127.0.0.1:1#ab is suspected',
-    'warning: 127.0.0.1:1#ab is taken for dead: it does not answer',
+    'warning: 127.0.0.1:1#ab is declared dead: it does not answer',
     '127.0.0.1:1#ab joined',
   ].join('\n');
   t.deepEqual(accusations(text), {

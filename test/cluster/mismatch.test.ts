@@ -26,7 +26,7 @@ test.before(async () => {
 
 test.serial('a node without a key is told that one is asked for', async (t) => {
   const plain = cluster.start({ join: [seed.address] });
-  await plain.says(/not in the cluster yet: .* asks for a --key-file/);
+  await plain.says(/not in the cluster yet: .* requires --key-file/);
   t.is((await seed.members()).length, 1);
   await plain.kill();
 });

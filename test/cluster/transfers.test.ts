@@ -81,7 +81,10 @@ test.serial(
       if (doomed.isRunning) doomed.signal('SIGKILL');
     };
     const [done] = await service.copies.multiAppend('b', sources, begun);
-    t.regex('problem' in done ? done.problem : 'appended', /^nobody can say whether b has got all/);
+    t.regex(
+      'problem' in done ? done.problem : 'appended',
+      /^the append to b may or may not have completed/,
+    );
   },
 );
 
@@ -105,6 +108,9 @@ test.serial(
     await typed.close();
     const { code, stderr } = await appending.ended;
     t.is(code, 3);
-    t.regex(stderr, /^rainstorm: nobody can say whether c has got all .* \(.*\); look at its end/m);
+    t.regex(
+      stderr,
+      /^rainstorm: the append to c may or may not have completed \(.*\); check the end/m,
+    );
   },
 );

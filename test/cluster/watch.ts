@@ -10,7 +10,7 @@ export interface Accused {
 /** The node ids that `text`, printed by a node, says are dead or suspected. */
 export function accusations(text: string): Accused {
   return {
-    deaths: [...text.matchAll(/(\S+) is taken for dead/g)].map(([, id]) => id),
+    deaths: [...text.matchAll(/(\S+) is declared dead/g)].map(([, id]) => id),
     suspicions: [...text.matchAll(/(\S+) is suspected/g)].map(([, id]) => id),
   };
 }
@@ -35,7 +35,7 @@ export class Accusations {
   async onlyOfStopped(): Promise<void> {
     const stopped = (address: string): boolean => {
       const [node, from = 0] = [...this.#from].find(([each]) => each.address === address) ?? [];
-      return /this node was stopped for \d+ ms/.test(node?.stderr.slice(from) ?? '');
+      return /this node was paused for \d+ ms/.test(node?.stderr.slice(from) ?? '');
     };
     const unexplained = (): string[] =>
       this.deaths().filter((death) => {

@@ -117,7 +117,7 @@ test('a client that speaks like a voter, and a voter that proposes nonsense, are
   const proposal = { kind: 'log-propose', ...voter, id: 1, data } as const;
   const before = { prevIndex: 0, prevTerm: 0, commit: 0, round: 0 };
   const append = { kind: 'log-append', ...voter, ...before } as const;
-  t.regex(await say('client', proposal), /log-propose is not expected here/);
+  t.regex(await say('client', proposal), /log-propose is an unexpected message/);
   t.regex(await say('node', proposal), /a command: /);
   t.regex(await say('node', { ...proposal, data: Uint8Array.of(0x9f) }), /indefinite/);
   t.regex(await say('node', { ...append, entries: [[1, 2, data]] }), /a list of members: /);

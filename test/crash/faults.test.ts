@@ -226,7 +226,7 @@ test('a file that took the name of the destination since the kill stays as it is
   const run = await withoutDestination(t);
   const made = await run.command(['fs', 'create', 'out']);
   t.is(made.code, 0, made.stderr);
-  t.regex((await run.resumes()).stderr, /somebody has removed it and made it anew/);
+  t.regex((await run.resumes()).stderr, /was deleted and recreated/);
   t.is((await run.command(['fs', 'cat', 'out'])).stdout, '');
 });
 

@@ -243,7 +243,7 @@ export const plants: readonly Plant[] = [
       } };`,
       ),
     ],
-    noticed: /the oracle refutes|which did not have that key/,
+    noticed: /the oracle refutes|which did not own that key/,
   },
   {
     guard: 'the last batch of a task is committed once',

@@ -54,8 +54,11 @@ test('a damaged record of jobs is left as it is, and its sentence leads to the f
   for (const command of [['jobs'], words, ['fs', 'ls']]) {
     const refused = await place.run(command);
     t.is(refused.code, 1, refused.stderr);
-    t.regex(refused.stderr, /the record of jobs in \S+control is damaged \(\S+ at byte \d+\)/);
-    t.regex(refused.stderr, /rename that folder, then `rainstorm fs ls`/);
+    t.regex(
+      refused.stderr,
+      /the control log in \S+control, which lists all jobs, is corrupt \(\S+ at byte \d+\)/,
+    );
+    t.regex(refused.stderr, /rename that folder, then recover .* with `rainstorm fs ls`/);
   }
   t.deepEqual(readFileSync(join(control, segment)), bytes);
   renameSync(control, `${control}.damaged`);

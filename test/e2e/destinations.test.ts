@@ -258,7 +258,7 @@ test.serial('a data directory that cannot be one is refused by its name', async 
     t.is(code, 3, stderr);
     const name = data.startsWith('/') ? data : join(place.dir, data);
     t.true(stderr.startsWith(`rainstorm: the data directory ${name} cannot be used (`), stderr);
-    t.regex(stderr, /^[^\n]+; make it a directory .*, or give another --data\n$/);
+    t.regex(stderr, /^[^\n]+; make it a directory .*, or choose another one with --data\n$/);
   }
   t.deepEqual(place.files(), ['file', 'in.txt', 'job.yaml']);
 });

@@ -50,7 +50,7 @@ test.serial(
     process.kill(paused.pid, 'SIGCONT');
     const first = await paused.ended;
     t.not(first.code, 0);
-    t.regex(first.stderr, /another process has taken the data directory/);
+    t.regex(first.stderr, /another process took over the data directory/);
     await until(() => has(LINES), { what: 'all lines' });
     const second = await next.kill('SIGINT');
     t.is(second.code, 0, second.stderr);
@@ -75,7 +75,10 @@ test.serial(
       startProcess(t, [...command, 'jobs', '--data', dir], { cwd: dir, env }).ended;
     const refused = await jobs();
     t.is(refused.code, 3, refused.stderr);
-    t.regex(refused.stderr, /was last used by process \d+ of an older release, perhaps on another/);
+    t.regex(
+      refused.stderr,
+      /was last used by process \d+ of an older release, possibly on another/,
+    );
     t.deepEqual(readdirSync(dir), before);
     const [, path = ''] = refused.stderr.match(/delete (\S+) and run the same command/) ?? [];
     unlinkSync(path);

@@ -202,7 +202,7 @@ test('a leader that holds has every job at rest when it is open', async (t) => {
   await after.close();
 });
 
-test('a node that stays away is taken for dead after its time', async (t) => {
+test('a node that stays away is declared dead after its time', async (t) => {
   const cluster = await Cluster.open();
   const { leader, clock, control } = cluster;
   cluster.join();

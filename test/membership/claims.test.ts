@@ -134,7 +134,7 @@ test('independent accusers shorten a suspicion, the same one again does not', (t
   t.is(many, four);
 });
 
-test('whoever is taken for dead and still talks is told so', (t) => {
+test('whoever is declared dead and still talks is told so', (t) => {
   const node = core(1);
   node.start(0, []);
   node.receive(1, packetOf(3, [other('dead')]));

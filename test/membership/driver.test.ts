@@ -61,7 +61,7 @@ test('drivers join, report at once, and close without leaving a timer', async (t
   lab.run(5000);
   t.is(statuses(first), '1 alive, 2 dead');
   t.true(lab.lines.some((line) => / is suspected$/.test(line)));
-  t.true(lab.lines.some((line) => / is taken for dead: it does not answer$/.test(line)));
+  t.true(lab.lines.some((line) => / is declared dead: it does not answer$/.test(line)));
   await first.close();
   t.is(lab.clock.pending, 0);
 });

@@ -94,7 +94,7 @@ for (const [has, sums, packing] of [
     await work.look();
     await work.deploy(null);
     t.is(work.action, 'copied');
-    t.is(steps.includes('packing'), packing !== 'plain');
+    t.is(steps.includes('compressing'), packing !== 'plain');
     const there = readFileSync(join(far, 'versions', program.sha256, 'rainstorm'));
     t.true(there.equals(program.bytes));
     t.is(statSync(join(far, 'versions', program.sha256, 'rainstorm')).mode & 0o777, 0o700);
@@ -109,13 +109,13 @@ for (const [has, sums, packing] of [
 test('a host without any SHA-256 tool is refused before anything is made there', async (t) => {
   const { work, far } = await bareHost(t, ['zstd', 'gzip']);
   const error = await t.throwsAsync(work.look());
-  t.regex(error?.message ?? '', /none of sha256sum, shasum and openssl is there; install one/);
+  t.regex(error?.message ?? '', /sha256sum, shasum and openssl are all missing; install one/);
   t.is(statSync(far, { throwIfNoEntry: false }), undefined);
 });
 
 test('a host with another C library is refused before anything is made there', async (t) => {
   const { work, far } = await bareHost(t, ['sha256sum'], 'musl libc (x86_64)');
   const error = await t.throwsAsync(work.look());
-  t.regex(error?.message ?? '', /bare cannot take a node: its C library is musl/);
+  t.regex(error?.message ?? '', /bare cannot run a node: its C library is musl/);
   t.is(statSync(far, { throwIfNoEntry: false }), undefined);
 });

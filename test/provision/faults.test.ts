@@ -100,7 +100,7 @@ test('a host whose disk is full says so, and takes no byte of the file for a com
   const trace = join(dir, 'a command ran');
   const bytes = Buffer.from(`: >'${trace}'\n`.repeat(200_000));
   const error = await t.throwsAsync(far().put({ name: 'part', bytes }));
-  t.regex(error?.message ?? '', /web1 cannot take a node: .*[Nn]o space left on device/);
+  t.regex(error?.message ?? '', /web1 cannot run a node: .*[Nn]o space left on device/);
   t.false(existsSync(trace));
 });
 
@@ -147,7 +147,7 @@ test('a refused login says who was refused and what was tried, and no secret', a
   const credentials = { ...session.credentials, secrets };
   const error = await t.throwsAsync(far({}, { credentials }).task('state'));
   t.true(isFault(error, 'SSH_AUTH_REFUSED'), String(error));
-  t.regex(error?.message ?? '', /web1 does not let me in \(tried: .*user_key, password\)/);
+  t.regex(error?.message ?? '', /web1 refused the SSH login of me \(tried: .*user_key, password\)/);
   t.notRegex(error?.message ?? '', /wrong-secret/);
   const none = await t.throwsAsync(far({ identity: join(dir, 'gone') }).task('state'));
   t.regex(none?.message ?? '', /gone, which does not exist/);
@@ -223,9 +223,9 @@ test('a directory with other files in it is neither taken nor cleaned', async (t
   mkdirSync(join(dir, 'far'));
   writeFileSync(join(dir, 'far', 'thesis.txt'), 'mine');
   const taken = await t.throwsAsync(far().task('probe', ['x']));
-  t.regex(taken?.message ?? '', /web1 cannot take a node: .* holds other files/);
+  t.regex(taken?.message ?? '', /web1 cannot run a node: .* contains other files/);
   const cleaned = await t.throwsAsync(far().task('clean'));
-  t.regex(cleaned?.message ?? '', /is not a directory that `rainstorm up` made/);
+  t.regex(cleaned?.message ?? '', /was not created by `rainstorm up`/);
   t.is(readFileSync(join(dir, 'far', 'thesis.txt'), 'utf8'), 'mine');
 });
 

@@ -18,7 +18,7 @@ test('a cluster is whole when every node lists every other as alive and knows a 
     'b does not list a as alive',
   ]);
   t.deepEqual(troubles([view('a', all), view('b', all, null), view('c', all)]), [
-    'b knows of no leader',
+    'b has no leader',
   ]);
 });
 

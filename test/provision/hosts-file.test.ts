@@ -88,7 +88,7 @@ test('every mistake of a hosts file is told with its line and its key', (t) => {
 });
 
 test('a hosts file without hosts, or one that is not YAML, is refused', (t) => {
-  t.regex(mistakes('# nobody\n'), /there is no host in it/);
+  t.regex(mistakes('# nobody\n'), /it lists no hosts/);
   t.regex(mistakes('hosts: []\n'), /hosts must be a list of 1 to 256 hosts, got an empty list/);
   t.is(mistakes('a\n'.repeat(257)), 'hosts:257: this is host 257, at most 256 are allowed');
   t.regex(mistakes('user: me\n'), /hosts is missing/);

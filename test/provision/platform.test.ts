@@ -29,7 +29,7 @@ test('a host is fit by its system, its processor and its C library', (t) => {
   for (const [changed, reason] of [
     [{ system: 'Darwin' }, /it runs Darwin, and nodes run on Linux only/],
     [{ machine: 'riscv64' }, /its processor is riscv64/],
-    [{ machine: 'aarch64', bits: '32' }, /its system has 32 bits/],
+    [{ machine: 'aarch64', bits: '32' }, /it is a 32-bit system/],
     [{ libc: 'musl libc (x86_64)' }, /its C library is musl, as on Alpine Linux/],
     [{ libc: 'glibc 2.17' }, /its C library is glibc 2\.17, and nodes need glibc 2\.28 or newer/],
   ] as const) {

@@ -100,7 +100,11 @@ testUnless(missing, 'a host is found by its name in the SSH configuration', asyn
   const other = await t.throwsAsync(place.ask('node9.lab'));
   t.true(isFault(other, 'SSH_UNREACHABLE'), 'a pattern excludes it');
   const refused = await t.throwsAsync(place.ask('somebody@node1.lab'));
-  t.regex(refused?.message ?? '', /does not let somebody in/, 'what was typed has precedence');
+  t.regex(
+    refused?.message ?? '',
+    /refused the SSH login of somebody/,
+    'what was typed has precedence',
+  );
 
   place.configure('Host node1.lab', '  Hostnamen 127.0.0.1');
   const wrong = await t.throwsAsync(place.ask('node1.lab'));
@@ -172,7 +176,7 @@ testUnless(missing, 'an agent with many keys logs in, however few the host lets 
   const strangers = await startAgent(t, 12, []);
   const refused = await t.throwsAsync(place.ask(words, { agent: strangers }));
   t.true(isFault(refused, 'SSH_TOO_MANY_KEYS'), String(refused));
-  t.regex(refused?.message ?? '', /name the right one with `identity:`/);
+  t.regex(refused?.message ?? '', /set the right one with `identity:`/);
 });
 
 for (const shell of ['tcsh', 'fish']) {

@@ -129,7 +129,7 @@ testUnless(
     await place.run('keygen', 'other.key');
     const foreign = await place.run('up', '--bin', fresh, '--key-file', 'other.key');
     t.is(foreign.code, 3, foreign.stderr);
-    t.regex(foreign.stderr, /runs with another cluster key than .*other\.key/);
+    t.regex(foreign.stderr, /uses a different cluster key than .*other\.key/);
     t.is((await place.run('down', '--clean')).code, 0);
   },
 );
@@ -144,7 +144,7 @@ testUnless(missing, 'a node that ends at once fails its host with its own words'
   place.spoilData(0);
   const spoiled = await place.run('up', '--bin', program);
   t.is(spoiled.code, 3, spoiled.stderr);
-  t.regex(spoiled.stderr, /the node on vm1 has ended again, saying: .*data/);
+  t.regex(spoiled.stderr, /the node on vm1 exited after starting, with the output: .*data/);
   t.is((await place.run('down', '--clean')).code, 0);
 });
 
@@ -166,7 +166,7 @@ testUnless(
     t.regex(first.stderr, /vm1: starting/);
     t.regex(first.stderr, /vm2: healthy/);
     t.is(first.code, 2, 'the new cluster does not have the source yet');
-    const [, typed = ''] = first.stderr.match(/put it there with `(.*)` and run/) ?? [];
+    const [, typed = ''] = first.stderr.match(/upload it with `(.*)` and run/) ?? [];
     const pids = place.pids();
     t.true(pids.every(isRunning));
     const stored = await place.shell(typed);

@@ -75,7 +75,7 @@ export class SimNetwork {
     this.#time.events.plan(this.delay(from.address, to), () => {
       const service = this.#services.get(to);
       if (service === undefined || service.process.ended) {
-        process.post(this.delay(to, from.address), () => refuse('nobody listens there'));
+        process.post(this.delay(to, from.address), () => refuse('nothing is listening there'));
         return;
       }
       const { node } = service;

@@ -157,7 +157,7 @@ test('pages of the last batch kept in another order are a torn tail', async (t) 
   disk.flip(path, (end + ENTRY_HEADER_BYTES) * 8);
   const { texts, lines } = await reopened(disk);
   t.deepEqual(texts, ['kept']);
-  t.deepEqual(lines, ['cut a torn tail']);
+  t.deepEqual(lines, ['truncated an incomplete write at the end of a log']);
 });
 
 test('a log stored inside a torn entry is not taken for proof of damage', async (t) => {

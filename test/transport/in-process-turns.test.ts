@@ -89,6 +89,6 @@ test('a connection with several uses gives each its messages', async (t) => {
   near.send({ kind: 'end-ack', channel: 1 });
   near.send({ kind: 'ack', channel: 1, toEpoch: 1, seq: 1, credit: 1 });
   near.send({ kind: 'fenced', channel: 1, newest: 1 });
-  t.regex((await inbox.ended)?.message ?? '', /fenced is not expected here/);
+  t.regex((await inbox.ended)?.message ?? '', /fenced is an unexpected message/);
   t.deepEqual(taken, ['b', 'a', 'a closed', 'b closed']);
 });

@@ -89,14 +89,14 @@ test('one or two keys, comments, either case and either line end are read', (t) 
 
 test('what is no key is refused with the reason', (t) => {
   t.is(refusal(''), 'it is empty');
-  t.is(refusal('# only words\n'), 'it has no line with a key');
-  t.is(refusal(`${hex(1)}\n${hex(2)}\n${hex(3)}\n`), 'it has 3 keys, and two is the most');
+  t.is(refusal('# only words\n'), 'it contains no key');
+  t.is(refusal(`${hex(1)}\n${hex(2)}\n${hex(3)}\n`), 'it has 3 keys, but at most two are allowed');
   t.is(refusal(`${hex(1)}\n${hex(1)}\n`), 'both keys are the same');
   t.is(refusal(`${hex(1)}\n${hex(2).slice(1)}`), 'line 2 is not 64 hexadecimal digits');
   t.is(refusal('a'.repeat(32)), 'line 1 is not 64 hexadecimal digits');
   t.is(refusal('correct horse battery staple 123'), 'line 1 is not 64 hexadecimal digits');
-  t.is(refusal('0'.repeat(64)), 'a key is a pattern and not random');
-  t.is(refusal(new Uint8Array(32)), 'a key is a pattern and not random');
+  t.is(refusal('0'.repeat(64)), 'a key is not random');
+  t.is(refusal(new Uint8Array(32)), 'a key is not random');
   t.is(refusal('0123456789abcdef'.repeat(4)), 'accepted', 'what looks random enough');
 });
 

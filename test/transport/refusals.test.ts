@@ -37,7 +37,7 @@ test('whoever is refused is named by address, also when it has hung up', async (
   const transport = new TcpTransport({ identity: farId, clock, log, secure: keyed() });
   const listener = await transport.listen('127.0.0.1:0', () => t.fail('nobody has a key'));
   for (const [said, reason] of [
-    ['', 'it left before it had proved anything'],
+    ['', 'it disconnected before authenticating'],
     ['GET / HTTP/1.1\r\n\r\n', 'http request'],
   ] as const) {
     const stranger = await new Stranger(t, listener.address).connected();

@@ -132,7 +132,7 @@ test('the one who connects learns why it was refused', async (t) => {
     ],
     [{ kind: 'welcome', version: 9, node: 'm', term: 0 }, 'PROTOCOL_VERSION', /: m supports 9 and/],
     [ping, 'WIRE_INVALID', /ping came before welcome/],
-    [null, 'PEER_UNREACHABLE', /it closed the connection unanswered: .* --key-file/],
+    [null, 'PEER_UNREACHABLE', /it closed the connection without answering: .* --key-file/],
   ];
   for (const [answer, code, says] of answers) {
     const server = createServer((socket) => {

@@ -54,13 +54,13 @@ test('a tuple is followed to its results, to the stage that gave nothing, or to 
   const way = await ran(t, '{ name: same, type: transform, run: identity }');
   const [read, made, took, got, ...more] = await way('in.txt:4');
   t.regex(read, /^in\.txt line 5 went to clean\[[01]\]$/);
-  t.regex(made, /^clean\[[01]\] made 2 tuples of it, to same\[0\]$/);
-  t.is(took, 'same[0] took it');
-  t.regex(got, /^out\.txt got \d+ lines for its batch, behind byte \d+$/);
+  t.regex(made, /^clean\[[01]\] emitted 2 records to same\[0\]$/);
+  t.is(took, 'same[0] processed it');
+  t.regex(got, /^out\.txt got \d+ lines for its batch, starting at byte \d+$/);
   t.deepEqual(more, []);
   t.regex(
     (await way('in.txt:5')).join('; '),
-    /^in\.txt line 6 .*; clean\[[01]\] took it and gave nothing for it$/,
+    /^in\.txt line 6 .*; clean\[[01]\] processed it and emitted nothing$/,
   );
   t.regex(
     (await way('in.txt:7-1')).join('; '),
@@ -73,20 +73,20 @@ test('a tuple is followed to its results, to the stage that gave nothing, or to 
 test('the way of a tuple ends at a Python stream, which does not say what its results were made of', async (t) => {
   const way = await ran(t, '{ name: same, type: transform, run: identity }', STREAM);
   const filtered = await way('in.txt:5');
-  t.regex(filtered.at(-1) ?? '', /^clean\[[01]\] took it; a Python stream does not say/);
+  t.regex(filtered.at(-1) ?? '', /^clean\[[01]\] processed it; a Python stream does not link/);
 });
 
 test('an aggregate at the end has taken it, with a batch of results', async (t) => {
   const way = await ran(t, '{ name: count, type: aggregate, run: count_by_key }');
   const [, made, took, got] = await way('in.txt:4');
   t.regex(made, /to count\[0\]$/);
-  t.is(took, 'count[0] took it');
+  t.is(took, 'count[0] processed it');
   t.regex(got, /^out\.txt got \d+ lines for its batch$/);
 });
 
 test('an aggregate that has given no result yet has not lost the tuple', async (t) => {
   const way = await ran(t, '{ name: sum, type: aggregate, run: filter, args: [no such text] }');
   const [, , took, ...more] = await way('in.txt:4');
-  t.is(took, 'sum[0] took it in, and has given no result for it yet');
+  t.is(took, 'sum[0] aggregated it and has not emitted a result yet');
   t.deepEqual(more, []);
 });

@@ -196,7 +196,7 @@ test('of a log that was trimmed the rest is looked at, and the verdict says so',
   t.true(verdict.proved, verdict.summary);
   const notes = verdict.checks.flatMap((check) => check.notes).join('\n');
   t.regex(notes, /the first \d+ bytes of jobs\/\w+\/wal\/1-0 were trimmed/);
-  t.regex(notes, /a checkpoint in the rest of .*1-0 says where it stood/);
+  t.regex(notes, /verification starts at a checkpoint in the remaining part of .*1-0/);
 });
 
 test('of an at-least-once job only what it promises is looked at', async (t) => {

@@ -155,7 +155,7 @@ test('wrong fields of data and ack are refused on both sides', (t) => {
   refused(t, () => decodeMessage(hex('a70017020102010301040105010640')), /data\.channel/);
   refused(t, () => decodeMessage(hex('a5001818010102010301040100')), /ack has bytes after/);
   refused(t, () => decodeMessage(hex('a5001818010102010301043901')), /ack\.credit/);
-  refused(t, () => decodeMessage(hex('a400181801010201030a')), /ack has not 4 fields/);
+  refused(t, () => decodeMessage(hex('a400181801010201030a')), /ack does not have 4 fields/);
 });
 
 test('members named like those of every object are data and nothing else', (t) => {

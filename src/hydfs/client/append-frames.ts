@@ -40,18 +40,19 @@ export function unpackAppends(
   { writers, rows }: { readonly writers: readonly string[]; readonly rows: readonly number[] },
   data: readonly Uint8Array[],
 ): WriterAppend[] {
-  if (rows.length % APPEND_NUMBERS !== 0) throw invalid('the last append is cut off');
+  if (rows.length % APPEND_NUMBERS !== 0) throw invalid('the last append is truncated');
   const appends: WriterAppend[] = [];
   const reader = new PieceReader(data);
   for (let row = 0; row < rows.length; row += APPEND_NUMBERS) {
     const writer = writers.at(rows[row]);
     if (writer === undefined) throw invalid('an append has a writer that is not in the list');
     const [epoch, seq, metaBytes, bytes] = rows.slice(row + 1, row + APPEND_NUMBERS);
-    if (metaBytes + bytes > reader.left) throw invalid('its bytes are fewer than its appends have');
+    if (metaBytes + bytes > reader.left)
+      throw invalid('it has fewer bytes than its appends declare');
     const meta = inOnePiece(reader.take(metaBytes));
     appends.push({ writer, epoch, seq, meta, parts: reader.take(bytes) });
   }
-  if (reader.left > 0) throw invalid('its bytes are more than its appends have');
+  if (reader.left > 0) throw invalid('it has more bytes than its appends declare');
   return appends;
 }
 

@@ -216,7 +216,7 @@ export class AppendLane {
     this.#flightBytes = 0;
     this.#queue = [...flights.flatMap(({ pending }) => pending), ...this.#queue.slice(this.#head)];
     this.#head = 0;
-    for (const { lease } of flights) lease.recall('its appends are sent again');
+    for (const { lease } of flights) lease.recall('its appends are being resent');
     return this.#queue;
   }
 

@@ -188,19 +188,19 @@ export class FileReader {
     try {
       const access = await this.#copyAccess(info, over);
       if (access === null) return;
-      const late = (): void => abort.abort(notReady(info.name, 'a copy gave nothing'));
+      const late = (): void => abort.abort(notReady(info.name, 'a replica returned no data'));
       const asked = { ...range, version: info.version, signal: over };
       const watch = { clock: this.#routes.clock, patienceMs: patienceMs / COPY_SHARE, late };
       steps = new Steps(access.copy(info.name, asked), { ...watch, signal: over });
       for (let step = await steps.next(); !step.done; step = await steps.next()) yield step.value;
     } catch (error) {
       if (signal?.aborted) return;
-      this.#log.debug('a copy could not be read to its end, its primary is asked', {
+      this.#log.debug('cannot read a replica to its end; falling back to the primary', {
         name: info.name,
         reason: reasonOf(error),
       });
     } finally {
-      abort.abort(notReady(info.name, 'its reader has left'));
+      abort.abort(notReady(info.name, 'its reader has disconnected'));
       steps?.end();
     }
   }
@@ -255,13 +255,13 @@ export class FileReader {
     try {
       const found = this.#routes.accessTo(lease.primary.address, lease.signal);
       const access = await lease.within(found);
-      const late = (): void => lease.recall('its stream gave nothing');
+      const late = (): void => lease.recall('its stream returned no data');
       const patienceMs = follows ? null : limits.patienceMs;
       steps = new Steps(open(access, lease), { signal: lease.signal, clock, patienceMs, late });
       for (let step = await steps.next(); !step.done; step = await steps.next()) yield step.value;
       lease.signal.throwIfAborted();
     } finally {
-      lease.recall('its reader has left');
+      lease.recall('its reader has disconnected');
       lease.end();
       steps?.end();
     }

@@ -147,7 +147,7 @@ export class LocalAccess implements FileAccess {
     facts: LogFields,
   ): AsyncGenerator<T> {
     const done = this.#requests.received(method, { file: file.name, ...facts });
-    let [bytes, result] = [0, 'given up'];
+    let [bytes, result] = [0, 'aborted'];
     try {
       this.#refuseNewer(file);
       for await (const item of work()) {
@@ -171,7 +171,7 @@ export class LocalAccess implements FileAccess {
     const known = this.#placement.config(ringPointOf(name))?.version ?? 0;
     if (known >= version) return;
     this.#placement.refresh();
-    throw notReady(name, `it knows configuration ${known}, and ${version} was asked for`);
+    throw notReady(name, `it has configuration ${known}, but ${version} was requested`);
   }
 }
 

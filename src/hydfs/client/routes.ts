@@ -183,7 +183,7 @@ export class Routes {
     lease.whenOver(this.watch(point, () => this.#recall(lease, point)));
     if (deadline !== undefined) {
       const left = Math.max(MOMENT_MS, deadline - this.clock.now());
-      const timer = this.clock.timer(left, () => lease.recall('no answer came in time'));
+      const timer = this.clock.timer(left, () => lease.recall('the request timed out'));
       lease.whenOver(() => timer.cancel());
     }
     return lease;

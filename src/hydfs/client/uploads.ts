@@ -23,7 +23,7 @@ export class Uploads {
   put(upload: string, at: number, part: readonly Uint8Array[]): void {
     if (at === 0) this.#drop(upload);
     const held = this.#held.get(upload) ?? { parts: [], bytes: 0 };
-    if (held.bytes !== at) throw notReady(upload, `${held.bytes} bytes are here, not ${at}`);
+    if (held.bytes !== at) throw notReady(upload, `${held.bytes} bytes have arrived, not ${at}`);
     const bytes = bytesIn(part);
     held.parts.push(...part);
     held.bytes += bytes;
@@ -39,7 +39,7 @@ export class Uploads {
   /** All bytes of an upload, which is over then. @throws REPLICA_NOT_READY */
   take(upload: string): readonly Uint8Array[] {
     const held = this.#held.get(upload);
-    if (held === undefined) throw notReady(upload, 'its bytes are not here');
+    if (held === undefined) throw notReady(upload, 'its data has not arrived');
     this.#drop(upload);
     return held.parts;
   }

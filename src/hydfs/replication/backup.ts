@@ -99,7 +99,7 @@ export class Backup {
       if (start.fill !== null && start.fill !== held.fill) {
         const late = this.#refusal(start);
         if (late !== null) return late;
-        await this.#wipe(start.point, `filling ${start.fill} begins`);
+        await this.#wipe(start.point, `replica sync ${start.fill} is starting`);
       }
       held.fill = start.fill;
       const { files, occupied } = this.#context;
@@ -284,7 +284,7 @@ export class Backup {
     } catch (error) {
       if (isFault(error, 'FILE_MISSING')) return null;
       if (!isDamage(error)) throw error;
-      this.#context.log.error('a file is damaged', { name, reason: reasonOf(error) });
+      this.#context.log.error('a file is corrupt', { name, reason: reasonOf(error) });
       return null;
     }
   }
@@ -297,14 +297,14 @@ export class Backup {
     const { files, occupied, log } = this.#context;
     await occupied.ready;
     if (!occupied.points.has(point)) return;
-    log.info('the files of a point are discarded', { point, why });
+    log.info('discarding the files of a ring point', { point, why });
     await files.wipePoint(point);
     occupied.points.delete(point);
   }
 
   #broken(stamp: FileStamp): Refusal {
     const { name } = stamp;
-    this.#context.log.warn('entries did not arrive as they were sent', { name });
+    this.#context.log.warn('entries were corrupted in transit', { name });
     return this.#refused(stamp, 'index');
   }
 

@@ -62,10 +62,12 @@ export class CaughtUp {
       const points = news.map(({ owner: { point, version } }) => ({ point, version }));
       for (const link of news) told.set(link, link.owner.version);
       if (points.length > 0) {
-        log.info('a joining store has everything', { store, points: points.length });
+        log.info('a joining store has caught up', { store, points: points.length });
         await placement.caughtUp(store, points).catch((error: unknown) => {
           told.clear();
-          log.warn('the keeper did not hear of a complete store', { reason: reasonOf(error) });
+          log.warn('cannot notify the leader that a store has caught up', {
+            reason: reasonOf(error),
+          });
         });
       }
       await sleep(clock, limits.retryMs * ROUND_RETRIES, ended);

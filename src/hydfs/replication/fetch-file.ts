@@ -49,7 +49,7 @@ export async function fetchFile(context: ReplicaContext, options: FileFetch): Pr
         file = draft;
         continue;
       }
-      if (file?.nextIndex !== index) throw notReady(name, `store ${store} sent other entries`);
+      if (file?.nextIndex !== index) throw notReady(name, `store ${store} sent unexpected entries`);
       await durable;
       durable = file.copyIn(index, payloads);
       durable.catch(() => {});
@@ -57,7 +57,7 @@ export async function fetchFile(context: ReplicaContext, options: FileFetch): Pr
     await durable;
     failpoint('hydfs.file-fetched');
     if (file === null || file.nextIndex < extent.nextIndex) {
-      throw notReady(name, `store ${store} has sent a part of it only`);
+      throw notReady(name, `store ${store} sent only part of it`);
     }
     signal.throwIfAborted();
     return draft === null ? await files.openFile(name) : await draft.place(signal);
@@ -73,7 +73,8 @@ async function* bundles(
 ): AsyncGenerator<Bundle> {
   const params = { ...stamp, name, from, whole };
   const request = { store, method: METHODS.fetch, params, answer: fetchItemSchema, signal };
-  const changed = (): Error => notReady(name, `what store ${store} sent has changed on its way`);
+  const changed = (): Error =>
+    notReady(name, `the data from store ${store} was corrupted in transit`);
   let assembly: Assembly | null = null;
   try {
     for await (const { value, data } of peers.stream<FetchItem>(request)) {

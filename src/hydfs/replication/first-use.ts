@@ -46,12 +46,12 @@ export class FirstUse {
     this.#wanted.set(point, { point, version: use.version });
     this.#next ??= this.#say();
     const trouble = await this.#next.then(
-      () => 'another version is in force',
+      () => 'another configuration is active',
       (error: unknown) => reasonOf(error),
     );
     if (!this.#placement.isFresh(point)) return;
     this.#placement.refresh();
-    throw notReady(name, `it is not decided yet that ring point ${point} is used: ${trouble}`);
+    throw notReady(name, `the first use of ring point ${point} is not committed yet: ${trouble}`);
   }
 
   /** U3. */

@@ -42,7 +42,7 @@ export interface MethodsOptions {
 /** @throws REPLICA_NOT_READY */
 function refuseUnlessKnown({ known }: MethodsOptions): void {
   if (known()) return;
-  throw notReady('this store', 'it was started and has not heard yet what was decided meanwhile');
+  throw notReady('this store', 'it has just started and is catching up with the control log');
 }
 
 /** Checksums in one item. */

@@ -101,14 +101,14 @@ export class Peers {
     signal.throwIfAborted();
     const address = this.#options.placement.address(store);
     if (address !== null) return this.#options.connect(address, signal);
-    const reason = 'no living node has it';
+    const reason = 'no live node has it';
     return Promise.reject(fault('PEER_UNREACHABLE', { address: `store ${store}`, reason }));
   }
 
   #deadline(store: string, given: AbortSignal | undefined): Deadline {
     const { clock, limits, ended } = this.#options;
     const late = (): Error =>
-      fault('REPLICA_NOT_READY', { name: `store ${store}`, reason: 'it is late' });
+      fault('REPLICA_NOT_READY', { name: `store ${store}`, reason: 'the request timed out' });
     return new Deadline(clock, limits.requestMs, late, given ? [given, ended] : [ended]);
   }
 }

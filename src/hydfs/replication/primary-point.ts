@@ -37,9 +37,9 @@ import { Settling } from './settling.ts';
 import type { FileExtent, StoredFile } from './stored-files.ts';
 import { fetchMissing } from './takeover.ts';
 
-const MENDING = 'a damaged copy is being made anew';
+const MENDING = 'a corrupt replica is being rebuilt';
 const REMOVING = 'it is being removed';
-const FRESH = 'its ring point may be given to others until it is known to be used';
+const FRESH = 'its ring point may be reassigned until its first use is committed';
 
 export class PrimaryPoint implements LinkOwner {
   readonly point: number;
@@ -103,7 +103,7 @@ export class PrimaryPoint implements LinkOwner {
 
   #fence(version: number): void {
     if (this.#phase.kind === 'fenced' && this.#phase.version >= version) return;
-    this.#context.log.warn('a newer configuration is known elsewhere; this one is not served', {
+    this.#context.log.warn('another node has a newer configuration; no longer serving this one', {
       point: this.point,
       version: this.version,
       newer: version,
@@ -152,7 +152,7 @@ export class PrimaryPoint implements LinkOwner {
     const { point, version } = this;
     const facts = { point, version, name: file.name, next: stored.nextIndex };
     this.#context.log.error(
-      'entries are lost here after a fault; the others are asked again',
+      'entries were lost after a disk error; querying the other replicas again',
       facts,
     );
     if (this.#config !== null) this.#begin(this.#config);
@@ -221,7 +221,7 @@ export class PrimaryPoint implements LinkOwner {
 
   unreadable(file: PrimaryFile, error: unknown): void {
     const facts = { point: this.point, name: file.name, reason: reasonOf(error) };
-    this.#context.log.error('a file cannot be read here for another replica', facts);
+    this.#context.log.error('cannot read a file that another replica requested', facts);
     if (isDamage(error)) return this.#host.damaged(file, error);
     if (isDiskFault(error)) {
       this.#context.replicaFailed(this.#context.store, this.point, this.version, error);
@@ -356,7 +356,7 @@ export class PrimaryPoint implements LinkOwner {
   #activate(attempt: Attempt, own: readonly FileExtent[]): void {
     this.#become({ kind: 'active' });
     for (const extent of own) this.#addFile(extent);
-    this.#context.log.debug('this store serves a ring point', {
+    this.#context.log.debug('this store is now the primary of a ring point', {
       point: this.point,
       version: this.version,
       files: own.length,
@@ -443,7 +443,7 @@ export class PrimaryPoint implements LinkOwner {
     if (attempt.abort.signal.aborted || this.#config === null) return;
     const { point, version } = this;
     const facts = { point, version, reason: reasonOf(error) };
-    this.#context.log.warn('becoming primary of a ring point failed', facts);
+    this.#context.log.warn('cannot become the primary of a ring point', facts);
     if (isDiskFault(error)) this.#context.replicaFailed(this.#context.store, point, version, error);
     this.#beginLater(attempt, this.#config);
   }
@@ -459,7 +459,7 @@ export class PrimaryPoint implements LinkOwner {
   #leaveService(): void {
     const phase = this.#phase;
     if (phase.kind === 'surveying' || phase.kind === 'reconciling') {
-      phase.attempt.abort.abort(new Error('another configuration came'));
+      phase.attempt.abort.abort(new Error('the configuration changed'));
     }
     for (const link of this.#links.values()) link.close();
     this.#links.clear();

@@ -193,7 +193,7 @@ export class ReplicaLink {
     };
     this.#context.peers.call(request).catch((error: unknown) => {
       const facts = { name, store: this.store, reason: reasonOf(error) };
-      this.#context.log.debug('a replica was not told to trim a file', facts);
+      this.#context.log.debug('cannot ask a replica to trim a file', facts);
     });
   }
 
@@ -266,7 +266,7 @@ export class ReplicaLink {
   }
 
   refused(refusal: Refusal): void {
-    this.#context.log.info('a replica refuses', {
+    this.#context.log.info('a replica refused a request', {
       point: refusal.point,
       store: this.store,
       why: refusal.why,
@@ -322,7 +322,7 @@ export class ReplicaLink {
     this.troubles += 1;
     const { point, version } = this.#owner;
     const facts = { point, store: this.store, reason: reasonOf(error) };
-    this.#context.log.warn('a replica does not take what it is sent', facts);
+    this.#context.log.warn('a replica is not accepting entries', facts);
     if (isDiskFault(error) || isDamage(error))
       this.#context.replicaFailed(this.store, point, version, error);
     if (isFault(error, 'PEER_UNREACHABLE')) this.#context.placement.refresh();

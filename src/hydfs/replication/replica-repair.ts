@@ -69,7 +69,7 @@ export class ReplicaRepair {
     this.mend(place, error).catch((reason: unknown) => {
       if (file.phase.kind === 'gone') return;
       const facts = { name: file.name, reason: reasonOf(reason) };
-      this.#context.log.error('a damaged file cannot be made anew here', facts);
+      this.#context.log.error('cannot rebuild a corrupt file', facts);
     });
   }
 
@@ -104,7 +104,7 @@ export class ReplicaRepair {
     const { log, clock, limits } = this.#context;
     if (file.phase.kind !== 'open') throw notReady(file.name, `it is ${file.phase.kind}`);
     const facts = { point: point.point, name: file.name, reason: reasonOf(error) };
-    log.error('a file is damaged here and is made anew from a replica', facts);
+    log.error('rebuilding a corrupt file from a replica', facts);
     if (![...point.links].some((link) => link.counts)) throw error;
     file.phase = { kind: 'mending' };
     try {
@@ -116,7 +116,7 @@ export class ReplicaRepair {
         const { link } = candidate;
         fetched = await this.#fetch({ point, file }, candidate);
         const facts = { name: file.name, from: link.store };
-        if (fetched === 'whole') log.info('a damaged file was made anew', facts);
+        if (fetched === 'whole') log.info('rebuilt a corrupt file', facts);
         if (fetched === 'unreadable') tried.add(link);
       }
       for (const link of tried) link.restart(file);
@@ -227,7 +227,11 @@ export class ReplicaRepair {
     const params = { ...stamp, name: file.name, ...range };
     const request = { store: link.store, method: METHODS.sums, params, answer: sumsItemSchema };
     const differs = (reason: string): null => {
-      log.error('a replica has another copy', { name: file.name, store: link.store, reason });
+      log.error('a replica differs from the primary', {
+        name: file.name,
+        store: link.store,
+        reason,
+      });
       return null;
     };
     let at = 0;
@@ -265,7 +269,7 @@ export class ReplicaRepair {
     await withTimeout(whole(), { clock, ms: limits.commitMs, late });
     if (link.acked(file) < nextIndex) throw late();
     assert(link.counts, 'a replica that was compared counts');
-    log.info('a copy was made anew', { name: file.name, store: link.store });
+    log.info('rebuilt a replica', { name: file.name, store: link.store });
   }
 }
 

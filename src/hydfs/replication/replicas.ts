@@ -187,7 +187,7 @@ export class Replicas {
     const left = this.#leaves.run(() => this.#backup.leave(point));
     left.catch((error: unknown) => {
       if (ended.aborted) return;
-      log.error('the files of a point cannot be discarded', { point, reason: reasonOf(error) });
+      log.error('cannot discard the files of a ring point', { point, reason: reasonOf(error) });
       clock.timer(limits.retryMsMax, () => this.#leave(point));
     });
   }
@@ -206,15 +206,12 @@ export class Replicas {
     const reason = reasonOf(error);
     const facts = { unfit: store, point, reason };
     if (isLast) {
-      log.error(
-        'the only replica of a ring point cannot be written; its disk is tried again',
-        facts,
-      );
+      log.error('cannot write the only replica of a ring point; retrying', facts);
       return;
     }
-    log.error('a store cannot keep its copy of a ring point', facts);
+    log.error('a store cannot keep its replica of a ring point', facts);
     placement.replicaFailed(store, point, version, reason).catch((refused: unknown) => {
-      log.warn('the keeper did not hear of an unfit store', { reason: reasonOf(refused) });
+      log.warn('cannot notify the leader of a failed store', { reason: reasonOf(refused) });
     });
   }
 
@@ -227,7 +224,10 @@ export class Replicas {
     const place = this.#points.get(point);
     const file = place?.files.get(name);
     if (place?.active && file !== undefined) {
-      this.#context.log.error('a copy of a file is damaged and is made anew', { name, store });
+      this.#context.log.error('a replica of a file is corrupt and is being rebuilt', {
+        name,
+        store,
+      });
       for (const link of place.links) if (link.store === store) link.restart(file);
     }
     return { kind: 'done' };
@@ -242,7 +242,7 @@ export class Replicas {
     const place = this.#points.get(point);
     const file = place?.files.get(name);
     if (place?.active && file !== undefined) return this.#damagedHere(place, file, error);
-    log.error('a copy of a file is damaged here', { name, reason: reasonOf(error) });
+    log.error('the local replica of a file is corrupt', { name, reason: reasonOf(error) });
     const told = peers.call({
       store: config.replicas[0],
       method: METHODS.damaged,
@@ -250,7 +250,10 @@ export class Replicas {
       answer: doneHereSchema,
     });
     told.catch((reason: unknown) => {
-      log.warn('the primary did not hear of a damaged copy', { name, reason: reasonOf(reason) });
+      log.warn('cannot notify the primary of a corrupt replica', {
+        name,
+        reason: reasonOf(reason),
+      });
     });
   }
 }
@@ -263,7 +266,7 @@ function occupiedPoints(files: StoredFiles, log: Logger): OccupiedPoints {
     for (const point of found) points.add(point);
   });
   ready.catch((error: unknown) => {
-    log.error('the points with files cannot be listed', { reason: reasonOf(error) });
+    log.error('cannot list the ring points that have files', { reason: reasonOf(error) });
   });
   return { ready, points };
 }

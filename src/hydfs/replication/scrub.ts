@@ -23,11 +23,14 @@ export async function scrub(
         if (file.phase.kind !== 'open') continue;
         try {
           const { repaired } = await repair.merge({ point, file }, true);
-          log.debug('a file was compared', { name: file.name, repaired: repaired.length });
+          log.debug('compared the replicas of a file', {
+            name: file.name,
+            repaired: repaired.length,
+          });
         } catch (error) {
           const facts = { name: file.name, reason: reasonOf(error) };
-          if (isFault(error)) log.info('a file could not be compared', facts);
-          else log.error('comparing a file failed', facts);
+          if (isFault(error)) log.info('cannot compare the replicas of a file yet', facts);
+          else log.error('comparing the replicas of a file failed', facts);
         }
         await sleep(clock, limits.scrubMs, ended);
       }

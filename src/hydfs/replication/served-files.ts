@@ -260,7 +260,7 @@ export class ServedFiles implements PrimaryFiles {
     const file = point.files.get(name);
     if (file === undefined) {
       // it may have begun anew since it was asked, and know nothing yet
-      if (!point.active) throw notReady(name, 'its primary begins anew');
+      if (!point.active) throw notReady(name, 'its primary is restarting');
       // one that is there and cannot be read is not said to be missing
       await this.#context.files.openFile(name);
       throw fault('FILE_MISSING', { name });
@@ -292,7 +292,7 @@ export class ServedFiles implements PrimaryFiles {
   /** W4. @throws REPLICA_NOT_READY */
   async #paced({ point, file }: Served): Promise<void> {
     const { clock, limits } = this.#context;
-    const late = (): Fault => notReady(file.name, 'a store that is being filled is far behind');
+    const late = (): Fault => notReady(file.name, 'a store that is catching up is far behind');
     while (point.isAhead(file))
       await withTimeout(file.moved(), { clock, ms: limits.commitMs, late });
   }

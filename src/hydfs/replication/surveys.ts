@@ -113,7 +113,7 @@ export class Surveys {
       for await (const { value } of peers.stream(request)) this.#take(value, session, asked);
     } catch (error) {
       const facts = { store, points: asked.size, reason: reasonOf(error) };
-      log.info('a store does not answer a survey', facts);
+      log.info('a store did not report its files', facts);
       if (isFault(error, 'PEER_UNREACHABLE')) placement.refresh();
     }
     return [...asked.values()].map(({ link }) => link);

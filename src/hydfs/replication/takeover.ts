@@ -64,13 +64,16 @@ async function fetchOne(
     signal.throwIfAborted();
     const stamp = stampFor(store);
     const facts = { point: stamp.point, name, source: store, to: extent.nextIndex };
-    context.log.info('a file is longer elsewhere and is fetched', facts);
+    context.log.info('fetching a longer replica of a file', facts);
     try {
       await fetchFile(context, { name, store, extent, whole, stamp, signal });
       break;
     } catch (error) {
       if (!(error instanceof UnreadableThere)) throw error;
-      context.log.error('the longest copy of a file is damaged', { name, reason: reasonOf(error) });
+      context.log.error('the longest replica of a file is corrupt', {
+        name,
+        reason: reasonOf(error),
+      });
       unread.push({ store, reason: error });
     }
   }

@@ -78,10 +78,14 @@ export class Admission {
     voter
       .propose({ ...decision, term, at: clock.wall() })
       .then((outcome) => {
-        if (outcome.ok) log.info(`decided: ${decision.kind} ${about}`, { term });
+        if (outcome.ok) log.info(`committed: ${decision.kind} ${about}`, { term });
         if (begins) this.act(); // from here on other nodes can be asked
       })
-      .catch((error: unknown) => log.debug('a decision waits', { reason: reasonOf(error) }))
+      .catch((error: unknown) =>
+        log.debug('a control command was not committed and will be retried', {
+          reason: reasonOf(error),
+        }),
+      )
       .finally(() => this.#proposing.delete(about));
   }
 
@@ -104,7 +108,10 @@ export class Admission {
         this.act();
       })
       .catch((error: unknown) => {
-        log.debug('a node did not introduce itself', { node: member.id, reason: reasonOf(error) });
+        log.debug('a node did not answer the admission request', {
+          node: member.id,
+          reason: reasonOf(error),
+        });
       })
       .finally(() => this.#asking.delete(member.id));
   }

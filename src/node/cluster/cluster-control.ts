@@ -149,7 +149,7 @@ export class ClusterControl {
     const peer: ControlPeer = {
       introduce: async (cluster) => {
         if (this.#isBeginning)
-          throw fault('CONTROL_UNAVAILABLE', { reason: 'it begins a cluster' });
+          throw fault('CONTROL_UNAVAILABLE', { reason: 'this node is bootstrapping a cluster' });
         this.#promised ??= cluster; // C3
         return { ...this.#self, cluster: this.state.cluster ?? this.#promised };
       },

@@ -88,7 +88,7 @@ export class JobLeadership {
     const nodes = new JobNodes({ leader, control, term, transport, clock, random, log });
     const endBeside = this.#options.beside?.() ?? (() => undefined);
     this.#enter({ kind: 'leading', leader, nodes, endBeside });
-    log.info('jobs are led from here', { term });
+    log.info('this node now schedules jobs', { term });
   }
 
   /** L2. */

@@ -89,7 +89,7 @@ export class JobNodes {
       message(message) {
         if (message.kind === 'task-report') leader.report(record.node, message);
         else if (!rpc.receive(message)) {
-          throw fault('WIRE_INVALID', { problem: `${message.kind} is not expected here` });
+          throw fault('WIRE_INVALID', { problem: `${message.kind} is an unexpected message` });
         }
       },
       closed(reason) {

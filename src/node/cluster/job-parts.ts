@@ -77,7 +77,7 @@ export class JobParts {
     this.#options = options;
     reapOrphans(dir.groupsFile); // P1
     pythonHere().catch((error: unknown) => {
-      log.debug('there is no Python yet', { reason: reasonOf(error) }); // P3
+      log.debug('Python was not found', { reason: reasonOf(error) }); // P3
     });
     this.#kernels = new KernelPool({ threads, log });
     this.#operators = new PackagedOperators({
@@ -125,7 +125,7 @@ export class JobParts {
       },
     });
     const tell = (job: string) => (error: unknown) => {
-      log.warn('files of a job stay on this node', { job, reason: reasonOf(error) });
+      log.warn('cannot remove the files of a job from this node', { job, reason: reasonOf(error) });
     };
     this.#unsubscribe = [
       onEnded(control.log, (job) => void this.#operators.forget(job).catch(tell(job))),
@@ -203,7 +203,8 @@ export class JobParts {
   #leaderMethods(): RpcMethods {
     const led = (): JobService => {
       const jobs = this.#led();
-      if (jobs === null) throw fault('CONTROL_UNAVAILABLE', { reason: 'another node leads' });
+      if (jobs === null)
+        throw fault('CONTROL_UNAVAILABLE', { reason: 'another node is the leader' });
       return jobs;
     };
     const jobs = forAnyRelease(forwarding<JobService>(jobRequests, (work) => work(led())));

@@ -83,7 +83,7 @@ export class NodeHistory {
         await appendFile(path, lineOf(event), { mode: 0o600 });
       })
       .catch((error: unknown) => {
-        log.warn('the history of nodes was not written', { reason: reasonOf(error) });
+        log.warn('cannot write the node history', { reason: reasonOf(error) });
       });
   }
 
@@ -98,7 +98,7 @@ export class NodeHistory {
       await writeFile(path, this.#events.map(lineOf).join(''), { mode: 0o600 });
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code === 'ENOENT') return;
-      log.warn('the history of nodes was not read', { path, reason: reasonOf(error) });
+      log.warn('cannot read the node history', { path, reason: reasonOf(error) });
     }
   }
 }

@@ -50,7 +50,7 @@ export class VoterSearch {
       found((await ask(address, (peer) => peer.voter())).voter, address);
     } catch (error) {
       this.#asked.delete(id); // the node may still be starting
-      log.debug('a node did not tell its voter', { node: id, reason: reasonOf(error) });
+      log.debug('a node did not report its voter ID', { node: id, reason: reasonOf(error) });
     }
   }
 }

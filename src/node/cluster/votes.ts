@@ -41,7 +41,7 @@ export class Votes {
     const voters = members.filter(({ votes }) => votes);
     const found = voters.find((member) => member.address === address || member.id === address);
     if (found === undefined) {
-      const known = voters.map((member) => member.address).join(', ') || 'none that are known';
+      const known = voters.map((member) => member.address).join(', ') || 'none known';
       throw fault('VOTER_UNKNOWN', { address, voters: known });
     }
     if (role.kind === 'leader') return this.#decide(found.id);
@@ -59,7 +59,10 @@ export class Votes {
         return await this.take(voter.id);
       } catch (error) {
         if (isFault(error, 'VOTER_UNKNOWN')) return;
-        log.debug('this node still has its vote', { voter: voter.id, reason: reasonOf(error) });
+        log.debug('this node could not give up its vote yet', {
+          voter: voter.id,
+          reason: reasonOf(error),
+        });
       }
       await sleep(clock, RETRY_MS, over);
     }

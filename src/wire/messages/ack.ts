@@ -52,7 +52,7 @@ export function checkAck(m: Ack): void {
  * @throws fault WIRE_INVALID
  */
 export function readAck(bytes: Uint8Array): Ack {
-  if (bytes[0] !== MAP_OF_5) throw invalid('ack has not 4 fields');
+  if (bytes[0] !== MAP_OF_5) throw invalid('ack does not have 4 fields');
   readUint(bytes, 2, 0);
   const channel = readField(bytes, readEnd, 1);
   const toEpoch = readField(bytes, readEnd, 2);

@@ -61,7 +61,7 @@ export function checkData(m: Data): void {
  * @throws fault WIRE_INVALID
  */
 export function readData(bytes: Uint8Array): Data {
-  if (bytes[0] !== MAP_OF_7) throw invalid('data has not 6 fields');
+  if (bytes[0] !== MAP_OF_7) throw invalid('data does not have 6 fields');
   readUint(bytes, 2, 0);
   const channel = field(bytes, readEnd, 1);
   const fromEpoch = field(bytes, readEnd, 2);

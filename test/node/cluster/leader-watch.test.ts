@@ -23,7 +23,7 @@ test('each time without a leader is told once, an election and a node that waits
   t.is(passes(4000, null, ['a:1', 'b:1']), 0);
   t.is(passes(1000, 'a:1', ['a:1', 'b:1']), 0);
   t.is(passes(60_000, null, ['a:1', 'b:1']), 1);
-  t.regex(lines[0], /^nobody has led the cluster for 5 s, .*\(a:1, b:1\)/);
+  t.regex(lines[0], /^the cluster has had no leader for 5 s; .*\(a:1, b:1\)/);
   passes(1000, 'b:1', ['a:1', 'b:1']);
   t.is(passes(60_000, null, ['a:1', 'b:1']), 2);
   passes(1000, 'b:1', ['a:1', 'b:1']);

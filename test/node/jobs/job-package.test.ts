@@ -134,6 +134,6 @@ test('a machine where the scripts cannot be written says so, and another may do 
   writeFileSync(dir, 'no folder can be made here');
   await t.throwsAsync(made.of(plan, 1), {
     code: 'PACKAGE_UNWRITABLE',
-    message: /cannot be written to .*; free some space on that machine/,
+    message: /cannot write the files of job .*; free some space on that machine/,
   });
 });
