@@ -129,10 +129,10 @@ test('another stream than the one that was stored is refused at the byte that di
   await fs.append(pipedInputFileName(job, 0), Buffer.from(text.slice(0, 3000)));
   const other = `${text.slice(0, 2001)}X${text.slice(2002)}`;
   const goOn = (bytes: string): Promise<number | null> => inputOf(fs, stream(bytes)).goOn(job, 0);
-  await t.throwsAsync(goOn(other), { code: 'STDIN_OTHER', message: /at byte 2001;/ });
+  await t.throwsAsync(goOn(other), { code: 'STDIN_OTHER', message: /at byte 2001 from / });
   await t.throwsAsync(goOn(text.slice(0, 2500)), { code: 'STDIN_SHORT', message: /2500.*3000/ });
   await fs.create(pipedEndFileName(job, 0));
-  await t.throwsAsync(goOn(text), { code: 'STDIN_OTHER', message: /at byte 3000;/ });
+  await t.throwsAsync(goOn(text), { code: 'STDIN_OTHER', message: /at byte 3000 from / });
   t.is(await goOn(text.slice(0, 3000)), null);
 });
 
