@@ -417,7 +417,7 @@ export const jobSpecSchema = z.strictObject({
       .strictObject({
         columns: z.array(z.string()),
         newFields: z.enum(['add', 'ignore', 'fail']),
-        inputColumns: z.array(z.string()).optional(),
+        inputHeaders: z.array(z.array(z.string()).min(1)).optional(),
       })
       .optional(),
   }),

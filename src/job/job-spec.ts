@@ -171,8 +171,8 @@ export interface SinkHeader {
   readonly columns: readonly string[];
   /** What a field does that is not among them. */
   readonly newFields: 'add' | 'ignore' | 'fail';
-  /** The columns of all input files, if those differ. */
-  readonly inputColumns?: readonly string[] | undefined;
+  /** The distinct headers of the input files, if there are several. */
+  readonly inputHeaders?: readonly (readonly string[])[] | undefined;
 }
 
 /**

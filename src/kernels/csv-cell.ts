@@ -5,6 +5,7 @@ import { ByteSink, type Bytes, bytesOf } from './growable.ts';
 const TAB = 9;
 const LF = 10;
 const CR = 13;
+const QUOTE = 34;
 const APOSTROPHE = 39;
 const PLUS = 43;
 const COMMA = 44;
@@ -27,10 +28,18 @@ export function isFormula(bytes: Buffer, at: number, end: number): boolean {
   return !NUMBER.test(bytes.toString('latin1', i, end));
 }
 
+/** True for a quoted cell that holds a JSON string with `\n` in it. */
+function isEscapedText(bytes: Buffer, at: number, end: number): boolean {
+  const isString = bytes[at + 1] === QUOTE && bytes[end - 2] === QUOTE;
+  return isString && bytes.subarray(at, end).includes('\\n');
+}
+
 /** Writes strings as cells, and either escapes formulas or notes the first one. */
 export class TextCells {
   /** The start of the first formula that was written unescaped. */
   formula: string | null = null;
+  /** `appendLines` met a multi-line string in the form in which the line protocol carries it. */
+  hasEscapedLineBreak = false;
   readonly #escapes: boolean;
   readonly #escaped = new ByteSink(256);
   readonly #unquoted = new ByteSink(256);
@@ -54,6 +63,7 @@ export class TextCells {
       if (at > lineEnd) lineEnd = bytes.indexOf(LF, at);
       const end = columnEnd(bytes, at, lineEnd, COMMA);
       const hasQuotes = isQuoted(bytes, at, end);
+      if (hasQuotes && isEscapedText(bytes, at, end)) this.hasEscapedLineBreak = true;
       if (hasQuotes ? isFormula(bytes, at + 1, end - 1) : isFormula(bytes, at, end)) {
         to.append(from, copied, at - copied);
         copied = end;

@@ -7,6 +7,8 @@
  *    returned before that are too short: the caller compares `width` and starts over.
  * 3. A selected column such as `geo.country` is a path if the record has no field of that name.
  * 4. A row is never blank, because CSV readers skip blank lines: its only cell is quoted.
+ * 5. If the first record contains the header of an input file, as `{**row, 'x': 1}` does, the input
+ *    columns stay together and in the order of the files, whichever file is read first.
  *
  * The lines are valid JSON; the sink kernel has checked them.
  */
@@ -36,8 +38,8 @@ export interface CsvRowsOptions {
   readonly columns: readonly string[];
   /** The user has selected `columns`: other fields are left out. */
   readonly isSelection: boolean;
-  /** The columns of all input files. One of them that appears late joins the others (2). */
-  readonly inputColumns: readonly string[];
+  /** The headers of the input files, if they differ (5). */
+  readonly inputHeaders: readonly (readonly string[])[];
   readonly escapesFormulas: boolean;
 }
 
@@ -70,7 +72,9 @@ export class CsvRows {
   readonly #out = new ByteSink(1024);
   readonly #text = new ByteSink(256);
   readonly #json = new ByteSink(256);
-  #records = 0;
+  #hasRecords = false;
+  /** The input columns in their order, and the place of the first one (5). */
+  #inputs: { readonly names: readonly string[]; readonly start: number } | null = null;
 
   constructor(options: CsvRowsOptions) {
     this.#options = options;
@@ -97,7 +101,7 @@ export class CsvRows {
 
   /** The columns that no record has; none before the first record. */
   get unseenColumns(): string[] {
-    const unseen = this.#records > 0 ? this.#columns.filter(({ isSeen }) => !isSeen) : [];
+    const unseen = this.#hasRecords ? this.#columns.filter(({ isSeen }) => !isSeen) : [];
     return unseen.map(({ name }) => name.toString());
   }
 
@@ -152,7 +156,6 @@ export class CsvRows {
   /** Finds the value of each column in the line at `at`; returns the start of the next line. */
   #readRecord(bytes: Buffer, at: number): number {
     const end = bytes.indexOf(LF, at);
-    this.#records += 1;
     for (const column of this.#columns) column.at = -1;
     let i = skipSpace(bytes, at + 1, end);
     for (let place = 0; bytes[i] !== CLOSE_OBJECT; place++) {
@@ -169,6 +172,8 @@ export class CsvRows {
         if (column.at < 0 && column.path.length > 0) followPath(column, bytes, at, end);
       }
     }
+    if (!this.#hasRecords) this.#groupInputColumns();
+    this.#hasRecords = true;
     return end + 1;
   }
 
@@ -198,14 +203,30 @@ export class CsvRows {
     return column;
   }
 
-  /** The end, or for a late input column the place after the input columns that precede it. */
+  #groupInputColumns(): void {
+    const { inputHeaders, columns: known } = this.#options;
+    if (known.length > 0) return;
+    const { columns } = this;
+    const startOf = (header: readonly string[]): number => columns.indexOf(header[0]);
+    const header = inputHeaders
+      .toSorted((a, b) => b.length - a.length)
+      .find((names) => names.every((name, place) => columns[startOf(names) + place] === name));
+    if (header === undefined) return;
+    const [names, start] = [[...new Set(inputHeaders.flat())], startOf(header)];
+    const rank = ({ name }: Column): number => names.indexOf(name.toString());
+    const group = this.#columns.slice(start, start + header.length);
+    this.#columns.splice(start, group.length, ...group.sort((a, b) => rank(a) - rank(b)));
+    this.#inputs = { names, start };
+  }
+
+  /** Where a new column goes: to the end, or among the input columns (5). */
   #placeOf(name: string): number {
-    const { inputColumns, columns } = this.#options;
-    const rank = this.#records === 1 ? -1 : inputColumns.indexOf(name);
-    if (rank <= 0) return this.width;
-    const preceding = new Set(inputColumns.slice(0, rank));
-    const last = this.#columns.findLastIndex((column) => preceding.has(column.name.toString()));
-    return last < 0 ? this.width : Math.max(last + 1, columns.length);
+    const rank = this.#inputs?.names.indexOf(name) ?? -1;
+    if (this.#inputs === null || rank < 0) return this.width;
+    const preceding = new Set(this.#inputs.names.slice(0, rank));
+    let place = this.#inputs.start;
+    while (place < this.width && preceding.has(this.#columns[place].name.toString())) place++;
+    return place;
   }
 
   #appendValue(from: Bytes, at: number, end: number): void {

@@ -186,3 +186,23 @@ test.serial('a followed job fails on a new field once it has printed its header'
   t.like(ended, { code: 1, stdout: 'id\n1\n' });
   t.regex(ended.stderr, /cannot add the column 'a'.*--columns id,a /);
 });
+
+test.serial('a line break that the line protocol has escaped is reported', async (t) => {
+  const place = new Place(t);
+  place.write('in.csv', 'id,address\n1,"a\nb"\n');
+  const sources = [{ file: 'in.csv', format: 'csv', header: true }];
+  const count = { name: 'count', type: 'aggregate', run: 'count_by_key', keyBy: 'address' };
+  const job = place.job({ sources, stages: [count], sink: { file: 'out.csv', format: 'csv' } });
+  t.regex(await place.done(t, job), /warning: .*multi-line text written as a JSON string/);
+  t.is(place.text('out.csv'), '"""a\\nb""",1\n');
+});
+
+test.serial('a retried dead letter adds its column to the finished file', async (t) => {
+  const place = placeWith(t, "{'id': 1 // int(row.id)}", 'id\n1\n0\n');
+  await place.run([...csv, '--to', 'out.csv']);
+  t.is(place.text('out.csv'), 'id\n1\n');
+  place.write('shape.py', place.text('shape.py').replace('1 // int(row.id)', "0, 'fixed': True"));
+  await place.done(t, ['dlq', 'retry', 'shape']);
+  t.is(place.text('out.csv'), 'id,fixed\n1,\n0,true\n');
+  t.regex((await place.run(['verify', 'shape'])).stdout, /PROVED/);
+});

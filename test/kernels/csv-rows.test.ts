@@ -4,7 +4,7 @@ import { ByteSink, CsvRows, formatSink, TextCells } from '../../src/kernels/inde
 type Options = Partial<ConstructorParameters<typeof CsvRows>[0]>;
 
 function convert(lines: readonly string[], options: Options = {}): { csv: string; rows: CsvRows } {
-  const defaults = { columns: [], isSelection: false, inputColumns: [], escapesFormulas: false };
+  const defaults = { columns: [], isSelection: false, inputHeaders: [], escapesFormulas: false };
   const rows = new CsvRows({ ...defaults, ...options });
   const log = Buffer.from(lines.map((line) => `${line}\n`).join(''));
   rows.scan(log);
@@ -57,12 +57,20 @@ test('selected columns leave other fields out, follow paths and report what no r
   t.deepEqual(rows.fields, ['geo.city', 'geo', 'id']);
 });
 
-test('a column of a later input file joins the other input columns', (t) => {
-  const lines = ['{"id": 1, "price": 2, "x": 3}', '{"price": 4, "tax": 5, "id": 6, "x": 7}'];
-  t.is(
-    convert(lines, { inputColumns: ['id', 'price', 'tax'] }).csv,
-    'id,price,tax,x\n1,2,,3\n6,4,5,7\n',
-  );
+test('input columns stay together and in order, whichever file is read first', (t) => {
+  const inputHeaders = [
+    ['id', 'price', 'name'],
+    ['price', 'tax', 'id'],
+  ];
+  const headerOf = (lines: readonly string[]) =>
+    convert(lines, { inputHeaders }).rows.columns.join();
+  const lines = [
+    '{"n": 0, "id": 1, "price": 2, "name": 3, "x": 4}',
+    '{"n": 0, "price": 5, "tax": 6, "id": 7, "x": 8}',
+  ];
+  t.is(convert(lines, { inputHeaders }).csv, 'n,id,price,name,tax,x\n0,1,2,3,,4\n0,7,5,,6,8\n');
+  t.is(headerOf(lines.toReversed()), 'n,id,price,name,tax,x');
+  t.is(headerOf(['{"price": 1, "id": 2, "x": 3}', '{"tax": 4}']), 'price,id,x,tax', 'not a row');
 });
 
 test('more fields than a CSV file may have are an error', (t) => {

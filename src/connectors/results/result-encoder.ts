@@ -46,7 +46,7 @@ export function resultEncoder(
   const rows = new CsvRows({
     columns: kept ?? sink.header.columns,
     isSelection: sink.header.newFields === 'ignore',
-    inputColumns: sink.header.inputColumns ?? [],
+    inputHeaders: sink.header.inputHeaders ?? [],
     escapesFormulas: sink.spreadsheet === true,
   });
   return new RecordEncoder(sink, rows);
@@ -54,7 +54,7 @@ export function resultEncoder(
 
 /** The header line of a CSV file with these columns. */
 export function csvHeader(columns: readonly string[], escapesFormulas = false): Uint8Array {
-  return new CsvRows({ columns, isSelection: true, inputColumns: [], escapesFormulas }).header();
+  return new CsvRows({ columns, isSelection: true, inputHeaders: [], escapesFormulas }).header();
 }
 
 /** The header, if wanted, and the rows of a complete log, which is read up to twice. */
@@ -135,16 +135,23 @@ class LineEncoder implements ResultEncoder {
   async scan(): Promise<void> {}
 
   encode(lines: Uint8Array): Uint8Array {
-    if (this.#cells === null || this.#cells.formula !== null) return lines;
+    if (this.#cells === null) return lines;
     this.#out.reset(SCRATCH_BYTES_KEPT);
     this.#cells.appendLines(this.#out, lines);
     return this.#out.take();
   }
 
   warnings(): OutputWarning[] {
-    return formulaWarnings(this.#cells?.formula ?? null);
+    const escaped = this.#cells?.hasEscapedLineBreak === true ? [LINE_BREAK_WARNING] : [];
+    return [...escaped, ...formulaWarnings(this.#cells?.formula ?? null)];
   }
 }
+
+const LINE_BREAK_WARNING = {
+  topic: 'line breaks',
+  message:
+    'the CSV output has multi-line text written as a JSON string ("a\\nb"), because the line protocol cannot carry a line break; to keep line breaks, write the last stage with the Python package rainstorm',
+};
 
 const NO_COLUMNS_WARNING = {
   topic: 'no columns',

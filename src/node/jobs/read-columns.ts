@@ -1,4 +1,4 @@
-/** The columns of the tables that a job reads, for results that have all of them. */
+/** The headers of the CSV files that a job reads, for a CSV sink that may repeat their columns. */
 import { listFiles } from '../../connectors/index.ts';
 import type { SourceSpec } from '../../job/index.ts';
 import { type SettleSourceOptions, settleSource } from './settle-source.ts';
@@ -8,30 +8,33 @@ import { SourceSample } from './source-sample.ts';
 const FILES_MAX = 1000;
 
 /**
- * The names of all columns in the order in which they first stand there; null when nobody knows them yet.
+ * The distinct headers, in the order of the files; null if they are not known yet.
  * @param settled the sources of the job, read as they will be
  */
 export async function readColumns(
   options: SettleSourceOptions,
   settled: readonly SourceSpec[],
-): Promise<readonly string[] | null> {
-  const names = new Set<string>();
+): Promise<readonly (readonly string[])[] | null> {
+  const headers = new Map<string, readonly string[]>();
+  const add = (header: readonly string[]): void => {
+    if (header.length > 0) headers.set(JSON.stringify(header), header);
+  };
   for (const [i, { header, pattern, follow }] of settled.entries()) {
     if (typeof header !== 'object' || (pattern === true && follow)) return null;
-    for (const name of header) names.add(name);
+    add(header);
     if (pattern !== true) continue;
     const files = await listFiles(options.spec, settled[i], options.fs);
     if (files === null || files.length > FILES_MAX) return null;
     for (const file of files) {
       const own = await headerOfFile(options, i, file);
       const isNamed = own.some((name, place) => name !== String(place));
-      if (isNamed || own.length !== header.length) for (const name of own) names.add(name);
+      if (isNamed || own.length !== header.length) add(own);
     }
   }
-  return [...names];
+  return [...headers.values()];
 }
 
-/** None of a file that cannot be read: whoever reads it tells what is wrong with it. */
+/** Empty for a file that cannot be read; the source task reports that error. */
 async function headerOfFile(
   options: SettleSourceOptions,
   index: number,

@@ -10,14 +10,15 @@ import {
 } from '../../job/index.ts';
 import type { StreamDescription } from '../../operator/index.ts';
 
+type Headers = readonly (readonly string[])[];
 type Stream = Pick<StreamDescription, 'steps'>;
 
 /**
  * The sink for the results of a stream.
- * @param read the columns of all CSV files that the stream reads, if they are known
+ * @param read the distinct headers of the CSV files that the stream reads, if they are known
  * @throws RESULTS_WITHOUT_COLUMNS, COLUMN_UNKNOWN, COLUMNS_WITHOUT_RECORDS, RESULTS_WITHOUT_KEY
  */
-export function sinkOf(spec: JobSpec, last: Stream, read: readonly string[] | null): SinkSpec {
+export function sinkOf(spec: JobSpec, last: Stream, read: Headers | null): SinkSpec {
   const { sink } = spec;
   if (sink.format !== 'csv') withoutColumns(sink);
   if (sink.format === 'tsv') throw fault('RESULTS_WITHOUT_COLUMNS', { stage: lastStage(spec) });
@@ -26,11 +27,11 @@ export function sinkOf(spec: JobSpec, last: Stream, read: readonly string[] | nu
 }
 
 /** Only aggregates and rows that pass through filters have columns before the first result. */
-function headerOf(spec: JobSpec, { steps }: Stream, read: readonly string[] | null): SinkHeader {
-  const { sink, sources } = spec;
+function headerOf(spec: JobSpec, { steps }: Stream, read: Headers | null): SinkHeader {
+  const { sink } = spec;
   const maker = steps.findLast(({ kind }) => kind !== 'filter');
   const ofAggregate = maker?.kind === 'aggregate' ? [...maker.names, maker.name] : null;
-  const known = [...new Set(maker === undefined ? read : ofAggregate)];
+  const known = [...new Set(maker === undefined ? read?.flat() : ofAggregate)];
   const endsWithAggregate = steps.at(-1)?.kind === 'aggregate';
   if (sink.columns.length > 0) {
     // A filter after an aggregate may add fields to its results; rows are immutable.
@@ -38,9 +39,8 @@ function headerOf(spec: JobSpec, { steps }: Stream, read: readonly string[] | nu
     return { columns: sink.columns, newFields: 'ignore' };
   }
   if (endsWithAggregate && isPipe(sink.file)) return { columns: known, newFields: 'fail' };
-  const first = sources[0].header;
-  const filesDiffer = read !== null && typeof first === 'object' && read.length > first.length;
-  const inputs = filesDiffer && known.length === 0 ? { inputColumns: read } : {};
+  const filesDiffer = read !== null && read.length > 1;
+  const inputs = filesDiffer && known.length === 0 ? { inputHeaders: read } : {};
   return { columns: known, newFields: 'add', ...inputs };
 }
 
