@@ -166,8 +166,8 @@ async function secondRun(t: ExecutionContext, program: Program): Promise<string>
 const plants: Readonly<Record<string, Patch>> = {
   'an append begins where the job found the end of the file': {
     file: 'node/results/export.ts',
-    from: 'return earlier.length + (earlier.endsLine ? 0 : 1);',
-    to: 'return size;',
+    from: 'let at = keptLength(this.#earlier);',
+    to: 'let at = (await this.#handle.stat()).size;',
   },
   'what was found is stored before the job begins': {
     file: 'node/results/accept-destination.ts',

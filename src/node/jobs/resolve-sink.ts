@@ -10,6 +10,9 @@ import {
 } from '../../job/index.ts';
 import type { StreamDescription } from '../../operator/index.ts';
 
+/** Column names of input files that the stored job may hold; they only order the output columns. */
+const INPUT_NAMES_MAX = 1000;
+
 type Headers = readonly (readonly string[])[];
 type Stream = Pick<StreamDescription, 'steps'>;
 
@@ -39,7 +42,7 @@ function headerOf(spec: JobSpec, { steps }: Stream, read: Headers | null): SinkH
     return { columns: sink.columns, newFields: 'ignore' };
   }
   if (endsWithAggregate && isPipe(sink.file)) return { columns: known, newFields: 'fail' };
-  const filesDiffer = read !== null && read.length > 1;
+  const filesDiffer = read !== null && read.length > 1 && read.flat().length <= INPUT_NAMES_MAX;
   const inputs = filesDiffer && known.length === 0 ? { inputHeaders: read } : {};
   return { columns: known, newFields: 'add', ...inputs };
 }
