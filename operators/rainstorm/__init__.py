@@ -26,6 +26,7 @@ with kept_bytecode():
     from ._rows import Row
     from ._steps import Transform
     from ._stream import Stream
+    from ._unwatched import unwatched
 
     if IS_STARTED:
         from . import _connection as _connection
@@ -38,7 +39,7 @@ if TYPE_CHECKING:
 
     log: Logger
 
-__all__ = ['Row', 'Stream', 'count', 'csv', 'jsonl', 'lines', 'log']
+__all__ = ['Row', 'Stream', 'count', 'csv', 'jsonl', 'lines', 'log', 'unwatched']
 
 
 def lines(*, encoding: str | None = None, skip: int = 0) -> Stream:

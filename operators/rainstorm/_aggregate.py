@@ -37,8 +37,8 @@ class Aggregate(Step):
                  last: Duration | None = None, gap: Duration | None = None,
                  late: Duration | None = None, emit: str = 'end',
                  merge: Callable[[Any, Any], Any] | None = None,
-                 on_late: Callable[[Any], object] | None = None) -> None:
-        super().__init__(fn)
+                 on_late: Callable[[Any], object] | None = None, stateful: bool = False) -> None:
+        super().__init__(fn, stateful)
         self.key = key if callable(key) or key is None else (key,) if isinstance(key, str) else tuple(key)
         self.time = (time,) if isinstance(time, str) else time
         self.merge = merge
@@ -115,7 +115,10 @@ class Aggregate(Step):
 
     def described(self) -> dict[str, Any]:
         return {**super().described(), 'key': self.key if isinstance(self.key, tuple) else None,
-                'names': self.names(), 'columns': self.columns()}
+                'names': self.names(), 'columns': self.columns(), 'window': self.has_windows}
+
+    def functions(self) -> list[Callable[..., Any]]:
+        return [fn for fn in (self.fn, self.key, self.time, self.merge, self.on_late) if callable(fn)]
 
     def columns(self) -> tuple[str, ...]:
         """The columns that a table must have, so that this works at all."""

@@ -1,18 +1,21 @@
 """A stream at work: links that hand lists of records on, each a single loop over as many steps as can be.
 
 A loop ends where one record may become several (a generator), where a list is wanted (a batch), and in an
-aggregate. What fails behind such an end is a record of its own; `_whole.py` has the others that were made with it.
+aggregate. When a value fails after such an end, the other values of its source record are dropped (`_origins.py`).
 """
 from __future__ import annotations
 
 import sys
-from functools import cached_property, partial
+from functools import partial
 from itertools import islice
 from operator import length_hint
 
 from ._aggregate import Aggregate
+from ._batches import Batches
 from ._folds import Fold, Sessions, Totals, Windows
 from ._loop import Loop
+from ._origins import Origins
+from ._results import lines_of
 from ._steps import Batch, Filter, Spread, Transform
 
 TYPE_CHECKING = False
@@ -26,6 +29,7 @@ if TYPE_CHECKING:
     from ._inlined import Inliner
     from ._pieces import Piece
     from ._steps import Step
+    from ._watch import Watch
 
     Plain = list[Filter | Transform]
 
@@ -38,17 +42,17 @@ class Failure:
     """A record that raised, in a loop whose lines have `roles`; `line` is that of its source, if known.
 
     A loop of one step alone has its name at line 0. `is_whole`: nothing else that was made of the record has gone on.
-    `place`: that of its origin in the piece, if known.
+    `near`: a line close to its source, if `line` is not known.
     """
 
     def __init__(self, error: Exception, record: Any, line: int | None, roles: dict[int, str], is_whole: bool,
-                 place: int | None = None) -> None:
+                 near: int | None = None) -> None:
         self.error = error
         self.record = record
         self.line = line
         self.roles = roles
         self.is_whole = is_whole
-        self.place = place
+        self.near = near
 
 
 class Mapping:
@@ -81,49 +85,21 @@ class Mapping:
             loop.add(f'if len(found) > 1 and found[0] is found[-1]: {loop.bind(refuse_same)}(found[0])', last.name)
             loop.add('extend(found)')
         if self.is_followed:
-            left = f'[{loop.bind(length_hint)}(cursor)]'
-            loop.add(f'origins += {left}' if last is None else f'origins += {left} * len(found)')
-        run = loop.function('put, extend, cursor, origins')
+            loop.add('origins.append(remaining())' if last is None else 'origins += [remaining()] * len(found)')
+        run = loop.function('put, extend, remaining, origins')
         if run:
             self.loop, self.roles = run, loop.roles
 
     def run(self, records: Iterator[Any], failed: Failed) -> list[Any]:
         results: list[Any] = []
         self.origins = []
-        _, self.counts = self.loop(records, failed, results.append, results.extend, self.cursor, self.origins)
+        remaining = getattr(self.cursor, '__length_hint__')
+        _, self.counts = self.loop(records, failed, results.append, results.extend, remaining, self.origins)
         return results
 
-    def finish(self) -> Iterator[list[Any]]:
-        return iter(())
-
-
-class Batches:
-    """A function of lists. When it raises, the list is halved until the records are found that fail alone."""
-
-    counts = ()
-
-    def __init__(self, step: Batch) -> None:
-        self.step = step
-        self.roles = {0: step.name}
-        self.cursor: Iterator[Any] = iter(())
-
-    def run(self, records: Iterator[Any], failed: Failed) -> list[Any]:
-        results: list[Any] = []
-        all_records = list(records)
-        size = self.step.size or len(all_records)
-        parts = [(at, all_records[at:at + size]) for at in range(0, len(all_records), size)][::-1]
-        while parts:
-            at, part = parts.pop()
-            try:
-                results += self.step.fn(part) or ()
-            except Exception as error:
-                half = len(part) // 2
-                if half:
-                    parts += [(at + half, part[half:]), (at, part[:half])]
-                    continue
-                self.cursor = iter(all_records[at + 1:])
-                failed(error, part[0])
-        return results
+    def trace(self, origins: Sequence[int]) -> list[int] | None:
+        """The origin of each result, given those of the inputs."""
+        return [origins[~left] for left in self.origins] if self.is_followed else None
 
     def finish(self) -> Iterator[list[Any]]:
         return iter(())
@@ -133,17 +109,17 @@ class Chain:
     """The steps of a stream, with their states. `flow` counts for each step what went in and came out, if asked.
 
     When an aggregate is `following` in another process, the last link gives records their keys and times: for a process that
-    has all states, or, unless `is_ordered`, as lines for several tasks that share the keys. The first one can also be
-    given states where `may_combine`.
+    has all states, or, unless `is_ordered`, as lines for several tasks that share the keys.
     """
 
     def __init__(self, steps: Sequence[Step], is_table: bool, failed: Callable[[Failure], None],
                  setting: Setting, following: Aggregate | None = None,
-                 is_ordered: bool = False, may_combine: bool = True) -> None:
+                 is_ordered: bool = False, watch: Watch | None = None) -> None:
         self.report = failed
         self.setting = setting
         is_counted = setting.is_counted
         self.steps = steps
+        self.watch = watch
         self.flow = [[0, 0] for _ in steps]
         self.links: list[Any] = []
         self.places: list[slice] = []
@@ -151,6 +127,8 @@ class Chain:
         self.inliner: Inliner | None = None
         self.piece: Piece | Dealt | None = None
         self.decimals: DecimalCheck | None = None
+        self.origins = Origins(self.links, 0, None)
+        self.deferred: list[tuple[int, Exception, Any]] = []  # failed inputs of the link that is running
         self.base = 0  # the first link that has records of the piece
         self.marks = 0  # lines that had no record
         self.has_clock = following is not None and not is_ordered
@@ -160,12 +138,11 @@ class Chain:
             if isinstance(step, (Filter, Transform)):
                 plain.append(step)
             elif isinstance(step, Spread):
-                self.add(Mapping(plain, step, is_ordered or place + 1 < len(steps), is_counted), place - len(plain),
-                         place + 1)
+                self.add(Mapping(plain, step, True, is_counted), place - len(plain), place + 1)
             elif isinstance(step, Batch):
                 if plain or not self.links:
                     self.add(Mapping(plain, None, True, is_counted), place - len(plain), place)
-                self.add(Batches(step), place, place + 1)
+                self.add_batches(step, place)
             elif isinstance(step, Aggregate):
                 kind = Sessions if step.gap else Windows if step.every else Totals
                 of_rows = is_row and all(isinstance(one, Filter) for one in plain)
@@ -178,23 +155,19 @@ class Chain:
             if not isinstance(step, (Filter, Transform)):
                 plain = []
         if following is not None and is_ordered:
-            from ._dealt import Keys, can_combine
+            from ._dealt import Keys
 
-            self.is_combined = may_combine and can_combine(following)
-            if self.is_combined:
-                from ._merged import dealer
-
-                self.add(dealer(following, plain, is_row, setting), len(steps) - len(plain), len(steps))
-            else:
-                if plain:
-                    self.add(Mapping(plain, None, True, is_counted), len(steps) - len(plain), len(steps))
-                self.add(Keys(following, is_row), len(steps), len(steps))
+            if plain:
+                self.add(Mapping(plain, None, True, is_counted), len(steps) - len(plain), len(steps))
+            self.add(Keys(following, is_row), len(steps), len(steps))
         elif following is not None:
             from ._times import Clock
 
             self.add(Clock(following, plain, is_row, setting), len(steps) - len(plain), len(steps))
         elif plain or not self.links:
-            self.add(Mapping(plain, None, False, is_counted), len(steps) - len(plain), len(steps))
+            # Any result of a transform may turn out to have no JSON form.
+            is_traced = bool(self.links) or any(isinstance(step, Transform) for step in plain)
+            self.add(Mapping(plain, None, is_traced, is_counted), len(steps) - len(plain), len(steps))
         self.links[0].has_lines = not is_table
 
     def add(self, link: Any, first: int, end: int) -> None:
@@ -204,9 +177,20 @@ class Chain:
         self.links.append(link)
         self.places.append(slice(first, end))
 
+    def add_batches(self, step: Batch, place: int) -> None:
+        from ._watch import Watch
+
+        self.watch = self.watch or Watch(fn for one in self.steps for fn in one.functions())
+        link = len(self.links)
+        self.add(Batches(step, self.watch, lambda: self.origins.of_inputs(link)), place, place + 1)
+
+    def close(self) -> None:
+        if self.watch:
+            self.watch.close()
+
     def take(self, piece: Piece, limit: int | None = None) -> list[Any]:
         """The results of a piece of the input, or of the next `limit` records of it."""
-        self.piece, self.base = piece, 0
+        self.begin(piece, 0)
         if self.decimals:
             self.decimals.watch(piece)
         left = length_hint(piece.cursor)
@@ -217,9 +201,13 @@ class Chain:
             self.flow[0][0] += left - length_hint(piece.cursor) - size  # rows without text on the way
         return results
 
+    def begin(self, piece: Piece | Dealt | None, base: int) -> None:
+        self.piece, self.base = piece, base
+        self.origins = Origins(self.links, base, None if piece is None else piece.size)
+
     def take_dealt(self, dealt: Dealt, limit: int) -> list[Any]:
         """The results of the next `limit` records that other processes have brought up to the first aggregate."""
-        self.piece, self.base = dealt, self.first_fold()
+        self.begin(dealt, self.first_fold())
         self.inline(limit)
         fold, size = self.links[self.base], dealt.reach(limit)
         fold.cursor = dealt.cursor
@@ -262,7 +250,7 @@ class Chain:
         """The results of the next `limit` lines of a clock, whose records are for the aggregate at the beginning."""
         from ._times import Arrived
 
-        self.piece, self.base = piece, 0
+        self.begin(piece, 0)
         self.inline(limit)
         fold, size = self.links[0], min(limit, length_hint(piece.cursor))
         fold.cursor = piece.cursor
@@ -274,9 +262,9 @@ class Chain:
 
     def finish(self) -> Iterator[list[Any]]:
         """The results at the end of the input, some at a time."""
-        self.piece = None
         for place, link in enumerate(self.links):
             for part in link.finish():
+                self.begin(None, place)
                 self.flow[self.places[place].stop - 1][1] += len(part)
                 yield self.run(place + 1, iter(part), len(part), None) if place + 1 < len(self.links) else part
 
@@ -286,6 +274,8 @@ class Chain:
             link = self.links[place]
             link.cursor = cursor or records
             results = link.run(records, partial(self.failed, place))
+            if self.deferred:
+                results = self.report_deferred(place, results, link.roles)
             if self.setting.is_counted:
                 self.flow_of(self.places[place], (size, *link.counts, len(results)))
             if not results:
@@ -300,25 +290,49 @@ class Chain:
                 return found
         return self.index_of(self.base) or 0
 
-    def failed_result(self, error: Exception, result: Any) -> None:
-        """A result that cannot be written."""
-        self.report(Failure(error, result, None, {0: 'the result'}, False))
-
-    @cached_property
-    def can_repeat(self) -> bool:
-        """Whether records can be done again as if nothing had been."""
-        return all(isinstance(link, (Mapping, Batches)) for link in self.links) and not any(
-            'remembers' in step.described() for step in self.steps)
+    def lines(self, results: list[Any], has_rows: bool) -> tuple[int, bytes]:
+        """How many of the newest results can be written, and their lines."""
+        errors: dict[int, Exception] = {}
+        written = lines_of(results, has_rows, lambda error, result: errors.update({id(result): error}))
+        if not errors:
+            return written
+        self.deferred = [(index, errors[id(one)], one) for index, one in enumerate(results) if id(one) in errors]
+        kept = self.report_deferred(len(self.links), results, {0: 'the result'})
+        return lines_of([result for result in kept if id(result) not in errors], has_rows, reraise)
 
     def failed(self, place: int, error: Exception, record: Any, is_made: bool = False) -> None:
         """`is_made`: the record is a result of the aggregate in this very link."""
         if self.inliner:
             error = self.inliner.as_called(error)
-        index = None if is_made else self.index_of(place)
         if self.decimals:
-            self.decimals.failed(error, record, self.piece, index)
-        line = None if index is None or self.piece is None else self.piece.line_of(index)
-        self.report(Failure(error, record, line, self.links[place].roles, place == 0 and not is_made, index))
+            self.decimals.failed(error, record, self.piece, None if is_made else self.index_of(place))
+        link = self.links[place]
+        if is_made or self.piece is None:
+            self.report(Failure(error, record, None, link.roles, False))
+        elif place == self.base:
+            line = self.piece.line_of(self.piece.size - length_hint(link.cursor) - 1)
+            self.report(Failure(error, record, line, link.roles, place == 0))
+        else:
+            self.deferred.append((~length_hint(link.cursor), error, record))
+
+    def report_deferred(self, place: int, results: list[Any], roles: dict[int, str]) -> list[Any]:
+        """Reports the inputs that failed in the link at `place`. Returns its results without those of their records."""
+        failures, self.deferred = self.deferred, []
+        origins, piece = self.origins.of_inputs(place), self.piece
+        if origins is None or piece is None:
+            for _, error, record in failures:
+                self.report(Failure(error, record, None, roles, False))
+            return results
+        results, whole = self.origins.discard(place, [index % len(origins) for index, _, _ in failures], results)
+        reported: set[int] = set()
+        for index, error, record in failures:
+            origin = origins[index]
+            if origin < 0:
+                self.report(Failure(error, record, None, roles, False, piece.line_of(~origin)))
+            elif origin not in reported:
+                self.report(Failure(error, record, piece.line_of(origin), roles, origin in whole))
+                reported.add(origin)
+        return results
 
     def index_of(self, place: int) -> int | None:
         """The place in the piece of the record that a link works on, or of the one that it was made from."""
@@ -326,18 +340,22 @@ class Chain:
         while place > self.base:
             place -= 1
             origins = self.links[place].origins if isinstance(self.links[place], Mapping) else ()
-            if not origins:
+            if len(origins) <= left:
                 return None
-            left = origins[len(origins) - left - 1]
+            left = origins[~left]
         return self.piece.size - left - 1 if self.piece else None
+
+
+def reraise(error: Exception, _: Any) -> None:
+    raise error
 
 
 def refuse_same(result: Any) -> None:
     """A generator that changes what it has given: nobody would see that all but the last values are lost."""
     if isinstance(result, (dict, list)):
         kind = type(result).__name__
-        raise TypeError(f'one {kind} was yielded several times, so all results would be its last content; '
-                        f'yield {kind}(...) of it')
+        raise TypeError(f'one {kind} was yielded several times, so every result would have its final contents; '
+                        f'yield a copy, such as {kind}(value)')
 
 
 def behind_running(aggregate: Aggregate, steps: Sequence[Step]) -> Plain:

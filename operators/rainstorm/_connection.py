@@ -91,13 +91,14 @@ def serve(stream: Stream, caller: FrameType) -> None:
     under Python alone."""
     descriptor = os.environ.pop(DESCRIPTOR, None)
     if descriptor is None:
-        sys.exit('RainStorm runs one stream of a file: the second run() needs a file of its own')
+        sys.exit('rainstorm run supports one run() call per file; move the second stream to its own file')
     connection = Connection(int(descriptor))
     try:
         connection.write('stream', version=VERSION, source=stream.form().described(), steps=stream.described())
     except (BrokenPipeError, ConnectionResetError):
         sys.exit(0)  # the engine has gone
     with kept_bytecode():
+        from ._batches import RetryUnsafeError
         from ._journal import NoData
         from ._run import YOUNG_OBJECTS
         from ._worker import Worker
@@ -112,6 +113,9 @@ def serve(stream: Stream, caller: FrameType) -> None:
     except NoData as error:
         connection.write('refused', step=error.step, reason=error.reason)
         sys.exit(str(error))
+    except RetryUnsafeError as error:
+        connection.write('refused', step='', reason=str(error), cause='retry')
+        sys.exit(1)
     except Unreadable as error:
         connection.write('refused', step='', reason=str(error))
         sys.exit(1)

@@ -2,9 +2,6 @@
 
 Records come with their keys and times, in the order of the source, and that process does with them what it would have
 done anyway. So the results are those of one process, whoever did which batch, in the same order.
-
-With merge=, the states that a batch makes are sent instead of its records. What is late is decided by the newest time
-up to a record: the process with the batch knows those in it, and the process with the states all before.
 """
 from __future__ import annotations
 
@@ -13,8 +10,6 @@ from functools import partial
 from itertools import repeat
 from operator import length_hint
 
-from ._chain import Mapping
-from ._folds import FUTURE
 from ._loop import Loop
 from ._pickled import dumps, loads
 from ._rows import row_type
@@ -80,7 +75,7 @@ def parcel_of(chain: Chain, records: list[Any]) -> bytes:
         return dumps((None, [], [], [], [], len(lost)))
     if names:
         records = list(map(tuple, records))
-    places = places_in(chain, piece.size, lost)
+    places = places_in(chain, lost)
     known = places if isinstance(places, list) else piece.size
     parcel = names, link.keys, link.times, records, known, len(lost)
     try:
@@ -89,44 +84,9 @@ def parcel_of(chain: Chain, records: list[Any]) -> bytes:
         return dumps(parcel)  # there is more in the records than texts, numbers, lists and dictionaries
 
 
-def can_combine(aggregate: Aggregate) -> bool:
-    """Whether states may travel; a function for late records needs the records."""
-    return bool(aggregate.merge and not aggregate.is_running and not aggregate.gap and not aggregate.on_late)
-
-
-def states_of(chain: Chain) -> bytes:
-    """What the last batch has made, by window and key."""
-    link = chain.links[-1]
-    groups, link.groups = link.groups, {}
-    newest, link.newest = link.newest, -FUTURE
-    assert chain.piece is not None
-    return dumps((newest, groups, chain.flow[-1][1] if chain.flow else chain.piece.size))
-
-
-def take_states(chain: Chain, data: bytes) -> list[Any]:
-    """The results of a batch whose states are in `data`."""
-    from ._merged import merge_into
-
-    chain.piece, chain.base = None, chain.first_fold()
-    fold = chain.links[chain.base]
-    fold.cursor = iter(())
-    newest, groups, size = loads(data)
-    aggregate = fold.aggregate
-    for start in [start for start in groups if start is not None and start + aggregate.last <= fold.newest - aggregate.late]:
-        groups.pop(start)  # late
-    merge_into(fold, groups, partial(chain.failed, chain.base))
-    fold.newest = max(fold.newest, newest)
-    results = fold.and_closed([])
-    chain.count(chain.base, size, len(results))
-    return chain.behind(chain.base, results)
-
-
-def places_in(chain: Chain, size: int, lost: list[int]) -> Any:
+def places_in(chain: Chain, lost: list[int]) -> Any:
     """For each record the place in the piece of the one that it was made from."""
-    places: Any = range(size)
-    for link in chain.links[:-1]:
-        assert isinstance(link, Mapping)
-        places = [places[len(places) - left - 1] for left in link.origins]
+    places: Any = chain.origins.of_inputs(len(chain.links) - 1)
     if lost:
         places = list(places)
         for place in reversed(lost):

@@ -169,7 +169,7 @@ class NoData(Exception):
     """A state that no other process could go on with."""
 
     def __init__(self, step: str, reason: str) -> None:
-        super().__init__(f'the state of {step} is no data: {reason}')
+        super().__init__(f'the state of {step} cannot be serialized: {reason}')
         self.step = step
         self.reason = reason
 
@@ -193,6 +193,11 @@ class Journal:
         """What is new since the last time; empty when nothing is."""
         found = {place: changes for place, book in enumerate(self.books) if (changes := book.changes()) is not None}
         return self.stored(found) if found else b''
+
+    def discard(self) -> None:
+        """Like `changes`, when the engine recovers the states by replay and does not need them."""
+        for book in self.books:
+            book.changes()
 
     def stored(self, states: dict[int, Any]) -> bytes:
         try:

@@ -1,8 +1,7 @@
-"""What a function remembers between records, such as which it has seen.
+"""Looks in the source of a function for a variable that it changes.
 
-The engine gives a process that takes the place of another one all records again when one of its functions remembers
-something. So that is known by what a function does: it changes a list, a dictionary, a set or an object that it finds
-outside of itself, or gives a name outside another value. What libraries keep is not seen.
+This only keeps job files working that ask for several tasks although a step has undeclared state: the engine runs such a
+stage as one task instead of failing it. It never allows anything, and recovery does not depend on it (`_watch.py`).
 """
 from __future__ import annotations
 

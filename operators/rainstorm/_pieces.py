@@ -28,11 +28,6 @@ class Piece:
         self.line_of: Callable[[int], int] = line_of
         self.blanks = blanks  # places of rows without any text, which are no records
 
-    def part(self, places: Sequence[int]) -> Piece:
-        """The records at `places`, to be read once more."""
-        origins = [self.origins[place] for place in places]
-        return Piece(origins, lambda place: self.line_of(places[place]), self.made, self.names)
-
     def line(self) -> int:
         """The line, from 1, at which the newest record begins."""
         return self.line_of(max(0, self.size - length_hint(self.cursor) - 1))

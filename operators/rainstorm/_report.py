@@ -86,7 +86,7 @@ def cause_of(failure: Failure) -> str:
     text = f'{type(error).__name__}: {error}'.rstrip(': ')
     if isinstance(error, AttributeError) and isinstance(record, Row) and "'Row'" in text:
         is_method = text.rpartition("attribute '")[2] in ("items'", "values'", "copy'", "pop'", "update'")
-        text += ' (dict(...) of a row has it)' if is_method else f" (the columns are {', '.join(record._names)})"
+        text += ' (convert the row with dict(row) first)' if is_method else f" (the columns are {', '.join(record._names)})"
     elif isinstance(error, (AttributeError, KeyError)):
         text += about_field(error)
     if isinstance(error, ValueError) and isinstance(record, Row):
@@ -128,7 +128,7 @@ def about_comma(text: str) -> str:
     if found is None or len(found[2]) == 3:
         return ''
     number = f"{found[1].replace('.', '')}.{found[2]}"
-    return f" (with csv(decimal=',') it is '{number}')"
+    return f" (csv(decimal=',') reads it as '{number}')"
 
 
 def silent_steps(steps: Sequence[Step]) -> list[str]:
@@ -170,7 +170,7 @@ class Report:
             return
         text = cause_of(failure)
         step = '' if place.file or not place.role or place.role in text else f' ({place.role})'
-        where = f'{self.source}, line {failure.line}' if failure.line else 'a record made from others'
+        where = f'{self.source}, line {failure.line}' if failure.line else 'a derived record'
         say(f'{where}: {text}{step}\n{place.source()}  record: {shown(failure.record)}')
 
     def came_late(self, aggregate: Aggregate, record: Any) -> None:
@@ -183,11 +183,11 @@ class Report:
         if failed:
             causes = ', '.join(f'{number} x {kind}' + (f' ({place})' if place else '')
                                for (kind, place), number in self.causes.most_common(CAUSES))
-            say(f'{failed} failed, {records} were read: {causes}')
+            say(f'{failed} of {records} records failed: {causes}')
         for aggregate, number in self.late.items():
             if aggregate.on_late is None:
-                say(f'{aggregate.name}: {number} came too late for their windows; late= waits longer, '
-                    'on_late= is a function that gets them')
+                say(f'{aggregate.name}: {number} late {"record was" if number == 1 else "records were"} dropped; '
+                    'raise late= to wait longer, or handle them with on_late=')
         if counters:
             say('counted: ' + ', '.join(f'{name} {number}' for name, number in counters.items()))
 

@@ -11,11 +11,10 @@ import os
 import sys
 from stat import S_ISREG
 
+from ._batches import RetryUnsafeError
 from ._encoding import Unreadable
 from ._files import pieces_of
 from ._report import Report, name_of_stdin, say, silent_steps
-from ._results import lines_of
-from ._whole import lines_from
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -40,14 +39,14 @@ def run(stream: Stream, files: Sequence[str]) -> None:
     """Reads all files, or stdin. Ends the program when it failed: with 1 when no record got through."""
     if files and files[0] in ('-h', '--help'):
         about = getattr(sys.modules['__main__'], '__doc__', None)
-        print(f'usage: python3 {sys.argv[0]} [FILE ...]     reads stdin without a FILE', about or '', sep='\n\n')
+        print(f'usage: python3 {sys.argv[0]} [FILE ...]     with no FILE, reads stdin', about or '', sep='\n\n')
         sys.exit(0)
     gc.set_threshold(YOUNG_OBJECTS, 20, 20)
     out = take_stdout()
     try:
         is_vain = write_results(stream, files, out)
         out.close()
-    except Unreadable as error:
+    except (Unreadable, RetryUnsafeError) as error:
         sys.exit(str(error))
     except KeyboardInterrupt:
         sys.exit(INTERRUPTED)
@@ -85,12 +84,13 @@ def write_results(stream: Stream, files: Sequence[str], out: BinaryIO) -> bool:
 
     for piece in pieces_from(stream, files, report):
         records += piece.size
-        written += write(*lines_from(chain, piece, None, has_rows))
+        written += write(*chain.lines(chain.take(piece), has_rows))
     for results in chain.finish():
-        written += write(*lines_of(results, has_rows, chain.failed_result))
+        written += write(*chain.lines(results, has_rows))
+    chain.close()
     report.end(records)
     for name in silent_steps(stream.steps()) if records and not written else ():
-        say(f'{name} returns nothing, so no record has passed it; end its function with `return` and the record, or whether it stays')
+        say(f'{name} returns nothing, so it dropped every record; make its function `return` the new record, or True or False if it is a filter')
     return bool(report.causes) and written == 0
 
 
@@ -107,17 +107,17 @@ def pieces_from(stream: Stream, files: Sequence[str], report: Report) -> Iterato
     for name in files or ('-',):
         if name == '-':
             if name in taken:
-                raise Unreadable('stdin has been read to its end by another run(); give files instead')
+                raise Unreadable('an earlier run() has already read all of stdin; pass files instead')
             taken.append(name)
             report.source = name_of_stdin()
             if os.isatty(0):
-                say(f'reading what is typed here; to read a file: python3 {sys.argv[0]} FILE')
+                say(f'reading from the terminal; to read a file, run: python3 {sys.argv[0]} FILE')
             yield from pieces_of(open(0, 'rb', buffering=0, closefd=False), report.source, stream.form())
             continue
         report.source = name
         try:
             file = open(name, 'rb', buffering=0)
         except OSError as error:
-            raise Unreadable(f'{name} cannot be read: {error.strerror}') from None
+            raise Unreadable(f'cannot read {name}: {error.strerror}') from None
         with file:
             yield from pieces_of(file, name, stream.form())

@@ -33,43 +33,28 @@ def code_of(fn: Any) -> Any:
     return getattr(undecorated(fn), '__code__', None)
 
 
-def looks_outside(fn: Any, has_state: bool) -> bool:
-    """Whether a function uses anything outside of itself but modules, types and what comes with Python."""
-    fn = undecorated(fn)
-    code, names = code_of(fn), getattr(fn, '__globals__', {})
-    if code is None or hasattr(fn, '__self__'):
-        return type(fn).__module__ != 'builtins' or type(fn).__name__ == 'method'
-    if code.co_freevars or fn.__defaults__ and not has_state:
-        return True
-    kinds = {type(names[name]).__name__ for name in code.co_names if name in names}
-    return not kinds <= {'module', 'type'} or any(hasattr(one, 'co_code') for one in code.co_consts)
-
-
 class Step:
     """One function of the user."""
 
     kind = 'transform'
 
-    def __init__(self, fn: Callable[..., Any]) -> None:
+    def __init__(self, fn: Callable[..., Any], stateful: bool = False) -> None:
         if not callable(fn):
-            raise TypeError(f'a step is a function, not {fn!r}')
+            raise TypeError(f'a step must be a function, not {fn!r}')
         self.fn = fn
+        self.is_stateful = stateful
         self.name = name_of(fn)
         self.flags: int = getattr(code_of(fn), 'co_flags', 0)
         if self.flags & (COROUTINE | ASYNC_GENERATOR):
-            raise TypeError(f'{self.name} is an async function; a step is a plain one')
+            raise TypeError(f'{self.name} is an async function, which is not supported; define it with def instead of async def')
 
     def described(self) -> dict[str, Any]:
         """What the engine is told."""
-        described = {'name': self.name, 'kind': self.kind}
-        has_state = self.kind == 'aggregate'  # which is the default of an argument
-        if looks_outside(self.fn, has_state):
-            from ._memory import memory_of
+        return {'name': self.name, 'kind': self.kind, **({'stateful': True} if self.is_stateful else {})}
 
-            memory = memory_of(self.fn, has_state)
-            if memory is not None:
-                described['remembers'] = memory
-        return described
+    def functions(self) -> list[Callable[..., Any]]:
+        """All of the user's functions that the step calls."""
+        return [self.fn]
 
 
 class Filter(Step):
@@ -95,10 +80,10 @@ class Batch(Step):
 
     kind = 'batch'
 
-    def __init__(self, fn: Callable[..., Any], size: int | None) -> None:
-        super().__init__(fn)
+    def __init__(self, fn: Callable[..., Any], size: int | None, stateful: bool = False) -> None:
+        super().__init__(fn, stateful)
         if size is not None and size < 1:
-            raise ValueError(f'{self.name}: a batch has at least one record')
+            raise ValueError(f'{self.name}: size= must be at least 1')
         self.size = size
 
 

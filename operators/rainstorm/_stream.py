@@ -33,30 +33,48 @@ class Stream:
         self._steps: list[Step] = [*first]
         self.hidden = len(first)  # steps that no user has written
 
-    def filter(self, fn: Function) -> Function:
-        """Keeps the records for which the function returns something true."""
-        self._steps.append(Filter(fn))
-        return fn
+    @overload
+    def filter(self, fn: Function) -> Function: ...
+    @overload
+    def filter(self, *, stateful: bool = False) -> Callable[[Function], Function]: ...
 
-    def transform(self, fn: Function) -> Function:
-        """Makes something else of each record: what is returned (nothing for None), or all that is yielded."""
-        is_spread = Step(fn).flags & GENERATOR
-        self._steps.append(Spread(fn) if is_spread else Transform(fn))
-        return fn
+    def filter(self, fn: Any = None, *, stateful: bool = False) -> Any:
+        """Keep the records for which the function returns a true value.
+
+        stateful  the function keeps its own state, such as a set of ids: run it in one process, and recover it by replay
+        """
+        return self._add(fn, lambda fn: Filter(fn, stateful))
+
+    @overload
+    def transform(self, fn: Function) -> Function: ...
+    @overload
+    def transform(self, *, stateful: bool = False) -> Callable[[Function], Function]: ...
+
+    def transform(self, fn: Any = None, *, stateful: bool = False) -> Any:
+        """Map each record to a new one. Return None to drop it, or yield to emit several.
+
+        stateful  as for `filter`
+        """
+        return self._add(fn, lambda fn: (Spread if Step(fn).flags & GENERATOR else Transform)(fn, stateful))
 
     @overload
     def batch(self, fn: Function) -> Function: ...
     @overload
-    def batch(self, *, size: int | None = None) -> Callable[[Function], Function]: ...
+    def batch(self, *, size: int | None = None, stateful: bool = False) -> Callable[[Function], Function]: ...
 
-    def batch(self, fn: Any = None, *, size: int | None = None) -> Any:
-        """Like `transform` for a list of records, at most `size` of them: for numpy, models and bulk look-ups.
+    def batch(self, fn: Any = None, *, size: int | None = None, stateful: bool = False) -> Any:
+        """Map a list of at most `size` records to a list of results: for NumPy, models and bulk lookups.
 
-        Lists end anywhere, so a result must not depend on which records are together. When the function
-        raises, smaller lists are tried until the records are found that fail alone.
+        Batch sizes vary; do not rely on where a batch ends. If the function raises, it is called again on smaller
+        lists to find the bad record.
+
+        stateful  as for `filter`
         """
+        return self._add(fn, lambda fn: Batch(fn, size, stateful))
+
+    def _add(self, fn: Any, make: Callable[[Any], Step]) -> Any:
         def add(fn: Function) -> Function:
-            self._steps.append(Batch(fn, size))
+            self._steps.append(make(fn))
             return fn
         return add if fn is None else add(fn)
 
@@ -67,7 +85,8 @@ class Stream:
                   time_format: str | None = None, every: Duration | None = None, last: Duration | None = None,
                   gap: Duration | None = None, late: Duration | None = None,
                   emit: Literal['end', 'each'] = 'end', merge: Callable[[Any, Any], Any] | None = None,
-                  on_late: Callable[[Any], object] | None = None) -> Callable[[Function], Function]: ...
+                  on_late: Callable[[Any], object] | None = None,
+                  stateful: bool = False) -> Callable[[Function], Function]: ...
 
     def aggregate(self, fn: Any = None, **options: Any) -> Any:
         """One result per key: `fn(record, state)` returns the new state, whose default is the first one.
@@ -81,12 +100,10 @@ class Stream:
         late     how far out of order records may come
         on_late  a function that gets records whose windows are closed
         emit     'each': a result for each record, the state so far
-        merge    makes one state of two: when a late record joins two sessions, and to count before records move
+        merge    makes one state of two: when a late record joins two sessions
+        stateful as for `filter`: the function also keeps state outside of its second parameter
         """
-        def add(fn: Function) -> Function:
-            self._steps.append(Aggregate(fn, **options))
-            return fn
-        return add if fn is None else add(fn)
+        return self._add(fn, lambda fn: Aggregate(fn, **options))
 
     def run(self, *files: str) -> None:
         """Reads the files, those of the command line, or stdin, and writes results to stdout.
@@ -124,8 +141,11 @@ class Stream:
 
         chain = self.chain(failed, late)
         file = io.BytesIO(text.encode(form.encoding or 'utf-8', 'surrogatepass'))
-        results = [value for piece in pieces_of(file, 'the test', form) for value in chain.take(piece)]
-        results += [value for part in chain.finish() for value in part]
+        try:
+            results = [value for piece in pieces_of(file, 'the test', form) for value in chain.take(piece)]
+            results += [value for part in chain.finish() for value in part]
+        finally:
+            chain.close()
         return list(map(value_of, results))
 
     def form(self) -> Format:
@@ -169,21 +189,6 @@ class Stream:
         aggregate = self._steps[place]
         assert isinstance(aggregate, Aggregate)
         return self._steps[:place], aggregate, self._steps[place:]
-
-    def shared(self, is_asked: bool = False) -> int:
-        """How many steps several processes may do, so that another one goes on with the aggregate behind them; else -1.
-
-        A job that asks for processes promises that the steps remember nothing.
-        """
-        from ._shared import can_share, has_data_only
-
-        at = self.first_aggregate()
-        if at < 0:
-            return -1
-        front, aggregate, _ = self.parted(at)
-        names = getattr(aggregate.fn, '__globals__', {})
-        is_light = is_asked or has_data_only(names)
-        return at if is_light and can_share(front[self.hidden:], aggregate.key, aggregate.time, is_asked) else -1
 
     def described(self) -> list[dict[str, Any]]:
         """The steps, as the engine is told."""

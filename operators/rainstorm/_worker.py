@@ -18,11 +18,11 @@ from ._chain import Chain
 from ._folds import Fold, Setting
 from ._journal import Journal
 from ._report import Place, cause_of, counters, shown, silent_steps
-from ._results import lines_of
 from ._rows import row_of
+from ._state_guard import StateGuard
 from ._steps import Transform
 from ._warnings import take_warnings
-from ._whole import lines_from
+from ._watch import Watch
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -95,8 +95,10 @@ class Worker:
             following, has_rows, self.hidden = None, False, 0
         elif has_rows and records['format'] != 'csv':
             steps, has_rows, self.hidden = [Transform(row_of_json), *steps], False, 1
+        watch = Watch(fn for step in steps for fn in step.functions())
+        self.guard = StateGuard(stream.steps(), watch)
         self.chain = Chain(steps, has_rows, self.take_failure, Setting(self.take_late, True, is_kept), following,
-                           is_ordered, not times)
+                           is_ordered, watch)
         self.chain.decimals = stream.form().decimal_check()
         folds = [link for link in self.chain.links if isinstance(link, Fold)]
         self.journal = Journal(folds, self.is_timed) if is_kept else None
@@ -105,12 +107,11 @@ class Worker:
     def on_restore(self, _: dict[str, Any], data: bytes) -> None:
         self.kept().restore(data)
 
-    def on_share(self, head: dict[str, Any], _: bytes) -> None:
-        from ._shared import has_a_core
+    def on_inspect(self, _: dict[str, Any], __: bytes) -> None:
+        from ._memory import memory_of
 
-        is_asked = head['asked']
-        can_gain = is_asked or has_a_core()
-        self.connection.write('share', steps=self.stream.shared(is_asked) if can_gain else None)
+        found = ((step, memory_of(step.fn, step.kind == 'aggregate')) for step in self.stream.steps())
+        self.connection.write('inspected', changes=[[step.name, variable] for step, variable in found if variable])
 
     def on_snapshot(self, _: dict[str, Any], __: bytes) -> None:
         self.connection.write('snapshot', self.kept().snapshot())
@@ -121,13 +122,13 @@ class Worker:
 
     def on_batch(self, head: dict[str, Any], data: bytes) -> None:
         if self.deal:
-            from ._dealt import parcel_of, states_of
+            from ._dealt import parcel_of
 
             self.answered, self.done = 0, self.chain.done
             piece = self.take(str(data, 'utf-8', 'surrogateescape'))
             self.blanks = piece.blanks
             records = self.chain.take(piece)
-            self.parcel = states_of(self.chain) if self.chain.is_combined else parcel_of(self.chain, records)
+            self.parcel = parcel_of(self.chain, records)
             return self.answer(head['records'])
         self.marks, skip = head.get('marks', ()), head.get('skip', 0)
         batch = Batch(data, head['records'], self.take)
@@ -140,15 +141,10 @@ class Worker:
         self.blanks_at_end = self.blanks_before(head['records'])
 
     def on_dealt(self, head: dict[str, Any], data: bytes) -> None:
-        from ._dealt import Dealt, can_combine, take_states
+        from ._dealt import Dealt
 
-        aggregate = self.chain.links[self.chain.first_fold()].aggregate
         self.marks = head.get('marks', ())
         self.blanks, self.blanks_at_end = (), 0  # the helper has told them
-        if can_combine(aggregate) and not self.chain.has_clock:
-            self.answered = 0
-            self.keep(take_states(self.chain, data))
-            return self.answer(head['records'])
         dealt = Dealt(data, head['records'])
         self.done = self.chain.done
         self.work(head['records'], 0, dealt.left, lambda size: self.keep(self.chain.take_dealt(dealt, size)))
@@ -174,6 +170,7 @@ class Worker:
         for results in self.chain.finish():
             self.keep(results)
             self.answer(0)
+        self.chain.close()
         silent = silent_steps(self.stream.steps())
         members: dict[str, Any] = {'silent': silent} if silent else {}
         if self.does_more():
@@ -191,16 +188,14 @@ class Worker:
     def take_part(self, piece: Piece, size: int) -> None:
         if self.is_timed:
             return self.keep(self.chain.take_timed(piece, size))
-        self.keep_lines(*lines_from(self.chain, piece, size, self.has_rows))
+        self.keep(self.chain.take(piece, size))
 
     def keep(self, results: list[Any]) -> None:
         """Results become text at once, so that their memory is used again."""
         if results:
-            self.keep_lines(*lines_of(results, self.has_rows, self.chain.failed_result))
-
-    def keep_lines(self, number: int, lines: bytes) -> None:
-        self.results += number
-        self.lines.append(lines)
+            number, lines = self.chain.lines(results, self.has_rows)
+            self.results += number
+            self.lines.append(lines)
 
     def answer(self, records: int) -> None:
         if self.marks:
@@ -214,7 +209,11 @@ class Worker:
         if self.deal:
             members['parcels'] = [[0, 0, len(self.parcel)]]
             data.append(self.parcel)
-        if self.journal is not None:
+        if own_state := self.guard.state():
+            members['ownState'] = own_state
+        if self.journal is not None and own_state:
+            self.journal.discard()
+        elif self.journal is not None:
             data.append(self.journal.changes())
             members['state'] = len(data[-1])
         for name, told in (('failed', self.failed), ('late', self.late), ('counters', dict(counters)),
@@ -239,6 +238,8 @@ class Worker:
                                   'trace': place.trace(), 'value': shown(failure.record)}
         if record is not None and not failure.is_whole:
             failed['partly'] = True
+        if failure.near is not None:
+            failed['near'] = failure.near - self.answered
         if failure.line is not None and (blanks := self.blanks_before(failure.line)):
             failed['blanks'] = blanks
         self.failed.append(failed)

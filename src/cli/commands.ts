@@ -67,6 +67,7 @@ output for this run only; --restart discards the progress of an unfinished run.`
       'to',
       'format',
       'columns',
+      'tasks',
       'spreadsheet',
       'name',
       'ui',

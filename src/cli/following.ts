@@ -11,7 +11,7 @@ import {
   planJob,
   readWarnings,
 } from '../job/index.ts';
-import { isResting, type JobView } from '../leader/index.ts';
+import { isResting, type JobView, limitOf } from '../leader/index.ts';
 import { firstDeadLetter, type Service } from '../node/index.ts';
 import {
   FIRST_LINES_MAX,
@@ -24,6 +24,7 @@ import { type Io, write } from './io.ts';
 import { progressOf, type SourceSizes } from './progress.ts';
 import { resultExcerpt } from './result-excerpt.ts';
 import { sourceSize } from './source-size.ts';
+import { tasksAdvice } from './tasks-advice.ts';
 
 /** Outcomes by state; all others are `stopped`. */
 const outcomes: Readonly<Partial<Record<JobView['state'], JobSummary['outcome']>>> = {
@@ -53,6 +54,7 @@ export class Following {
   readonly #options: FollowingOptions;
   readonly #view: ProgressView;
   #toldOfFailure = false;
+  #hasSeenBottleneck = false;
   /** The job's `warnings` count when its warnings were last read, and how many have been shown. */
   #warnings = { count: 0, shown: 0 };
 
@@ -88,7 +90,9 @@ export class Following {
         }
         if (quiet) continue;
         this.#view.update(progressOf(seen, sizes, this.#elapsed(first)));
-        if (!isResting(seen.state)) await this.#tellOfFailure(seen);
+        if (isResting(seen.state)) continue;
+        await this.#tellOfFailure(seen);
+        await this.#suggestTasks(seen);
       }
     } catch (error) {
       if (signal?.aborted !== true) throw error;
@@ -113,6 +117,14 @@ export class Following {
     const fresh = all.slice(this.#warnings.shown);
     this.#warnings = { count, shown: all.length };
     return fresh.map(({ message }) => `warning: ${message}`);
+  }
+
+  /** Parallelism is never automatic, so the user hears once when it may help. */
+  async #suggestTasks({ job, stages }: JobView): Promise<void> {
+    if (this.#hasSeenBottleneck || limitOf(stages) === null) return;
+    this.#hasSeenBottleneck = true;
+    const advice = tasksAdvice(stages, await this.#options.service.spec(job));
+    if (advice !== null) this.#view.note(advice);
   }
 
   /** One note for the first failed input; the counts show the others. */

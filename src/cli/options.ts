@@ -68,6 +68,7 @@ export const options = {
   format: text('--format FORMAT', 'output format of a Python file: json (default) or csv'),
   columns: text('--columns LIST', 'comma-separated column names for CSV output'),
   spreadsheet: flag('--spreadsheet', 'write CSV cells that look like formulas as text'),
+  tasks: count('--tasks N', 'run the steps of a Python file in N parallel processes (default 1)'),
   name: text('--name NAME', 'job name (default: the name of its file)'),
   lines: count('--lines N', 'start with the last N lines'),
   grep: text('--grep RE', 'show only lines that match this regular expression'),

@@ -160,14 +160,23 @@ async function readSpec(line: CommandLine, io: Io): Promise<JobSpec> {
     return spec;
   }
   const [, job, ...data] = line.words;
-  const { to, format, columns, spreadsheet } = line.flags;
+  const { to, format, columns, spreadsheet, tasks } = line.flags;
   if (job.endsWith('.py')) {
-    const spec = streamJob({ script: job, data, to, format, columns, spreadsheet, cwd: io.cwd });
+    const spec = streamJob({
+      script: job,
+      data,
+      to,
+      format,
+      columns,
+      spreadsheet,
+      tasks,
+      cwd: io.cwd,
+    });
     const warning = format === undefined ? outputNameWarning(spec) : null;
     if (warning !== null) await write(io.stderr, `${warning}\n`);
     return spec;
   }
-  const option = (['to', 'format', 'columns', 'spreadsheet'] as const).find((name) =>
+  const option = (['to', 'format', 'columns', 'spreadsheet', 'tasks'] as const).find((name) =>
     line.given.includes(name),
   );
   if (data.length > 0 || option !== undefined) {

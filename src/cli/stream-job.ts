@@ -10,6 +10,7 @@ import {
   nameFrom,
   parseLocation,
   refuseForeignName,
+  TASKS_MAX,
 } from '../job/index.ts';
 
 export interface StreamJobOptions {
@@ -24,16 +25,20 @@ export interface StreamJobOptions {
   readonly columns?: string | undefined;
   /** escape formulas in CSV output */
   readonly spreadsheet?: boolean;
+  readonly tasks?: number | undefined;
   readonly cwd: string;
 }
 
 /** @throws USAGE, DESTINATION_FORMAT, and what `checkWords` throws */
 export function streamJob(options: StreamJobOptions): JobSpec {
-  const { script, data, to = '-', columns, spreadsheet = false, cwd } = options;
+  const { script, data, to = '-', columns, spreadsheet = false, tasks = 1, cwd } = options;
   const format = formatOf(options);
   if (data.length > JOB_SOURCES_MAX) {
     const problem = `too many input files: ${data.length} were given, and the limit is ${JOB_SOURCES_MAX}; use a quoted pattern such as 'logs/*.csv', or their folder`;
     throw fault('USAGE', { problem });
+  }
+  if (!Number.isInteger(tasks) || tasks < 1 || tasks > TASKS_MAX) {
+    throw fault('USAGE', { problem: `--tasks must be a whole number from 1 to ${TASKS_MAX}` });
   }
   checkWords(data, to);
   const name = nameFrom(script);
@@ -47,7 +52,7 @@ export function streamJob(options: StreamJobOptions): JobSpec {
     ...(spreadsheet ? { spreadsheet } : {}),
     again: 'replace',
   };
-  const job = { name, sources, stages: [{ name, type: 'transform', run }], sink };
+  const job = { name, sources, stages: [{ name, type: 'transform', run, tasks }], sink };
   return checkJob(job, script, cwd);
 }
 

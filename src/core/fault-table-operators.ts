@@ -92,6 +92,16 @@ export const operatorFaults = {
     exit: 1,
     says: '{operator} stopped because {reason}; then run the job from the start with --restart{trace}',
   },
+  OPERATOR_STATE_UNDECLARED: {
+    domain: 'user',
+    exit: 1,
+    says: '{operator} changes {step} while it runs, and that state cannot be kept exact because {reason}; declare the step with stateful=True, keep the state in an aggregate, or wrap a cache in rainstorm.unwatched(), then run the job again with --restart',
+  },
+  OPERATOR_RETRY_UNSAFE: {
+    domain: 'user',
+    exit: 1,
+    says: 'the batch step {reason}; then run the same command again',
+  },
   OPERATOR_CRASHES_ALWAYS: {
     domain: 'user',
     exit: 1,

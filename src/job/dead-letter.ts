@@ -74,8 +74,10 @@ function withRemedy(last: string, { reason }: Pick<DeadLetterLine, 'reason'>): s
 }
 
 // Stored traces start with these markers, so their spelling is fixed. `readableTrace` translates them.
-const SEVERAL = 'made from records before it: ';
-const BESIDE = 'made beside results that stay: ';
+const SEVERAL = 'the value that failed was derived from this record or others near it: ';
+const BESIDE = 'other results of this record were kept; the value that failed was: ';
+/** The same prefixes in dead letters of data format 2. */
+const FORMER_PREFIXES = ['made from records before it: ', 'made beside results that stay: '];
 
 /** The beginning of a trace: `value` was made of several inputs, of which the letter has the last one. */
 export function madeOfSeveral(value: string): string {
@@ -98,7 +100,12 @@ export function readableTrace(trace: string): string {
 
 /** True where the input of the letter has results already, or is not the one that failed. */
 export function hasGoneOn({ trace }: Pick<DeadLetterLine, 'trace'>): boolean {
-  return trace.startsWith(SEVERAL) || trace.startsWith(BESIDE);
+  return [SEVERAL, BESIDE, ...FORMER_PREFIXES].some((prefix) => trace.startsWith(prefix));
+}
+
+/** True if the value that failed cannot be traced to one input, and the letter names a nearby one. */
+export function isMadeOfSeveral({ trace }: Pick<DeadLetterLine, 'trace'>): boolean {
+  return trace.startsWith(SEVERAL);
 }
 
 /** True for what an operator could not make a result of after the end of its input. */

@@ -199,6 +199,11 @@ export function replayFileName(task: TaskRef): string {
   return `jobs/${task.job}/kept/${task.stage}-${task.index}`;
 }
 
+/** The input that rebuilds the state which a Python stream keeps in its own variables. */
+export function inputLogFileName(task: TaskRef): string {
+  return `jobs/${task.job}/input-log/${task.stage}-${task.index}`;
+}
+
 /** The HyDFS name of the snapshots that stand for the older part of a stateful task's log (G5). */
 export function statesFileName(task: TaskRef): string {
   return `jobs/${task.job}/states/${task.stage}-${task.index}`;

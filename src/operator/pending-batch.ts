@@ -30,7 +30,8 @@ export class PendingBatch {
   /** What they have changed in the operator's state. */
   #changes: Uint8Array[] = [];
   #counted: NamedCount[] = [];
-  readonly #dead: DeadInput[] = [];
+  #hasOwnState = false;
+  #dead: DeadInput[] = [];
   /** The input whose offset was asked for last. */
   #found = { index: 0, offset: 0 };
 
@@ -72,7 +73,9 @@ export class PendingBatch {
   }
 
   /** Takes the answers of the next `n` inputs. */
-  accept({ answers, changes = [], counted = [] }: Omit<TakenAnswers, 'dead'>, n: number): void {
+  accept(taken: Omit<TakenAnswers, 'dead'>, n: number): void {
+    const { answers, changes = [], counted = [], hasOwnState = false } = taken;
+    this.#hasOwnState ||= hasOwnState;
     this.#parts.push(answers);
     this.#changes.push(...changes);
     this.#counted.push(...counted);
@@ -102,6 +105,8 @@ export class PendingBatch {
   /** The process is gone with its state: inputs whose answers were not handed over are sent again. */
   restart(): void {
     this.answered = this.#delivered;
+    // An input that raised may have changed the state first, so the next process needs it too.
+    this.#dead = this.#dead.filter(({ index, raised }) => index < this.#delivered || !raised);
     this.#parts = [];
     this.#changes = [];
     this.#counted = [];
@@ -128,11 +133,12 @@ export class PendingBatch {
     const count = this.answered - this.#delivered;
     const changes = this.#changes.length === 0 ? {} : { changes: this.#changes };
     const counted = this.#counted.length === 0 ? {} : { counted: this.#counted };
+    const ownState = this.#hasOwnState ? { hasOwnState: true } : {};
     this.#parts = [];
     this.#changes = [];
     this.#counted = [];
     this.#delivered = this.answered;
-    return { count, answers, dead, ...changes, ...counted, rest };
+    return { count, answers, dead, ...changes, ...counted, ...ownState, rest };
   }
 
   /** Some answers were not handed over. */

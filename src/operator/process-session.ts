@@ -1,5 +1,6 @@
+import { hasGoneOn } from '../job/index.ts';
 import type { ProcessInput, Protocol, ProtocolSession, TakenAnswers } from './protocol.ts';
-import type { InputBatch, KeptState, LastWords, ReleasedStates } from './types.ts';
+import type { DeadInput, InputBatch, KeptState, LastWords, ReleasedStates } from './types.ts';
 
 /**
  * The answers of a replay are thrown away, and a script may write them late: with so much input ahead it
@@ -122,8 +123,11 @@ export class ProcessSession<Process extends SessionProcess> {
     /** Bytes of the batches that are not completely answered, and the input after the last of each. */
     const unanswered: { readonly end: number; readonly bytes: number }[] = [];
     let bytes = 0;
+    const failed: DeadInput[] = [];
+    let expectedFailures = 0;
     const drained = (): boolean => {
-      this.take(this.ready);
+      const { dead } = this.take(this.ready);
+      failed.push(...dead.filter((input) => !hasGoneOn(input)));
       while (unanswered.length > 0 && unanswered[0].end <= this.taken) {
         bytes -= unanswered.shift()?.bytes ?? 0;
       }
@@ -137,7 +141,8 @@ export class ProcessSession<Process extends SessionProcess> {
         onSend();
         continue;
       }
-      const { text, count } = batch;
+      const { text, count, failures = count } = batch;
+      expectedFailures += failures;
       while (isWanted() && !drained() && bytes + text.length > REPLAY_BYTES) await this.#change();
       if (!isWanted()) return;
       bytes += text.length;
@@ -147,6 +152,9 @@ export class ProcessSession<Process extends SessionProcess> {
     }
     while (isWanted() && !drained()) await this.#change();
     if (!isWanted()) return;
+    if (failed.length > expectedFailures) {
+      throw new Error(`a record that succeeded before now ${failed.at(-1)?.reason}`);
+    }
     for (const states of this.#arrived.splice(0)) this.#restore(states);
     this.#isRebuilt = true;
     this.#rebuilt.resolve();

@@ -34,7 +34,7 @@ import type { AnswerBreach } from './protocol.ts';
 import { SilenceTimer } from './silence-timer.ts';
 import {
   AT_THE_END,
-  faultOfRefused,
+  REFUSAL_FAULTS,
   type SupervisorFault,
   type SupervisorFaultParameters,
   supervisorFault,
@@ -310,7 +310,7 @@ export class ProcessSupervisor {
   }
 
   #onBreach(session: Session, { answer, line, expected, tooLong, refused }: AnswerBreach): void {
-    if (refused !== undefined) return this.#fail(faultOfRefused(refused), refused);
+    if (refused !== undefined) return this.#fail(REFUSAL_FAULTS[refused.cause], refused);
     const isEnding = this.#phase.kind === 'ending';
     const key = isEnding ? AT_THE_END : this.#queue.keyOf(answer - session.taken);
     if (tooLong) this.#fail('OPERATOR_ANSWER_TOO_LONG', { key });

@@ -55,13 +55,20 @@ export interface Breach {
   readonly expected: string;
 }
 
+/** Why a stream cannot continue. `step` names the step or variable concerned, if there is one. */
+export interface Refusal {
+  readonly cause: 'state' | 'source' | 'own-state' | 'retry';
+  readonly step: string;
+  readonly reason: string;
+}
+
 /** The first breach of a process, and the answer (from 0) in which it happened. */
 export interface AnswerBreach extends Breach {
   readonly answer: number;
   /** The line is longer than any answer may be. */
   readonly tooLong: boolean;
-  /** Instead of an answer: the state of a step that cannot be told, or '' for records that cannot be read, and why. */
-  readonly refused?: { readonly step: string; readonly reason: string };
+  /** Set if the process, or the engine, has declined to continue. */
+  readonly refused?: Refusal;
 }
 
 /** Answers of consecutive inputs, and those of the inputs that failed inside the process. */
@@ -72,6 +79,7 @@ export interface TakenAnswers {
   /** What they have changed in the operator's state, where it says so. */
   readonly changes?: readonly Uint8Array[];
   readonly counted?: readonly NamedCount[];
+  readonly hasOwnState?: boolean;
 }
 
 /** The session of one process, as the protocol sees it. */

@@ -1,6 +1,7 @@
 /** The faults of a supervisor that cannot go on. */
 import { type Fault, type FaultCode, type FaultParameters, fault } from '../core/index.ts';
 import { operatorName } from './command/resolve-operator.ts';
+import type { Refusal } from './protocol.ts';
 import { startTrace } from './shadowed-module.ts';
 import { quoteTrace } from './stderr-tail.ts';
 import type { OperatorCommand } from './types.ts';
@@ -15,6 +16,8 @@ export type SupervisorFault = Extract<
   | 'OPERATOR_CLOSED_STDOUT'
   | 'OPERATOR_STATE_REFUSED'
   | 'OPERATOR_SOURCE_REFUSED'
+  | 'OPERATOR_STATE_UNDECLARED'
+  | 'OPERATOR_RETRY_UNSAFE'
   | 'OPERATOR_STOPPED_EARLY'
   | 'OPERATOR_CRASHES_ALWAYS'
   | 'OPERATOR_BUFFERS_OUTPUT'
@@ -34,14 +37,12 @@ export type SupervisorFaultParameters<C extends SupervisorFault> = Omit<
 /** Instead of a key, when no input is answered any more. */
 export const AT_THE_END = '(none: the input had ended)';
 
-/** What a process refuses: records that it cannot read, where no `step` has a state that cannot be stored. */
-export function faultOfRefused({
-  step,
-}: {
-  readonly step: string;
-}): 'OPERATOR_SOURCE_REFUSED' | 'OPERATOR_STATE_REFUSED' {
-  return step === '' ? 'OPERATOR_SOURCE_REFUSED' : 'OPERATOR_STATE_REFUSED';
-}
+export const REFUSAL_FAULTS = {
+  state: 'OPERATOR_STATE_REFUSED',
+  source: 'OPERATOR_SOURCE_REFUSED',
+  'own-state': 'OPERATOR_STATE_UNDECLARED',
+  retry: 'OPERATOR_RETRY_UNSAFE',
+} as const satisfies Record<Refusal['cause'], SupervisorFault>;
 
 /** The fault with the operator's name and, unless `parameters` has another trace, the end of its stderr. */
 export function supervisorFault<C extends SupervisorFault>(

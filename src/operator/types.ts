@@ -35,6 +35,8 @@ export interface InputBatch {
   readonly count: number;
   /** With `times: given`: a key for each task that gets some of the outputs (`numbersOfTasks`). */
   readonly marks?: readonly string[];
+  /** In a replay: how many of these inputs may raise because they did the first time. Default: all. */
+  readonly failures?: number;
 }
 
 /** What an operator has said of its state, for a process that replaces another one. */
@@ -52,6 +54,8 @@ export interface DeadInput {
   readonly trace: string;
   /** How many inputs right in front of it were no records, such as rows without text. */
   readonly blanks?: number;
+  /** The process reported the failure and kept running. */
+  readonly raised?: boolean;
 }
 
 /**
@@ -72,6 +76,8 @@ export interface BatchAnswer {
   readonly dead: readonly DeadInput[];
   /** What these inputs have changed in the operator's state; with `restore`. */
   readonly changes?: readonly Uint8Array[];
+  /** The process keeps state in its own variables, which only a replay can recover. */
+  readonly hasOwnState?: boolean;
   /** A name may occur more than once. */
   readonly counted?: readonly NamedCount[];
   /** The answers of the inputs behind these; null when the batch has no more. */
@@ -199,7 +205,9 @@ export interface OperatorPoolOptions {
    * The same for an operator that says with each answer what has changed in its state: the parts of a snapshot, and
    * all changes since it was begun.
    */
-  readonly restore?: () => AsyncIterable<KeptState>;
+  readonly restore?: () => AsyncIterable<KeptState | InputBatch>;
+  /** Why state in a process's own variables must fail the operator; absent if it can be recovered. */
+  readonly refusesOwnState?: string;
   /** How often an input may crash its operator before it is answered as dead. Default 3. */
   readonly crashLimit?: number;
   readonly clock: Clock;

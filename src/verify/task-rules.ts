@@ -203,7 +203,8 @@ export class TaskRules {
   #counted(batch: Batch, consumed: number | null): void {
     const { findings, toFile, receiverStages } = this.#options;
     if (this.counts === null) return;
-    const grew = (name: keyof Counts): number => batch.counts[name] - (this.counts?.[name] ?? 0);
+    const grew = (name: 'in' | 'out' | 'filtered' | 'dead'): number =>
+      batch.counts[name] - (this.counts?.[name] ?? 0);
     const [tuplesIn, out, filtered, dead] = [
       grew('in'),
       grew('out'),

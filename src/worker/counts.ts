@@ -66,6 +66,8 @@ export interface DurableCounts extends MissingCounts, StreamCounts {
   readonly out: number;
   readonly filtered: number;
   readonly dead: number;
+  /** Records in the task's input log; absent while there is none. */
+  readonly logged?: number;
 }
 
 export const noCounts: DurableCounts = { in: 0, out: 0, filtered: 0, dead: 0 };

@@ -99,6 +99,8 @@ export const failpointsAlone: readonly string[] = [
   // of operators that tell their state: test/crash/stream-kills.test.ts
   'task.snapshot-part',
   'task.snapshot-logged',
+  // of state in a stream's own variables: test/crash/own-state-kills.test.ts
+  'task.input-logged',
   // of states that go to other tasks: test/crash/move-kills.test.ts
   'task.states-given',
   'task.states-gone',

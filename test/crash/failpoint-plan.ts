@@ -102,7 +102,11 @@ export const placesOfResults: readonly string[] = [
 ];
 
 /** Those that only operators pass which tell their state: `stream-kills.test.ts`. */
-export const placesOfStates: readonly string[] = ['task.snapshot-part', 'task.snapshot-logged'];
+export const placesOfStates: readonly string[] = [
+  'task.snapshot-part',
+  'task.snapshot-logged',
+  'task.input-logged',
+];
 
 /** Those that only states pass that go to other tasks: `move-kills.test.ts`. */
 export const placesOfMoves: readonly string[] = [

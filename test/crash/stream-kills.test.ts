@@ -68,13 +68,13 @@ const workshop = new Workshop();
 const programs = workshop.buildAll({
   'small blocks': [smallBlocks],
   'replays dead letters': patch(
-    'const dead = await deadRecords(context);',
-    'const dead: number[] = [];',
+    'const { dead, hasPartialFailure } = await deadRecords(context);',
+    'const dead: number[] = [], hasPartialFailure = true;',
   ),
-  'replays 100 records too many': patch(
-    'const records = await taken();',
-    'const records = (await taken()) + 100;',
-  ),
+  'replays 100 records too many': [
+    ...patch('const records = await taken();', 'const records = (await taken()) + 100;'),
+    ...patch('hasPartialFailure ? input.count : 0', 'input.count'),
+  ],
   'snapshots all the time': smallBatches,
   'ignores the changelog': [
     ...smallBatches,

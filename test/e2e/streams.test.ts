@@ -171,7 +171,7 @@ clicks.run()
       place.job({ name: 'hours2', sources: [files[0], files[2]], stages, sink }),
     );
     t.is(sum(place.text()), 8000);
-    t.regex(told, /same runs as one task, not 2: the windows of hours need/);
+    t.regex(told, /same runs as one task instead of 2, because the windows of hours need/);
   },
 );
 
@@ -263,7 +263,7 @@ lines.run()
   const job = place.job({ name: 'seen', sources: ['in.txt'], stages, sink: { file: 'out.txt' } });
   t.regex(
     await place.done(t, job),
-    /new runs as one task with one process: new remembers something in seen/,
+    /new runs as one task with one process, because new changes seen/,
   );
   t.is(place.lines().length, 10);
 });

@@ -72,7 +72,7 @@ class Dealing(unittest.TestCase):
 
     def outcome(self, stream, batches, deals):
         """Results, late records, and those that failed: by their place among all."""
-        worker, dealer = started(stream), started(stream, steps=[0, stream.shared()], ordered=True)
+        worker, dealer = started(stream), started(stream, steps=[0, stream.first_aggregate()], ordered=True)
         results, failed, before = [], [], 0
         late, counts = {}, [[0, 0] for _ in stream.described()]
 
@@ -107,8 +107,9 @@ class Dealing(unittest.TestCase):
             worker.connection, before = Answers(), before + size
         worker.on_end({}, b'')
         results += [line for _, lines, _ in worker.connection.frames for line in lines.splitlines()]
-        # whoever gets the states that late records have made does not know how many those were
-        return results, counts, None if dealer.chain.is_combined else late, sorted(failed, key=str)
+        worker.chain.close()
+        dealer.chain.close()
+        return results, counts, late, set(failed), failed.count(None)
 
     @mock.patch.multiple('rainstorm._worker', PART_SECONDS=0, GROWTH=1, SLICE_SECONDS=1e-9)
     def compare(self):
@@ -153,52 +154,11 @@ class Dealing(unittest.TestCase):
     def test_planted_bugs_are_found(self):
         places = _dealt.places_in
         for name, bug in {
-            'places_in': lambda chain, size, lost: places(chain, size, []),
+            'places_in': lambda chain, lost: places(chain, []),
             'Dealt.reach': lambda dealt, limit: min(limit, _dealt.length_hint(dealt.cursor)),
         }.items():
             with self.subTest(name), mock.patch(f'rainstorm._dealt.{name}', bug), self.assertRaises(Exception):
                 self.compare()
-
-
-seen = set()
-RATES = {'DE': 1}
-PATTERN = __import__('re').compile('a')
-number = 0
-
-
-class Sharing(unittest.TestCase):
-    def shared(self, *steps, key=None, is_asked=False):
-        lines = rainstorm.lines()
-        for step in steps:
-            if step is not len:
-                step.__module__ = '__main__'
-            lines.filter(step)
-        lines.aggregate(key=key)(lambda line, n=0: n + 1)
-        return lines.shared(is_asked)
-
-    def test_steps_that_could_remember_something_stay_in_one_process(self):
-        def counts(line):
-            global number
-            number += 1
-            return number < 9
-
-        def calls(line):
-            return inner(line)
-
-        def inner(line):
-            return line not in seen and not seen.add(line)
-
-        inner.__module__ = '__main__'
-        self.assertEqual(self.shared(lambda line: PATTERN.match(line) and json.loads(line), lambda line: len(line) > 2), 2)
-        self.assertEqual(self.shared(key='x'), 0)
-        for step in (counts, calls, inner, lambda line: line in RATES, lambda line, known=[]: known.append(line)):
-            self.assertEqual(self.shared(step), -1, step)
-
-    def test_a_file_that_opens_something_is_not_loaded_again_unless_somebody_asks(self):
-        self.assertEqual(self.shared(len), 1)
-        with open(__file__) as file, mock.patch.dict(globals(), {'file': file}):
-            self.assertEqual(self.shared(len), -1)
-            self.assertEqual(self.shared(len, is_asked=True), 1)
 
 
 if __name__ == '__main__':

@@ -7,7 +7,7 @@ import random
 import unittest
 
 import rainstorm
-from rainstorm._steps import Filter, Step
+from rainstorm._memory import memory_of
 
 seen = set()
 RATES = {'DE': 1.2}
@@ -106,18 +106,18 @@ class Memory(unittest.TestCase):
             (lambda line: recent.append(line)): 'recent', (lambda line: tracker.check(line)): 'tracker',
             tracker.check: 'check', Counter(): 'Counter',
         }.items():
-            self.assertEqual(Filter(fn).described().get('remembers'), memory)
+            self.assertEqual(memory_of(fn), memory)
 
     def test_others_do_not(self):
         for fn in (rated, shaken, cached, tracker.look, str.upper, lambda line: line in seen, lambda line: tracker.look(line),
                    lambda line: line.upper(), functools.partial(int, base=2), rainstorm.count):
-            self.assertNotIn('remembers', Step(fn).described(), fn)
+            self.assertIsNone(memory_of(fn), fn)
 
     def test_the_state_of_an_aggregate_is_no_memory(self):
         lines = rainstorm.lines()
         lines.aggregate(lambda line, known=set(): known.add(line) or known)
         lines.aggregate(lambda line, known=set(): seen.add(line) or known)
-        self.assertEqual([step.get('remembers') for step in lines.described()], [None, 'seen'])
+        self.assertEqual([memory_of(step.fn, True) for step in lines.steps()], [None, 'seen'])
 
 
 if __name__ == '__main__':

@@ -48,14 +48,14 @@ class Running(unittest.TestCase):
         self.assertEqual(ended.stdout, '{"country": "DE", "revenue": 4.5}\n')
         self.assertEqual(ended.stderr.splitlines(), ['looking at DE', 'looking at FR', 'looking at DE', 'the end'])
 
-    def test_records_beside_failed_ones_are_done_twice_at_most(self):
+    def test_records_beside_failed_ones_are_done_once(self):
         self.write('parts.py', 'import rainstorm\nlines = rainstorm.lines()\n'
                                '@lines.transform\ndef parts(line): yield from (line, "1")\n'
                                '@lines.transform\ndef number(part):\n    print("call"); return str(int(part))\n'
                                'lines.run()\n')
         ended = self.run_file('parts.py', given='1\n2\nx\n4\n' * 100)
         self.assertEqual(ended.stdout, '1\n1\n2\n1\n4\n1\n' * 100)
-        self.assertEqual(ended.stderr.count('call\n'), 800 + 600)
+        self.assertEqual(ended.stderr.count('call\n'), 800)
 
     def test_records_whose_results_cannot_be_written_are_done_once(self):
         self.write('objects.py', 'import rainstorm\nlines = rainstorm.lines()\n'
@@ -77,7 +77,7 @@ class Running(unittest.TestCase):
         self.write('two.csv', 'price;country;status\n1;DE;paid\n')
         ended = self.run_file('revenue.py', 'one.csv', 'two.csv')
         self.assertEqual(json.loads(ended.stdout), {'country': 'DE', 'revenue': 5.5})
-        self.assertIn('none.csv cannot be read: No such file', self.run_file('revenue.py', 'none.csv', code=1).stderr)
+        self.assertIn('cannot read none.csv: No such file', self.run_file('revenue.py', 'none.csv', code=1).stderr)
 
     def test_two_streams_of_a_file_run_one_after_the_other(self):
         self.write('two.py', 'import rainstorm\nfor keep in "ab":\n    lines = rainstorm.lines()\n'
@@ -85,7 +85,7 @@ class Running(unittest.TestCase):
         self.write('in.txt', 'b\na\n')
         self.assertEqual(self.run_file('two.py', 'in.txt').stdout, 'a\nb\n')
         ended = self.run_file('two.py', given='b\na\n', code=1)
-        self.assertEqual((ended.stdout, ended.stderr), ('a\n', 'stdin has been read to its end by another run(); give files instead\n'))
+        self.assertEqual((ended.stdout, ended.stderr), ('a\n', 'an earlier run() has already read all of stdin; pass files instead\n'))
 
     def test_a_record_that_fails_is_told_once_and_the_rest_goes_on(self):
         self.write('bad.csv', ORDERS + 'DE,paid,much\nDE,paid,more\nDE,paid,1\n')
@@ -96,7 +96,7 @@ class Running(unittest.TestCase):
             "bad.csv, line 5: ValueError: could not convert string to float: 'much'",
             '  revenue.py, line 11, in revenue: return total + float(order.price)',
             '  record: {"country": "DE", "status": "paid", "price": "much"}',
-            '2 failed, 6 were read: 2 x ValueError (revenue.py, line 11)',
+            '2 of 6 records failed: 2 x ValueError (revenue.py, line 11)',
             'the end'])
 
     def test_a_run_in_which_nothing_got_through_has_failed(self):
@@ -110,7 +110,7 @@ class Running(unittest.TestCase):
         said = self.run_file('revenue.py', given='country;status;price\nDE;paid;a,5\n', code=1).stderr
         self.assertIn("ValueError: could not convert string to float: 'a,5'\n", said)
         self.write('late.csv', 'country;status;price\n' + 'DE;paid;1\n' * 20_000 + 'DE;paid;1.680,86\n')
-        self.assertIn("'1.680,86' (with csv(decimal=',') it is '1680.86')\n", self.run_file('revenue.py', 'late.csv').stderr)
+        self.assertIn("'1.680,86' (csv(decimal=',') reads it as '1680.86')\n", self.run_file('revenue.py', 'late.csv').stderr)
 
     def test_a_field_is_named_as_the_record_has_it(self):
         text = ('import rainstorm\nrows = rainstorm.csv()\n@rows.transform\ndef more(row): return {**row, "n": 1}\n'
@@ -130,9 +130,9 @@ class Running(unittest.TestCase):
                               ('if line == "b": return True', False), ('return True if line == "b" else None', False)):
             self.write('known.py', text.replace('BODY', body))
             said = self.run_file('known.py', given='a\n').stderr
-            self.assertEqual('known returns nothing, so no record has passed it; end its function with `return`' in said, is_told, said)
+            self.assertEqual('known returns nothing, so it dropped every record; make its function `return`' in said, is_told, said)
         self.write('known.py', text.replace('filter', 'transform').replace('BODY', 'line.upper()'))
-        self.assertIn('known returns nothing, so no record has passed it', self.run_file('known.py', given='a\n').stderr)
+        self.assertIn('known returns nothing, so it dropped every record', self.run_file('known.py', given='a\n').stderr)
 
     def test_errors_in_front_of_functions_name_what_they_were_for(self):
         self.write('keys.py', 'import rainstorm\nclicks = rainstorm.jsonl()\n'
@@ -151,7 +151,7 @@ class Running(unittest.TestCase):
         self.assertEqual([json.loads(line)['n'] for line in ended.stdout.splitlines()], [1, 1])
         self.assertEqual(ended.stderr.splitlines(), [
             'INFO: line 10', 'INFO: line 20', 'INFO: line 10',
-            'n: 1 came too late for their windows; late= waits longer, on_late= is a function that gets them',
+            'n: 1 late record was dropped; raise late= to wait longer, or handle them with on_late=',
             'counted: seen 3, letters 6'])
 
     def test_short_files_may_have_any_order(self):

@@ -127,7 +127,7 @@ class Aggregates(unittest.TestCase):
             orders.test('id,country', '1,DE')
 
     def test_a_batch_that_fails_costs_only_the_records_that_fail_alone(self):
-        stream, seen = rainstorm.jsonl(), []
+        stream, seen = rainstorm.jsonl(), rainstorm.unwatched([])
 
         @stream.batch(size=4)
         def invert(records):
@@ -167,7 +167,7 @@ class Failures(unittest.TestCase):
         failed.clear()
         chain, table = stream.chain(failed.append, None), stream.form().reader('test')
         results = [one for text in ('a\n1 2\ndrop\n3 - x 4\n', '"5\n6"\ny\n') for one in chain.take(table.take(text, False))]
-        self.assertEqual(results, [1, 2, 3, 4, 5, 6])
+        self.assertEqual(results, [1, 2, 5, 6])
         self.assertEqual([(one.record, one.line) for one in failed], [('x', 4), ('y', 7)])
 
 

@@ -96,6 +96,7 @@ class Sharing(unittest.TestCase):
 
 
 def balances(calls, **options):
+    rainstorm.unwatched(calls)
     stream = rainstorm.jsonl()
     stream.filter(bool)
 

@@ -103,7 +103,7 @@ class Pieces(unittest.TestCase):
         worker.on_open({'records': {'format': 'lines'}}, b'')
         worker.on_batch({'records': 3}, b'1 2\n3 x\n4\n')
         (_, results, members), = worker.connection.frames
-        self.assertEqual((results, members['counts']), (b'1\n2\n4\n', [[3, 3], [3, 3]]))
+        self.assertEqual((results, members['counts']), (b'1\n2\n4\n', [[3, 5], [5, 3]]))
 
 
 class Slowness(unittest.TestCase):

@@ -25,27 +25,21 @@ export function movingStates(
   if (tasksMax === 0 && autoscale === false) return null;
   const isInOrder = stage === 0 && sources.length > 1 && !sources.some(mayNeverEnd);
   const place = steps.findIndex(({ kind }) => kind === 'aggregate');
-  const { name, key = null, names } = steps[place];
-  const isTimed = hasWindows(steps[place]);
+  const { name, key = null, names, window: isTimed } = steps[place];
   if (isTimed && autoscale === 'advise' && tasksMax <= 1) return null; // 4 costs time, and nothing would move
   const hasKeys = names.length > (isTimed ? BOUNDS : 0);
   const reason =
     (isTimed ? null : whyKeyIsHidden(steps, place)) ??
     whyAllIsNeeded(steps, place) ??
-    (isInOrder && !isTimed ? 'its sources are read in their order' : null);
+    (isInOrder && !isTimed ? 'its sources must be read in order' : null);
   if (reason === null && isTimed && hasKeys) return { keyBy: [], movesState: true, times: 'taken' };
   if (reason === null && key !== null) return { keyBy: key, movesState: true, times: 'own' };
   if (tasksMax <= 1) return null;
-  return reason ?? `the key of ${name} is ${hasKeys ? 'no field' : 'the same for all records'}`;
+  return reason ?? `the key of ${name} is ${hasKeys ? 'not a field' : 'the same for all records'}`;
 }
 
 /** The names of a window in its result: `start` and `end`. */
 const BOUNDS = 2;
-
-/** Windows close by the newest time that has come. */
-export function hasWindows({ kind, names }: Steps[number]): boolean {
-  return kind === 'aggregate' && names.at(-2) === 'start' && names.at(-1) === 'end';
-}
 
 function whyKeyIsHidden(steps: Steps, place: number): string | null {
   const before = steps.slice(0, place).find(({ kind }) => kind !== 'filter');

@@ -45,7 +45,7 @@ export async function settleJob(
     ? written.sources.map((_, i) => lookAhead({ id, spec: written, fs }, i))
     : [];
   const streams = await settleStreams(written, commands, clock);
-  const { spec, notes: streamNotes, table, readsJson, remembering, last } = streams;
+  const { spec, notes: streamNotes, table, readsJson, last } = streams;
   checkStorable({ ...written, sources: spec.sources });
   const bundled = spec.stages.map((_, i) => {
     return commands[writtenStage(spec.stages, i + 1) - 1].bundled ?? null;
@@ -82,7 +82,7 @@ export async function settleJob(
       ? await readColumns({ ...options, table }, found.sources)
       : null;
   const sink = last === null ? spec.sink : sinkOf(ordered, last, read);
-  const settled = await settleStates(id, { ...ordered, sink }, { fs, remembering });
+  const settled = await settleStates(id, { ...ordered, sink }, fs);
   const fieldNotes = await checkFields({ id, spec: settled, fs }, bundled, table?.columns);
   return {
     spec: settled,

@@ -2,8 +2,7 @@
  * Decides where the state of a stream with an aggregate comes back from. It can tell the engine what changes in it
  * (`worker/state/state-snapshots.ts`): where there are as many keys as records, that costs a third more processor time. A
  * stream that has a short file to itself is rebuilt from that file instead, and pays nothing as long as nobody dies. Only
- * states that are told can go to other tasks. What a function remembers outside of an aggregate it cannot tell: there the
- * records are taken in again in any case.
+ * states that are told can go to other tasks.
  */
 import { openInput, sourceLocation } from '../../connectors/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
@@ -14,18 +13,13 @@ import { replaysSource } from '../../worker/index.ts';
 const AGAIN_BYTES_MAX = 128 * 1024 * 1024;
 
 /** `spec` with `logsState` decided for each stage. */
-export async function settleStates(
-  id: string,
-  spec: JobSpec,
-  { fs, remembering }: { readonly fs: FileSystem; readonly remembering: ReadonlySet<string> },
-): Promise<JobSpec> {
+export async function settleStates(id: string, spec: JobSpec, fs: FileSystem): Promise<JobSpec> {
   const plan = planJob(id, spec);
   const stages = spec.stages.map(async (stage, i) => {
     const isStream = stage.protocol === 'batch' && stage.type === 'aggregate';
-    const tells = isStream && !remembering.has(stage.name);
-    const mayReread = tells && !stage.movesState && stage.times === 'own';
+    const mayReread = isStream && !stage.movesState && stage.times === 'own';
     const isReread = mayReread && replaysSource(plan, i + 1) && (await isShort(plan, fs));
-    const logsState = tells && !isReread;
+    const logsState = isStream && !isReread;
     return { ...stage, logsState };
   });
   return { ...spec, stages: await Promise.all(stages) };

@@ -8,10 +8,13 @@ import {
   describeStream,
   type OperatorCommand,
   type StreamDescription,
+  sharedSteps,
 } from '../../operator/index.ts';
 import type { StreamTable } from '../../records/index.ts';
-import { hasWindows, movingStates } from './moving-states.ts';
+import { movingStates } from './moving-states.ts';
 import { withoutColumns } from './resolve-sink.ts';
+
+type InspectedStream = Awaited<ReturnType<typeof describeStream>>;
 
 export interface SettledStreams {
   readonly spec: JobSpec;
@@ -21,8 +24,6 @@ export interface SettledStreams {
   readonly table: StreamTable | null;
   /** whether the first stage reads JSON */
   readonly readsJson: boolean;
-  /** names of stages with a state that only their process has */
-  readonly remembering: ReadonlySet<string>;
   /** what makes the results, if that is a stream */
   readonly last: StreamDescription | null;
 }
@@ -34,19 +35,23 @@ export async function settleStreams(
   clock: Clock,
 ): Promise<SettledStreams> {
   const streams = await Promise.all(
-    commands.map((command) =>
-      command.protocol === 'batch' ? describeStream(command, clock) : null,
+    commands.map((command, i) =>
+      command.protocol === 'batch'
+        ? describeStream(command, clock, rulesOutOwnState(spec.stages[i], spec))
+        : null,
     ),
   );
   const notes: string[] = [];
-  const windows = streams.findLastIndex((stream) => stream?.steps.some(hasWindows) === true);
+  const windows = streams.findLastIndex(
+    (stream) => stream?.steps.some(({ window }) => window) === true,
+  );
   const stages = spec.stages.map((stage, i) => {
     const stream = streams[i];
     const one = i < windows ? inOrder(stage, spec, windows, notes) : stage;
     if (stream === null) return withFixedTasks(one, notes);
-    // in front of windows there is one task anyway
-    const memory = memoryOf(stream);
-    if (memory !== null) return remembering(one, memory, spec.sources, notes);
+    const state = ownStateOf(stream);
+    if (state !== null) return stageOf(inOneProcess(one, spec, state, notes), stream, null, notes);
+    // upstream of windows there is one task anyway
     const moving = i < windows ? null : movingStates(spec, i, stream.steps);
     return stageOf(one, stream, moving, notes);
   });
@@ -63,41 +68,43 @@ export async function settleStreams(
         }
       : null;
   const readsJson = first?.source.format.startsWith('json') === true;
-  const settled = { ...spec, stages: withTimesStages(stages), sources };
-  const remembers = spec.stages.filter((_, i) => streams[i] && memoryOf(streams[i]) !== null);
-  const names = new Set(remembers.map(({ name }) => name));
-  return { spec: settled, notes, table, readsJson, remembering: names, last };
-}
-
-/** The first step that remembers something outside of an aggregate. */
-function memoryOf({ steps }: StreamDescription): string | null {
-  const step = steps.find(({ remembers }) => remembers !== undefined);
-  return step === undefined ? null : `${step.name} remembers something in ${step.remembers}`;
+  const exactlyOnce = spec.exactlyOnce || streams.some((stream) => stream && ownStateOf(stream));
+  const settled = { ...spec, stages: withTimesStages(stages), sources, exactlyOnce };
+  return { spec: settled, notes, table, readsJson, last };
 }
 
 /**
- * Nobody can tell the engine what has changed in such a memory. So one process has it, and one that takes its place is
- * given all records again.
+ * Whether the job would make state in a step's own variables inexact. A running stage can only fail
+ * in that case, so its source is inspected first: job files that release d6f554d ran as one task keep working.
  */
-function remembering(
-  stage: StageSpec,
-  memory: string,
-  sources: JobSpec['sources'],
-  notes: string[],
-): StageSpec {
-  const { name, tasks, tasksMax, processes } = stage;
-  if (Math.max(tasks, tasksMax, processes) > 1) {
-    notes.push(
-      `${name} runs as one task with one process: ${memory}; where that is a mere cache, functools.lru_cache can take its place`,
-    );
-  }
-  if (sources.some(({ follow }) => follow)) {
-    notes.push(
-      `${name} keeps all that it reads on disk, for a process that takes the place of its own: ${memory}; an aggregate needs only its state`,
-    );
-  }
-  const alone = { tasks: 1, tasksMax: 0, processes: 1, keyBy: [] };
-  return { ...stage, ...alone, protocol: 'batch', type: 'aggregate' };
+function rulesOutOwnState(stage: StageSpec, { autoscale, exactlyOnce }: JobSpec): boolean {
+  return isParallel(stage) || autoscale !== false || !exactlyOnce;
+}
+
+function isParallel({ tasks, tasksMax, processes }: StageSpec): boolean {
+  return Math.max(tasks, tasksMax, processes) > 1;
+}
+
+/** Which step keeps state outside of an aggregate, as part of a message; null if none is known to. */
+function ownStateOf({ steps, suspected }: InspectedStream): string | null {
+  const declared = steps.find(({ stateful }) => stateful);
+  if (declared !== undefined) return `${declared.name} is stateful`;
+  return suspected.length === 0 ? null : `${suspected[0][0]} changes ${suspected[0][1]}`;
+}
+
+/** State in a step's own variables needs one process that sees every record (`worker/state/input-log.ts`). */
+function inOneProcess(stage: StageSpec, spec: JobSpec, state: string, notes: string[]): StageSpec {
+  if (isParallel(stage))
+    notes.push(`${stage.name} runs as one task with one process, because ${state}`);
+  if (!spec.exactlyOnce)
+    notes.push(`the job runs exactly-once although \`exactlyOnce\` is false, because ${state}`);
+  return {
+    ...stage,
+    tasks: 1,
+    tasksMax: spec.autoscale === false ? 0 : 1,
+    processes: 1,
+    keyBy: [],
+  };
 }
 
 /** The state of another script stays in its process. */
@@ -105,7 +112,7 @@ function withFixedTasks(stage: StageSpec, notes: string[]): StageSpec {
   const { name, type, tasks, tasksMax } = stage;
   if (type !== 'aggregate' || tasksMax <= tasks) return stage;
   notes.push(
-    `${name} keeps its number of tasks, ${tasks}: only states of the Python package \`rainstorm\` can move`,
+    `${name} stays at ${tasks} ${tasks === 1 ? 'task' : 'tasks'}: only aggregates written with the Python package \`rainstorm\` can be rescaled`,
   );
   return { ...stage, tasksMax: 0 };
 }
@@ -121,7 +128,7 @@ function inOrder(
   const most = Math.max(stage.tasks, stage.tasksMax);
   if (most <= 1) return { ...stage, tasksMax };
   notes.push(
-    `${stage.name} runs as one task, not ${most}: the windows of ${stages[windows].name} need its records in their order`,
+    `${stage.name} runs as one task instead of ${most}, because the windows of ${stages[windows].name} need its records in order`,
   );
   return { ...stage, tasks: 1, tasksMax, processes: Math.max(stage.processes, stage.tasks) };
 }
@@ -133,7 +140,7 @@ function columnsOf({ steps }: StreamDescription): readonly string[] {
 
 /**
  * All steps are one loop in one process. The first aggregate has to see all records, but further processes can do the
- * steps in front of it: those that were asked for, or some when the stream needs them. Where its states can move, several
+ * steps before it, if the job asks for them. Where its states can move, several
  * tasks share the keys.
  */
 function stageOf(
@@ -149,13 +156,16 @@ function stageOf(
   }
   const own = { protocol: 'batch', type: 'aggregate' } as const;
   if (moving !== null && typeof moving === 'object') return { ...stage, ...own, ...moving };
-  if (moving !== null) notes.push(`${stage.name} stays one task: ${moving}`);
+  if (moving !== null) notes.push(`${stage.name} runs as one task, because ${moving}`);
   if (stage.tasks > 1) {
     notes.push(
-      `${stage.name} runs as one task with ${stage.tasks} processes: ${aggregate.name} needs all records, the steps in front of it are shared`,
+      sharedSteps({ steps }) === null
+        ? `${stage.name} runs in one process, because a batch step comes before the aggregate ${aggregate.name}`
+        : `${stage.name} runs as one task with ${stage.tasks} processes: they share the steps before ${aggregate.name}, which needs all records`,
     );
   }
-  const alone = { tasks: 1, processes: Math.max(stage.tasks, stage.processes), keyBy: [] };
+  const processes = sharedSteps({ steps }) === null ? 1 : Math.max(stage.tasks, stage.processes);
+  const alone = { tasks: 1, processes, keyBy: [] };
   return { ...stage, ...alone, ...own };
 }
 

@@ -18,6 +18,7 @@ import type {
   ProcessInput,
   Protocol,
   ProtocolSession,
+  Refusal,
   TakenAnswers,
 } from '../protocol.ts';
 import type {
@@ -31,7 +32,7 @@ import type {
 } from '../types.ts';
 import { startStream } from './describe-stream.ts';
 import { FrameReader, frameHead } from './frames.ts';
-import { type HelperOptions, Helpers } from './helpers.ts';
+import { type HelperOptions, Helpers, sharedSteps } from './helpers.ts';
 import {
   deadInputs,
   type ProcessMessage,
@@ -77,10 +78,10 @@ export function batchProtocol(options: OperatorPoolOptions): Protocol {
       const opening = { ...own, ...(restore === undefined ? {} : { state: true }) };
       const hasState = (restore ?? options.rebuild) !== undefined;
       const helpers =
-        hasState && started !== null && times !== 'taken'
+        hasState && processes > 1 && started !== null && times !== 'taken'
           ? { ...own, command, process: started, processes, patienceMs: deadlineMs / 2 }
           : null;
-      return new BatchSession(process, opening, helpers);
+      return new BatchSession(process, opening, helpers, options.refusesOwnState);
     },
   };
 }
@@ -92,6 +93,7 @@ interface Part {
   readonly dead: readonly DeadInput[];
   readonly changes: Uint8Array;
   readonly counted: readonly NamedCount[];
+  readonly hasOwnState: boolean;
 }
 
 /** What a process is told before its first records. */
@@ -105,7 +107,8 @@ interface Opening {
 class BatchSession implements ProtocolSession {
   readonly #process: ProcessInput;
   readonly #opening: Opening;
-  /** Null where there is no aggregate: then the pool has several processes. */
+  readonly #refusesOwnState: string | undefined;
+  /** Null unless the job asks for several processes in a stage with an aggregate. */
   readonly #helpers: Helpers | null;
   readonly #frames = new FrameReader();
   #parts: Part[] = [];
@@ -125,14 +128,19 @@ class BatchSession implements ProtocolSession {
   progress = 0;
   breach: AnswerBreach | null = null;
 
-  constructor(process: ProcessInput, opening: Opening, helpers: HelperOptions | null) {
+  constructor(
+    process: ProcessInput,
+    opening: Opening,
+    helpers: HelperOptions | null,
+    refusesOwnState?: string,
+  ) {
+    this.#refusesOwnState = refusesOwnState;
     this.#process = process;
     this.#opening = opening;
     this.#helpers =
       helpers &&
       new Helpers(helpers, {
         write: (kind, records, data, marks) => this.#give(kind, records, data, marks),
-        askToShare: (isAsked) => process.write(frameHead({ kind: 'share', asked: isAsked })),
       });
   }
 
@@ -205,7 +213,8 @@ class BatchSession implements ProtocolSession {
     const answers =
       parts.length === 1 ? first.results : Buffer.concat(parts.map(({ results }) => results));
     const changes = parts.map((part) => part.changes).filter(({ length }) => length > 0);
-    return { answers, dead, changes, counted: parts.flatMap(({ counted }) => counted) };
+    const counted = parts.flatMap((part) => part.counted);
+    return { answers, dead, changes, counted, hasOwnState: parts.some((part) => part.hasOwnState) };
   }
 
   faultAtEnd({ code, how }: Exit): string | null {
@@ -224,6 +233,7 @@ class BatchSession implements ProtocolSession {
         this.#process.write(frameHead({ kind: 'open', ...this.#opening }));
         this.hasBegun = true;
         this.#steps = stepNames(message);
+        this.#helpers?.share(sharedSteps(message));
         return;
       case 'alive':
         if (message.records !== this.#alive) this.progress += 1; // B3
@@ -232,8 +242,7 @@ class BatchSession implements ProtocolSession {
       case 'results':
         this.#takeResults(message, data);
         return;
-      case 'share':
-        this.#helpers?.share(message.steps);
+      case 'inspected':
         return;
       case 'snapshot':
         this.progress += 1;
@@ -248,8 +257,7 @@ class BatchSession implements ProtocolSession {
       }
       case 'refused': {
         const { step, reason } = message;
-        const breach = { answer: this.answered, line: '', expected: 'a state', tooLong: false };
-        this.breach = { ...breach, refused: { step, reason } };
+        this.#refuse({ cause: message.cause ?? (step === '' ? 'source' : 'state'), step, reason });
         return;
       }
       case 'ended':
@@ -259,8 +267,16 @@ class BatchSession implements ProtocolSession {
     }
   }
 
+  #refuse(refused: Refusal): void {
+    this.breach ??= { answer: this.answered, line: '', expected: '', tooLong: false, refused };
+  }
+
   #takeResults(message: ResultsMessage, data: Buffer): void {
-    const { records, failed, state } = message;
+    const { records, failed, state, ownState } = message;
+    if (ownState !== undefined && this.#refusesOwnState !== undefined) {
+      this.#refuse({ cause: 'own-state', step: ownState, reason: this.#refusesOwnState });
+      return;
+    }
     this.progress += 1;
     const counted = this.#countsIn(message);
     const lines = data.subarray(0, data.length - state);
@@ -277,7 +293,14 @@ class BatchSession implements ProtocolSession {
     const helped = this.#helpers?.answered(records) ?? { dead: [], told: null };
     const dead = [...helped.dead, ...deadInputs(message)].sort((a, b) => a.index - b.index);
     if (helped.told !== null) counted.push(...this.#countsIn(helped.told));
-    this.#parts.push({ records, results: lines, dead, changes, counted });
+    this.#parts.push({
+      records,
+      results: lines,
+      dead,
+      changes,
+      counted,
+      hasOwnState: ownState !== undefined,
+    });
     this.answered += records;
   }
 

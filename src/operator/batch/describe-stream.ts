@@ -14,7 +14,7 @@ import { type Exit, OperatorProcess, type ProcessOptions } from '../operator-pro
 import { GroupsFile } from '../process-groups.ts';
 import { startTrace } from '../shadowed-module.ts';
 import type { OperatorCommand } from '../types.ts';
-import { FrameReader } from './frames.ts';
+import { FrameReader, frameHead } from './frames.ts';
 import { readMessage, type StreamDescription } from './messages.ts';
 
 /** Imports of large libraries take their time. */
@@ -22,11 +22,16 @@ const ANSWER_MS = 120_000;
 /** How long a process waits for a task (D1). */
 const WAITING_MS = 5000;
 
+/** Steps, each with a variable that its source appears to change. */
+export type SuspectedState = readonly (readonly [step: string, variable: string])[];
+
 interface Started {
   readonly process: OperatorProcess;
   /** what it has written into its socket */
   readonly said: readonly Buffer[];
   readonly description: Promise<StreamDescription>;
+  /** Resolves with its answer to an `inspect` frame. */
+  readonly inspected: Promise<SuspectedState>;
   /** Ends it when it says nothing, and then when no task wants it. */
   timer: Timer;
 }
@@ -38,18 +43,22 @@ const ahead = new Map<string, Started>();
 /**
  * What the file of `command` says about its source and steps. Its process reads no data before a task does
  * (`startStream`).
+ * @param inspects whether to look for undeclared state in the source of the steps
  * @throws OPERATOR_START_FAILED
  */
 export async function describeStream(
   command: OperatorCommand,
   clock: Clock,
-): Promise<StreamDescription> {
+  inspects = false,
+): Promise<StreamDescription & { readonly suspected: SuspectedState }> {
   const started = takeAhead(command) ?? start(command, clock);
   const description = await started.description;
+  if (inspects) started.process.write(frameHead({ kind: 'inspect' }));
+  const suspected = inspects ? await started.inspected : [];
   endWaiting(command);
   started.timer = clock.timer(WAITING_MS, () => endWaiting(command));
   waiting.set(command, started);
-  return description;
+  return { ...description, suspected };
 }
 
 /**
@@ -95,6 +104,8 @@ function keyOf({ argv, cwd, env }: OperatorCommand): string {
 
 function start(command: OperatorCommand, clock: Clock, groupsFile?: string): Started {
   const { promise, resolve, reject } = Promise.withResolvers<StreamDescription>();
+  const inspected = Promise.withResolvers<SuspectedState>();
+  inspected.promise.catch(() => {}); // most callers never ask
   const frames = new FrameReader();
   const said: Buffer[] = [];
   const refuse = ({ code, how }: Pick<Exit, 'code' | 'how'>): void => {
@@ -103,7 +114,9 @@ function start(command: OperatorCommand, clock: Clock, groupsFile?: string): Sta
     const trace = startTrace(said, operator);
     const ended = how + becauseOf(command, said);
     const why = code === 0 ? 'ended without a call of run()' : ended;
-    reject(fault('OPERATOR_START_FAILED', { operator, how: why, trace }));
+    const error = fault('OPERATOR_START_FAILED', { operator, how: why, trace });
+    reject(error);
+    inspected.reject(error);
   };
   const process: OperatorProcess = new OperatorProcess({
     command,
@@ -116,6 +129,7 @@ function start(command: OperatorCommand, clock: Clock, groupsFile?: string): Sta
         for (const { head } of frames.push(chunk)) {
           const message = readMessage(head);
           if (message.kind === 'stream') resolve(message);
+          if (message.kind === 'inspected') inspected.resolve(message.changes);
         }
       },
       began: () => undefined,
@@ -134,7 +148,7 @@ function start(command: OperatorCommand, clock: Clock, groupsFile?: string): Sta
       process.kill();
     },
   );
-  return { process, said, description: promise, timer: late };
+  return { process, said, description: promise, inspected: inspected.promise, timer: late };
 }
 
 /** The process that has described the stream of `command` (D2), or a new one. */

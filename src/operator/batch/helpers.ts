@@ -8,31 +8,31 @@
  *       or a helper dies, all are given up, and the process gets the records. So whatever a record does
  *       to a process happens to the one that the supervisor watches.
  *   W3  Helpers take the batch whose turn is the farthest, and leave one for the process.
- *   W4  The first one is started when the process has not paused for `BUSY_MS` and had a core all the time, and its steps
- *       remember nothing (`operators/rainstorm/_shared.py`), or when somebody has asked for processes. They are given up
- *       when the process gains little by them.
+ *   W4  Helpers exist only when the job asks for several processes. If a helper turns out to keep state of its own, its
+ *       work is discarded: the main process then finds that state too, and fails the job.
  */
-import { availableParallelism } from 'node:os';
-import { type Clock, reasonOf, type Timer } from '../../core/index.ts';
+import { reasonOf, type Timer } from '../../core/index.ts';
 import type { StageTimes } from '../../job/index.ts';
 import { OperatorProcess, type ProcessOptions } from '../operator-process.ts';
 import type { DeadInput, InputBatch, OperatorCommand } from '../types.ts';
 import { FrameReader, frameHead } from './frames.ts';
-import { deadInputs, type ProcessMessage, readMessage, type ToldCounts } from './messages.ts';
+import {
+  deadInputs,
+  type ProcessMessage,
+  readMessage,
+  type StreamDescription,
+  type ToldCounts,
+} from './messages.ts';
 import type { RecordsFormat } from './records.ts';
 
-/** A stream that is at work so long without a pause is what its job waits for. */
-const BUSY_MS = 1500;
-/** Between two starts: it shows by then whether more is to be gained. */
-const NEXT_MS = 1000;
 /** Batches that the process has ahead while there are helpers. */
 const AHEAD = 2;
-/** Batches of each kind before their costs are compared, and the most that one of a helper may cost of a whole one. */
-const JUDGED = 16;
-const WORTH = 0.8;
 
-/** Cores for the engine and for the process with the states; helpers use the others. */
-const CORES_TAKEN = 2;
+/** How many steps helpers do: those before the first aggregate. Null if a batch step is among them, which hides the origins of its results. */
+export function sharedSteps({ steps }: Pick<StreamDescription, 'steps'>): number | null {
+  const first = steps.findIndex(({ kind }) => kind === 'aggregate' || kind === 'batch');
+  return steps[first]?.kind === 'aggregate' ? first : null;
+}
 
 export interface HelperOptions {
   readonly command: OperatorCommand;
@@ -43,15 +43,13 @@ export interface HelperOptions {
   readonly process: Omit<ProcessOptions, 'command' | 'owner'>;
   /** How long a batch may take whose turn has come (W2). */
   readonly patienceMs: number;
-  /** How many processes were asked for in all; 1: as many as there are cores, if that changes nothing. */
+  /** How many processes the job asks for, including the main one. */
   readonly processes: number;
 }
 
 /** What the process with the states is given. */
 export interface BatchWriter {
   write(kind: 'batch' | 'dealt', records: number, data: Buffer, marks: InputBatch['marks']): void;
-  /** Asks how many steps helpers may do. */
-  askToShare(isAsked: boolean): void;
 }
 
 interface Turn {
@@ -75,7 +73,6 @@ interface Parcel extends Told {
 /** A batch that the process works on. */
 interface Given extends Told {
   readonly records: number;
-  readonly isDealt: boolean;
   done: number;
 }
 
@@ -84,56 +81,28 @@ const NOTHING: Told = { dead: [], told: null };
 export class Helpers {
   readonly #options: HelperOptions;
   readonly #writer: BatchWriter;
-  readonly #clock: Clock;
-  readonly #most: number;
   readonly #given: Given[] = [];
   #waiting: Turn[] = [];
   #helpers: Helper[] = [];
-  /** `leaving`: helpers finish what they have. */
-  #state: 'alone' | 'asked' | 'shared' | 'leaving' | 'closed' = 'alone';
-  #steps = 0;
+  /** How many steps helpers do; null while there are no helpers. */
+  #steps: number | null = null;
   /** Runs while the process waits for a helper. */
   #patience: Timer | null = null;
-  #busySince = 0;
-  #startedAt = 0;
-  #answeredAt = 0;
-  /** Milliseconds and records of the batches of each kind. */
-  readonly #cost = { whole: new Cost(), dealt: new Cost() };
 
   constructor(options: HelperOptions, writer: BatchWriter) {
     this.#options = options;
     this.#writer = writer;
-    this.#clock = options.process.clock;
-    const { processes } = options;
-    this.#most = processes > 1 ? processes - 1 : Math.max(1, availableParallelism() - CORES_TAKEN);
   }
 
   /** Takes a batch in; its text does not change before it is answered. */
   send(text: Buffer, records: number, marks?: InputBatch['marks']): void {
-    const now = this.#clock.now();
-    if (this.#given.length === 0) this.#busySince = this.#answeredAt = now;
-    if (this.#state === 'alone' && (this.#isAsked || now - this.#busySince >= BUSY_MS)) {
-      this.#state = 'asked';
-      this.#writer.askToShare(this.#isAsked);
-    }
     this.#waiting.push({ text, records, marks, helper: null, parcel: null });
     this.#resume();
   }
 
-  /**
-   * The process has said how many steps are in front of its aggregate; -1: they are not to be shared, null: it had to
-   * wait for a core, so it is asked again later.
-   */
+  /** Lets helpers do the first `steps` steps of later batches; see `sharedSteps`. */
   share(steps: number | null): void {
-    if (this.#state !== 'asked') return;
-    if (steps === null) {
-      this.#state = 'alone';
-      this.#busySince = this.#clock.now();
-      return;
-    }
     this.#steps = steps;
-    this.#state = steps < 0 ? 'closed' : 'shared';
-    this.#resume();
   }
 
   /** The process has answered the next `records`; gives what a helper has told of them, the counts with the last. */
@@ -146,7 +115,6 @@ export class Helpers {
     const isWhole = batch.done >= batch.records;
     if (isWhole) {
       this.#given.shift();
-      this.#judge(batch);
       this.#resume();
     }
     return {
@@ -157,28 +125,22 @@ export class Helpers {
 
   /** Ends the helpers; the process does what is left. */
   close(): void {
-    this.#state = 'closed';
+    this.#steps = null;
     this.#patience?.cancel();
     for (const helper of this.#helpers.splice(0)) helper.kill();
     for (const turn of this.#waiting) if (turn.parcel === null) turn.helper = null;
   }
 
-  /** The job file asks for several processes. */
-  get #isAsked(): boolean {
-    return this.#options.processes > 1;
-  }
-
   /** The one place that gives batches to the process or to a helper. */
   #resume(): void {
-    if (this.#state === 'shared') this.#share();
-    const mayHelp = this.#helpers.length > 0 || (this.#isAsked && this.#state === 'asked');
-    const ahead = mayHelp ? AHEAD : Number.POSITIVE_INFINITY;
+    if (this.#steps !== null) this.#share(this.#steps);
+    const ahead = this.#helpers.length > 0 ? AHEAD : Number.POSITIVE_INFINITY;
     while (this.#waiting.length > 0 && this.#given.length < ahead) {
       const [{ text, records, marks, helper, parcel }] = this.#waiting;
       if (helper !== null && parcel === null) return this.#wait(helper);
       this.#waiting.shift();
       const { dead, told } = parcel ?? NOTHING;
-      this.#given.push({ records, dead, told, isDealt: parcel !== null, done: 0 });
+      this.#given.push({ records, dead, told, done: 0 });
       if (parcel === null) this.#writer.write('batch', records, text, marks);
       else this.#writer.write('dealt', records, parcel.data, marks);
     }
@@ -194,15 +156,10 @@ export class Helpers {
     });
   }
 
-  /** W3, W4. */
-  #share(): void {
-    const now = this.#clock.now();
-    const isBusy = this.#helpers.every((helper) => helper.isBusy);
-    const isNeeded = this.#isAsked || (isBusy && now - this.#startedAt >= NEXT_MS);
-    if (isNeeded && this.#helpers.length < this.#most) {
-      this.#startedAt = now;
-      this.#helpers.push(this.#start());
-    }
+  /** Starts the helpers, and gives each idle one the batch whose turn is farthest (W3). */
+  #share(steps: number): void {
+    while (this.#helpers.length < this.#options.processes - 1)
+      this.#helpers.push(this.#start(steps));
     for (const helper of this.#helpers) {
       if (helper.isBusy) continue;
       const left = this.#waiting.filter((turn) => turn.helper === null);
@@ -213,17 +170,16 @@ export class Helpers {
         turn.parcel = parcel;
         this.#patience?.cancel();
         this.#patience = null;
-        if (this.#state === 'leaving') this.#leave();
         this.#resume();
       });
     }
   }
 
-  #start(): Helper {
+  #start(steps: number): Helper {
     const { command, records, process, times, anyOrder } = this.#options;
     return new Helper({
       process: { ...process, command },
-      opening: { records, times, anyOrder, steps: [0, this.#steps], ordered: true },
+      opening: { records, times, anyOrder, steps: [0, steps], ordered: true },
       lost: (helper, how) => {
         if (this.#helpers.includes(helper)) this.#lose(how);
       },
@@ -232,45 +188,10 @@ export class Helpers {
 
   /** W2. */
   #lose(how: string): void {
-    const said = `a helper of the stream ${how}, so one process does all steps\n`;
+    const said = `a helper process ${how}; the main process now runs all steps\n`;
     this.#options.process.log?.write(Buffer.from(said));
     this.close();
     this.#resume();
-  }
-
-  /** Ends the helpers that have nothing to do. */
-  #leave(): void {
-    const idle = this.#helpers.filter((helper) => !helper.isBusy);
-    this.#helpers = this.#helpers.filter((helper) => helper.isBusy);
-    for (const helper of idle) helper.kill();
-  }
-
-  /** W4. */
-  #judge({ records, isDealt }: Given): void {
-    const now = this.#clock.now();
-    const { whole, dealt } = this.#cost;
-    if (this.#helpers.length > 0) (isDealt ? dealt : whole).add(now - this.#answeredAt, records);
-    this.#answeredAt = now;
-    if (this.#isAsked || whole.batches < JUDGED || dealt.batches < JUDGED) return;
-    if (this.#state !== 'shared' || dealt.perRecord <= WORTH * whole.perRecord) return;
-    this.#state = 'leaving';
-    this.#leave();
-  }
-}
-
-class Cost {
-  batches = 0;
-  #ms = 0;
-  #records = 0;
-
-  add(ms: number, records: number): void {
-    this.batches += 1;
-    this.#ms += ms;
-    this.#records += records;
-  }
-
-  get perRecord(): number {
-    return this.#ms / this.#records;
   }
 }
 
@@ -331,6 +252,8 @@ class Helper {
     if (message.kind === 'stream') {
       this.#process.write(frameHead({ kind: 'open', ...this.#options.opening }));
       this.#isOpen = true;
+    } else if (message.kind === 'results' && message.ownState !== undefined) {
+      this.#options.lost(this, `changed ${message.ownState}`);
     } else if (message.kind === 'results') {
       const dealt = this.#dealt;
       this.#dealt = null;

@@ -6,6 +6,9 @@ import type { DeadInput } from '../types.ts';
 const count = z.number().int().min(0);
 const text = z.string();
 
+/** A dead letter describes further failures only up to this length. */
+const JOINED_TRACE_CHARS_MAX = 64 * 1024;
+
 /** The source and the steps that a file describes. */
 const stream = z.object({
   kind: z.literal('stream'),
@@ -29,8 +32,10 @@ const stream = z.object({
       key: z.array(text).nullable().optional(),
       names: z.array(text).default([]),
       columns: z.array(text).default([]),
-      /** what its function changes outside of itself, such as a set of all that it has seen */
-      remembers: text.optional(),
+      /** Whether an aggregate has windows. */
+      window: z.boolean().default(false),
+      /** The user has declared that the function keeps state of its own. */
+      stateful: z.boolean().default(false),
     }),
   ),
 });
@@ -38,6 +43,8 @@ const stream = z.object({
 const failure = z.object({
   /** Place in the part; null when the record was made from several. */
   record: count.nullable(),
+  /** A nearby place, if `record` is null. */
+  near: z.number().int().optional(),
   reason: text,
   trace: text,
   value: text.optional(),
@@ -60,16 +67,18 @@ const results = z.object({
   marks: count.default(0),
   /** What the file counts under names of its own. */
   counters: z.record(text, z.number()).default({}),
+  /** The name of the state that the process keeps in its own variables, once it has any. */
+  ownState: text.optional(),
   /** New warnings for the user, by topic. */
   warnings: z.record(text, text).default({}),
   /** How many bytes at the end of the data say what has changed in the state. */
   state: count.default(0),
 });
 
-/** How many steps several processes may do; -1: none, null: more processes would gain nothing now. */
-const share = z.object({
-  kind: z.literal('share'),
-  steps: z.number().int().min(-1).nullable(),
+/** Steps, each with a variable that its source appears to change. */
+const inspected = z.object({
+  kind: z.literal('inspected'),
+  changes: z.array(z.tuple([text, text])),
 });
 
 /** A part of all states; the last one has no data. */
@@ -82,8 +91,13 @@ const released = z.object({
   state: count.default(0),
 });
 
-/** The state of an aggregate cannot be told. */
-const refused = z.object({ kind: z.literal('refused'), step: text, reason: text });
+/** The process cannot continue. */
+const refused = z.object({
+  kind: z.literal('refused'),
+  step: text,
+  reason: text,
+  cause: z.literal('retry').optional(),
+});
 
 const alive = z.object({ kind: z.literal('alive'), records: count });
 /** `silent`: steps whose function returns nothing, by which no record has passed them. */
@@ -96,7 +110,7 @@ const ended = z.object({
 const message = z.discriminatedUnion('kind', [
   stream,
   results,
-  share,
+  inspected,
   snapshot,
   released,
   refused,
@@ -112,15 +126,32 @@ export type ToldCounts = Pick<
   'counts' | 'late' | 'counters' | 'marks' | 'warnings'
 >;
 
-/** The inputs that a part of the answers names as failed, by their places in it; each dies once. */
+/**
+ * The dead letters of a part, by their places in it; each input has at most one. A value that cannot
+ * be traced to an input takes a free place near it, or joins another letter if none is left.
+ */
 export function deadInputs({ records, failed }: ResultsMessage): readonly DeadInput[] {
-  const dead = failed.map(({ record, reason, trace, value = '', blanks, partly }): DeadInput => {
+  const dead = new Map<number, DeadInput>();
+  let lastFree = records - 1;
+  const untracedLast = failed.toSorted(
+    (a, b) => Number(a.record === null) - Number(b.record === null),
+  );
+  for (const { record, near = -1, reason, trace, value = '', blanks, partly } of untracedLast) {
+    while (lastFree > 0 && dead.has(lastFree)) lastFree -= 1;
+    const index = record ?? (near >= 0 && near < records && !dead.has(near) ? near : lastFree);
     const made = record === null ? madeOfSeveral(value) : partly ? madeBeside(value) : '';
-    const index = record ?? records - 1;
-    return { index, reason: `raised ${reason}`, trace: made + trace, blanks };
-  });
-  const byIndex = new Map(dead.toReversed().map((each) => [each.index, each]));
-  return [...byIndex.values()].sort((a, b) => a.index - b.index);
+    const other = dead.get(index);
+    const letter = { index, reason: `raised ${reason}`, trace: made + trace, blanks, raised: true };
+    dead.set(
+      index,
+      other === undefined ? letter : { ...other, trace: joined(other.trace, letter.trace) },
+    );
+  }
+  return [...dead.values()].sort((a, b) => a.index - b.index);
+}
+
+function joined(trace: string, more: string): string {
+  return trace.length < JOINED_TRACE_CHARS_MAX ? trace + more : trace;
 }
 
 /** @throws ZodError for anything that is no message */

@@ -4,12 +4,13 @@
  *   S1  The stage takes all records of one source, so the order in which it took them is that of the
  *       source, and its committed sequence number says how many they were.
  *       A log that may be rotated away is no such source.
- *   S2  Records that were given up are left out. Their dead letters say which they are.
+ *   S2  Dead letters are left out, except for records that had reached the state before something failed.
  */
 import { isFollowedLog, openSource } from '../../connectors/index.ts';
 import { fault, isFault } from '../../core/index.ts';
 import {
   deadLettersFileName,
+  hasGoneOn,
   isStateful,
   type JobPlan,
   readDeadLetters,
@@ -51,7 +52,7 @@ export async function* replaySource(
   const { kernels } = services;
   const records = await taken();
   if (records === 0) return;
-  const dead = await deadRecords(context);
+  const { dead, hasPartialFailure } = await deadRecords(context);
   const source = await openSource({
     plan,
     index: 0,
@@ -75,7 +76,8 @@ export async function* replaySource(
         const lost = dead.filter((record) => record >= first && record < first + count);
         const left = { skip: 0, dead: lost.map((record) => record - first) };
         const input = await kernels.run('ingest', { block, ...left, form });
-        if (input.count > 0) yield { text: input.text, count: input.count };
+        const failures = hasPartialFailure ? input.count : 0;
+        if (input.count > 0) yield { text: input.text, count: input.count, failures };
         first += count;
       }
     }
@@ -86,17 +88,24 @@ export async function* replaySource(
 }
 
 /** S2: numbers of records, rising. */
-async function deadRecords({ plan, attempt, services }: TaskContext): Promise<number[]> {
+async function deadRecords({
+  plan,
+  attempt,
+  services,
+}: TaskContext): Promise<{ dead: number[]; hasPartialFailure: boolean }> {
   const { name } = stageOf(plan, attempt.stage);
   const found = new Set<number>();
+  let hasPartialFailure = false;
   try {
-    for await (const { stage, id } of readDeadLetters(
+    for await (const { stage, id, trace } of readDeadLetters(
       services.fs.read(deadLettersFileName(attempt.job)),
     )) {
-      if (stage === name) found.add(Number(id.slice(id.lastIndexOf(':') + 1)));
+      if (stage !== name) continue;
+      if (hasGoneOn({ trace })) hasPartialFailure = true;
+      else found.add(Number(id.slice(id.lastIndexOf(':') + 1)));
     }
   } catch (error) {
     if (!isFault(error, 'FILE_MISSING')) throw error;
   }
-  return [...found].sort((a, b) => a - b);
+  return { dead: [...found].sort((a, b) => a - b), hasPartialFailure };
 }

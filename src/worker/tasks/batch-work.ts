@@ -8,7 +8,7 @@
  */
 import type { InputNames } from '../../connectors/index.ts';
 import { type Clock, fault, spareBytes, truncate } from '../../core/index.ts';
-import type { FieldRef, JobWarning, SinkFormat } from '../../job/index.ts';
+import { type FieldRef, hasGoneOn, type JobWarning, type SinkFormat } from '../../job/index.ts';
 import type { AnswerFault, KernelPool, TupleRoutes } from '../../kernels/index.ts';
 import type { BatchAnswer, LastFailure, LastWords, NamedCount } from '../../operator/index.ts';
 import { decodeBlock, lastBlock, numbersOfTasks, type TextForm } from '../../tuples/index.ts';
@@ -143,8 +143,8 @@ export class BatchWork {
       deaths: dead.length === 0 ? [] : await this.#deaths(block, answer),
       keep: this.#options.keepsInputs
         ? {
-            block: isWhole ? block : await this.#cut(block, from, from + count),
-            dead: dead.map(({ index }) => index - from),
+            block: isWhole ? block : await this.cut(block, from, from + count),
+            dead: dead.filter((input) => !hasGoneOn(input)).map(({ index }) => index - from),
           }
         : null,
       ...(answer.changes === undefined ? {} : { changes: answer.changes }),
@@ -187,7 +187,8 @@ export class BatchWork {
     if (warnings.length > 0) await this.#options.storeWarnings(warnings);
   }
 
-  #cut(bytes: Uint8Array, skip: number, until: number): Promise<Uint8Array> {
+  /** A new block with the records from `skip` up to `until`. */
+  cut(bytes: Uint8Array, skip: number, until: number): Promise<Uint8Array> {
     return this.#options.kernels.run('merge', { blocks: [{ bytes, skip, until }] });
   }
 

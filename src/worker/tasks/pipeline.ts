@@ -19,6 +19,7 @@ import type { InputBatch } from '../channels/inbox.ts';
 import type { CommitStrategy } from '../commits/commit-strategy.ts';
 import { ConsumedInputs } from '../commits/consumed-inputs.ts';
 import type { ConsumedInput, StagedBatch, StagedOutput } from '../commits/staged-batch.ts';
+import type { InputLog } from '../state/input-log.ts';
 import type { BatchWork, PreparedBatch } from './batch-work.ts';
 import { OperatorPace } from './operator-pace.ts';
 
@@ -40,6 +41,8 @@ export interface PipelineOptions {
   readonly processes: number;
   readonly clock: Clock;
   readonly strategy: CommitStrategy;
+  /** for an operator that may turn out to keep state of its own */
+  readonly inputLog?: InputLog | null;
   /** these inputs are durable, and so are their outputs */
   readonly committed: (inputs: readonly ConsumedInput[], outputs: readonly StagedOutput[]) => void;
   /** there may be room for another batch */
@@ -161,7 +164,7 @@ export class Pipeline {
     before: Promise<void>,
     ready: Promise<void> | null,
   ): Promise<void> {
-    const { work } = this.#options;
+    const { work, inputLog } = this.#options;
     this.#unanswered += 1;
     const consumed = new ConsumedInputs(batch.inputs);
     const preparing = work.prepare(batch);
@@ -169,9 +172,14 @@ export class Pipeline {
     let { part } = await submitted;
     const prepared = await preparing;
     for (let from = 0; ; ) {
-      const { count, rest } = await part;
-      const staged = await work.stage(prepared, await part, from, consumed.take(count));
+      const answer = await part;
+      const { count, rest } = answer;
+      let staged = await work.stage(prepared, answer, from, consumed.take(count));
       await before;
+      if (inputLog) {
+        const block = (): Promise<Uint8Array> => work.cut(prepared.block, from, from + count);
+        staged = await inputLog.log(staged, { block, first: from, answer });
+      }
       this.#commit(staged, rest === null ? batch : null);
       from += count;
       if (rest === null) break;

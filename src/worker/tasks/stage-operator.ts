@@ -4,10 +4,10 @@ import { tableForStream } from '../../kernels/index.ts';
 import {
   type Operator,
   type OperatorCommand,
-  type OperatorPoolOptions,
   openOperator,
   type RecordsFormat,
 } from '../../operator/index.ts';
+import type { OperatorRecovery } from '../state/operator-recovery.ts';
 import { LateOperator } from './late-operator.ts';
 import type { TaskContext } from './task-context.ts';
 
@@ -16,7 +16,7 @@ export interface StageOperatorOptions {
   /** no earlier attempt has taken anything in */
   readonly isFresh: boolean;
   /** gives a fresh process what it has to know; nothing for an operator without state */
-  readonly memory: Pick<OperatorPoolOptions, 'rebuild' | 'restore'>;
+  readonly memory: OperatorRecovery;
 }
 
 /** A task that gets keys only when its stage grows has no processes before. */

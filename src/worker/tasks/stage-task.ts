@@ -21,20 +21,14 @@
 import { InputNames } from '../../connectors/index.ts';
 import { type Fault, failpoint, fault } from '../../core/index.ts';
 import { stageSpecOf, type TaskRetries, taskName } from '../../job/index.ts';
-import type {
-  InputBatch,
-  KeptState,
-  Operator,
-  OperatorCommand,
-  OperatorPoolOptions,
-} from '../../operator/index.ts';
+import type { Operator, OperatorCommand } from '../../operator/index.ts';
 import { Inbox, type InputBatch as InboxBatch } from '../channels/inbox.ts';
 import { feedsElastic, type SlotChange } from '../channels/output-slots.ts';
 import { QueuePace, sentTo } from '../channels/queue-pace.ts';
 import { SlotDrain } from '../channels/slot-drain.ts';
 import { countsFrom, type Doing, noCounts, type TaskCounts } from '../counts.ts';
-import { replayInputs } from '../state/replay-inputs.ts';
-import { replaySource } from '../state/replay-source.ts';
+import { InputLog } from '../state/input-log.ts';
+import { obstacleToOwnState, operatorRecovery } from '../state/operator-recovery.ts';
 import type { StateMoves } from '../state/state-moves.ts';
 import { BatchWork } from './batch-work.ts';
 import { type HotKey, HotKeys } from './hot-keys.ts';
@@ -47,7 +41,7 @@ import { storeWarnings } from './store-warnings.ts';
 import type { Task, TaskContext, TaskState } from './task-context.ts';
 import { TaskLife } from './task-life.ts';
 import { openOutputs, type TaskOutputs } from './task-outputs.ts';
-import { leastEpochs, openRetries, RetryFeed } from './task-retry.ts';
+import { leastEpochs, openRetries, RetryFeed, retriedIds } from './task-retry.ts';
 import { TimeSpent } from './time-spent.ts';
 
 /** Output bytes that wait for their receivers before the task stops taking inputs. */
@@ -64,13 +58,6 @@ interface Live {
   readonly operator: Operator | null;
   readonly pipeline: Pipeline | null;
   readonly slots: StageSlots;
-}
-
-/** The same while it is made. */
-interface Begun {
-  readonly operator: Operator;
-  readonly inbox: Inbox | null;
-  readonly pipeline: Pipeline | null;
 }
 
 export class StageTask implements Task {
@@ -246,10 +233,19 @@ export class StageTask implements Task {
     this.operator = command.argv.join(' ');
     let [inbox, pipeline]: [Inbox | null, Pipeline | null] = [null, null];
     const { moves, recovered } = outputs;
+    const inputLog = await this.#openInputLog(outputs, command);
     const operator: Operator = makeStageOperator(this.#context, {
       command,
       isFresh: recovered.isFresh && moves?.hasTaken !== true,
-      memory: this.#memory(outputs, () => ({ operator, inbox, pipeline })),
+      memory: operatorRecovery(this.#context, {
+        outputs,
+        inputLog,
+        form: () => operator.form,
+        committed: async () => pipeline?.whenGivenIsDurable(),
+        committedSeq: () => inbox?.committedSeq(0) ?? recovered.committedSeqs[0],
+        retriedIds: () => retriedIds(this.#context, this.#retries),
+        broken: (error) => this.#fail(error),
+      }),
     });
     this.#life.own(() => operator.kill());
     await operator.start();
@@ -262,6 +258,7 @@ export class StageTask implements Task {
       processes: stageSpecOf(plan, attempt.stage).processes,
       clock: services.clock,
       strategy: outputs.strategy,
+      inputLog,
       answered: () => this.#resume(),
       committed: (inputs, staged) => {
         opened.committed(inputs);
@@ -292,39 +289,19 @@ export class StageTask implements Task {
     });
   }
 
-  /** What a fresh process of a stateful operator has to know: its inputs, or the state that they have made. */
-  #memory(
-    outputs: TaskOutputs,
-    present: () => Begun,
-  ): Pick<OperatorPoolOptions, 'rebuild' | 'restore'> {
-    const { rebuildsFrom, states } = outputs;
-    if (rebuildsFrom === null) return {};
-    const settled = async (): Promise<void> => present().pipeline?.whenGivenIsDurable();
-    if (states !== null) return { restore: () => this.#reading(() => states.read(settled)) };
-    const taken = async (): Promise<number> => {
-      await settled();
-      await outputs.lettersSettled();
-      return present().inbox?.committedSeq(0) ?? outputs.recovered.committedSeqs[0];
-    };
-    const rebuild = (): AsyncIterable<InputBatch> => {
-      const form = present().operator.form;
-      return rebuildsFrom === 'log'
-        ? replayInputs(this.#context, { form, settled })
-        : replaySource(this.#context, { form, taken });
-    };
-    return { rebuild: () => this.#reading(rebuild) };
-  }
-
-  /** What cannot be read is no fault of the operator that waits for it: it ends the task as it is. */
-  async *#reading<T extends InputBatch | KeptState>(
-    read: () => AsyncIterable<T>,
-  ): AsyncGenerator<T> {
-    try {
-      yield* read();
-    } catch (error) {
-      this.#fail(error);
-      throw error;
-    }
+  /** Null unless the stage is a Python stream that can recover state of its own. */
+  async #openInputLog(outputs: TaskOutputs, command: OperatorCommand): Promise<InputLog | null> {
+    const context = this.#context;
+    const logsAllInput = outputs.rebuildsFrom === 'log';
+    if (command.protocol !== 'batch' || logsAllInput || obstacleToOwnState(context)) return null;
+    const inputLog = new InputLog({
+      context,
+      length: outputs.strategy.counts.logged ?? 0,
+      // A later snapshot would contain records that replay adds again.
+      started: () => outputs.states?.suspend(),
+    });
+    await inputLog.recover();
+    return inputLog;
   }
 
   #receive(outputs: TaskOutputs): Pick<Live, 'inbox' | 'slots'> {

@@ -152,7 +152,7 @@ export class RetryFeed implements InboundLink {
   /** The letters behind number `consumed`, in blocks. */
   async *#blocks(consumed: number): AsyncGenerator<Batch> {
     let batch = new LetterBlock();
-    for await (const letter of this.#letters(consumed)) {
+    for await (const letter of retriedLetters(this.#context, this.#retries, consumed)) {
       if (batch.isFull) {
         yield batch.encode();
         batch = new LetterBlock();
@@ -161,23 +161,38 @@ export class RetryFeed implements InboundLink {
     }
     if (!batch.isEmpty) yield batch.encode();
   }
+}
 
-  async *#letters(consumed: number): AsyncGenerator<DeadLetterLine> {
-    const { plan, attempt, services } = this.#context;
-    const { name } = stageOf(plan, attempt.stage);
-    for (const { first, count, entry } of this.#retries.shares) {
-      let number = 0;
-      let seq = first - 1;
-      if (first + count - 1 <= consumed) continue;
-      for await (const letter of readDeadLetters(
-        services.fs.read(deadLettersFileName(attempt.job)),
-      )) {
-        number += 1;
-        if (letter.stage !== name || letter.task !== attempt.index) continue;
-        if (!isRetried([entry], number)) continue;
-        seq += 1;
-        if (seq > consumed) yield letter;
-      }
+/** The ids of all dead letters that are retried at the task of `context`. */
+export async function retriedIds(
+  context: TaskContext,
+  retries: TaskRetries | null,
+): Promise<Set<string>> {
+  const ids = new Set<string>();
+  for await (const { id } of retries === null ? [] : retriedLetters(context, retries, 0))
+    ids.add(id);
+  return ids;
+}
+
+/** The task's retried letters after number `consumed`. */
+async function* retriedLetters(
+  { plan, attempt, services }: TaskContext,
+  retries: TaskRetries,
+  consumed: number,
+): AsyncGenerator<DeadLetterLine> {
+  const { name } = stageOf(plan, attempt.stage);
+  for (const { first, count, entry } of retries.shares) {
+    let number = 0;
+    let seq = first - 1;
+    if (first + count - 1 <= consumed) continue;
+    for await (const letter of readDeadLetters(
+      services.fs.read(deadLettersFileName(attempt.job)),
+    )) {
+      number += 1;
+      if (letter.stage !== name || letter.task !== attempt.index) continue;
+      if (!isRetried([entry], number)) continue;
+      seq += 1;
+      if (seq > consumed) yield letter;
     }
   }
 }

@@ -41,7 +41,7 @@ test('what several tasks would change stays in one, and the reason is told', (t)
     [[windows], /^the key of total is the same for all records$/],
     [[step('transform', 'clean'), total], /^clean may change the key of total$/],
     [[total, { ...total, name: 'sums' }], /^sums needs the results of all keys$/],
-    [[{ ...total, key: null }], /^the key of total is no field$/],
+    [[{ ...total, key: null }], /^the key of total is not a field$/],
     [[{ ...total, key: null, names: [] }], /^the key of total is the same for all records$/],
   ];
   for (const [steps, reason] of cases) {
@@ -49,6 +49,6 @@ test('what several tasks would change stays in one, and the reason is told', (t)
     t.is(movingStates({ ...jobOf(), autoscale: 'auto' }, 0, steps), null);
   }
   const two = (more: string) => jobOf('tasksMax: 4', `{ file: a ${more} }, { file: b ${more} }`);
-  t.is(movingStates(two(''), 0, [total]), 'its sources are read in their order');
+  t.is(movingStates(two(''), 0, [total]), 'its sources must be read in order');
   t.like(movingStates(two(', follow: true'), 0, [total]), { movesState: true });
 });

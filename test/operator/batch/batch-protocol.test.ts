@@ -238,7 +238,7 @@ test('a state that was told goes on in the next process, from a snapshot and wha
 
 /** Each batch waits a moment for as many processes as there are to be, which may start slowly. */
 const checked = `import glob
-told, worked = [], open(WORKED, 'a', buffering=1)
+told, worked = rainstorm.unwatched([]), open(WORKED, 'a', buffering=1)
 @lines.transform
 def check(line):
     worked.write(line + '\\n')

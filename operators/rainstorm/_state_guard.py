@@ -1,0 +1,44 @@
+"""Decides whether a process holds state outside of its aggregates, which the engine then recovers by replay."""
+
+from __future__ import annotations
+
+from ._warnings import warn
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from ._steps import Step
+    from ._watch import Watch
+
+# Checking this many references adds about ten milliseconds to every batch.
+LARGE_REFERENCES = 500_000
+
+
+class StateGuard:
+    """Checks for state before each answer to the engine."""
+
+    def __init__(self, steps: Sequence[Step], watch: Watch) -> None:
+        self._watch = watch
+        self._state = next((f'the state of {step.name}' for step in steps if step.is_stateful), None)
+        largest = watch.largest()
+        if self._state is None and largest is not None and largest.initial.size > LARGE_REFERENCES:
+            warn(
+                'large-variable',
+                f'{largest.name} is large, and checking it for changes slows down every batch; '
+                'if the steps only read it, wrap it in rainstorm.unwatched()',
+            )
+
+    def state(self) -> str | None:
+        """The name of the process's own state, or None while it has none."""
+        if self._state is None:
+            self._watch.check()
+            if self._watch.changed:
+                self._state = self._watch.changed[0].name
+                warn(
+                    'undeclared-state',
+                    f'a step changes {self._state}, so RainStorm logs all further input and replays it after a '
+                    'crash; declare the step with stateful=True, keep the state in an aggregate, or wrap a cache in '
+                    'rainstorm.unwatched()',
+                )
+        return self._state

@@ -1,0 +1,13 @@
+import type { JobSpec } from '../job/index.ts';
+import { limitOf, type StageView } from '../leader/index.ts';
+
+/** Suggests more tasks if the bottleneck is a Python stream in one process that keeps no state of its own. */
+export function tasksAdvice(stages: readonly StageView[], spec: JobSpec): string | null {
+  const limit = limitOf(stages);
+  if (limit === null) return null;
+  const { name, tasks, counts } = stages[limit.stage];
+  const { protocol, processes } = spec.stages[limit.stage - 1];
+  if (protocol !== 'batch' || tasks > 1 || processes > 1 || counts.logged > 0) return null;
+  const count = limit.needed ?? 2;
+  return `${name} is the bottleneck and runs in one process; a run with --tasks ${count} (\`tasks: ${count}\` in a job file) may be faster`;
+}

@@ -1,0 +1,161 @@
+/**
+ * Recovers the state that a Python stream keeps in its own variables. The engine cannot see that
+ * state, so it logs the task's input from the first batch that changed it, and replays the log into
+ * every new process. Aggregates are restored to that first batch, and replay does the rest.
+ *
+ *   entry = header length (u32, little endian) | header (JSON) | block
+ *
+ * I1. An entry is durable before its batch commits, and the commit adds the batch to the task's
+ *     `logged` count. That count alone says how much of the log is valid, whatever the commit
+ *     strategy is. A task whose count is 0 does not touch the file.
+ * I2. Entries are numbered by that count. An attempt that dies leaves entries that never committed;
+ *     a later entry replaces all entries from its own position on.
+ * I3. Once a batch is logged, so is every later one.
+ * I4. A record that raised may have changed the state first, so it is replayed too. Replay omits
+ *     records that killed the process, and dead letters that the user has asked to retry.
+ */
+import { failpoint, fault } from '../../core/index.ts';
+import type { FileWriter } from '../../hydfs/index.ts';
+import { hasGoneOn, inputLogFileName, taskName } from '../../job/index.ts';
+import type { BatchAnswer, InputBatch } from '../../operator/index.ts';
+import type { StagedBatch } from '../commits/staged-batch.ts';
+import type { TaskContext } from '../tasks/task-context.ts';
+
+interface Header {
+  /** The task's `logged` count before this entry. */
+  readonly position: number;
+  readonly count: number;
+  /** Indexes in the block. */
+  readonly killers: readonly number[];
+  /** Indexes in the block, with the ids of their dead letters. */
+  readonly raised: readonly (readonly [index: number, id: string])[];
+  /** A value failed whose record had other results, or is unknown. Replay may attribute it differently. */
+  readonly hasPartialFailure: boolean;
+}
+
+/** The answers for part of a batch. */
+export interface AnsweredInput {
+  /** A copy of the records of the part. */
+  readonly block: () => Promise<Uint8Array>;
+  /** The index of the part's first record in the batch. */
+  readonly first: number;
+  readonly answer: BatchAnswer;
+}
+
+export interface InputLogOptions {
+  readonly context: TaskContext;
+  /** The task's committed `logged` count. */
+  readonly length: number;
+  /** Called once, before the first batch that depends on the log commits. */
+  readonly started: () => void;
+}
+
+export class InputLog {
+  readonly #options: InputLogOptions;
+  #length: number;
+  #writer: FileWriter | null = null;
+  #seq = 0;
+
+  constructor(options: InputLogOptions) {
+    this.#options = options;
+    this.#length = options.length;
+  }
+
+  /** The number of records logged. They are the last ones that the task has consumed. */
+  get length(): number {
+    return this.#length;
+  }
+
+  /** Fences earlier attempts, if they have logged anything. */
+  async recover(): Promise<void> {
+    if (this.#length > 0) await this.#open();
+  }
+
+  /** Logs the input of `staged` if it is needed (I3), and returns the batch to commit. Call in commit order. */
+  async log(staged: StagedBatch, { block, first, answer }: AnsweredInput): Promise<StagedBatch> {
+    if (this.#length === 0 && answer.hasOwnState !== true) return staged;
+    const writer = this.#writer ?? (await this.#open());
+    const { count, dead } = answer;
+    const header: Header = {
+      position: this.#length,
+      count,
+      killers: dead.filter(({ raised }) => raised !== true).map(({ index }) => index - first),
+      raised: dead.flatMap((input, i) =>
+        input.raised === true && !hasGoneOn(input)
+          ? [[input.index - first, staged.deaths[i].id]]
+          : [],
+      ),
+      hasPartialFailure: dead.some(hasGoneOn),
+    };
+    this.#seq += 1;
+    await writer.append({ seq: this.#seq, parts: [encodeHeader(header), await block()] });
+    failpoint('task.input-logged');
+    this.#length += count;
+    const { changes: _, counted = [], ...rest } = staged;
+    return { ...rest, counted: [...counted, ['logged', count]] };
+  }
+
+  /**
+   * The logged input. Call it when everything that was logged has committed.
+   * @param retried ids of the dead letters that are being retried (I4)
+   */
+  async *replay(retried: ReadonlySet<string>): AsyncGenerator<InputBatch> {
+    const valid = await this.#validEntries();
+    for await (const { index, header, block } of this.#entries()) {
+      if (!valid.has(index)) continue;
+      const omitted = header.raised.filter(([, id]) => retried.has(id)).map(([place]) => place);
+      const dead = [...header.killers, ...omitted].sort((a, b) => a - b);
+      const { text, count } = await this.#options.context.services.kernels.run('ingest', {
+        block,
+        skip: 0,
+        dead,
+        form: 'records',
+      });
+      const failures = header.hasPartialFailure ? count : header.raised.length - omitted.length;
+      if (count > 0) yield { text, count, failures };
+    }
+  }
+
+  async #open(): Promise<FileWriter> {
+    const { attempt, services } = this.#options.context;
+    const name = inputLogFileName(attempt);
+    this.#writer = await services.fs.openWriter(name, 'task', attempt.epoch, { create: true });
+    this.#seq = this.#writer.position.seq;
+    this.#options.started();
+    return this.#writer;
+  }
+
+  /** The indexes of the entries that have committed (I1, I2). */
+  async #validEntries(): Promise<Set<number>> {
+    const chain: { index: number; position: number; count: number }[] = [];
+    for await (const { index, header } of this.#entries()) {
+      const { position, count } = header;
+      while ((chain.at(-1)?.position ?? -1) >= position) chain.pop();
+      if (position < this.#length) chain.push({ index, position, count });
+    }
+    const records = chain.reduce((sum, { count }) => sum + count, 0);
+    if (records === this.#length) return new Set(chain.map(({ index }) => index));
+    const { plan, attempt } = this.#options.context;
+    const reason = `its input log has ${records} records`;
+    const operator = taskName(plan, attempt);
+    throw fault('OPERATOR_REBUILD_FAILED', { operator, inputs: this.#length, reason, trace: '' });
+  }
+
+  async *#entries(): AsyncGenerator<{ index: number; header: Header; block: Uint8Array }> {
+    if (this.#length === 0) return;
+    const { attempt, services } = this.#options.context;
+    for await (const { kind, index, data } of services.fs.entries(inputLogFileName(attempt))) {
+      if (kind !== 'append') continue;
+      const bytes = Buffer.from(data.buffer, data.byteOffset, data.length);
+      const end = 4 + bytes.readUInt32LE(0);
+      const header: Header = JSON.parse(bytes.toString('utf8', 4, end));
+      yield { index, header, block: new Uint8Array(bytes.subarray(end)) };
+    }
+  }
+}
+
+function encodeHeader(header: Header): Uint8Array {
+  const bytes = Buffer.from(`    ${JSON.stringify(header)}`);
+  bytes.writeUInt32LE(bytes.length - 4);
+  return bytes;
+}

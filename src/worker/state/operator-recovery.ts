@@ -1,0 +1,69 @@
+/** Chooses what a new operator process is given to rebuild the state of the process before it. */
+import { stageOf, stageSpecOf } from '../../job/index.ts';
+import type { InputBatch, KeptState, OperatorPoolOptions } from '../../operator/index.ts';
+import type { TextForm } from '../../tuples/index.ts';
+import type { TaskContext } from '../tasks/task-context.ts';
+import type { TaskOutputs } from '../tasks/task-outputs.ts';
+import type { InputLog } from './input-log.ts';
+import { replayInputs } from './replay-inputs.ts';
+import { replaySource } from './replay-source.ts';
+
+export type OperatorRecovery = Pick<OperatorPoolOptions, 'rebuild' | 'restore' | 'refusesOwnState'>;
+
+export interface RecoverySources {
+  readonly outputs: TaskOutputs;
+  readonly inputLog: InputLog | null;
+  readonly form: () => TextForm;
+  /** Resolves when everything that the operator has answered has committed. */
+  readonly committed: () => Promise<void>;
+  /** The committed sequence number of the first producer. */
+  readonly committedSeq: () => number;
+  readonly retriedIds: () => Promise<ReadonlySet<string>>;
+  /** A file that cannot be read is not the operator's fault, so it ends the task directly. */
+  readonly broken: (error: unknown) => void;
+}
+
+/** Why state in a Python stream's own variables could not be exact in this stage; null if it can. */
+export function obstacleToOwnState({ plan, attempt }: TaskContext): string | null {
+  if (stageOf(plan, attempt.stage).tasks > 1) return 'the stage can have several tasks';
+  if (stageSpecOf(plan, attempt.stage).processes > 1) return 'the stage runs in several processes';
+  return plan.spec.exactlyOnce ? null : 'the job is at-least-once';
+}
+
+export function operatorRecovery(context: TaskContext, sources: RecoverySources): OperatorRecovery {
+  const { outputs, inputLog, committed } = sources;
+  const { rebuildsFrom, states } = outputs;
+  const obstacle = obstacleToOwnState(context);
+  const refusal = obstacle === null ? {} : { refusesOwnState: obstacle };
+  if (rebuildsFrom === null && inputLog === null) return refusal;
+
+  async function* thenLoggedInput<T>(
+    earlier: () => AsyncIterable<T> | Iterable<T>,
+  ): AsyncGenerator<T | InputBatch> {
+    try {
+      yield* earlier();
+      await committed();
+      if (inputLog === null || inputLog.length === 0) return;
+      yield* inputLog.replay(await sources.retriedIds());
+    } catch (error) {
+      sources.broken(error);
+      throw error;
+    }
+  }
+
+  if (states !== null) {
+    return { ...refusal, restore: () => thenLoggedInput<KeptState>(() => states.read(committed)) };
+  }
+  const taken = async (): Promise<number> => {
+    await committed();
+    await outputs.lettersSettled();
+    return sources.committedSeq() - (inputLog?.length ?? 0);
+  };
+  const earlier = (): AsyncIterable<InputBatch> | Iterable<InputBatch> => {
+    if (rebuildsFrom === null) return [];
+    return rebuildsFrom === 'log'
+      ? replayInputs(context, { form: sources.form(), settled: committed })
+      : replaySource(context, { form: sources.form(), taken });
+  };
+  return { ...refusal, rebuild: () => thenLoggedInput(earlier) };
+}
