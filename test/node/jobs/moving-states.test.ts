@@ -6,7 +6,7 @@ import { movingStates } from '../../../src/node/jobs/moving-states.ts';
 type Steps = Parameters<typeof movingStates>[2];
 
 const step = (kind: Steps[number]['kind'], name: string): Steps[number] => {
-  return { kind, name, names: [], columns: [] };
+  return { kind, name, names: [], columns: [], window: false, stateful: false };
 };
 const total = { ...step('aggregate', 'total'), key: ['city'], names: ['city'] };
 const filter = step('filter', 'paid');
@@ -28,7 +28,7 @@ test('totals by a field can move, also behind filters and in front of other step
 });
 
 test('windows can move by any key, behind any steps and for several sources', (t) => {
-  const windows = { ...total, key: null, names: ['city', 'start', 'end'] };
+  const windows = { ...total, key: null, names: ['city', 'start', 'end'], window: true };
   const steps = [step('transform', 'clean'), windows, step('batch', 'stored')];
   const can = { keyBy: [], movesState: true, times: 'taken' };
   t.deepEqual(movingStates(jobOf('tasksMax: 4', '{ file: a }, { file: b }'), 0, steps), can);
@@ -36,7 +36,7 @@ test('windows can move by any key, behind any steps and for several sources', (t
 });
 
 test('what several tasks would change stays in one, and the reason is told', (t) => {
-  const windows = { ...total, key: null, names: ['start', 'end'] };
+  const windows = { ...total, key: null, names: ['start', 'end'], window: true };
   const cases: readonly (readonly [Steps, RegExp])[] = [
     [[windows], /^the key of total is the same for all records$/],
     [[step('transform', 'clean'), total], /^clean may change the key of total$/],
