@@ -184,10 +184,6 @@ class Chain:
         link = len(self.links)
         self.add(Batches(step, self.watch, lambda: self.origins.of_inputs(link)), place, place + 1)
 
-    def close(self) -> None:
-        if self.watch:
-            self.watch.close()
-
     def take(self, piece: Piece, limit: int | None = None) -> list[Any]:
         """The results of a piece of the input, or of the next `limit` records of it."""
         self.begin(piece, 0)

@@ -87,7 +87,6 @@ def write_results(stream: Stream, files: Sequence[str], out: BinaryIO) -> bool:
         written += write(*chain.lines(chain.take(piece), has_rows))
     for results in chain.finish():
         written += write(*chain.lines(results, has_rows))
-    chain.close()
     report.end(records)
     for name in silent_steps(stream.steps()) if records and not written else ():
         say(f'{name} returns nothing, so it dropped every record; make its function `return` the new record, or True or False if it is a filter')

@@ -174,7 +174,8 @@ class Snapshot:
     def _class(self, kind: type) -> Iterable[Any]:
         if not is_user_class(kind):
             return ()
-        methods = [value for value in vars(kind).values() if type(value) is FunctionType]
+        # Python 3.14 adds a function whose closure exposes the whole class dictionary, with its caches.
+        methods = [fn for name, fn in vars(kind).items() if type(fn) is FunctionType and name != '__annotate_func__']
         attributes = self._copied(partial(_read_class, kind), partial(_write_class, kind))
         return [*kind.__bases__, *methods, *attributes]
 

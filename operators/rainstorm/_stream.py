@@ -141,11 +141,8 @@ class Stream:
 
         chain = self.chain(failed, late)
         file = io.BytesIO(text.encode(form.encoding or 'utf-8', 'surrogatepass'))
-        try:
-            results = [value for piece in pieces_of(file, 'the test', form) for value in chain.take(piece)]
-            results += [value for part in chain.finish() for value in part]
-        finally:
-            chain.close()
+        results = [value for piece in pieces_of(file, 'the test', form) for value in chain.take(piece)]
+        results += [value for part in chain.finish() for value in part]
         return list(map(value_of, results))
 
     def form(self) -> Format:

@@ -8,6 +8,7 @@ really happened. A variable is reported once and is not watched afterwards.
 from __future__ import annotations
 
 import sys
+from _weakref import ref
 from functools import partial
 from types import FunctionType, ModuleType
 
@@ -49,13 +50,10 @@ class Watch:
         self._variables: list[Variable] = []
         self._modules: list[tuple[ModuleType, set[str]]] = []
         self._visited = set(UNWATCHED)
-        self._add([module for module in list(sys.modules.values()) if is_user_module(module)], list(functions))
-        self._listener = ImportListener(lambda module: self._add([module], []))
-        sys.meta_path.insert(0, self._listener)
-
-    def close(self) -> None:
-        if self._listener in sys.meta_path:
-            sys.meta_path.remove(self._listener)
+        self.add([module for module in list(sys.modules.values()) if is_user_module(module)], list(functions))
+        _watches[:] = [*(watch for watch in _watches if watch()), ref(self)]
+        if _listener not in sys.meta_path:
+            sys.meta_path.insert(0, _listener)
 
     def largest(self) -> Variable | None:
         return max(self._variables, key=lambda variable: variable.initial.size, default=None)
@@ -72,7 +70,7 @@ class Watch:
             self.changed += found
         return found
 
-    def _add(self, modules: list[ModuleType], functions: list[Any]) -> None:
+    def add(self, modules: list[ModuleType], functions: list[Any]) -> None:
         places = [_global(module, name) for module in modules for name in _names_in(module)]
         self._modules += [(module, set(vars(module))) for module in modules]
         own = [value for value in (*functions, *(read() for _, read, _ in places)) if type(value) is FunctionType]
@@ -91,6 +89,15 @@ class Watch:
             self._variables.append(Variable(*_global(module, name), self._visited))
             namespace[name] = value
         names.update(namespace)
+
+
+def _watch_imported(module: ModuleType) -> None:
+    for watch in filter(None, (watch() for watch in _watches)):
+        watch.add([module], [])
+
+
+_watches: list[ref[Watch]] = []
+_listener = ImportListener(_watch_imported)
 
 
 def _names_in(module: ModuleType) -> list[str]:

@@ -170,7 +170,6 @@ class Worker:
         for results in self.chain.finish():
             self.keep(results)
             self.answer(0)
-        self.chain.close()
         silent = silent_steps(self.stream.steps())
         members: dict[str, Any] = {'silent': silent} if silent else {}
         if self.does_more():

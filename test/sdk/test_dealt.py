@@ -107,8 +107,6 @@ class Dealing(unittest.TestCase):
             worker.connection, before = Answers(), before + size
         worker.on_end({}, b'')
         results += [line for _, lines, _ in worker.connection.frames for line in lines.splitlines()]
-        worker.chain.close()
-        dealer.chain.close()
         return results, counts, late, set(failed), failed.count(None)
 
     @mock.patch.multiple('rainstorm._worker', PART_SECONDS=0, GROWTH=1, SLICE_SECONDS=1e-9)

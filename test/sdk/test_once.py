@@ -75,7 +75,6 @@ class Once(unittest.TestCase):
             steps = [make_step(kind, depth, bad, calls) for depth, kind in enumerate(kinds)]
             chain = Chain(steps, False, failures.append, Setting(print))
             results = chain.take(Piece([[number] for number in range(RECORDS)], int))
-            chain.close()
 
             with self.subTest(seed=seed, kinds=kinds):
                 self.assertLessEqual(max(calls.values(), default=1), 1)

@@ -162,7 +162,7 @@ class Running(unittest.TestCase):
         self.assertEqual(len(self.run_file('days.py', 'newest.csv').stdout.splitlines()), 3)
         self.assertEqual(len(self.run_file('exact.py', 'newest.csv').stdout.splitlines()), 1)
         piped = self.run_file('days.py', given=(self.path / 'newest.csv').read_text())
-        self.assertIn('n: 2 came too late', piped.stderr)
+        self.assertIn('n: 2 late records were dropped', piped.stderr)
 
     def test_what_a_live_pipe_says_is_answered_at_once(self):
         self.write('upper.py', 'import rainstorm\nlines = rainstorm.lines()\nlines.transform(str.upper)\nlines.run()\n')

@@ -30,7 +30,6 @@ def run():
         restored = found and all(variable.initial.restore() for variable in found)
         assert not (restored and any(variable.initial.has_changed() for variable in found)), source
         print(','.join(variable.name.removeprefix('case.') for variable in found))
-        watch.close()
 run()
 """
 
@@ -84,6 +83,7 @@ STATELESS = [
     'out = open("/dev/null", "w")\ndef step(x): out.write(x)',
     'class F(enum.Flag):\n A = 1\n B = 2\ndef step(x): return F.A | F.B',
     '@dataclasses.dataclass\nclass P:\n n: int\np = P(1)\ndef step(x): import copy; copy.deepcopy(p); vars(p)',
+    'class A:\n def f(self, x: int): pass\na = A()\ndef step(x): import copy; copy.copy(a); A.f.__annotations__',
     'def step(x):\n global json\n import json',
     'limit = 5\ndef step(x):\n global limit\n limit = 5',
     'def step(x):\n with warnings.catch_warnings(record=True): warnings.warn(x)',
