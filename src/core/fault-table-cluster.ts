@@ -90,7 +90,7 @@ export const clusterFaults = {
   LEADERLESS: {
     domain: 'environment',
     exit: 3,
-    says: 'the cluster has had no leader for {seconds} s; more than half of its voters ({voters}) must be running and able to reach each other, so start the missing ones',
+    says: 'the cluster has had no leader for {seconds} s; more than half of its voters ({voters}) must be running and able to reach each other; start the missing ones',
   },
   LEADER_MISSING: {
     domain: 'environment',

@@ -208,7 +208,7 @@ test('what a job cannot bring or run is told, and a refused job leaves nothing i
   await store(node, 'one\n');
   const names = async () => (await node.service.list('')).map(({ name }) => name);
   for (const [files, says] of [
-    ['[missing.txt]', /missing\.txt that stage shout lists under `files`/],
+    ['[missing.txt]', /missing\.txt, which stage shout lists under `files`/],
     ['[../elsewhere]', /outside the folder of the job file/],
   ] as const) {
     writeJob(cwd, files);

@@ -81,7 +81,7 @@ test('every mistake of a hosts file is told with its line and its key', (t) => {
     'hosts:7: hosts[5] must be a map of keys, got the number 7',
     "hosts:8: hosts[6].port must be a port from 1 to 65535, got 'many'",
     "hosts:9: 'sixty' is not of the form key=value",
-    'hosts:10: there are two hosts named vm1, first in line 5',
+    'hosts:10: there are two hosts named vm1, the first in line 5',
   ]) {
     t.true(told.includes(part), `${part}\nis not in ${told}`);
   }

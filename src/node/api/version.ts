@@ -29,7 +29,7 @@ export function versionMethods(): RpcMethods {
  * The version of the peer. The first two releases do not know the request: the second names itself
  * in its refusal and the first does not. A build between the two counts as the first.
  */
-export async function askVersion(rpc: RpcClient): Promise<NodeVersion> {
+export async function askVersion(rpc: Pick<RpcClient, 'call'>): Promise<NodeVersion> {
   try {
     return nodeVersion.parse(await rpc.call(METHOD, {}));
   } catch (error) {

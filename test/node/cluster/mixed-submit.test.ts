@@ -76,7 +76,7 @@ test('an old leader gets a job only if every node supports it', async (t) => {
   t.deepEqual(await submit(requestOf(keepsLast), { 'a:1': second, 'b:1': second }), ['j']);
   await t.throwsAsync(submit(requestOf(keepsLast), { 'a:1': second, 'b:1': first }), {
     code: 'NODES_TOO_OLD',
-    message: /sink\.keep.* on b:1 \(one\) lacks/,
+    message: / on b:1 \(one\) lacks .*\(sink\.keep/,
   });
   await t.throwsAsync(submit(requestOf(plain), { 'a:1': second }), {
     message: /b:1 \(version unknown: no answer\)/,
@@ -86,7 +86,7 @@ test('an old leader gets a job only if every node supports it', async (t) => {
 test('an old leader may resume a Python stream, but not start one', async (t) => {
   const nodes = { 'a:1': second, 'b:1': second };
   const request = requestOf(plain, true);
-  const refusal = { message: /\(pythonApi\).* a:1 \(two\), b:1 \(two\)/ };
+  const refusal = { message: / a:1 \(two\), b:1 \(two\) lacks .*\(pythonApi\)/ };
   const fingerprint = specFingerprint(plain);
   const suspended = [{ fingerprint, state: 'suspended' }] as const;
   await t.throwsAsync(submit(request, nodes, [{ fingerprint, state: 'finished' }]), refusal);
@@ -98,9 +98,9 @@ test('a node advertises its features, and an old one is recognized by its refusa
   const own = await askVersion(await peer(t, versionMethods()));
   t.is(own.release, releaseName());
   t.true(own.features.includes('pythonApi=2'));
-  const refusing = (parameters: object): RpcClient => {
+  const refusing = (parameters: object): Pick<RpcClient, 'call'> => {
     const refusal = fault('REQUEST_UNKNOWN', { method: 'node.version', ...parameters });
-    return { call: () => Promise.reject(refusal) } as unknown as RpcClient;
+    return { call: () => Promise.reject(refusal) };
   };
   t.deepEqual(await askVersion(refusing({})), { ...first, release: '0.1.0+7efb75f' });
   const release = '0.1.0+d6f554d';
