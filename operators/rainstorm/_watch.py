@@ -49,7 +49,7 @@ class Watch:
         self.size = 0  # references at the start
         self._variables: list[Variable] = []
         self._modules: list[tuple[ModuleType, set[str]]] = []
-        self._visited = set(UNWATCHED)
+        self._visited = {id(sys.modules)}
         self.add([module for module in list(sys.modules.values()) if is_user_module(module)], list(functions))
         _watches[:] = [*(watch for watch in _watches if watch()), ref(self)]
         if _listener not in sys.meta_path:
