@@ -8,7 +8,7 @@ import { options } from '../../src/cli/options.ts';
 import { jobSpecJsonSchema } from '../../src/job/index.ts';
 import { isTopic, parseBlocks, readPage, type Topic } from '../../src/manual/index.ts';
 import { checkIds } from '../../src/verify/index.ts';
-import { projectRoot } from '../helpers/processes.ts';
+import { projectRoot, startProcess } from '../helpers/processes.ts';
 import { projectFiles, readSource } from '../helpers/tidy/source.ts';
 import { pages, readme, topicNames } from './pages.ts';
 
@@ -57,10 +57,10 @@ test('every command has a row in the command reference', (t) => {
 test('the manual names every option, and no option that does not exist', (t) => {
   const named = new Set(pages.flatMap(({ text }) => codeSpans(text).join(' ').split(' ')));
   const ours = Object.keys(options).map((name) => `--${kebabCase(name)}`);
-  const ofPip = ['--no-index', '--find-links'];
+  const ofOtherPrograms = ['--no-index', '--find-links', '--long=31'];
   t.deepEqual(
     [...named].filter((word) => word.startsWith('--')).sort(),
-    [...ours, ...ofPip].sort(),
+    [...ours, ...ofOtherPrograms].sort(),
   );
 });
 
@@ -77,6 +77,24 @@ test('every key of a job file is described on the page of its section', (t) => {
     return !(described[section] ?? rowNames('job-files')).includes(key);
   });
   t.deepEqual(missing, []);
+});
+
+test('every function and keyword argument of the Python API is described', async (t) => {
+  const script = `import inspect, rainstorm
+from rainstorm._aggregate import Aggregate
+steps = [getattr(rainstorm.Stream, name) for name in ('filter', 'transform', 'batch', 'aggregate')]
+print(*(name for name in rainstorm.__all__ if name.islower()))
+for fn in rainstorm.lines, rainstorm.csv, rainstorm.jsonl, Aggregate, *steps:
+    print(*(p.name for p in inspect.signature(fn).parameters.values() if p.kind == p.KEYWORD_ONLY))`;
+  const cwd = join(projectRoot, 'operators');
+  const { stdout, stderr } = await startProcess(t, ['python3', '-B', '-c', script], { cwd }).ended;
+  const names = stdout.trim().split(/\s+/);
+  t.true(names.includes('gap') && names.includes('jsonl'), stderr);
+  const described = new Set(codeSpans(readPage('python')).join(' ').split(/\W+/));
+  t.deepEqual(
+    names.filter((name) => !described.has(name)),
+    [],
+  );
 });
 
 test('every check of verify is described', (t) => {
