@@ -90,12 +90,14 @@ const snapshotSchema = z.strictObject({
 
 /** `state` as CBOR. */
 export function snapshot(state: ControlState): Uint8Array {
-  const jobs = [...state.jobs.values()].map((job) =>
+  const jobs = [...state.jobs.values()].map(({ wishes, retries, retried, ...job }) =>
     encodeCbor({
       ...job,
       tasks: [...job.tasks.values()].map((task) => encodeCbor(task)),
       slots: [...job.slots.values()],
-      wishes: [...job.wishes],
+      // Left out while unused, because a voter of the first release rejects these fields.
+      ...(wishes.size === 0 ? {} : { wishes: [...wishes] }),
+      ...(retries === 0 && retried === 0 ? {} : { retries, retried }),
     }),
   );
   const nodes = [...state.nodes.values()].map((node) => encodeCbor(node));

@@ -67,6 +67,11 @@ export const clusterFaults = {
     exit: 2,
     says: 'cannot run {name}: your rainstorm command, or the node it connected to, is too old for features that the job uses ({features}); use version {version} for both',
   },
+  CLUSTER_NOT_UPGRADED: {
+    domain: 'user',
+    exit: 2,
+    says: 'cannot {action}: the release on {nodes} does not support it; upgrade these nodes first',
+  },
   LEADER_TOO_OLD: {
     domain: 'environment',
     exit: 1,

@@ -17,6 +17,9 @@ import { type JobSpec, storedSpec } from './job-spec.ts';
 /** Any task may have to continue a log that a node of data format 2 or later wrote. */
 export const TASK_LOG_FEATURE = 'task-log-format-2';
 
+/** Every node must decode the control commands for rescaling and for retrying dead letters. */
+export const CONTROL_LOG_FEATURE = 'control-log-format-2';
+
 /** The version of the Python package that is embedded in this release. */
 export const PYTHON_API = 2;
 
@@ -32,6 +35,7 @@ export function supportedFeatures(): ReadonlySet<string> {
   supported ??= new Set([
     ...schemaFeatures(z.toJSONSchema(jobSpecSchema, { io: 'input' }), ''),
     ...Object.keys(BEHAVIOURS),
+    CONTROL_LOG_FEATURE,
   ]);
   return supported;
 }

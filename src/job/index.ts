@@ -24,6 +24,7 @@ export {
 } from './dead-letter.ts';
 export { formatDuration, parseDuration } from './duration.ts';
 export {
+  CONTROL_LOG_FEATURE,
   missingFeatures,
   PYTHON_API,
   supportedFeatures,
@@ -139,6 +140,7 @@ export {
   validateFileName,
 } from './location.ts';
 export {
+  checkControlLog,
   type NodeVersion,
   notesOnOldNodes,
   shortfallOf,

@@ -1,5 +1,6 @@
 /** The version of a node, and how to tell the user which nodes cannot run a job. */
-import { missingFeatures, usedFeatures } from './features.ts';
+import { fault } from '../core/index.ts';
+import { CONTROL_LOG_FEATURE, missingFeatures, usedFeatures } from './features.ts';
 import type { JobSpec } from './job-spec.ts';
 
 export interface NodeVersion {
@@ -47,4 +48,13 @@ export function notesOnOldNodes(nodes: readonly VersionedNode[], spec: JobSpec):
   return [
     `${spec.name} will not run on ${shortfall.nodes}, which lack the features ${shortfall.features}; upgrade these nodes to use them`,
   ];
+}
+
+/**
+ * A voter that cannot decode a command stops following the log, which can cost the cluster its quorum.
+ * @throws CLUSTER_NOT_UPGRADED when `action` needs a command that one of `nodes` does not know
+ */
+export function checkControlLog(nodes: readonly VersionedNode[], action: string): void {
+  const shortfall = shortfallOf(nodes, [CONTROL_LOG_FEATURE]);
+  if (shortfall !== null) throw fault('CLUSTER_NOT_UPGRADED', { action, nodes: shortfall.nodes });
 }

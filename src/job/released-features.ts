@@ -2,7 +2,7 @@
  * The features of the two releases that do not advertise their own (see `features.ts`). The lists
  * are what the job schemas of those commits accept, and never change.
  */
-import { TASK_LOG_FEATURE } from './features.ts';
+import { CONTROL_LOG_FEATURE, TASK_LOG_FEATURE } from './features.ts';
 
 function words(text: string): string[] {
   return text.trim().split(/\s+/);
@@ -41,4 +41,5 @@ export const SECOND_RELEASE_FEATURES: readonly string[] = [
   ...FIRST_RELEASE_FEATURES,
   ...ADDED_BY_SECOND_RELEASE,
   TASK_LOG_FEATURE,
+  CONTROL_LOG_FEATURE,
 ];

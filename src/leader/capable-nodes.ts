@@ -8,6 +8,7 @@
  */
 import { fault } from '../core/index.ts';
 import {
+  CONTROL_LOG_FEATURE,
   type JobSpec,
   shortfallOf,
   supportsAll,
@@ -43,4 +44,9 @@ export function misplacedTasks(job: JobTurn): string | null {
     needed,
   );
   return shortfall === null ? null : fault('JOB_RAN_ON_OLD_NODES', shortfall).message;
+}
+
+/** Whether every node can decode the command that rescales a stage. */
+export function canRescale({ turn }: JobTurn): boolean {
+  return [...turn.state.links.values()].every((node) => supportsAll(node, [CONTROL_LOG_FEATURE]));
 }

@@ -20,7 +20,7 @@ import {
   reasonOf,
   type Timer,
 } from '../core/index.ts';
-import type { Attempt, DeadLetterLine, JobSpec } from '../job/index.ts';
+import { type Attempt, checkControlLog, type DeadLetterLine, type JobSpec } from '../job/index.ts';
 import type { TaskReport } from '../wire/index.ts';
 import { writeNote } from './job-notes.ts';
 import { Requests, type StopMode, type SubmitOptions } from './requests.ts';
@@ -216,6 +216,7 @@ export class Leader {
    */
   async scale(job: string, stage: string, tasks: number): Promise<void> {
     await this.#watchers.whenShown(job);
+    checkControlLog(this.nodes(), 'rescale a job');
     return this.#requests.scale(job, stage, tasks);
   }
 

@@ -164,6 +164,8 @@ const SCENARIOS: Readonly<Record<string, (cluster: MixedCluster) => Promise<void
     await cluster.expect('second', 1, 'csv', 'exact');
     await cluster.expect('current', 1, 'csv', NAMES_FIRST);
     await cluster.expect('current', 2, 'csv', NAMES_FIRST);
+    const scaled = await cluster.ask('current', 0, ['scale', 'plain1', 'c', '2']);
+    assert.match(scaled.text, NAMES_FIRST);
   },
 
   async 'the first release leads'(cluster) {

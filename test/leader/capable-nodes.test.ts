@@ -1,4 +1,5 @@
 import test from 'ava';
+import { present } from '../../src/core/index.ts';
 import {
   FIRST_RELEASE_FEATURES,
   type JobSpec,
@@ -7,6 +8,7 @@ import {
   supportedFeatures,
 } from '../../src/job/index.ts';
 import { STORED } from '../../src/job/job-spec.ts';
+import { Cluster } from './helpers/cluster.ts';
 import { specOf } from './helpers/specs.ts';
 import { Transcript } from './helpers/transcript.ts';
 
@@ -83,4 +85,34 @@ test('a task that the first release understands keeps running there', (t) => {
   const leader = placedOnA(storedJob('all'));
   t.notRegex(leader.connect('a', ['1/0#1'], first).join(), /stop|failed/);
   t.is(leader.state, 'starting');
+});
+
+test('autoscaling waits until no node of the first release is left', (t) => {
+  const leader = mixed();
+  leader.submit({ ...specOf(1, [1]), pythonApi: 2, autoscale: 'auto' });
+  const { plan } = present(leader.leader.runs.get('j'), 'the job was submitted');
+  leader.report(
+    ...plan.tasks.toReversed().map(({ stage, index }) => `c ${stage}/${index} running`),
+  );
+  t.is(leader.state, 'running');
+  const watchedStages = (): number | undefined => {
+    leader.look(250);
+    leader.look(250);
+    return leader.leader.runs.get('j')?.watches.size;
+  };
+  t.is(watchedStages(), 0);
+  leader.dead('a');
+  t.is(watchedStages(), 1);
+});
+
+test('rescaling is refused while a node could not decode the command', async (t) => {
+  const cluster = await Cluster.open();
+  t.teardown(() => cluster.close());
+  const { leader } = cluster;
+  leader.nodeConnected({ node: 'a#1', address: 'a:1', cores: 1, version: first }, { send() {} });
+  const job = await leader.submit(newJob);
+  await t.throwsAsync(leader.scale(job, 's1', 2), {
+    code: 'CLUSTER_NOT_UPGRADED',
+    message: /a:1 \(one\)/,
+  });
 });

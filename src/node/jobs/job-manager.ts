@@ -23,6 +23,7 @@ import { isLive, type JobState } from '../../control/index.ts';
 import { type Clock, Fault, fault, isFault, type Random, randomId } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
 import {
+  checkControlLog,
   decodeJobSpec,
   exportedFileName,
   type JobSpec,
@@ -344,6 +345,7 @@ export class JobManager implements JobService {
 
   /** Takes dead letters in again, by themselves or in a run over all inputs. */
   async #retry(request: SubmitRequest, { job: name, letters }: RetryRequest): Promise<Submitted> {
+    checkControlLog(this.#options.leader.nodes(), 'retry dead letters');
     const { job, state } = this.#known.find(name);
     const plan = this.#known.planOf(job);
     const rivals = isResting(state) ? this.#known.rivals(plan.spec) : [];

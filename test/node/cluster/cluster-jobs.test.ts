@@ -1,11 +1,17 @@
 /** Jobs of a cluster of one node, in this process. */
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { silentLog, systemRandom } from '../../../src/core/index.ts';
 import { type JobSpec, parseJobFile } from '../../../src/job/index.ts';
 import type { JobView } from '../../../src/leader/index.ts';
 import { clusterJobs } from '../../../src/node/cluster/cluster-jobs.ts';
-import { ClusterNode, type Service } from '../../../src/node/index.ts';
+import {
+  ClusterNode,
+  collectPackage,
+  type Service,
+  storePackage,
+} from '../../../src/node/index.ts';
 import { TcpTransport } from '../../../src/transport/index.ts';
 import { until } from '../../helpers/poll.ts';
 import { steadyClock } from '../../helpers/steady-clock.ts';
@@ -165,4 +171,19 @@ test('a job whose operator has a long command line harms no node', async (t) => 
   const { operator = '' } = (await service.tasks(id)).at(-1) ?? {};
   t.true(operator.startsWith('identity x'), operator.slice(0, 20));
   t.is(operator.length, 256);
+});
+
+test('a Python stream is stored with the version of its package', async (t) => {
+  const { service } = await openNode(t);
+  await stored(service, 1);
+  const baseDir = tmpDir(t);
+  writeFileSync(join(baseDir, 'same.py'), 'import rainstorm\nrainstorm.lines().run()\n');
+  const plain = job();
+  const spec = { ...plain, baseDir, stages: [{ ...plain.stages[0], run: 'same.py' }] };
+  const id = 'a'.repeat(32);
+  const local = await collectPackage(spec);
+  await storePackage(service, id, local, () => undefined);
+  await service.submit({ spec, id, manifest: local.manifest, ...once });
+  t.is((await end(service, id)).state, 'finished');
+  t.is((await service.spec(id)).pythonApi, 2);
 });
