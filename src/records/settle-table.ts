@@ -26,6 +26,8 @@ export interface SettledTable {
   readonly fields: TableFields;
   /** what was found out, as parts of a sentence */
   readonly found: readonly string[];
+  /** those parts that warn a Python stream about decimals */
+  readonly warnings: readonly string[];
 }
 
 /** What a Python file says about the table that it reads. */
@@ -87,7 +89,9 @@ export function settleTable(
     ...(skipsHeaders && { skipsHeaders }),
     ...(skipsHeaders && headerRow.join('\n') !== names.join('\n') && { headerRow }),
   };
-  if (rows.length === 0) return { fields, found: ['the file is empty'] };
+  if (rows.length === 0) return { fields, found: ['the file is empty'], warnings: [] };
+  const isUndeclared = stream !== null && !stream.saysDecimal && source.decimal === '.';
+  const warnings = isUndeclared ? decimalWarnings(records, names, delimiter) : [];
   const option: Option = stream === null ? jobFileOption : pythonOption;
   const found = [
     delimiter[0] === '\t' ? 'tab-separated' : `delimiter '${delimiter[0]}'`,
@@ -96,11 +100,9 @@ export function settleTable(
     ...(escapes ? ['quotes are escaped with a backslash'] : []),
     ...quoteDoubts(sample, delimiter, rows),
     ...decimals.found,
-    ...(stream === null || stream.saysDecimal || source.decimal !== '.'
-      ? []
-      : decimalWarnings(records, names, delimiter)),
+    ...warnings,
   ];
-  return { fields, found };
+  return { fields, found, warnings };
 }
 
 /** Spells a setting the way the user would write it. */

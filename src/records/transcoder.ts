@@ -182,7 +182,7 @@ class Multibyte implements Transcoder {
     try {
       return Buffer.from(this.#decoder.decode(bytes, { stream }));
     } catch (error) {
-      throw undecodable(this.#source, this.#decoder.encoding, 'no character there', error);
+      throw undecodable(this.#source, this.#decoder.encoding, 'invalid byte sequence', error);
     }
   }
 }

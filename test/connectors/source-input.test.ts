@@ -147,10 +147,10 @@ test('a local file that another one replaced after it was opened is told, whatev
   t.deepEqual([inode, size], [statSync(path).ino, 13]);
   renameSync(other, path);
   const changed = await t.throwsAsync(input.identity(), { code: 'SOURCE_CHANGED' });
-  t.regex(changed.message, /another file has taken its place/);
+  t.regex(changed.message, /it was replaced by another file/);
   rmSync(path);
   const gone = await t.throwsAsync(input.identity(), { code: 'SOURCE_CHANGED' });
-  t.regex(gone.message, /it is gone/);
+  t.regex(gone.message, /it was deleted/);
   await input.close();
   await files.close();
 });

@@ -161,7 +161,7 @@ const changes: readonly Change[] = [
   [
     'was written anew, longer',
     (path) => writeFileSync(path, `0${readFileSync(path, 'utf8')}1,k1,keep,\n`),
-    /changed .*: what it had at the start of the job is different now/,
+    /changed .*: its original content was modified/,
   ],
   [
     'was modified',

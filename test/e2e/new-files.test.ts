@@ -24,7 +24,7 @@ test.serial(
     place.write('logs/copy.log', 'b0\n');
     place.write('logs/new.log', 'c0\n');
     const said = await place.done(t, words);
-    t.regex(said, /logs: 2 of 5 files are new, and 1 have more than was read/);
+    t.regex(said, /logs: 2 of 5 files are new, and 1 have grown since they were read/);
     t.deepEqual(place.lines().slice(3), ['a3', 'a2', 'c0']);
     t.regex((await place.run(['verify', 'job'])).stdout, /\nPROVED: /);
   },
@@ -41,7 +41,7 @@ test.serial('a line that was read before it was complete is told', async (t) => 
   appendFileSync(place.path('in/half.log'), '1\na2\n');
   appendFileSync(place.path('in/whole.log'), '\nb2\n');
   const said = await place.done(t, words);
-  t.regex(said, /in\/half\.log: line 2 was read before it was complete, and its rest is left out/);
+  t.regex(said, /in\/half\.log: line 2 was read before it was complete, so the rest of it is skipped/);
   t.notRegex(said, /whole\.log/);
   t.deepEqual(place.lines(), ['a0', 'a', 'b0', 'b1', 'a2', 'b2']);
 });
@@ -75,7 +75,7 @@ test.serial(
     place.write('app.log.1', 'b0\n');
     place.write('app.log', 'c0\n');
     const said = await place.done(t, words);
-    t.regex(said, /app\.log: 2 of 3 files are new, and 1 have more than was read/);
+    t.regex(said, /app\.log: 2 of 3 files are new, and 1 have grown since they were read/);
     t.deepEqual(place.lines(), ['a0', 'a1', 'b0', 'c0']);
     t.regex(await place.done(t, words), /app\.log: 0 of 3 files are new/);
   },

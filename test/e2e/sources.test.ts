@@ -114,7 +114,7 @@ test.serial(
   async (t) => {
     const changes: readonly (readonly [RegExp, (path: string, text: string) => void])[] = [
       [
-        /what it had at the start of the job is different now|what was already read is different/,
+        /its original content was modified|what was already read is different/,
         (p, text) => writeFileSync(p, `${text.replaceAll('l', 'k')}new\n`),
       ],
       [/it shrank from \d+ to 4 bytes/, (p) => writeFileSync(p, 'new\n')],
@@ -216,7 +216,7 @@ test.serial('a log that grows is read up to the last whole line that it had', as
   first.interrupt();
   t.is((await first.ended).code, 130);
   appendFileSync(path, 'newer\n');
-  t.regex(await place.doneSoon(t, job), /^app\.log has grown since this job began: .*--restart/m);
+  t.regex(await place.doneSoon(t, job), /^app\.log has grown since this job started, .*--restart/m);
   t.deepEqual(place.lines(), lines);
   t.regex((await place.run(['verify', 'job'])).stdout, /^PROVED/m);
 });

@@ -82,6 +82,30 @@ rows.run()
   },
 );
 
+test.serial('ambiguous numbers in a later file of a folder get a warning', async (t) => {
+  const place = new Place(t);
+  place.write('part-1.csv', 'town;people\nA;900\n');
+  place.write('part-2.csv', 'town;people\nB;1.234\n');
+  place.write('all.py', 'import rainstorm\nrainstorm.csv().run()\n');
+  const { code, stderr } = await place.run(['run', 'all.py', 'part-*.csv']);
+  t.is(code, 0);
+  t.regex(stderr, /part-2\.csv: numbers in people are not converted.*csv\(decimal=','\)/);
+});
+
+test.serial('a later part that starts with a year-like number starts with a record', async (t) => {
+  const place = new Place(t);
+  place.write('1.csv', 'name,amount\nAnna,5\n');
+  place.write('2.csv', 'Bert,2000\nCarl,35\n');
+  const total = 'def total(row, total=0): return total + int(row.amount)';
+  place.write(
+    'sum.py',
+    `import rainstorm\nrows = rainstorm.csv()\n@rows.aggregate\n${total}\nrows.run()\n`,
+  );
+  const expected = '{"total": 2040}\n';
+  t.is((await place.run(['run', 'sum.py', '1.csv', '2.csv'])).stdout, expected);
+  t.is((await place.run(['run', 'sum.py', '?.csv'])).stdout, expected);
+});
+
 test.serial('parts without a header have the columns of the first one', async (t) => {
   const place = new Place(t);
   place.write('1.csv', 'id;val\n1;1,5\n2;2,5\n');

@@ -70,6 +70,15 @@ for (const [what, text, own, more] of inFolder) {
   });
 }
 
+test('with `header: false`, another file keeps a first row of small numbers and skips its lines', (t) => {
+  const read = (text: string, skip: 'auto' | number): unknown => {
+    const source = first({ header: ['0', '1'], said: { ...said, header: false, skip } });
+    return fieldsOfFurtherFile(source, Buffer.from(text), true);
+  };
+  t.like(read('1,x\n2,y\n', 'auto'), { skip: 0, header: ['0', '1'] });
+  t.like(read('a,b\n2,y\n', 1), { skip: 1, header: ['0', '1'] });
+});
+
 test('another file of a folder that lacks what a Python file needs is refused', (t) => {
   const read = (text: string, columns: readonly string[]): unknown => {
     const source = first({

@@ -176,6 +176,12 @@ class Tables(unittest.TestCase):
         self.assertEqual(rows(rainstorm.csv(header=['a', 'b']), b'1,2\n3,4\n'), [{'a': '1', 'b': '2'}, {'a': '3', 'b': '4'}])
         self.assertEqual(rows(rainstorm.csv(header=['a', 'b']), b'a,b\n3,4\n'), [{'a': '3', 'b': '4'}])
 
+    def test_a_later_file_that_starts_with_a_year_like_number_starts_with_a_record(self):
+        stream = rainstorm.csv()
+        rows(stream, b'name,amount\nAnna,5\n')
+        with mock.patch('sys.stderr', io.StringIO()):
+            self.assertEqual([row['amount'] for row in rows(stream, b'Bert,2000\nCarl,35\n')], ['2000', '35'])
+
     def test_a_first_row_with_numbers_is_a_record(self):
         told = io.StringIO()
         with mock.patch('sys.stderr', told):

@@ -64,11 +64,11 @@ async function openFile(path: string): Promise<OpenFile> {
 /** What is said of a file is true of the open one, and its path must still lead there. */
 async function identityOf(path: string, handle: FileHandle): Promise<SourceIdentity> {
   const named = await stat(path).catch((error: unknown) => {
-    throw fault('SOURCE_CHANGED', { source: path, how: 'it is gone' }, error);
+    throw fault('SOURCE_CHANGED', { source: path, how: 'it was deleted' }, error);
   });
   const found = await handle.stat();
   if (named.ino !== found.ino || named.dev !== found.dev) {
-    throw fault('SOURCE_CHANGED', { source: path, how: 'another file has taken its place' });
+    throw fault('SOURCE_CHANGED', { source: path, how: 'it was replaced by another file' });
   }
   return { size: found.size, modifiedMs: found.mtimeMs, inode: found.ino };
 }

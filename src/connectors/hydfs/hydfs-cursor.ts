@@ -61,7 +61,7 @@ export class HydfsCursor {
     const { name, createdAt } = this.#file;
     const now = await this.#fs.stat(name);
     if (now.createdAt === createdAt) return now.length;
-    const how = 'another file has taken its place';
+    const how = 'it was replaced by another file';
     throw fault('SOURCE_CHANGED', { source: `hydfs:${name}`, how });
   }
 

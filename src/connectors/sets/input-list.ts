@@ -145,12 +145,12 @@ async function lookAtLog(options: LookOptions, log: string): Promise<readonly Li
 function notesOnSeen(source: string, files: readonly ListedFile[]): string[] {
   const fresh = files.filter(({ isSeen, seen }) => isSeen !== true && seen === undefined).length;
   const grown = files.filter(({ seen }) => seen !== undefined).length;
-  const rest = grown === 0 ? '' : `, and ${grown} have more than was read`;
+  const rest = grown === 0 ? '' : `, and ${grown} have grown since they were read`;
   const cut = files
     .filter(({ isCut }) => isCut === true)
     .map(({ name, seen }) => {
       const line = seen !== undefined && 'lines' in seen ? ` ${seen.lines}` : '';
-      return `${name}: line${line} was read before it was complete, and its rest is left out; correct its result by hand`;
+      return `${name}: line${line} was read before it was complete, so the rest of it is skipped; correct its result manually`;
     });
   return [`${source}: ${fresh} of ${files.length} files are new${rest}`, ...cut.slice(0, CUT_TOLD)];
 }

@@ -89,26 +89,24 @@ export async function checkUnchanged(question: UnchangedQuestion): Promise<void>
   const isTouched = now.size !== known.size || now.modifiedMs !== known.modifiedMs;
   if (isSameFile && !isTouched) return;
   if (known.inode === HYDFS_INODE) {
-    if (now.modifiedMs !== known.modifiedMs) throw changed('another file has taken its place');
+    if (now.modifiedMs !== known.modifiedMs) throw changed('it was replaced by another file');
     return;
   }
   if (!follow && known.whole !== undefined) {
     if ((await crcOfContent(input, known.size)) === known.whole) return;
     throw changed(
-      now.size === known.size
-        ? 'it was modified'
-        : 'what it had at the start of the job is different now',
+      now.size === known.size ? 'it was modified' : 'its original content was modified',
     );
   }
-  if (!isSameFile) throw changed('another file has taken its place');
+  if (!isSameFile) throw changed('it was replaced by another file');
   if (!follow && now.size === known.size) throw changed('it was modified');
   const isKnown = follow || (known.ends !== undefined && hasCrc(read));
   if (!isKnown) throw changed(`it grew from ${known.size} to ${now.size} bytes`);
   if (!follow && (await crcOfEnds(input, known.size)) !== known.ends) {
-    throw changed('what it had at the start of the job is different now');
+    throw changed('its original content was modified');
   }
   if ((await crcOfText(text, read.offset)).crc !== read.crc) {
-    throw changed('what was already read is different now');
+    throw changed('the part that was already read was modified');
   }
 }
 

@@ -219,7 +219,7 @@ export class TextSource implements Source {
     // what its path leads to by now, which may be a copy
     const input = await openInput(location, this.#options.fs).catch((error: unknown) => {
       if (!isFault(error, 'SOURCE_MISSING')) throw error;
-      throw fault('SOURCE_CHANGED', { source: this.name, how: 'it is gone' }, error);
+      throw fault('SOURCE_CHANGED', { source: this.name, how: 'it was deleted' }, error);
     });
     try {
       await this.#checkUnchanged(input);
@@ -297,7 +297,7 @@ export class TextSource implements Source {
     const { size, inode } = await this.#input.identity();
     const read = this.#text.fileOffset(this.#records.readTo);
     const how =
-      size < read ? `it shrank from ${read} to ${size} bytes` : 'another file has taken its place';
+      size < read ? `it shrank from ${read} to ${size} bytes` : 'it was replaced by another file';
     if (size < read || inode !== this.#position.identity.inode) {
       throw fault('SOURCE_CHANGED', { source: this.#input.name, how });
     }

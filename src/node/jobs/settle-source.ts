@@ -20,6 +20,7 @@ import {
   type StreamTable,
   settleTable,
 } from '../../records/index.ts';
+import { warnOfLaterDecimals } from './source-decimals.ts';
 import { SourceSample } from './source-sample.ts';
 
 /** How far quoted line breaks are looked for in a table that is read by lines: about a second. */
@@ -78,6 +79,7 @@ export async function settleSource(
   const found = foundIn(options.spec.sources[index], options.isStream);
   const began = await beginningOf(options, index);
   const said = saidOfTables(options, index);
+  const later = await warnOfLaterDecimals(options, index);
   return {
     source: {
       ...source,
@@ -85,7 +87,7 @@ export async function settleSource(
       ...(said !== null && { said }),
       ...began,
     },
-    note,
+    note: later === null ? note : `${note}; ${later}`,
   };
 }
 

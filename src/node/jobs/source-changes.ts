@@ -22,7 +22,7 @@ export async function notesOnGrowth(fs: FileSystem, plan: JobPlan): Promise<stri
       await input.close();
     }
     notes.push(
-      `${file} has grown since this job began: the lines added are not part of it; --restart reads all of them`,
+      `${file} has grown since this job started, and the new lines are not read; run with --restart to read the whole file`,
     );
   }
   return notes;
