@@ -83,7 +83,7 @@ function refusesZstd(command) {
     env,
     encoding: 'utf8',
   });
-  if (!/in\.zst is packed with zstd, which Node 20\S* cannot read/.test(stderr)) {
+  if (!/in\.zst: Node 20\S* does not support zstd/.test(stderr)) {
     throw new Complaint(`unexpected error for a zstd source on Node 20: ${stderr}`);
   }
   console.log('ok     Node 20 refuses a zstd source with a clear error');

@@ -68,7 +68,7 @@ const mistakes: readonly Mistake[] = [
     what: 'an array of JSON that was cut off',
     job: { sources: [{ file: 'half.json', format: 'json' }] },
     code: 1,
-    says: /the source half\.json was cut off: the array around its records has no end/,
+    says: /cannot read half\.json: the file is truncated, because its JSON array is never closed/,
   },
   {
     what: 'a newline in the name of a source',

@@ -96,7 +96,7 @@ for (const [source, keyBy, code, says] of [
     'file: in.csv',
     'country',
     2,
-    'the lines of in.csv have no names (id,country); give the source `format: csv`',
+    'the lines of in.csv have no named fields (id,country); set `format: csv` on the source',
   ],
   [
     'file: in.csv',
@@ -123,7 +123,10 @@ test.serial('a column that project looks for, and no line has, is pointed out', 
   place.write('in.txt', 'a,b\nc,d\n');
   for (const [column, says] of [
     ['1', undefined],
-    ['9', 'pick uses column 9, counted from 0, which no input has so far; the first one is a,b'],
+    [
+      '9',
+      'pick uses column 9 (counted from 0), which none of the first records has; the first record is a,b',
+    ],
   ] as const) {
     const pick = { name: 'pick', type: 'transform', run: 'project', args: [column] };
     const sink = `out${column}.txt`;

@@ -206,9 +206,9 @@ test.serial('a spreadsheet or a program is no text, with and without the engine'
     [
       'sheet.xlsx',
       'PK\x03\x04',
-      /sheet\.xlsx is an Excel or another ZIP file, .*save its table as CSV/,
+      /sheet\.xlsx as text: it is a ZIP archive or an Excel workbook; .*save the sheet as CSV/,
     ],
-    ['bin', '\x7fELF', /bin is a program, not a text; /],
+    ['bin', '\x7fELF', /bin as text: it is an executable; /],
   ] as const) {
     place.write(file, Buffer.from(`${head}\x00\x01\n`, 'latin1'));
     const ran = await place.run(['run', 'all.py', file]);
@@ -476,7 +476,7 @@ rows.run()
     t.is(refused.code, 2);
     t.regex(
       refused.stderr,
-      /in\.csv .*its encoding was "euc-kr" and is "windows-1252"; .*--restart/,
+      /in\.csv with encoding "euc-kr", which is now "windows-1252"; .*--restart/,
     );
     t.is((await place.run([...run, '--to', 'out.txt', '--restart'])).code, 0);
     t.is(place.lines().length, 90_001);
