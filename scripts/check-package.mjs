@@ -84,7 +84,7 @@ await withComplaints(async () => {
     await check('resumes a killed job with exact results', killedRunResumes);
     await check('runs a job and stores files on a three-node cluster', clusterRuns);
     await check('embeds the web UI and the Prometheus alerts', pageIsInside);
-    await check('it contains the manual', manualIsInside);
+    await check('embeds the manual', manualIsInside);
     await check('reaps orphans and exits on SIGTERM as PID 1 of a container', containerEnds);
     await check('runs the demo job on emulated ARM with exact results', emulatedRuns);
     await check('reports user errors in one line', mistakesAreRefused);
@@ -213,7 +213,7 @@ async function clusterRuns() {
   );
   await succeed(dir, ['fs', 'create', 'signs.csv', '../signs.csv', '--cluster', addresses[1]]);
   const run = await succeed(dir, ['run', 'signs.yaml', '--cluster', addresses[2]]);
-  insist(/done/.test(run.stderr), `the summary of the job is missing: ${run.stderr}`);
+  insist(/^signs finished/m.test(run.stderr), `the summary of the job is missing: ${run.stderr}`);
   await succeed(dir, ['fs', 'get', 'counts.txt', 'counts.txt', '--cluster', addresses[0]]);
   const verdict = await succeed(dir, ['verify', 'signs', '--cluster', addresses[1]]);
   insist(/PROVED/.test(verdict.stdout), `verify printed ${verdict.stdout}`);
