@@ -17,7 +17,7 @@ const JOB_FILE = /\.(py|ya?ml)$/;
  */
 export function helpText(commands: Commands, words: readonly string[] = []): string {
   const [first, second] = words;
-  if (first === undefined) return overview(commands);
+  if (first === undefined || first === 'help' || first === 'version') return overview(commands);
   const one = commands[`${first} ${second ?? ''}`] ?? commands[first];
   if (one !== undefined) return about(one);
   const begun = Object.entries(commands).filter(([name]) => name.startsWith(`${first} `));
