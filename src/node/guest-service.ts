@@ -16,7 +16,7 @@ export function guestService(service: Service, host: GuestHost): RunService {
     fs: filesOf(service, host),
     unfinished: (spec) => host.unfinished(spec),
     async submit(request) {
-      const client = await describeClient(request.spec); // an older owner rejects it
+      const client = await describeClient(request.spec);
       const items = host.submitGuest({ ...request, client, environment: environmentHere() });
       // Not read to its end: the job is suspended when the connection ends.
       const { done, value } = await items[Symbol.asyncIterator]().next();

@@ -51,6 +51,7 @@ import {
   type LogSearch,
   methodsOf,
   serviceMethods,
+  versionMethods,
 } from './api/index.ts';
 import { type DataDir, dataDir } from './data-dir.ts';
 import { forAnyRelease } from './jobs/client-versions.ts';
@@ -237,7 +238,7 @@ async function openParts(
   const acceptCommands = (connection: Connection): Receiver =>
     new RpcServer(
       connection,
-      { ...serviceMethods(forAnyRelease(service)), ...methodsForGuest() },
+      { ...serviceMethods(forAnyRelease(service)), ...versionMethods(), ...methodsForGuest() },
       log,
     );
   const address = options.transport === 'tcp' ? '127.0.0.1:0' : 'local:1';

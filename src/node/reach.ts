@@ -1,7 +1,7 @@
 import { access } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import {
-  type Fault,
+  Fault,
   fault,
   isFault,
   randomId,
@@ -10,7 +10,12 @@ import {
   systemClock,
   systemRandom,
 } from '../core/index.ts';
-import type { JobSpec, NodeVersion } from '../job/index.ts';
+import {
+  type JobSpec,
+  missingFeatures,
+  type NodeVersion,
+  supportedFeatures,
+} from '../job/index.ts';
 import { highestNumber, type LockOwner, lendReserve, readLock } from '../storage/index.ts';
 import {
   type ClusterKeys,
@@ -96,7 +101,7 @@ export async function ownerOf(data: string): Promise<NodeAddresses | null> {
 /**
  * The run that owns the data directory `data`, for a job beside its own; null when it has just ended, or has
  * not begun to answer.
- * @throws DATA_DIR_LOCKED when it cannot be reached from this machine, or is of a release that runs one job
+ * @throws DATA_DIR_LOCKED when it cannot be reached from this machine, or is of an earlier release
  */
 export async function reachRun(data: string, spec: JobSpec): Promise<RunService | null> {
   const dir = dataDir(data);
@@ -107,6 +112,12 @@ export async function reachRun(data: string, spec: JobSpec): Promise<RunService 
   if (owner.host !== undefined && owner.host !== hostname()) throw locked();
   try {
     const { rpc, close } = await connect(`unix:${owner.info.socket ?? dir.socket}`);
+    const { release, features } = await askVersion(rpc);
+    if (missingFeatures(supportedFeatures(), features).length > 0) {
+      close();
+      const releases = ` (that process runs ${release}, which is too old to run this job for you)`;
+      throw new Fault('DATA_DIR_LOCKED', { ...locked().parameters, releases });
+    }
     const host = remote<GuestHost>(guestRequests, rpc);
     await host.unfinished(spec);
     return guestService(remoteService(rpc, close), host);
