@@ -7,7 +7,6 @@ export const layers: Readonly<Record<string, number>> = {
   core: 0,
   wire: 1,
   tuples: 1,
-  manual: 1,
   job: 1.5,
   kernels: 2,
   records: 2,
@@ -24,6 +23,7 @@ export const layers: Readonly<Record<string, number>> = {
   provision: 6,
   node: 7,
   page: 7.5,
+  manual: 7.5,
   cli: 8,
   'main.ts': 9,
 };
