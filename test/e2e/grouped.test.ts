@@ -102,13 +102,13 @@ for (const [source, keyBy, code, says] of [
     'file: in.csv',
     '7',
     1,
-    'count groups by column 7, which all 2 of its inputs lack (one is id,country)',
+    'count groups by column 7, which all 2 of its inputs lack (for example id,country)',
   ],
   [
     'file: in.json',
     'contry',
     1,
-    `count groups by 'contry', which all 2 of its inputs lack (one is {"country":"DE"})`,
+    `count groups by 'contry', which all 2 of its inputs lack (for example {"country":"DE"})`,
   ],
 ] as const) {
   test.serial(`a job with { ${source} } does not group by ${keyBy}`, async (t) => {
