@@ -3,6 +3,7 @@
  * such a setting, as `delimiter=` or `skip=`, and runs the same command again, means the new one.
  */
 import { canonicalJson, isPipe, type JobPlan, type JobSpec } from '../../job/index.ts';
+import { describeStream } from '../../operator/index.ts';
 import { type SettleOptions, settleJob } from './settle-job.ts';
 
 export interface ChangedSetting {
@@ -26,8 +27,12 @@ export async function changedSetting(
   const isStream = stored.stages[0].protocol === 'batch';
   // what is found out about a log that grows may be another thing tomorrow
   if (!isStream || stored.sources.some(({ follow }) => follow)) return null;
+  // Data format 2 detected headers by another rule. Its decision holds unless the user overrides it.
+  const keepsHeaders =
+    stored.pythonApi === undefined && (await detectsHeader(id, written, options));
   const sources = written.sources.map((source, i) => {
-    return { ...source, pattern: stored.sources[i].pattern };
+    const { pattern, header } = stored.sources[i];
+    return { ...source, pattern, ...(keepsHeaders && source.header === 'auto' ? { header } : {}) };
   });
   const { spec } = await settleJob(id, { ...written, sources }, options);
   for (const [i, before] of stored.sources.entries()) {
@@ -38,6 +43,15 @@ export async function changedSetting(
     return { source, setting, before: shown(before[setting]), now: shown(now[setting]) };
   }
   return null;
+}
+
+async function detectsHeader(
+  id: string,
+  spec: JobSpec,
+  { operators, clock }: SettleOptions,
+): Promise<boolean> {
+  const { source } = await describeStream(await operators.of({ id, spec }, 1), clock);
+  return source.header === 'auto';
 }
 
 function shown(value: unknown): string {
