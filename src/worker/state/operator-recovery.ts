@@ -1,12 +1,12 @@
 /** Chooses what a new operator process is given to rebuild the state of the process before it. */
-import { stageOf, stageSpecOf } from '../../job/index.ts';
+import { type JobPlan, stageOf, stageSpecOf } from '../../job/index.ts';
 import type { InputBatch, KeptState, OperatorPoolOptions } from '../../operator/index.ts';
 import type { TextForm } from '../../tuples/index.ts';
 import type { TaskContext } from '../tasks/task-context.ts';
 import type { TaskOutputs } from '../tasks/task-outputs.ts';
 import type { InputLog } from './input-log.ts';
 import { replayInputs } from './replay-inputs.ts';
-import { replaySource } from './replay-source.ts';
+import { rebuildingFrom, replaySource } from './replay-source.ts';
 
 export type OperatorRecovery = Pick<OperatorPoolOptions, 'rebuild' | 'restore' | 'refusesOwnState'>;
 
@@ -24,10 +24,22 @@ export interface RecoverySources {
 }
 
 /** Why state in a Python stream's own variables could not be exact in this stage; null if it can. */
-export function obstacleToOwnState({ plan, attempt }: TaskContext): string | null {
+function obstacleToOwnState({ plan, attempt }: TaskContext): string | null {
   if (stageOf(plan, attempt.stage).tasks > 1) return 'the stage can have several tasks';
   if (stageSpecOf(plan, attempt.stage).processes > 1) return 'the stage runs in several processes';
-  return plan.spec.exactlyOnce ? null : 'the job is at-least-once';
+  if (!plan.spec.exactlyOnce) return 'the job is at-least-once';
+  const isLost = plan.spec.pythonApi === undefined && !replaysAllInput(plan, attempt.stage);
+  return isLost ? 'an earlier release started the job and did not log that state' : null;
+}
+
+/** Whether the stage logs its input once it has state of its own. Older nodes, which may run older jobs, cannot read that log. */
+export function usesInputLog(context: TaskContext): boolean {
+  return context.plan.spec.pythonApi !== undefined && obstacleToOwnState(context) === null;
+}
+
+function replaysAllInput(plan: JobPlan, stage: number): boolean {
+  const from = rebuildingFrom(plan, stage);
+  return from === 'log' || from === 'source';
 }
 
 export function operatorRecovery(context: TaskContext, sources: RecoverySources): OperatorRecovery {

@@ -28,7 +28,7 @@ import { QueuePace, sentTo } from '../channels/queue-pace.ts';
 import { SlotDrain } from '../channels/slot-drain.ts';
 import { countsFrom, type Doing, noCounts, type TaskCounts } from '../counts.ts';
 import { InputLog } from '../state/input-log.ts';
-import { obstacleToOwnState, operatorRecovery } from '../state/operator-recovery.ts';
+import { operatorRecovery, usesInputLog } from '../state/operator-recovery.ts';
 import type { StateMoves } from '../state/state-moves.ts';
 import { BatchWork } from './batch-work.ts';
 import { type HotKey, HotKeys } from './hot-keys.ts';
@@ -292,8 +292,7 @@ export class StageTask implements Task {
   /** Null unless the stage is a Python stream that can recover state of its own. */
   async #openInputLog(outputs: TaskOutputs, command: OperatorCommand): Promise<InputLog | null> {
     const context = this.#context;
-    const logsAllInput = outputs.rebuildsFrom === 'log';
-    if (command.protocol !== 'batch' || logsAllInput || obstacleToOwnState(context)) return null;
+    if (command.protocol !== 'batch' || !usesInputLog(context)) return null;
     const inputLog = new InputLog({
       context,
       length: outputs.strategy.counts.logged ?? 0,
