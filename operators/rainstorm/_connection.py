@@ -99,6 +99,7 @@ def serve(stream: Stream, caller: FrameType) -> None:
         sys.exit(0)  # the engine has gone
     with kept_bytecode():
         from ._batches import RetryUnsafeError
+        from ._grouping import GroupingChangedError
         from ._journal import NoData
         from ._run import YOUNG_OBJECTS
         from ._worker import Worker
@@ -113,6 +114,9 @@ def serve(stream: Stream, caller: FrameType) -> None:
     except NoData as error:
         connection.write('refused', step=error.step, reason=error.reason)
         sys.exit(str(error))
+    except GroupingChangedError as error:
+        connection.write('refused', step=error.step, reason=error.reason, cause='grouping')
+        sys.exit(1)
     except RetryUnsafeError as error:
         connection.write('refused', step='', reason=str(error), cause='retry')
         sys.exit(1)

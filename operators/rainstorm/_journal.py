@@ -10,6 +10,7 @@ from heapq import heapify
 from itertools import islice
 
 from ._folds import FUTURE, Keyed, Session, Sessions
+from ._grouping import Groupings
 from ._pickled import dumps, loads
 
 TYPE_CHECKING = False
@@ -186,6 +187,7 @@ class Journal:
             for fold in folds]
         self.is_timed = is_timed
         self.mark = KEY_TEXT_MARK
+        self.groupings = Groupings([fold.aggregate for fold in folds])
         self.parts: Iterator[bytes] | None = None
         self.leaving: Iterator[tuple[int, int, Any, list[Any]]] | None = None
 
@@ -201,7 +203,7 @@ class Journal:
 
     def stored(self, states: dict[int, Any]) -> bytes:
         try:
-            return dumps(states) + self.mark
+            return dumps(states) + (self.mark and self.groupings.line + self.mark)
         except Exception:
             for place, found in states.items():
                 try:
@@ -211,7 +213,9 @@ class Journal:
             raise
 
     def restore(self, journal: bytes) -> None:
-        if self.mark and journal[-1:] != self.mark:
+        if journal.endswith(KEY_TEXT_MARK):
+            self.groupings.check(journal, len(journal) - len(KEY_TEXT_MARK))
+        elif self.mark:
             from ._slots import keep_first_numbers
 
             keep_first_numbers()

@@ -97,6 +97,11 @@ export const operatorFaults = {
     exit: 1,
     says: '{operator} changes {step} while it runs, and that state cannot be kept exact because {reason}; declare the step with stateful=True, keep the state in an aggregate, or wrap a cache in rainstorm.unwatched(), then run the job again with --restart',
   },
+  OPERATOR_STATE_INCOMPATIBLE: {
+    domain: 'user',
+    exit: 1,
+    says: 'cannot restore the state of {step} in {operator}, because {reason}; undo the change to resume, or run the job from the start with --restart',
+  },
   OPERATOR_RETRY_UNSAFE: {
     domain: 'user',
     exit: 1,

@@ -57,7 +57,7 @@ export interface Breach {
 
 /** Why a stream cannot continue. `step` names the step or variable concerned, if there is one. */
 export interface Refusal {
-  readonly cause: 'state' | 'source' | 'own-state' | 'retry';
+  readonly cause: 'state' | 'source' | 'own-state' | 'retry' | 'grouping';
   readonly step: string;
   readonly reason: string;
 }

@@ -18,6 +18,7 @@ export type SupervisorFault = Extract<
   | 'OPERATOR_SOURCE_REFUSED'
   | 'OPERATOR_STATE_UNDECLARED'
   | 'OPERATOR_RETRY_UNSAFE'
+  | 'OPERATOR_STATE_INCOMPATIBLE'
   | 'OPERATOR_STOPPED_EARLY'
   | 'OPERATOR_CRASHES_ALWAYS'
   | 'OPERATOR_BUFFERS_OUTPUT'
@@ -42,6 +43,7 @@ export const REFUSAL_FAULTS = {
   source: 'OPERATOR_SOURCE_REFUSED',
   'own-state': 'OPERATOR_STATE_UNDECLARED',
   retry: 'OPERATOR_RETRY_UNSAFE',
+  grouping: 'OPERATOR_STATE_INCOMPATIBLE',
 } as const satisfies Record<Refusal['cause'], SupervisorFault>;
 
 /** The fault with the operator's name and, unless `parameters` has another trace, the end of its stderr. */

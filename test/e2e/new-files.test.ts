@@ -41,7 +41,10 @@ test.serial('a line that was read before it was complete is told', async (t) => 
   appendFileSync(place.path('in/half.log'), '1\na2\n');
   appendFileSync(place.path('in/whole.log'), '\nb2\n');
   const said = await place.done(t, words);
-  t.regex(said, /in\/half\.log: line 2 was read before it was complete, so the rest of it is skipped/);
+  t.regex(
+    said,
+    /in\/half\.log: line 2 was read before it was complete, so the rest of it is skipped/,
+  );
   t.notRegex(said, /whole\.log/);
   t.deepEqual(place.lines(), ['a0', 'a', 'b0', 'b1', 'a2', 'b2']);
 });

@@ -96,7 +96,7 @@ const refused = z.object({
   kind: z.literal('refused'),
   step: text,
   reason: text,
-  cause: z.literal('retry').optional(),
+  cause: z.enum(['retry', 'grouping']).optional(),
 });
 
 const alive = z.object({ kind: z.literal('alive'), records: count });
