@@ -168,8 +168,8 @@ async function dueAt(log: string, ended: Promise<string>): Promise<number> {
 /** Looks every few milliseconds until `holds` does. */
 async function until(holds: () => boolean, ended: Promise<string>): Promise<void> {
   let how: string | null = null;
-  void ended.then((told) => {
-    how = told;
+  void ended.then((ending) => {
+    how = ending;
   });
   while (!holds()) {
     if (how !== null) throw new Error(`the job ended too early, with ${how}`);

@@ -23,8 +23,8 @@ await withComplaints(async () => {
   try {
     makeSigns({ lines: LINES, seed: 7, out: join(place, 'signs.csv') });
     run('npm', ['pack', '--silent', '--pack-destination', place], { cwd: root });
-    const [packed] = readdirSync(place).filter((name) => name.endsWith('.tgz'));
-    const command = installed('packed', join(place, packed));
+    const [tarball] = readdirSync(place).filter((name) => name.endsWith('.tgz'));
+    const command = installed('packed', join(place, tarball));
     for (const major of OLDER_NODES) runsDemo(command, major, olderNode(major));
     runsDemo(command, 24, node24);
     refusesZstd(command);

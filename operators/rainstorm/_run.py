@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 YOUNG_OBJECTS = 100_000
 INTERRUPTED = 130
 PIPE_CLOSED = 141
-# The engine has the same limit (`src/node/jobs/settle-order.ts`).
+# The engine has the same limit (`src/node/jobs/resolve-order.ts`).
 SHORT_BYTES = 64 * 1024 * 1024
 
 stdout: list[int] = []  # its descriptor, once it has been taken away from everybody else

@@ -55,12 +55,12 @@ export async function startNode([command, ...node], text, compiled, folder) {
     timeout: WARM_MS,
   });
   let said = '';
-  let told = false;
+  let hasReported = false;
   child.stderr.setEncoding('utf8').on('data', (words) => {
     said += words;
     // A second signal would end it before it has written anything.
-    if (told || !said.includes('reassigned the replicas of ring points')) return;
-    told = child.kill('SIGTERM');
+    if (hasReported || !said.includes('reassigned the replicas of ring points')) return;
+    hasReported = child.kill('SIGTERM');
   });
   const [code] = await once(child, 'close');
   if (code === 0 && isTaken([command, ...node], text, compiled)) return;

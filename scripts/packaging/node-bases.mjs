@@ -47,9 +47,9 @@ function fetched(processor, folder) {
   const name = `node-linux-${processor}`;
   const version = process.versions.node;
   run('npm', ['pack', `${name}@${version}`, '--silent', '--pack-destination', folder]);
-  const packed = join(folder, `${name}-${version}.tgz`);
-  run('tar', ['-xzf', packed, '-C', folder, '--strip-components=2', 'package/bin/node']);
-  rmSync(packed);
+  const tarball = join(folder, `${name}-${version}.tgz`);
+  run('tar', ['-xzf', tarball, '-C', folder, '--strip-components=2', 'package/bin/node']);
+  rmSync(tarball);
   return join(folder, 'node');
 }
 

@@ -42,10 +42,10 @@ import { visible } from './format/index.ts';
 import { Interrupts } from './interrupts.ts';
 import { type Io, write } from './io.ts';
 import type { Flags } from './options.ts';
-import { tellOfPackages } from './packages-note.ts';
+import { reportPackages } from './packages-note.ts';
 import { Printed, printResults } from './printed-results.ts';
 import { commandAt } from './reach-words.ts';
-import { type Retry, retriedText, tellOfRetry } from './retried.ts';
+import { type Retry, reportRetry, retriedText } from './retried.ts';
 import { showTransfer } from './transfer.ts';
 
 const RETRY_MS = 500;
@@ -74,7 +74,7 @@ export async function runInCluster(run: ClusterRun): Promise<ExitCode> {
   let submitted: Submitted;
   try {
     await checkStored(service, run);
-    await tellOfPackages(spec, io);
+    await reportPackages(spec, io);
     submitted = await submit(reached, spec, run);
   } finally {
     close();
@@ -110,7 +110,7 @@ async function outcomeInCluster(
   const { service, close } = await reachNode(target);
   try {
     const { state } = await service.job(job);
-    return isResting(state) ? await tellOfRetry({ service, job, io }, inputs) : 0;
+    return isResting(state) ? await reportRetry({ service, job, io }, inputs) : 0;
   } finally {
     close();
   }
@@ -173,8 +173,8 @@ async function submit(
     await write(io.stderr, `${visible(name)} ${why}; ${remedy}\n`);
   }
   const title = `uploading the files of ${spec.name}`;
-  await showTransfer({ io, quiet: flags.quiet, title }, (tell) =>
-    storePackage(service, id, local, tell),
+  await showTransfer({ io, quiet: flags.quiet, title }, (onProgress) =>
+    storePackage(service, id, local, onProgress),
   );
   try {
     const { manifest } = local;

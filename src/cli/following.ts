@@ -53,7 +53,7 @@ export class Following {
   readonly #outputTopics = new Set<string>();
   readonly #options: FollowingOptions;
   readonly #view: ProgressView;
-  #toldOfFailure = false;
+  #hasReportedFailure = false;
   #hasSeenBottleneck = false;
   /** The job's `warnings` count when its warnings were last read, and how many have been shown. */
   #warnings = { count: 0, shown: 0 };
@@ -91,7 +91,7 @@ export class Following {
         if (quiet) continue;
         this.#view.update(progressOf(seen, sizes, this.#elapsed(first)));
         if (isResting(seen.state)) continue;
-        await this.#tellOfFailure(seen);
+        await this.#reportFailure(seen);
         await this.#suggestTasks(seen);
       }
     } catch (error) {
@@ -128,11 +128,11 @@ export class Following {
   }
 
   /** One note for the first failed input; the counts show the others. */
-  async #tellOfFailure({ job, stages, retried = 0 }: JobView): Promise<void> {
-    if (this.#toldOfFailure || countOf(stages, 'dead') <= retried) return;
+  async #reportFailure({ job, stages, retried = 0 }: JobView): Promise<void> {
+    if (this.#hasReportedFailure || countOf(stages, 'dead') <= retried) return;
     const letter = await firstDeadLetter(this.#options.service, job);
     if (letter === null) return; // not written yet
-    this.#toldOfFailure = true;
+    this.#hasReportedFailure = true;
     const what = `${letter.stage} failed on ${await this.#inputOf(job, letter)} (${causeOf(letter)})`;
     this.#view.note(`${what}; the record was sent to the dead-letter queue and the job continues`);
   }

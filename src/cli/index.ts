@@ -19,7 +19,7 @@ import { commands } from './commands.ts';
 import { visibleLines } from './format/index.ts';
 import { helpText, noCommand } from './help.ts';
 import { type Io, write } from './io.ts';
-import { tellNotices } from './notices.ts';
+import { printNotices } from './notices.ts';
 import { run } from './run.ts';
 
 export { type Io, processIo } from './io.ts';
@@ -30,7 +30,7 @@ export async function runCommandLine(
   io: Io,
   version: string,
 ): Promise<ExitCode> {
-  const silence = tellNotices(io);
+  const silence = printNotices(io);
   try {
     const code = await dispatch(
       readCommandLine(argv, [...Object.keys(commands), 'version', 'help']),

@@ -16,10 +16,10 @@ import type { ExitCode } from './command.ts';
 import { Following } from './following.ts';
 import { type Io, write } from './io.ts';
 import type { Flags } from './options.ts';
-import { tellOfPackages } from './packages-note.ts';
+import { reportPackages } from './packages-note.ts';
 import { Printed, printResults } from './printed-results.ts';
 import { commandHere } from './reach-words.ts';
-import { type Retry, retriedText, tellOfRetry } from './retried.ts';
+import { type Retry, reportRetry, retriedText } from './retried.ts';
 
 /** Exit code of a run that was interrupted and can be resumed (128 + SIGINT). */
 const INTERRUPTED = 130;
@@ -137,11 +137,11 @@ export class LocalRun {
     this.#isFinished = view.state === 'finished';
     if (view.state === 'suspended') return this.#rest();
     if (this.#retry === null) return 0;
-    return tellOfRetry({ service, job, io: this.#io }, this.#retry.inputs);
+    return reportRetry({ service, job, io: this.#io }, this.#retry.inputs);
   }
 
   async #begin(service: RunService): Promise<Submitted> {
-    await tellOfPackages(this.#spec, this.#io);
+    await reportPackages(this.#spec, this.#io);
     const input = this.#piped === -1 ? null : await this.#openInput(service);
     const submitted = await this.#submit(service, input);
     this.#wasUnfinished = submitted.kind !== 'new';

@@ -8,7 +8,7 @@ import { type Io, write } from './io.ts';
 const MEBIBYTE = 2 ** 20;
 
 /** Prints notices until the returned function is called. */
-export function tellNotices(io: Io): () => void {
+export function printNotices(io: Io): () => void {
   const offs = [
     on<LockWait>(lockWaits, io, waitText),
     on<MemoryDeath>(memoryDeaths, io, memoryDeathText),
@@ -20,9 +20,9 @@ export function tellNotices(io: Io): () => void {
 }
 
 function on<T>(notices: Channel, io: Io, textOf: (notice: T) => string): () => void {
-  const tell = (notice: unknown): void => void write(io.stderr, `${textOf(notice as T)}\n`);
-  notices.subscribe(tell);
-  return () => notices.unsubscribe(tell);
+  const print = (notice: unknown): void => void write(io.stderr, `${textOf(notice as T)}\n`);
+  notices.subscribe(print);
+  return () => notices.unsubscribe(print);
 }
 
 function waitText({ dir, owner, seconds }: LockWait): string {

@@ -62,15 +62,15 @@ interface RetryQuestion {
  * Says how many of the inputs of the last retry have failed again; 1 when all of them have.
  * @param inputs those of `Retry`
  */
-export async function tellOfRetry(
+export async function reportRetry(
   { service, job, io }: RetryQuestion,
   inputs: Retry['inputs'],
 ): Promise<ExitCode> {
   const [found] = await service.list(retriesFileName(job));
   if (found === undefined) {
     if (inputs.size === 0) return 0;
-    const failed = await failedAnew(service, job, inputs);
-    return tell({ service, job, io }, inputs.size, failed);
+    const failed = await countFailedAgain(service, job, inputs);
+    return printOutcome({ service, job, io }, inputs.size, failed);
   }
   const entries = await readRetries(service.read(found.name));
   const last = entries[entries.length - 1];
@@ -83,11 +83,15 @@ export async function tellOfRetry(
     else if (number > last.of) for (const input of lineageOf(id)) failed.add(input);
   }
   const again = [...taken].filter((id) => failed.has(id)).length;
-  return tell({ service, job, io }, taken.size, again);
+  return printOutcome({ service, job, io }, taken.size, again);
 }
 
 /** How many of `inputs` have failed in a run that read everything again, there or at an earlier stage. */
-async function failedAnew(service: Service, job: string, inputs: Retry['inputs']): Promise<number> {
+async function countFailedAgain(
+  service: Service,
+  job: string,
+  inputs: Retry['inputs'],
+): Promise<number> {
   const [found] = await service.list(deadLettersFileName(job));
   if (found === undefined) return 0;
   const died = new Set<string>();
@@ -101,7 +105,7 @@ async function failedAnew(service: Service, job: string, inputs: Retry['inputs']
   return [...inputs].filter(hasFailed).length;
 }
 
-async function tell(
+async function printOutcome(
   { service, job, io }: RetryQuestion,
   taken: number,
   again: number,

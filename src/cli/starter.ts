@@ -5,7 +5,7 @@
 import { TextDecoder } from 'node:util';
 import { joinShellWords, type SourceSpec, WRITTEN } from '../job/index.ts';
 import { jsonValues } from '../kernels/index.ts';
-import { encodingOf, isBlankRow, sampleRows, settleTable } from '../records/index.ts';
+import { detectCsv, encodingOf, isBlankRow, sampleRows } from '../records/index.ts';
 
 /** Data that the file is for. */
 export interface StarterData {
@@ -165,7 +165,7 @@ function inTable({ name, isAll }: StarterData, text: string): Grouping | null {
     ...WRITTEN.source,
     format: 'csv',
   };
-  const { fields } = settleTable(source, Buffer.from(text), isAll);
+  const { fields } = detectCsv(source, Buffer.from(text), isAll);
   const { header, delimiter } = fields;
   if (!Array.isArray(header) || text.trim() === '') return null;
   if (header.length < 2 && !TABLE_NAME.test(name)) return null;

@@ -12,7 +12,7 @@ export interface Transfer {
 /** Runs `body` and shows its progress on stderr. */
 export async function showTransfer<T>(
   { io, quiet, title }: Transfer,
-  body: (tell: (passed: Passed) => void) => Promise<T>,
+  body: (onProgress: (passed: Passed) => void) => Promise<T>,
 ): Promise<T> {
   if (quiet) return body(() => undefined);
   const view = new TransferView({

@@ -39,7 +39,7 @@ export {
 export { earlierTable, tableOf } from './results/result-table.ts';
 export { type Chunks, WholeLines, wholeLines } from './results/whole-lines.ts';
 export { isPattern } from './sets/file-pattern.ts';
-export { filesRead, firstLocation, placeInList, settleInputLists } from './sets/input-list.ts';
+export { filesRead, firstLocation, placeInList, resolveInputLists } from './sets/input-list.ts';
 export { InputNames } from './sets/input-names.ts';
 export { listFiles } from './sets/list-files.ts';
 export { readSeen, type SeenFile, SeenFiles, storeSeen } from './sets/seen-files.ts';
@@ -52,9 +52,9 @@ export type {
   SourceStep,
 } from './source.ts';
 export type { SourceIdentity, SourceInput } from './source-input.ts';
+export { decompressedText } from './text/decompressed-text.ts';
+export { encodingSample, firstLines } from './text/encoding-sample.ts';
 export { checkText } from './text/file-spec.ts';
 export { SourceText, type TextExtent } from './text/source-text.ts';
-export { firstLines, tellingPiece } from './text/telling-text.ts';
 export { extentOf } from './text/text-extent.ts';
 export { hasCrc, type TextPosition } from './text/text-identity.ts';
-export { unpackedText } from './text/unpacked-text.ts';

@@ -42,7 +42,7 @@ interface Block {
   readonly buffer: Uint8Array;
   readonly bytes: Promise<number>;
   /** No read into this buffer is in flight. */
-  settled: boolean;
+  isDone: boolean;
 }
 
 export class UncachedFile {
@@ -140,20 +140,20 @@ export class UncachedFile {
     const buffer = takeBuffer(BUFFERS_FOR_WRITES);
     if (buffer === null) return;
     const bytes = handle.read(buffer, 0, AHEAD_BYTES, from).then(({ bytesRead }) => bytesRead);
-    const block = { from, buffer, bytes, settled: false };
-    const settle = (): void => {
-      block.settled = true;
+    const block = { from, buffer, bytes, isDone: false };
+    const markDone = (): void => {
+      block.isDone = true;
     };
     // the error is thrown when these bytes are asked for
-    bytes.then(settle, settle);
+    bytes.then(markDone, markDone);
     this.#blocks.push(block);
   }
 
   /** Gives back the first `count` blocks, each when nothing is read into it any more. */
   #release(count: number): void {
-    for (const { buffer, bytes, settled } of this.#blocks.splice(0, count)) {
+    for (const { buffer, bytes, isDone } of this.#blocks.splice(0, count)) {
       const done = (): void => give(buffer);
-      if (settled) done();
+      if (isDone) done();
       else bytes.then(done, done);
     }
   }

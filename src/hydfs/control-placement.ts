@@ -61,18 +61,18 @@ export class ControlPlacement implements ReplicaPlacement {
   readonly #listeners = new Set<(points: readonly number[]) => void>();
   readonly #ends: (() => void)[];
   /** What the listeners have heard of. */
-  #told: ControlState;
+  #notified: ControlState;
   #stores: { readonly of: ControlState['nodes']; readonly addresses: Map<string, string> };
   #reading = false;
 
   constructor(options: ControlPlacementOptions) {
     this.#options = options;
     const { control } = options;
-    this.#told = control.state;
+    this.#notified = control.state;
     this.#stores = { of: new Map(), addresses: new Map() };
     this.#ends = [
-      control.subscribe(({ state }) => this.#tell(state)),
-      control.onRestore((state) => this.#tell(state)),
+      control.subscribe(({ state }) => this.#notify(state)),
+      control.onRestore((state) => this.#notify(state)),
     ];
   }
 
@@ -164,9 +164,9 @@ export class ControlPlacement implements ReplicaPlacement {
   }
 
   /** M2. */
-  #tell(state: ControlState): void {
-    const before = this.#told;
-    this.#told = state;
+  #notify(state: ControlState): void {
+    const before = this.#notified;
+    this.#notified = state;
     if (before.hydfs === state.hydfs && before.nodes === state.nodes) return;
     const points = new Set(changedPoints(before.hydfs.points, state.hydfs.points));
     const moved = movedStores(before.nodes, state.nodes);

@@ -39,7 +39,7 @@ export class FileDraft implements StoredDraft {
     this.#ended = true;
     const { file, place, discard } = this.#options;
     try {
-      await file.settled();
+      await file.whenDurable();
       await file.close();
       return await place(signal);
     } catch (error) {

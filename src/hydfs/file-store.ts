@@ -232,7 +232,7 @@ export class FileStore {
 
   async close(): Promise<void> {
     this.#closed = true;
-    await this.#turns.settled();
+    await this.#turns.whenIdle();
     for (const file of this.#open.all()) await file.close();
     this.#open.clear();
   }
@@ -337,7 +337,7 @@ export class FileStore {
   async #extent(name: string): Promise<FileExtent | null> {
     try {
       const file = await this.#inTurn(name, () => this.#loadWorking(name));
-      await file?.settled();
+      await file?.whenDurable();
       if (file === null || file.durableIndex === 0) return null;
       const { createdAt } = file.state;
       const { firstIndex, durableIndex } = file;

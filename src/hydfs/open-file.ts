@@ -152,7 +152,7 @@ export class OpenFile implements StoredFile {
 
   /** Waits for what has its place; true when that has failed. */
   async fails(): Promise<boolean> {
-    await this.settled().catch(() => {});
+    await this.whenDurable().catch(() => {});
     return this.failed;
   }
 
@@ -252,13 +252,13 @@ export class OpenFile implements StoredFile {
   }
 
   async *sums(from: number, to: number, signal?: AbortSignal): AsyncGenerator<BlockSum> {
-    await this.settled();
+    await this.whenDurable();
     const end = Math.min(to, this.#log.durableIndex);
     await this.#log.checkHeaders(from, end);
     yield* blockSums(this.rawEntries(from, { signal }), end);
   }
 
-  async settled(): Promise<void> {
+  async whenDurable(): Promise<void> {
     const { nextIndex, durableIndex, failure } = this.#log;
     if (failure !== null) throw failure;
     if (nextIndex > durableIndex) await this.#durable(nextIndex - 1);

@@ -27,7 +27,7 @@ export class PointTurns {
   }
 
   /** Resolves when the steps that run or wait now have ended. */
-  async settled(): Promise<void> {
+  async whenIdle(): Promise<void> {
     await Promise.allSettled([...this.#names.values(), ...this.#points.values()]);
   }
 }

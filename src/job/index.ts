@@ -102,6 +102,7 @@ export {
 } from './job-schema.ts';
 export {
   type AutoscaleSpec,
+  type CsvOptions,
   canonicalJson,
   type FieldRef,
   type FoundSetting,
@@ -110,7 +111,6 @@ export {
   type OperatorCandidate,
   type OutputLogging,
   operatorCandidates,
-  type SaidOfTables,
   type SinkAgain,
   type SinkFormat,
   type SinkHeader,
@@ -157,6 +157,8 @@ export {
 } from './positional.ts';
 export { POSITIONAL_FORM } from './positional-form.ts';
 export { FIRST_RELEASE_FEATURES, SECOND_RELEASE_FEATURES } from './released-features.ts';
+export { type ResolvedDelivery, resolveDelivery } from './resolve-delivery.ts';
+export { type ResolvedKeys, resolveKeys, type StageGroups, stageGroups } from './resolve-keys.ts';
 export {
   addToRanges,
   isRetried,
@@ -168,8 +170,6 @@ export {
   stageNamed,
   TaskRetries,
 } from './retries.ts';
-export { type SettledDelivery, settleDelivery } from './settle-delivery.ts';
-export { type SettledKeys, type StageGroups, settleKeys, stageGroups } from './settle-keys.ts';
 export { joinShellWords, type ShellWords, splitShellWords } from './shell-words.ts';
 export { checkStorable } from './storable-spec.ts';
 export { suggest } from './suggest.ts';

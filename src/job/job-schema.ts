@@ -381,7 +381,7 @@ export const jobFileSchema = field(
 /** What `jobFileSchema` yields, defaults filled in. */
 export type JobFile = z.output<typeof jobFileSchema>;
 
-const saidOfTables = z.strictObject({
+const csvOptionsOf = z.strictObject({
   header: z.union([z.literal('auto'), z.boolean()]),
   skip: z.union([z.literal('auto'), z.number().int().min(0).max(SKIP_MAX)]),
   comma: z.boolean(),
@@ -402,7 +402,7 @@ export const jobSpecSchema = z.strictObject({
   names: z.enum(['local', 'hydfs']).default('local'),
   sources: sourceList(STORED.source, {
     found: z.array(z.enum(FOUND_SETTINGS)).optional(),
-    said: saidOfTables.optional(),
+    said: csvOptionsOf.optional(),
     escapes: z.boolean().optional(),
     skipsHeaders: z.boolean().optional(),
     headerRow: z.array(z.string()).optional(),

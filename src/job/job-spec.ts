@@ -51,7 +51,7 @@ export type FoundSetting = (typeof FOUND_SETTINGS)[number];
 export const FOUND_SETTINGS = ['encoding', 'utf-16', 'delimiter', 'decimal'] as const;
 
 /** What was said about the tables of a source that has several files: by it, each of them tells its own columns. */
-export interface SaidOfTables {
+export interface CsvOptions {
   /** false: the names of the columns were given, and hold for all */
   readonly header: 'auto' | boolean;
   readonly skip: 'auto' | number;
@@ -88,7 +88,7 @@ export interface SourceSpec {
   readonly skip: 'auto' | number;
   /** Where the source has several files: what each of them has to tell, because the first one was asked for it. */
   readonly found?: readonly FoundSetting[] | undefined;
-  readonly said?: SaidOfTables | undefined;
+  readonly said?: CsvOptions | undefined;
   /** Whether a quote inside the quotes of a table has a backslash in front; found out from the file, or absent: each row shows it. */
   readonly escapes?: boolean | undefined;
   /** The file of a followed log when the job was accepted: its first attempt may come after a rotation. */

@@ -63,12 +63,12 @@ function barrierOf(job: JobTurn): PlannedStage | undefined {
 
 /** How many inputs of `stage` there were if all of them became dead letters, otherwise 0. */
 function deadInputs(job: JobTurn, stage: PlannedStage): number {
-  const told = countsOf(job, stage);
-  if (told === null) return 0;
-  const taken = sumOf(told, 'in') - sumOf(told, 'marks');
-  const dead = sumOf(told, 'dead');
+  const reported = countsOf(job, stage);
+  if (reported === null) return 0;
+  const taken = sumOf(reported, 'in') - sumOf(reported, 'marks');
+  const dead = sumOf(reported, 'dead');
   // a stream has results of what got through, and more dead letters than inputs when results fail
-  const hasResults = isStream(job, stage) && sumOf(told, 'out') > 0;
+  const hasResults = isStream(job, stage) && sumOf(reported, 'out') > 0;
   return taken === dead && !hasResults ? dead : 0;
 }
 
@@ -76,8 +76,8 @@ function deadInputs(job: JobTurn, stage: PlannedStage): number {
 function resultlessStream(job: JobTurn): PlannedStage | undefined {
   const { plan } = job;
   const last = plan.stages.find(({ index }) => isLastStage(plan, index));
-  const told = job.isAllDone && last !== undefined ? countsOf(job, last) : null;
-  if (told === null || sumOf(told, 'out') > 0) return undefined;
+  const reported = job.isAllDone && last !== undefined ? countsOf(job, last) : null;
+  if (reported === null || sumOf(reported, 'out') > 0) return undefined;
   return plan.stages.find((stage) => isStream(job, stage) && deadOf(job, stage) > 0);
 }
 
@@ -95,8 +95,8 @@ function countsOf(job: JobTurn, { index }: PlannedStage): Counts[] | null {
   if (!job.plan.spec.exactlyOnce && tasks.some((task) => job.taskRecord(task)?.epoch !== 1)) {
     return null; // 2.
   }
-  const told = tasks.map((task) => countsOfTask(job, task));
-  return told.some((counts) => counts.in === undefined) ? null : told; // 3.
+  const reported = tasks.map((task) => countsOfTask(job, task));
+  return reported.some((counts) => counts.in === undefined) ? null : reported; // 3.
 }
 
 function countsOfTask(job: JobTurn, task: TaskRef): Counts {
@@ -105,8 +105,8 @@ function countsOfTask(job: JobTurn, task: TaskRef): Counts {
   return job.taskRecord(task)?.done ?? taskCounts(past?.counts, present);
 }
 
-function sumOf(told: readonly Counts[], name: string): number {
-  return told.reduce((sum, counts) => sum + (counts[name] ?? 0), 0);
+function sumOf(reported: readonly Counts[], name: string): number {
+  return reported.reduce((sum, counts) => sum + (counts[name] ?? 0), 0);
 }
 
 function whatFailed(job: JobTurn, stage: PlannedStage, letter: DeadLetterLine | null): string {

@@ -68,20 +68,22 @@ function withFacts(attempt: AttemptRecord, report: TaskReport, at: number): Atte
     measure(attempt.gauge, counts, at);
   }
   attempt.gauge.rate = rate;
-  const settled = settledIn(counts);
+  const completedSlots = completedSlotsIn(counts);
   const same =
-    [...settled].every(([stage, version]) => attempt.settled.get(stage) === version) &&
+    [...completedSlots].every(
+      ([stage, version]) => attempt.completedSlots.get(stage) === version,
+    ) &&
     attempt.operator === operator &&
     attempt.logFile === logFile &&
     attempt.pids.length === pids.length &&
     attempt.pids.every((pid, i) => pid === pids[i]);
   if (same) return attempt;
   const lost = attempt.pids.filter((pid) => !pids.includes(pid));
-  return { ...attempt, pids, gone: [...attempt.gone, ...lost], operator, logFile, settled };
+  return { ...attempt, pids, gone: [...attempt.gone, ...lost], operator, logFile, completedSlots };
 }
 
 /** `slots2: 3` says that version 3 of the slots of stage 2 is in force. */
-function settledIn(counts: TaskReport['counts']): Map<number, number> {
+function completedSlotsIn(counts: TaskReport['counts']): Map<number, number> {
   const versions = Object.entries(counts).filter(([name]) => name.startsWith('slots'));
   return new Map(versions.map(([name, version]) => [Number(name.slice('slots'.length)), version]));
 }

@@ -58,12 +58,12 @@ export function sendSlots(turn: JobTurn): void {
   const { term } = turn.turn.state;
   for (const { stage, version, table } of turn.record.slots.values()) {
     if (version === 1) continue;
-    const told = new Set<string>();
+    const notified = new Set<string>();
     for (const attempt of concerned(turn, stage)) {
       if (attempt.phase === 'assigned' || (attempt.slots.get(stage) ?? 1) >= version) continue;
       const message: TaskSlots = { kind: 'task-slots', term, job: turn.id, stage, version, table };
-      if (!told.has(attempt.node) && !turn.turn.order(attempt.node, message)) continue;
-      told.add(attempt.node);
+      if (!notified.has(attempt.node) && !turn.turn.order(attempt.node, message)) continue;
+      notified.add(attempt.node);
       turn.setAttempt({ ...attempt, slots: new Map(attempt.slots).set(stage, version) });
     }
   }
@@ -101,7 +101,7 @@ function isInForce(turn: JobTurn, stage: number, version: number): boolean {
       if (turn.isDone(task)) return true;
       const attempt = turn.attempt(task);
       if (attempt === undefined) return false;
-      return attempt.phase === 'finished' || (attempt.settled.get(stage) ?? 1) >= version;
+      return attempt.phase === 'finished' || (attempt.completedSlots.get(stage) ?? 1) >= version;
     });
 }
 

@@ -34,7 +34,7 @@ export interface AttemptRecord {
   /** By stage, the version of the newest slot table that its node was told of. */
   readonly slots: ReadonlyMap<number, number>;
   /** By stage, the version of the slot table for which nothing waits at the attempt any more. */
-  readonly settled: ReadonlyMap<number, number>;
+  readonly completedSlots: ReadonlyMap<number, number>;
   readonly gauge: Gauge;
   readonly pids: readonly number[];
   /** Processes that are gone and have nobody in their place yet. */
@@ -136,7 +136,7 @@ export function freshAttempt(of: Omit<Attempt, 'job'> & { readonly node: string 
     asked: null,
     routes: '',
     slots: new Map(),
-    settled: new Map(),
+    completedSlots: new Map(),
     gauge: newGauge(),
     pids: [],
     gone: [],

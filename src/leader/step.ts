@@ -35,7 +35,7 @@ export function step(state: LeaderState, input: Input): LeaderStep {
   const concerned = jobOf(input);
   for (const id of concerned === null ? [...turn.state.runs.keys()] : [concerned]) {
     const job = jobTurn(turn, id);
-    if (job !== null) settle(job);
+    if (job !== null) reconcile(job);
   }
   return { state: turn.state, effects: turn.effects };
 }
@@ -49,7 +49,7 @@ function jobOf(input: Input): string | null {
   return 'job' in command && command.kind !== 'job-forget' ? command.job : null;
 }
 
-function settle(job: JobTurn): void {
+function reconcile(job: JobTurn): void {
   const { state } = job.record;
   const { held } = job.run;
   const fault = job.run.fault ?? (isLive(state) ? misplacedTasks(job) : null);

@@ -194,17 +194,17 @@ function sendRoutes(turn: JobTurn): void {
     const behind = attemptsOf(turn, stage).filter(
       ({ phase, routes }) => phase !== 'assigned' && routes !== stamp,
     );
-    const told = new Set<string>();
+    const notified = new Set<string>();
     for (const attempt of behind) {
       const sent =
-        told.has(attempt.node) ||
+        notified.has(attempt.node) ||
         consumers.every((consumer) => {
           const routes = routesTo(turn, tasksOf(turn.plan, consumer));
           const message = { kind: 'task-routes', term, job: turn.id, stage: consumer, routes };
           return turn.turn.order(attempt.node, message as TaskRoutes);
         });
       if (!sent) continue;
-      told.add(attempt.node);
+      notified.add(attempt.node);
       turn.setAttempt({ ...attempt, routes: stamp });
     }
   }

@@ -140,15 +140,15 @@ export class Watchers {
         this.#waiters.delete(waiter);
         waiter.resolve();
       };
-      const settled = (): void => signal?.removeEventListener('abort', stop);
+      const removeListener = (): void => signal?.removeEventListener('abort', stop);
       const waiter: Waiter = {
         job,
         resolve: () => {
-          settled();
+          removeListener();
           resolve();
         },
         reject: (reason) => {
-          settled();
+          removeListener();
           reject(reason);
         },
       };

@@ -135,7 +135,7 @@ export class ClaimProcessor {
     const { table, news } = this.#context;
     if (member.isLive)
       this.#context.event({ kind: 'dead', node: refOf(member), cause: 'superseded' });
-    this.#settle(member);
+    this.#cancelTimers(member);
     table.remove(member);
     news.drop(member.address);
     this.#meet(claim, quietly);
@@ -143,7 +143,7 @@ export class ClaimProcessor {
 
   #become(member: Member, status: Status, by: number, cause: DeathCause): void {
     const was = member.standing.kind;
-    this.#settle(member);
+    this.#cancelTimers(member);
     if (status === 'dead' || status === 'left') {
       this.#bury(member, status);
       // Who was dead already and is now known to have left, left: that is no second end.
@@ -182,7 +182,7 @@ export class ClaimProcessor {
   }
 
   /** Ends what belongs to the member's standing. */
-  #settle({ standing }: Member): void {
+  #cancelTimers({ standing }: Member): void {
     if (standing.kind === 'suspect') standing.end.cancelled = true;
     if (standing.kind === 'dead' || standing.kind === 'left') standing.forget.cancelled = true;
   }

@@ -164,7 +164,7 @@ export class MembershipCore {
     const { mode } = this.#context;
     if (mode.protocol !== protocol || mode.suspicion !== suspicion) {
       this.#adopt({ version: mode.version + 1, protocol, suspicion });
-      this.#tellSome((member) => this.#context.send(member, { kind: 'news' }));
+      this.#notifySome((member) => this.#context.send(member, { kind: 'news' }));
     }
     return this.#context.takeEffects();
   }
@@ -318,14 +318,14 @@ export class MembershipCore {
       return;
     }
     const claims: Claim[] = [context.claim('left')];
-    this.#tellSome(({ address }) => context.sendClaims(address, { kind: 'news' }, claims));
+    this.#notifySome(({ address }) => context.sendClaims(address, { kind: 'news' }, claims));
     this.#phase = { kind: 'leaving', rounds: this.#phase.rounds + 1 };
     context.in(LEAVE_ROUND_MS, { kind: 'leave' });
   }
 
-  #tellSome(tell: (member: Member) => void): void {
+  #notifySome(notify: (member: Member) => void): void {
     const { table, random } = this.#context;
-    for (const member of table.pick(random, DIRECT_NEWS)) tell(member);
+    for (const member of table.pick(random, DIRECT_NEWS)) notify(member);
   }
 }
 

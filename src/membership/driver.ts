@@ -267,7 +267,7 @@ export class MembershipDriver {
   #perform(effects: readonly Effect[]): void {
     for (const effect of effects) {
       if (effect.kind === 'send') this.#send(effect.to, effect.packet);
-      else this.#tell(effect.event);
+      else this.#notify(effect.event);
     }
     this.#arm();
   }
@@ -285,7 +285,7 @@ export class MembershipDriver {
     this.#datagrams.send(to, datagram);
   }
 
-  #tell(event: MemberEvent): void {
+  #notify(event: MemberEvent): void {
     report(this.#log, event);
     if (event.kind === 'connected') this.#joined.resolve();
     if (event.kind === 'departed') this.#departed.resolve();

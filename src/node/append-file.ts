@@ -24,7 +24,7 @@ export function appendTrouble(name: string, error: unknown): unknown {
 /**
  * Appends the file at `path` of this machine, in pieces between which appends of others may lie, and of
  * which, when one fails, none is there without those before it: they have numbers of one writer. A
- * relative path begins at the directory in which this process was started. Gives the bytes; `tell` is
+ * relative path begins at the directory in which this process was started. Gives the bytes; `onProgress` is
  * given how many of them are there, and how many the file had at the start.
  * @throws SOURCE_UNREADABLE; what appending throws
  */
@@ -32,7 +32,7 @@ export async function appendFile(
   fs: FileSystem,
   name: string,
   path: string,
-  tell: (share: Share) => void,
+  onProgress: (share: Share) => void,
 ): Promise<number> {
   const source = resolve(path);
   const unreadable = (reason: string, cause?: unknown): Error =>
@@ -43,7 +43,7 @@ export async function appendFile(
   if (!found.isFile()) throw unreadable('it is not a regular file');
   const { size: total } = found;
   let appended = 0;
-  tell({ done: 0, total });
+  onProgress({ done: 0, total });
   const pieces = createReadStream(source, { highWaterMark: APPEND_BYTES_MAX });
   pieces.once('error', (error) => pieces.destroy(unreadable(reasonOf(error), error)));
   const append = async (piece: Uint8Array): Promise<number> => {
@@ -52,7 +52,7 @@ export async function appendFile(
   };
   for await (const bytes of mapConcurrent(pieces, APPENDS_AHEAD, append)) {
     appended += bytes;
-    tell({ done: appended, total });
+    onProgress({ done: appended, total });
   }
   return appended;
 }

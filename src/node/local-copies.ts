@@ -29,8 +29,8 @@ export class LocalCopies implements CopyService {
     throw fault('CLUSTER_NEEDED', { what: 'a replica' });
   }
 
-  appendFile(name: string, path: string, tell: (share: Share) => void): Promise<number> {
-    return appendFile(this.#fs, name, path, tell);
+  appendFile(name: string, path: string, onProgress: (share: Share) => void): Promise<number> {
+    return appendFile(this.#fs, name, path, onProgress);
   }
 
   async multiAppend(): Promise<readonly MultiAppended[]> {

@@ -192,7 +192,7 @@ async function openParts(
   });
   closers.push(() => worker.close());
   const jobLog = new JobLog({ fs, log, isKnown: (job) => control.state.jobs.has(job) });
-  closers.push(() => jobLog.settled());
+  closers.push(() => jobLog.whenIdle());
   const leader = await Leader.open({
     control,
     clock,

@@ -72,7 +72,7 @@ export class OperatorPool implements Operator {
   #dispatched = 0;
   #undeliveredBytes = 0;
   #wake = Promise.withResolvers<void>();
-  #settling = false;
+  #isDeliveryScheduled = false;
   /** Runs while something is dispatched (5). */
   #partTimer: Timer | null = null;
   /** When the first batch became the first, or last delivered a part. */
@@ -201,9 +201,9 @@ export class OperatorPool implements Operator {
       deadlineMs: deadlineMs ?? DEADLINE_MS,
       startDeadlineMs: startDeadlineMs ?? START_DEADLINE_MS,
       maxInFlightBytes: this.#inFlightMax,
-      onAnswered: () => this.#settleSoon(),
+      onAnswered: () => this.#deliverSoon(),
       onFailed: (error) => this.#fail(error),
-      onEvent: (event) => this.#tell(event),
+      onEvent: (event) => this.#notify(event),
     });
   }
 
@@ -250,11 +250,11 @@ export class OperatorPool implements Operator {
   }
 
   /** Supervisors call in the middle of their own work; delivery waits until they are done. */
-  #settleSoon(): void {
-    if (this.#settling) return;
-    this.#settling = true;
+  #deliverSoon(): void {
+    if (this.#isDeliveryScheduled) return;
+    this.#isDeliveryScheduled = true;
     queueMicrotask(() => {
-      this.#settling = false;
+      this.#isDeliveryScheduled = false;
       this.#deliver();
     });
   }
@@ -276,7 +276,7 @@ export class OperatorPool implements Operator {
   #fail(error: Fault): void {
     if (this.#state.kind !== 'open') return;
     this.#state = { kind: 'failed', fault: error };
-    this.#tell({ kind: 'failed', fault: error });
+    this.#notify({ kind: 'failed', fault: error });
     for (const supervisor of this.#supervisors) void supervisor.kill();
     this.#rejectAll();
   }
@@ -299,7 +299,7 @@ export class OperatorPool implements Operator {
     this.#wake = Promise.withResolvers<void>();
   }
 
-  #tell(event: OperatorEvent): void {
+  #notify(event: OperatorEvent): void {
     this.#options.onEvent?.(event);
     if (event.kind === 'restarting') {
       this.#options.logger.warn('restarting an operator', {

@@ -47,7 +47,7 @@ export class TaskLog implements TaskLogSink {
     if (now - this.#windowStart >= RATE_WINDOW_MS) {
       this.#windowStart = now;
       this.#windowBytes = 0;
-      this.#tellDropped();
+      this.#reportDropped();
     }
     this.#windowBytes += bytes.length;
     if (this.#windowBytes > (this.#options.rateMax ?? RATE_BYTES_MAX))
@@ -56,13 +56,13 @@ export class TaskLog implements TaskLogSink {
   }
 
   close(): void {
-    this.#tellDropped();
+    this.#reportDropped();
     if (this.#fd !== null) closeSync(this.#fd);
     this.#fd = null;
     this.#broken = true;
   }
 
-  #tellDropped(): void {
+  #reportDropped(): void {
     if (this.#dropped === 0 || this.#broken) return;
     const line = `... ${this.#dropped} bytes of stderr dropped (rate limit exceeded)\n`;
     this.#dropped = 0;

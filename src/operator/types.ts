@@ -125,7 +125,7 @@ export interface Operator {
   /** Tuples of the first batches, where a batch costs more than a tuple. */
   readonly firstTuples?: number;
   /** Whether it begins anew for each batch, which may take longer than the work. */
-  readonly beginsAnew?: boolean;
+  readonly restartsPerBatch?: boolean;
   /** Resolves when input can be taken. */
   start(): Promise<void>;
   /** Queues a batch, whose text must not change until all of it is answered. */

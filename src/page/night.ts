@@ -40,13 +40,13 @@ export async function nightOf(
   jobsOf: (ask: () => Promise<JobsNight>) => Promise<JobsNight | null>,
 ): Promise<Night> {
   const from = to - NIGHT_MS;
-  const [told, nodes] = await Promise.all([
+  const [described, nodes] = await Promise.all([
     jobsOf(() => jobsNight(service, { from, to })),
     cluster === null ? [] : nodesNight(cluster, { from, to }),
   ]);
-  const { jobs, events } = told ?? { jobs: [], events: [] };
+  const { jobs, events } = described ?? { jobs: [], events: [] };
   const newest = [...events, ...nodes].sort((a, b) => b.at - a.at).slice(0, EVENTS_MAX);
-  return { from, to, jobs, events: newest, isPart: told === null };
+  return { from, to, jobs, events: newest, isPart: described === null };
 }
 
 async function jobsNight(service: Service, { from, to }: Span): Promise<JobsNight> {
@@ -71,10 +71,12 @@ async function nodesNight(cluster: ClusterService, { from, to }: Span): Promise<
   ]);
   const deaths = members.flatMap(({ address: node, status, goneMs }): NodeEvent[] => {
     const at = to - (goneMs ?? 0);
-    const isTold = history.some((event) => {
+    const isRecorded = history.some((event) => {
       return event.node === node && event.kind === 'died' && event.at >= at - MINUTE_MS;
     });
-    return status !== 'dead' || goneMs === undefined || isTold ? [] : [{ at, kind: 'died', node }];
+    return status !== 'dead' || goneMs === undefined || isRecorded
+      ? []
+      : [{ at, kind: 'died', node }];
   });
   return [...history, ...deaths].filter(({ at }) => at >= from).map(nodeEvent);
 }
@@ -152,12 +154,12 @@ export function turnsOf(name: string, minutes: readonly MinuteLine[]): NightEven
   return events;
 }
 
-type Told = Readonly<
+type Descriptions = Readonly<
   Record<string, (events: readonly JobEvent[], name: string) => Omit<NightEvent, 'at'>>
 >;
 
 /** What is said of events of a kind that came within a minute. Other kinds are left out. */
-const told: Told = {
+const described: Descriptions = {
   'job-submitted': (_, name) => ({ text: `${name} was submitted`, isBad: false }),
   'job-suspended': (_, name) => ({ text: `${name} was suspended`, isBad: false }),
   'job-ended': ([{ text }], name) => {
@@ -194,22 +196,22 @@ async function jobEvents(
   const [info] = await service.list(file);
   if (info === undefined) return [];
   const events = await linesOf<JobEvent>(service, file, Math.max(0, info.length - LOG_BYTES));
-  return eventsTold(
+  return describeEvents(
     events.filter(({ at }) => at >= from),
     name,
   );
 }
 
-export function eventsTold(events: readonly JobEvent[], name: string): NightEvent[] {
+export function describeEvents(events: readonly JobEvent[], name: string): NightEvent[] {
   const groups = new Map<string, JobEvent[]>();
   for (const event of events) {
-    if (!Object.hasOwn(told, event.kind)) continue;
+    if (!Object.hasOwn(described, event.kind)) continue;
     const key = `${event.kind} ${Math.floor(event.at / MINUTE_MS)}`;
     groups.set(key, [...(groups.get(key) ?? []), event]);
   }
   return [...groups.values()].map((group) => ({
     at: group[0].at,
-    ...told[group[0].kind](group, name),
+    ...described[group[0].kind](group, name),
   }));
 }
 

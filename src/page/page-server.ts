@@ -25,7 +25,7 @@ const PORTS_TRIED = 20;
 const CLOSE_MS = 500;
 const BODY_BYTES_MAX = 16 * 1024;
 /** Shorter answers are sent as they are. */
-const PACKED_BYTES_MIN = 1024;
+const COMPRESS_BYTES_MIN = 1024;
 
 const HEADERS = {
   'Cache-Control': 'no-store',
@@ -224,13 +224,13 @@ class Exchange {
   async #send(status: number, text: string, headers: Record<string, string>): Promise<void> {
     const { request, response } = this.#options;
     const body = Buffer.from(text);
-    const packs = /\bgzip\b/.test(String(request.headers['accept-encoding']));
-    const isPacked = packs && body.length >= PACKED_BYTES_MIN;
-    const sent = isPacked ? await promisify(gzip)(body) : body;
+    const acceptsGzip = /\bgzip\b/.test(String(request.headers['accept-encoding']));
+    const isCompressed = acceptsGzip && body.length >= COMPRESS_BYTES_MIN;
+    const sent = isCompressed ? await promisify(gzip)(body) : body;
     response.writeHead(status, {
       ...HEADERS,
       ...headers,
-      ...(isPacked ? { 'Content-Encoding': 'gzip', Vary: 'Accept-Encoding' } : {}),
+      ...(isCompressed ? { 'Content-Encoding': 'gzip', Vary: 'Accept-Encoding' } : {}),
       ...(status === 401 ? { 'WWW-Authenticate': 'Bearer' } : {}),
       'Content-Length': sent.length,
     });

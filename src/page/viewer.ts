@@ -119,25 +119,25 @@ export class Viewer {
     const at = clock.wall();
     const shared = { at, from: name, mayStop, diskFree: await place.diskFree() };
     if (cluster === null) {
-      const told = await this.#jobs.ask(service, false);
-      return { ...shared, ...told, jobsMissing: null, cluster: null };
+      const reply = await this.#jobs.ask(service, false);
+      return { ...shared, ...reply, jobsMissing: null, cluster: null };
     }
     const reason = `no response within ${NODE_LIMIT_MS} ms`;
     const late = (): Fault => fault('PEER_UNREACHABLE', { address: name, reason });
-    const [told, about] = await Promise.all([
+    const [reply, about] = await Promise.all([
       this.#jobsOf(service),
       withTimeout(this.#clusterFacts(cluster, at), { clock, ms: NODE_LIMIT_MS, late }),
     ]);
-    return { ...shared, ...told, cluster: about };
+    return { ...shared, ...reply, cluster: about };
   }
 
   /** Only the leader tells jobs, and there may be none. */
   async #jobsOf(service: Service): Promise<JobsFacts & Pick<Facts, 'jobsMissing'>> {
-    const told = await this.#jobsPart.get(() => this.#jobs.ask(service, true));
+    const reply = await this.#jobsPart.get(() => this.#jobs.ask(service, true));
     const { problem: reason } = this.#jobsPart;
-    if (told === null) return { jobs: [], more: 0, jobsMissing: { lastAt: null, reason } };
-    const isOld = this.#options.clock.wall() - told.at > JOBS_OLD_MS;
-    return { ...told.value, jobsMissing: isOld ? { lastAt: told.at, reason } : null };
+    if (reply === null) return { jobs: [], more: 0, jobsMissing: { lastAt: null, reason } };
+    const isOld = this.#options.clock.wall() - reply.at > JOBS_OLD_MS;
+    return { ...reply.value, jobsMissing: isOld ? { lastAt: reply.at, reason } : null };
   }
 
   async #clusterFacts(cluster: ClusterService, at: number): Promise<ClusterFacts> {

@@ -11,10 +11,10 @@ import { type Processor, processorOf } from './platform.ts';
 import { checkPortable, portableProgram } from './portable.ts';
 
 /** How a program is packed for a host; it must be able to unpack it. */
-export type Packing = 'zstd' | 'gzip' | 'plain';
+export type Compression = 'zstd' | 'gzip' | 'plain';
 
 /** Node 20 cannot write zstd. */
-export const packings: readonly Packing[] =
+export const compressions: readonly Compression[] =
   zlib.zstdCompress === undefined ? ['gzip', 'plain'] : ['zstd', 'gzip', 'plain'];
 
 /** Level 3 packs 114 MB to 40 MB in half a second; more costs much and saves little. */
@@ -25,7 +25,7 @@ const GZIP_LEVEL = 1;
 const HEX_SHOWN = 8;
 
 /** Bytes to be sent, and the name that only these bytes have. */
-export interface Packed {
+export interface CompressedProgram {
   readonly bytes: Uint8Array;
   readonly name: string;
 }
@@ -36,7 +36,7 @@ export class Program {
   readonly sha256: string;
   /** Null for a script, which runs on any. */
   readonly #processor: Processor | null;
-  readonly #packed = new Map<Packing, Promise<Packed>>();
+  readonly #compressed = new Map<Compression, Promise<CompressedProgram>>();
   #other: Promise<Program> | null = null;
 
   constructor(path: string, bytes: Uint8Array, processor = processorOf(bytes)) {
@@ -88,15 +88,15 @@ export class Program {
     return Program.read(plain);
   }
 
-  packed(packing: Packing): Promise<Packed> {
-    const made = this.#packed.get(packing) ?? this.#pack(packing);
-    this.#packed.set(packing, made);
+  compressed(compression: Compression): Promise<CompressedProgram> {
+    const made = this.#compressed.get(compression) ?? this.#compress(compression);
+    this.#compressed.set(compression, made);
     return made;
   }
 
-  async #pack(packing: Packing): Promise<Packed> {
-    const bytes = await packedBytes(this.bytes, packing);
-    return { bytes, name: `${sha256Of(bytes)}.${packing}` };
+  async #compress(compression: Compression): Promise<CompressedProgram> {
+    const bytes = await compressBytes(this.bytes, compression);
+    return { bytes, name: `${sha256Of(bytes)}.${compression}` };
   }
 }
 
@@ -109,9 +109,9 @@ export function sha256Of(bytes: Uint8Array): string {
   return createHash('sha256').update(bytes).digest('hex');
 }
 
-async function packedBytes(bytes: Uint8Array, packing: Packing): Promise<Uint8Array> {
-  if (packing === 'plain') return bytes;
-  if (packing === 'gzip') return promisify(zlib.gzip)(bytes, { level: GZIP_LEVEL });
+async function compressBytes(bytes: Uint8Array, compression: Compression): Promise<Uint8Array> {
+  if (compression === 'plain') return bytes;
+  if (compression === 'gzip') return promisify(zlib.gzip)(bytes, { level: GZIP_LEVEL });
   const params = { [zlib.constants.ZSTD_c_compressionLevel]: ZSTD_LEVEL };
   return promisify(zlib.zstdCompress)(bytes, { params });
 }

@@ -4,7 +4,7 @@ import { formatAddress, isLoopback, parseAddress } from '../transport/index.ts';
 import { readView, type View } from './health.ts';
 import type { ClusterKeyFile } from './key-choice.ts';
 import { type Platform, platformOf } from './platform.ts';
-import { type Packing, type Program, packings, sha256Of, shortHash } from './program.ts';
+import { type Compression, compressions, type Program, sha256Of, shortHash } from './program.ts';
 import type { Progress } from './progress.ts';
 import type { RemoteHost } from './remote-host.ts';
 import type { RemoteFacts } from './remote-script.ts';
@@ -25,7 +25,7 @@ interface Found {
   /** where its node listens, and what the others call it */
   readonly bind: string;
   readonly address: string;
-  readonly packing: Packing;
+  readonly compression: Compression;
   readonly installed: boolean;
   readonly hasData: boolean;
   readonly keyHash: string;
@@ -122,7 +122,7 @@ export class UpWork {
       dir: facts.get('dir') ?? host.dir,
       bind,
       address: host.advertise ?? formatAddress(bind, host.nodePort),
-      packing: packingFor(facts),
+      compression: compressionFor(facts),
       installed: facts.get('installed') === 'yes',
       hasData: facts.get('data') === 'yes',
       keyHash: facts.get('key') ?? '',
@@ -175,9 +175,9 @@ export class UpWork {
   async #copy(): Promise<void> {
     const { onProgress } = this.#context;
     const program = this.#program;
-    const { packing } = this.#looked;
-    if (packing !== 'plain') this.say('compressing');
-    const { name, bytes } = await program.packed(packing);
+    const { compression } = this.#looked;
+    if (compression !== 'plain') this.say('compressing');
+    const { name, bytes } = await program.compressed(compression);
     const total = bytes.length;
     const resumed = await this.far.put({
       name,
@@ -185,7 +185,7 @@ export class UpWork {
       onBytes: (done) => onProgress({ host: this.name, step: 'copying', bytes: { done, total } }),
     });
     this.say('decompressing');
-    const facts = await this.far.task('install', [name, packing, program.sha256], INSTALL_MS);
+    const facts = await this.far.task('install', [name, compression, program.sha256], INSTALL_MS);
     const got = facts.get('differs');
     if (got !== undefined) {
       throw fault('UPLOAD_DAMAGED', { host: this.name, got, wanted: program.sha256 });
@@ -260,6 +260,6 @@ export class UpWork {
 }
 
 /** The shortest form that both sides know. */
-function packingFor(facts: RemoteFacts): Packing {
-  return packings.find((each) => facts.get(`has_${each}`) === 'yes') ?? 'plain';
+function compressionFor(facts: RemoteFacts): Compression {
+  return compressions.find((each) => facts.get(`has_${each}`) === 'yes') ?? 'plain';
 }

@@ -30,8 +30,10 @@ export interface UploadOptions {
  */
 export async function upload({ session, script, bytes, onBytes }: UploadOptions): Promise<Ran> {
   const running = await session.start(script, STALL_MS);
-  const told = await session.within(STALL_MS, () => running.untilPrinted(/^rainstorm:from=\d+\n/m));
-  const from = readRemoteFacts(told).get('from');
+  const printed = await session.within(STALL_MS, () =>
+    running.untilPrinted(/^rainstorm:from=\d+\n/m),
+  );
+  const from = readRemoteFacts(printed).get('from');
   for (let at = Number(from ?? bytes.length); at < bytes.length; at += PIECE_BYTES) {
     const piece = bytes.subarray(at, at + PIECE_BYTES);
     await session.within(STALL_MS, () => running.write(piece));

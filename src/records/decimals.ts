@@ -143,14 +143,15 @@ function readWithComma(texts: readonly string[]): {
   const points = others.filter(isPoint);
   const figures = others.filter((text) => FIGURES.test(text) && !isPoint(text));
   const measures = others.filter((text) => MEASURE.test(text));
-  const telling = numbers.filter((text) => /\d\D/.test(text));
+  const withSeparator = numbers.filter((text) => /\d\D/.test(text));
   const isOther =
-    (figures.length > 0 && figures.length >= telling.length) ||
-    (points.length > 0 && !telling.some((text) => text.includes(',')));
+    (figures.length > 0 && figures.length >= withSeparator.length) ||
+    (points.length > 0 && !withSeparator.some((text) => text.includes(',')));
   const isText = texts.length >= WORDS && numbers.length + measures.length === 0;
   const words = others.length - points.length - figures.length - measures.length;
   const isOfNumbers = numbers.length + measures.length + points.length > words;
-  const isTold = isOfNumbers && (points.length > 0 || telling.length + measures.length > 0);
-  const text = isTold ? others.find((each) => /\d/.test(each)) : undefined;
-  return { isRead: !isOther && !isText, isShown: telling.length > 0, text };
+  const isConclusive =
+    isOfNumbers && (points.length > 0 || withSeparator.length + measures.length > 0);
+  const text = isConclusive ? others.find((each) => /\d/.test(each)) : undefined;
+  return { isRead: !isOther && !isText, isShown: withSeparator.length > 0, text };
 }

@@ -8,9 +8,10 @@
  * What comes out depends on the bytes alone, not on how they are cut. So an offset in the text is a
  * position: who decodes the file again from its beginning finds the same text there.
  */
+
+import { type Compression, compressionOf, Decompressor } from './compression.ts';
 import { LeadingLines } from './leading-lines.ts';
 import { refuseNotText, SIGNATURE_BYTES } from './not-text.ts';
-import { type Packing, packingOf, Unpacker } from './packing.ts';
 import { type Transcoder, transcoderFor } from './transcoder.ts';
 
 export interface DecoderOptions {
@@ -32,11 +33,11 @@ export class Decoder {
   readonly #lines: LeadingLines;
   /** The first bytes, until they tell how the file is packed. */
   #head: Uint8Array | null = NOTHING;
-  #packing: Packing = 'none';
+  #compression: Compression = 'none';
   /** The first decompressed bytes, which may show an archive inside the compression. */
   #inner: Uint8Array = NOTHING;
-  #unpacker: Unpacker | null = null;
-  #unpacked: Uint8Array | null = null;
+  #decompressor: Decompressor | null = null;
+  #decompressed: Uint8Array | null = null;
   #isEnding = false;
   #isOver = false;
 
@@ -50,14 +51,14 @@ export class Decoder {
     if (this.#head === null) return this.#give(raw);
     const head = Buffer.concat([this.#head, raw]);
     this.#head = head;
-    this.#begin(packingOf(head, false));
+    this.#begin(compressionOf(head, false));
   }
 
   /** No bytes follow. */
   end(): void {
-    if (this.#head !== null) this.#begin(packingOf(this.#head, true));
+    if (this.#head !== null) this.#begin(compressionOf(this.#head, true));
     this.#isEnding = true;
-    this.#unpacker?.end();
+    this.#decompressor?.end();
   }
 
   /**
@@ -66,7 +67,7 @@ export class Decoder {
    */
   async take(): Promise<Uint8Array | null> {
     for (;;) {
-      const bytes = await this.#nextUnpacked();
+      const bytes = await this.#nextDecompressed();
       if (bytes === null && (!this.#isEnding || this.#isOver)) return null;
       this.#isOver = bytes === null;
       if (bytes !== null) this.#checkInner(bytes);
@@ -77,33 +78,33 @@ export class Decoder {
   }
 
   close(): void {
-    this.#unpacker?.close();
+    this.#decompressor?.close();
   }
 
   #checkInner(bytes: Uint8Array): void {
-    if (this.#packing === 'none' || this.#inner.length >= SIGNATURE_BYTES) return;
+    if (this.#compression === 'none' || this.#inner.length >= SIGNATURE_BYTES) return;
     this.#inner = Buffer.concat([this.#inner, bytes.subarray(0, SIGNATURE_BYTES)]);
-    refuseNotText(this.#inner, { source: this.#source, inside: this.#packing });
+    refuseNotText(this.#inner, { source: this.#source, inside: this.#compression });
   }
 
-  #begin(packing: Packing | null): void {
+  #begin(compression: Compression | null): void {
     const head = this.#head;
-    if (packing === null || head === null) return;
+    if (compression === null || head === null) return;
     this.#head = null;
-    this.#packing = packing;
-    if (packing !== 'none') this.#unpacker = new Unpacker(packing, this.#source);
+    this.#compression = compression;
+    if (compression !== 'none') this.#decompressor = new Decompressor(compression, this.#source);
     if (head.length > 0) this.#give(head);
   }
 
   #give(bytes: Uint8Array): void {
-    if (this.#unpacker === null) this.#unpacked = bytes;
-    else this.#unpacker.push(bytes);
+    if (this.#decompressor === null) this.#decompressed = bytes;
+    else this.#decompressor.push(bytes);
   }
 
-  async #nextUnpacked(): Promise<Uint8Array | null> {
-    if (this.#unpacker !== null) return this.#unpacker.take();
-    const bytes = this.#unpacked;
-    this.#unpacked = null;
+  async #nextDecompressed(): Promise<Uint8Array | null> {
+    if (this.#decompressor !== null) return this.#decompressor.take();
+    const bytes = this.#decompressed;
+    this.#decompressed = null;
     return bytes;
   }
 }

@@ -19,14 +19,14 @@ const NUMBER = /^[+-]?[\d.,' \u00a0\u202f]+$/;
  * @param usual the one that is meant where others would do as well
  */
 export function delimiterOf(text: string, isAll: boolean, usual?: string): string {
-  const told = /^sep=([^"\r\n\0])\r?\n/.exec(text)?.[1];
+  const declared = /^sep=([^"\r\n\0])\r?\n/.exec(text)?.[1];
   let best: { delimiter: string; score: number } = {
     delimiter: usual ?? ',',
     score: usual === undefined ? 0 : scoreOf(sampleRows(text, usual, isAll), usual),
   };
-  for (const delimiter of told === undefined ? CANDIDATES : [told]) {
+  for (const delimiter of declared === undefined ? CANDIDATES : [declared]) {
     const score = scoreOf(sampleRows(text, delimiter, isAll), delimiter);
-    if (score > best.score || told !== undefined) best = { delimiter, score };
+    if (score > best.score || declared !== undefined) best = { delimiter, score };
   }
   return withBlank(best.delimiter, text, isAll);
 }

@@ -11,15 +11,15 @@
  * 4. A first row of the same width, with a value that could be data and no known name, is a record.
  */
 import { fault, truncate } from '../core/index.ts';
-import { type SaidOfTables, type SourceSpec, suggest } from '../job/index.ts';
+import { type CsvOptions, type SourceSpec, suggest } from '../job/index.ts';
 import { checkQuotes, checkWidth } from './check-table.ts';
 import { type FoundColumns, isAboveNumbers, uniqueNames, withoutRepeats } from './columns.ts';
 import { commaColumns, decimalsOf, hasPoint } from './decimals.ts';
 import { delimiterOf, withBlank } from './delimiter.ts';
+import { columnsFor, escapesQuotes, recordsOf, type TableFields } from './detect-csv.ts';
 import { dataValueIn, isNumeric } from './header.ts';
 import { doubledQuotes } from './quotes.ts';
 import { isBlankRow, type SampleRow, sampleRows, usualWidth } from './sample-rows.ts';
-import { columnsFor, escapesQuotes, recordsOf, type TableFields } from './settle-table.ts';
 
 /** A row is a header when it has this share of the known names. */
 const KNOWN_SHARE_MIN = 0.5;
@@ -105,7 +105,7 @@ function escapesIn(source: SourceSpec, text: string, isAll: boolean): boolean | 
 }
 
 /** 2, 3. */
-function ownColumns(source: SourceSpec, said: SaidOfTables, { rows, header }: Cut): Columns {
+function ownColumns(source: SourceSpec, said: CsvOptions, { rows, header }: Cut): Columns {
   const known = Array.isArray(source.header) ? source.header : [];
   const { skip, stream } = said;
   if (stream === null && header !== null) return header;
@@ -172,7 +172,7 @@ function isUnclear(
 /** What a Python file needs of a table, each file has to have, unless it is empty. */
 function checkNeeded(
   { file }: SourceSpec,
-  { stream }: SaidOfTables,
+  { stream }: CsvOptions,
   header: readonly string[],
 ): void {
   if (stream === null || header.join() === '0') return;

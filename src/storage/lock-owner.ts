@@ -26,7 +26,7 @@ export const BEAT_MS = 1000;
 const SILENT_MS = 8 * BEAT_MS;
 const LOOK_MS = BEAT_MS / 4;
 /** Whoever waits for longer is told why. */
-const TELL_MS = 1000;
+const NOTICE_MS = 1000;
 
 /** What a process waits for that finds the lock of an owner it cannot see. */
 export interface LockWait {
@@ -132,7 +132,7 @@ async function beats(dir: string, path: string, owner: LockOwner, clock: Clock):
   const first = `${owner.bootId} ${owner.pid} ${owner.beat}`;
   if (stoodStill.get(path) === first) return false;
   for (let waited = 0; waited < SILENT_MS; waited += LOOK_MS) {
-    if (waited === TELL_MS) {
+    if (waited === NOTICE_MS) {
       const wait: LockWait = { dir, owner: await ownerName(dir, owner), seconds: SILENT_MS / 1000 };
       lockWaits.publish(wait);
     }

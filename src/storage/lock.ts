@@ -175,7 +175,7 @@ async function acquire(
       }
       await clearBelow(dir, mine, socket.name);
       if (mayBePaused) await detachWriters(dir);
-      if (before !== null) tellMemoryDeath(dir, before, me);
+      if (before !== null) reportMemoryKill(dir, before, me);
       return new HeldLock({ dir, path: lockPath(dir, mine), owner: me, socket, clock });
     }
   } finally {
@@ -184,7 +184,7 @@ async function acquire(
 }
 
 /** Nothing else can say it: the process itself had no time to, and its shell only says `Killed`. */
-function tellMemoryDeath(dir: string, before: LockOwner, { bootId }: LockOwner): void {
+function reportMemoryKill(dir: string, before: LockOwner, { bootId }: LockOwner): void {
   if (before.released || before.bootId !== bootId || !memoryRanOut(before)) return;
   const death: MemoryDeath = { dir, pid: before.pid };
   memoryDeaths.publish(death);

@@ -70,9 +70,9 @@ async function syncDir(path: string): Promise<void> {
     fs.open(path, 'r', (error, opened) => (error ? reject(error) : resolve(opened)));
   });
   try {
-    await settle((done) => fs.fsync(fd, done));
+    await fromCallback((done) => fs.fsync(fd, done));
   } finally {
-    await settle((done) => fs.close(fd, done));
+    await fromCallback((done) => fs.close(fd, done));
   }
 }
 
@@ -134,11 +134,11 @@ class NodeFile implements DiskFile {
   }
 
   datasync(): Promise<void> {
-    return settle((done) => fs.fdatasync(this.#fd, done));
+    return fromCallback((done) => fs.fdatasync(this.#fd, done));
   }
 
   truncate(length: number): Promise<void> {
-    return settle((done) => fs.ftruncate(this.#fd, length, done));
+    return fromCallback((done) => fs.ftruncate(this.#fd, length, done));
   }
 
   size(): Promise<number> {
@@ -154,7 +154,7 @@ class NodeFile implements DiskFile {
     // what is read ahead of a file that grows would be old when it is wanted
     if (this.#uncached.used && !rests) remember(this.path);
     await this.#uncached.close();
-    await settle((done) => fs.close(this.#fd, done));
+    await fromCallback((done) => fs.close(this.#fd, done));
   }
 }
 
@@ -165,7 +165,9 @@ function remember(path: string): void {
   uncached.delete(oldest);
 }
 
-function settle(start: (done: (error: Error | null | undefined) => void) => void): Promise<void> {
+function fromCallback(
+  start: (done: (error: Error | null | undefined) => void) => void,
+): Promise<void> {
   return new Promise((resolve, reject) => {
     start((error) => {
       if (error) reject(error);

@@ -44,7 +44,7 @@ export interface HandshakeOptions {
 abstract class Handshake implements CarrierEvents {
   protected readonly options: HandshakeOptions;
   protected readonly carrier: TcpCarrier;
-  #settled = false;
+  #isFinished = false;
 
   constructor(options: HandshakeOptions) {
     this.options = options;
@@ -75,14 +75,14 @@ abstract class Handshake implements CarrierEvents {
   /** Closes without an answer. */
   fail(reason: Fault): void {
     this.carrier.destroy();
-    this.#settle(reason);
+    this.#finish(reason);
   }
 
   /** Closes with a goodbye that has the reason. */
   protected refuse(reason: Fault): void {
     this.carrier.send({ kind: 'goodbye', fault: toWireFault(reason) });
     this.carrier.end();
-    this.#settle(reason);
+    this.#finish(reason);
   }
 
   protected agree({ node, term }: Hello | Welcome, role: 'node' | 'client'): void {
@@ -95,12 +95,12 @@ abstract class Handshake implements CarrierEvents {
       limits,
     });
     this.carrier.accepted(link);
-    this.#settle(link);
+    this.#finish(link);
   }
 
-  #settle(outcome: Link | Fault): void {
-    if (this.#settled) return;
-    this.#settled = true;
+  #finish(outcome: Link | Fault): void {
+    if (this.#isFinished) return;
+    this.#isFinished = true;
     this.options.done(outcome);
   }
 }

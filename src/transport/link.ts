@@ -110,7 +110,7 @@ export class Link implements Connection, CarrierEvents {
 
   serve(handler: ConnectionHandler): void {
     if (this.#phase.kind === 'closed') {
-      this.#tell(handler, this.#phase.reason);
+      this.#notifyClosed(handler, this.#phase.reason);
       return;
     }
     assert(this.#phase.kind === 'waiting', 'a connection is served once');
@@ -184,7 +184,7 @@ export class Link implements Connection, CarrierEvents {
 
   #goodbye(message: Goodbye): void {
     const reason = message.fault === null ? null : fromWireFault(message.fault, this.peer);
-    this.#settle(reason);
+    this.#markClosed(reason);
     this.#carrier.end();
   }
 
@@ -193,27 +193,27 @@ export class Link implements Connection, CarrierEvents {
     if (this.#phase.kind === 'closed') return;
     const fault = farewell === null ? null : toWireFault(farewell);
     this.#carrier.send({ kind: 'goodbye', fault });
-    this.#settle(reason);
+    this.#markClosed(reason);
     this.#carrier.end();
   }
 
   /** Ends at once: the peer would not read a goodbye. */
   #abandon(reason: Fault): void {
-    this.#settle(reason);
+    this.#markClosed(reason);
     this.#carrier.destroy();
   }
 
-  #settle(reason: Fault | null): void {
+  #markClosed(reason: Fault | null): void {
     const phase = this.#phase;
     if (phase.kind === 'closed') return;
     this.#enter({ kind: 'closed', reason });
     this.#release();
     if (phase.kind !== 'open') return;
     phase.keepalive.stop();
-    this.#tell(phase.handler, reason);
+    this.#notifyClosed(phase.handler, reason);
   }
 
-  #tell(handler: ConnectionHandler, reason: Fault | null): void {
+  #notifyClosed(handler: ConnectionHandler, reason: Fault | null): void {
     queueMicrotask(() => handler.closed(reason));
   }
 

@@ -24,19 +24,19 @@ export interface Share {
 /** A method with one answer, after the progress that `run` reports. */
 export function reporting<P>(
   params: z.ZodType<P>,
-  run: (params: P, tell: (share: Share) => void) => Promise<unknown>,
+  run: (params: P, onProgress: (share: Share) => void) => Promise<unknown>,
 ): RpcMethod {
-  return streaming(params, (given) => itemsOf((tell) => run(given, tell)));
+  return streaming(params, (given) => itemsOf((onProgress) => run(given, onProgress)));
 }
 
 async function* itemsOf(
-  work: (tell: (share: Share) => void) => Promise<unknown>,
+  work: (onProgress: (share: Share) => void) => Promise<unknown>,
 ): AsyncGenerator<Item> {
   let share = null as Share | null;
   let ended = false;
   let news = Promise.withResolvers<void>();
-  const answer = work((told) => {
-    share = told;
+  const answer = work((progress) => {
+    share = progress;
     news.resolve();
   });
   const end = (): void => {
@@ -59,12 +59,12 @@ async function* itemsOf(
  */
 export async function answerOf(
   items: AsyncIterable<unknown>,
-  tell: (share: Share) => void,
+  onProgress: (share: Share) => void,
 ): Promise<unknown> {
   let last: Item | null = null;
   for await (const item of items) {
     const { data = null } = itemSchema.safeParse(item);
-    if (data?.kind === 'share') tell({ done: data.done, total: data.total });
+    if (data?.kind === 'share') onProgress({ done: data.done, total: data.total });
     last = data;
   }
   if (last?.kind === 'answer') return last.answer;

@@ -62,7 +62,7 @@ export class TcpTransport implements Transport {
   #call(target: Target, address: string, signal: AbortSignal | undefined): Promise<Connection> {
     return new Promise((resolve, reject) => {
       const { connectMs } = this.#limits;
-      const settle = (outcome: Connection | Fault): void => {
+      const finish = (outcome: Connection | Fault): void => {
         timer.cancel();
         signal?.removeEventListener('abort', abort);
         if (outcome instanceof Fault) reject(signal?.aborted === true ? signal.reason : outcome);
@@ -75,7 +75,7 @@ export class TcpTransport implements Transport {
         clock: this.#clock,
         limits: this.#limits,
         explain: this.#sockets.explain,
-        done: settle,
+        done: finish,
       });
       const giveUp = (reason: string): void =>
         calling.fail(fault('PEER_UNREACHABLE', { address, reason }));

@@ -37,11 +37,11 @@ import {
 import { checkChannel } from './channels.ts';
 import { type CutFile, cutFile } from './cut.ts';
 import { DeadLetterCheck } from './dead-letter-check.ts';
-import { DealtOutputs } from './dealt-outputs.ts';
 import { Destination, type LastCommit } from './destination.ts';
 import { Findings } from './findings.ts';
 import { Groups } from './groups.ts';
 import { checkLocalCopy } from './local-copy.ts';
+import { PartitionCheck } from './partition-check.ts';
 import { sourceLines } from './source-lines.ts';
 import { SourceLog } from './source-log.ts';
 import { summaryOf } from './summary.ts';
@@ -258,7 +258,7 @@ class Verification {
   ): Promise<boolean> {
     const writer = taskWriterName(task);
     const toFile = isLastStage(this.#plan, task.stage);
-    const dealt = toFile ? null : new DealtOutputs(this.#findings, this.#plan, task);
+    const partitioning = toFile ? null : new PartitionCheck(this.#findings, this.#plan, task);
     const log = new TaskLog({
       findings: this.#findings,
       file,
@@ -267,7 +267,7 @@ class Verification {
       newest: this.#newest(task),
       recorded: (record, firstLetter) => {
         this.#groupsOf(task.stage)?.take(task.index, record);
-        dealt?.take(record);
+        partitioning?.take(record);
         record.dead.forEach((letter, i) => {
           deadLetters.claim(writer, firstLetter + i, letter, this.#complete);
         });

@@ -211,7 +211,7 @@ export class Worker {
         if (this.#obeys(connection, message)) this.#reroute(message);
         return true;
       case 'task-slots':
-        if (this.#obeys(connection, message)) this.#deal(message);
+        if (this.#obeys(connection, message)) this.#repartition(message);
         return true;
       case 'task-stop':
         if (this.#obeys(connection, message)) this.#stop(message);
@@ -352,11 +352,12 @@ export class Worker {
   }
 
   /** Tasks that send to the stage deal by its new slot table; those of the stage that get keys wake up. */
-  #deal({ job, stage, version, table: bytes }: TaskSlots): void {
+  #repartition({ job, stage, version, table: bytes }: TaskSlots): void {
     const table = decodeSlots(bytes);
     for (const { attempt, plan, task } of this.#running.values()) {
       if (attempt.job !== job) continue;
-      if (consumersOf(plan, attempt.stage).includes(stage)) task.deal({ stage, version, table });
+      if (consumersOf(plan, attempt.stage).includes(stage))
+        task.repartition({ stage, version, table });
       if (attempt.stage === stage && task instanceof StageTask) {
         task.share({ stage, version, table });
       }

@@ -437,8 +437,8 @@ print(f'emit\\nkey: all\\nvalue: {total}')
   writeFileSync(join(cwd, 'total.yaml'), totals);
   t.is((await ask('run', 'total.yaml')).code, 0);
   writeFileSync(join(cwd, 'total.py'), total("line[7:].removeprefix('bad ')"));
-  const anew = await ask('dlq', 'retry', 'total');
-  t.is(anew.code, 0, anew.stderr);
-  t.regex(anew.stderr, /total is reprocessing all input/);
+  const rerun = await ask('dlq', 'retry', 'total');
+  t.is(rerun.code, 0, rerun.stderr);
+  t.regex(rerun.stderr, /total is reprocessing all input/);
   t.is((await ask('fs', 'cat', 'all.txt')).stdout, 'all: 15\n');
 });

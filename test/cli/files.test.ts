@@ -210,13 +210,13 @@ test('what was written has not failed because nobody can say where its copies ar
     replicas: [{ address: 'vm1:7070', ringId: 5 }],
   };
   const after = { ...before, fileId: 2 };
-  const telling = async (places: () => Promise<typeof after>) =>
+  const outputWith = async (places: () => Promise<typeof after>) =>
     placesNow({ copies: { places } }, 'a', before);
-  t.is(await telling(async () => after), after);
+  t.is(await outputWith(async () => after), after);
   const lost = fault('PEER_LOST', { peer: 'vm1:7070', reason: 'it was killed' });
-  t.is(await telling(() => Promise.reject(lost)), before);
+  t.is(await outputWith(() => Promise.reject(lost)), before);
   await t.throwsAsync(
-    telling(() => Promise.reject(new TypeError('a bug'))),
+    outputWith(() => Promise.reject(new TypeError('a bug'))),
     { message: 'a bug' },
   );
 });

@@ -87,8 +87,8 @@ test('the program tells its version alone, and with --json its commit and data f
   const cwd = projectRoot;
   const { version } = JSON.parse(readFileSync(join(cwd, 'package.json'), 'utf8'));
   t.is((await rainstorm(t, ['version'], { cwd })).stdout, `${version}\n`);
-  const told = JSON.parse((await rainstorm(t, ['version', '--json'], { cwd })).stdout);
-  t.is(told.version, version);
-  t.regex(told.commit, /^([0-9a-f]{40})?$/);
-  t.true(told.dataFormat > 1);
+  const reported = JSON.parse((await rainstorm(t, ['version', '--json'], { cwd })).stdout);
+  t.is(reported.version, version);
+  t.regex(reported.commit, /^([0-9a-f]{40})?$/);
+  t.true(reported.dataFormat > 1);
 });

@@ -102,9 +102,9 @@ test.serial('a first node that comes back without its data harms no decision', a
   const again = cluster.start({ place: 21, join: [] });
   await again.says(/belongs to another cluster, so it and this node/);
   // whoever led when it came; on a busy machine another one may by now
-  const told = [second, third].map((node) => node.says(/belongs to another cluster, so/));
-  await Promise.any(told);
-  for (const telling of told) telling.catch(() => undefined);
+  const warnings = [second, third].map((node) => node.says(/belongs to another cluster, so/));
+  await Promise.any(warnings);
+  for (const warning of warnings) warning.catch(() => undefined);
   const leader = await cluster.leader([second, third]);
   t.deepEqual((await again.control()).nodes, [await again.id()]);
   t.deepEqual((await leader.control()).nodes, before.nodes);

@@ -102,11 +102,11 @@ export async function clientsLoseNothing(
 
   // The one that was cut off gets its points back, from others.
   await cluster.whole();
-  const settled = await replicated(joined, NAME, addresses());
+  const converged = await replicated(joined, NAME, addresses());
   const merged = await at(joined, (service) => service.copies.merge(NAME));
   t.deepEqual([merged.replicas, merged.repaired], [2, []]);
   const texts = await Promise.all(
-    settled.replicas.map(({ address }) =>
+    converged.replicas.map(({ address }) =>
       at(safe[0], (service) => textOf(service.copies.readFrom(address, NAME))),
     ),
   );

@@ -158,7 +158,7 @@ export class ClusterJob {
   }
 
   /** Resolves with the tasks once all of them run, or have run. */
-  async settled(): Promise<readonly TaskView[]> {
+  async whenStarted(): Promise<readonly TaskView[]> {
     const names = (await this.tasks()).map(({ name }) => name);
     await this.movedOn(names, []);
     return this.tasks();

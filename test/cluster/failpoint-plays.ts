@@ -85,7 +85,7 @@ export class FailpointPlays {
 
   /** One death while the job runs: it happens, what was there goes on elsewhere, the node is back. */
   async #diesAt(job: ClusterJob, act: Act, random: Random): Promise<string> {
-    const before = await job.settled();
+    const before = await job.whenStarted();
     const isLate = between(random, 0, 2) === 1;
     const victim = act.phase === 'recovery' ? await this.#victimOf(act, before, random) : null;
     this.#armed.arm(

@@ -148,7 +148,7 @@ async function nodesCutOff(
   let packets = 0;
   let moved = 0;
   for (let round = 1; round <= (LONG ? NODES : 2); round++) {
-    const before = await job.settled();
+    const before = await job.whenStarted();
     const place = LONG ? round : await cruelest(cluster, before, round);
     const others = cluster.living.filter(({ address }) => address !== cluster.addressOf(place));
     const there = before.filter(({ vm }) => vm === cluster.addressOf(place));
@@ -175,7 +175,7 @@ async function nodesCutOff(
 
 /** Cuts links in one direction; how many packets that took. */
 async function oneWay(job: ClusterJob, { network, cluster }: CutCluster): Promise<number> {
-  const tasks = await job.settled();
+  const tasks = await job.whenStarted();
   const [producer, consumer] = [1, 3].map((stage) => placeOf(cluster, tasks, stage));
   let packets = 0;
   const back = [consumer, producer] as const; // the last cut takes this way too
@@ -207,7 +207,7 @@ testUnless(
       const nothing = new Map(cluster.living.map((node) => [node, footprintOf(node)]));
       const job = await counting(cluster);
       await job.reads(RATE);
-      const tasks = await job.settled();
+      const tasks = await job.whenStarted();
       const leader = await cluster.leader();
       const lonely = present(
         cluster.living.find((node) => node !== leader && pidsAt(tasks, node).length > 0),

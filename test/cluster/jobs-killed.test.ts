@@ -139,7 +139,7 @@ test.serial(
     let asked = 0;
     for (const stage of LONG ? [1, 2, 3, 1, 2, 3] : [1, 2, 3]) {
       const task = present(
-        (await job.settled()).find((each) => each.stage === stage),
+        (await job.whenStarted()).find((each) => each.stage === stage),
         `a task of stage ${stage}`,
       );
       const { vm, pids } = await job.untilTask(task.name, ({ pids }) => pids.length > 0);

@@ -66,7 +66,7 @@ function heldBy({ stores }: PointsRow): Map<string | null, number> {
 }
 
 /** What all agree on once each point is at its successors; a node that a busy machine stopped loses its points for a while. */
-function settled(): Promise<PointsRow> {
+function converged(): Promise<PointsRow> {
   const look = async (): Promise<PointsRow | null> => {
     await cluster.whole();
     const row = await agreed();
@@ -80,11 +80,11 @@ function settled(): Promise<PointsRow> {
 test.serial(
   'six nodes agree on every configuration, and each point is at its successors',
   async (t) => {
-    const row = await settled();
+    const row = await converged();
     t.deepEqual([row.points, row.copies, row.moving], [RING_POINTS, COPIES, 0]);
     t.is(row.health.complete, RING_POINTS);
-    const told = await cluster.run(['points', '--data', cluster.nodes[0].data]);
-    t.regex(told.stdout, /\nall 1,024 points have 3 copies\n$/);
+    const reported = await cluster.run(['points', '--data', cluster.nodes[0].data]);
+    t.regex(reported.stdout, /\nall 1,024 points have 3 copies\n$/);
   },
 );
 
@@ -96,7 +96,7 @@ test.serial(
     const killed = cluster.living.filter(({ address }) => voters.includes(address)).slice(-2);
     await Promise.all(killed.map((node) => node.kill()));
     await cluster.complete();
-    const row = await settled();
+    const row = await converged();
     t.is(row.health.complete, RING_POINTS);
     t.true(least(before, addressesOf()) > 0);
     t.is((await cluster.voters(3)).length, 3, 'an odd number of those that live');
@@ -107,7 +107,7 @@ test.serial('a node that joins gets its points and no other point moves', async 
   const [before, addresses] = [await agreed(), addressesOf()];
   const watch = new Accusations(cluster.living);
   await cluster.grow(1);
-  const after = await settled();
+  const after = await converged();
   const moved = least(addresses, addressesOf());
   const steps = after.versions - before.versions;
   t.log(`${moved} of ${RING_POINTS} points had to move, in ${steps} steps`);

@@ -136,8 +136,8 @@ test.serial(
 test.serial('SIGTERM and `leave` are clean, and the last node still decides alone', async (t) => {
   const [stays, byCommand, bySignal] = cluster.living;
   const id = await byCommand.id();
-  const told = await cluster.run(['leave', '--data', byCommand.data]);
-  t.is(told.code, 0, told.stderr);
+  const reported = await cluster.run(['leave', '--data', byCommand.data]);
+  t.is(reported.code, 0, reported.stderr);
   t.is((await byCommand.ended).code, 0);
   await every(
     [stays, bySignal],

@@ -201,7 +201,7 @@ test('a packed file has its place by its name and its text, whatever its time sa
   write();
   log.rename();
   write();
-  log.packLate();
+  log.compressLate();
   log.rename();
   write();
   await log.follow();

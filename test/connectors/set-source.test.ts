@@ -3,15 +3,15 @@ import { gzipSync } from 'node:zlib';
 import test from 'ava';
 import {
   openSource,
+  resolveInputLists,
   type Source,
   type SourcePosition,
-  settleInputLists,
 } from '../../src/connectors/index.ts';
 import { silentLog } from '../../src/core/index.ts';
 import type { FileSystem } from '../../src/hydfs/index.ts';
 import { parseJobFile, planJob } from '../../src/job/index.ts';
 import { KernelPool } from '../../src/kernels/index.ts';
-import { settleSource } from '../../src/node/jobs/settle-source.ts';
+import { resolveSource } from '../../src/node/jobs/resolve-source.ts';
 import { decodeBlock } from '../../src/tuples/index.ts';
 import { openFiles, simDisk, stillClock } from '../hydfs/helpers.ts';
 import { tuplesOf } from '../kernels/tuples.ts';
@@ -25,8 +25,8 @@ sources: [{ file: 'hydfs:in', ${settings} }]
 stages: [{ name: same, type: transform, run: identity }]
 sink: { file: out.txt }
 `;
-  const { spec } = await settleInputLists(fs, 'j', parseJobFile(job, 'job.yaml', '/'), null);
-  const { source } = await settleSource(
+  const { spec } = await resolveInputLists(fs, 'j', parseJobFile(job, 'job.yaml', '/'), null);
+  const { source } = await resolveSource(
     { id: 'j', spec, fs, usesColumns: false, isStream: false },
     0,
   );

@@ -54,7 +54,7 @@ class Keepers {
     const leader = await this.group.leader();
     const { term } = leader.log;
     const all = commands.map((command) => leader.log.propose({ ...command, term, at: 0 }));
-    await this.group.settle(Promise.all(all));
+    await this.group.complete(Promise.all(all));
     return leader;
   }
 
@@ -67,14 +67,14 @@ class Keepers {
   }
 
   /** Fills whoever joins, until the points are at the first successors of `stores`. */
-  async settle(stores: ReadonlyMap<string, string>): Promise<void> {
-    for (let turn = 0; turn < 20 && !this.isSettled(stores); turn++) {
+  async converge(stores: ReadonlyMap<string, string>): Promise<void> {
+    for (let turn = 0; turn < 20 && !this.isStable(stores); turn++) {
       await this.group.pass(REST_MS);
       await this.decide(...this.#fillings());
     }
   }
 
-  isSettled(stores: ReadonlyMap<string, string>): boolean {
+  isStable(stores: ReadonlyMap<string, string>): boolean {
     return Array.from({ length: RING_POINTS }, (_, point) => point).every((point) => {
       const { replicas = [], joining = [] } = this.config(point) ?? {};
       const wanted = firstSuccessors(stores, point, this.state.hydfs.copies);
@@ -114,7 +114,7 @@ test('the nodes of a new cluster get all points at once, when the last of them h
   await keepers.group.until(() => keepers.decided.length > 0, REST_MS);
   await keepers.group.pass(2 * REST_MS);
   t.is(keepers.decided.length, 1);
-  t.true(keepers.isSettled(storesOf('a', 'b', 'c', 'd')));
+  t.true(keepers.isStable(storesOf('a', 'b', 'c', 'd')));
   t.is(keepers.config(0)?.version, 1);
 });
 
@@ -128,8 +128,8 @@ test('two that die together are out of all points by one decision, without a wai
   for (const { replicas } of pointConfigs(keepers.state.hydfs.points)) {
     t.false(replicas.some((store) => dead.includes(store)));
   }
-  await keepers.settle(storesOf('c', 'd', 'e'));
-  t.true(keepers.isSettled(storesOf('c', 'd', 'e')));
+  await keepers.converge(storesOf('c', 'd', 'e'));
+  t.true(keepers.isStable(storesOf('c', 'd', 'e')));
 });
 
 test('the next leader goes on where the last one was', async (t) => {
@@ -139,8 +139,8 @@ test('the next leader goes on where the last one was', async (t) => {
   await keepers.decide(remove('b'));
   await first.kill();
   await keepers.group.leader(first.name);
-  await keepers.settle(storesOf('a', 'c', 'd'));
-  t.true(keepers.isSettled(storesOf('a', 'c', 'd')));
+  await keepers.converge(storesOf('a', 'c', 'd'));
+  t.true(keepers.isStable(storesOf('a', 'c', 'd')));
 });
 
 test('a node that restarts before it is missed keeps its points', async (t) => {
@@ -251,7 +251,7 @@ test('after a decision about one point the leader does not look at all of them',
       },
     });
     state = { ...next, hydfs: { ...next.hydfs, points } };
-    for (const tell of listeners) tell({ index: state.index, command, outcome, state });
+    for (const notify of listeners) notify({ index: state.index, command, outcome, state });
     return outcome;
   };
   const driver = new PointDriver({

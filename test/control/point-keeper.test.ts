@@ -14,7 +14,7 @@ const names = ['a', 'b', 'c', 'd', 'e', 'f', 'g', 'h'];
 function worldOf(...stores: string[]): PointsWorld {
   const world = new PointsWorld();
   for (const store of stores) world.come(store);
-  world.settle();
+  world.converge();
   world.moves = 0;
   return world;
 }
@@ -70,8 +70,8 @@ function lifeOf(events: readonly Event[], next: typeof nextPoints = nextPoints):
   world.keep();
   for (const each of events) live(world, each);
   for (const store of names.slice(0, 4)) world.come(store);
-  world.settle();
-  return world.broken ?? world.unsettled();
+  world.converge();
+  return world.broken ?? world.whyNotConverged();
 }
 
 const life = fc.array(event, { minLength: 15, maxLength: 30 });
@@ -92,8 +92,8 @@ test('a store that comes takes its points from others and nothing else moves', (
     const world = worldOf('a', 'b', 'c', 'd');
     const before = new Map(world.living);
     world.come(newcomer);
-    world.settle();
-    t.is(world.broken ?? world.unsettled(), null);
+    world.converge();
+    t.is(world.broken ?? world.whyNotConverged(), null);
     t.is(world.moves, difference(before, world.living));
     t.log(`${world.moves} of ${3 * RING_POINTS}`);
   }
@@ -103,8 +103,8 @@ test('when a store goes, its points are filled at the next successors and nowher
   const world = worldOf('a', 'b', 'c', 'd', 'e', 'f');
   const before = new Map(world.living);
   world.go('b');
-  world.settle();
-  t.is(world.broken ?? world.unsettled(), null);
+  world.converge();
+  t.is(world.broken ?? world.whyNotConverged(), null);
   t.is(world.moves, difference(before, world.living));
 });
 
@@ -116,8 +116,8 @@ test('of several stores that come together, each point moves once', (t) => {
     world.rested = false;
     t.false(world.keep(), 'nobody is filled before the ring rests');
   }
-  world.settle();
-  t.is(world.broken ?? world.unsettled(), null);
+  world.converge();
+  t.is(world.broken ?? world.whyNotConverged(), null);
   t.is(world.moves, difference(before, world.living));
 });
 
@@ -139,8 +139,8 @@ test('the dead go before the ring rests, and what they held is filled elsewhere 
     t.is(new Set([...replicas, ...joining]).size, 3);
     t.false([...replicas, ...joining].includes(filled));
   }
-  world.settle();
-  t.is(world.broken ?? world.unsettled(), null);
+  world.converge();
+  t.is(world.broken ?? world.whyNotConverged(), null);
 });
 
 test('a point without all its copies waits for rest, one with all of them for calm', (t) => {
@@ -153,8 +153,8 @@ test('a point without all its copies waits for rest, one with all of them for ca
     world.rested = true;
     world.calm = false;
     t.is(world.keep(), world === few);
-    world.settle();
-    t.is(world.broken ?? world.unsettled(), null);
+    world.converge();
+    t.is(world.broken ?? world.whyNotConverged(), null);
   }
   t.true(many.moves > 0);
 });
@@ -164,11 +164,11 @@ test('when all replicas of a point have died, it waits for them', (t) => {
   for (const each of ['a', 'b', 'c']) world.go(each);
   world.come('d');
   world.come('e');
-  world.settle();
+  world.converge();
   t.deepEqual(world.config(7)?.replicas.toSorted(), ['a', 'b', 'c']);
   world.come('c');
-  world.settle();
-  t.is(world.broken ?? world.unsettled(), null);
+  world.converge();
+  t.is(world.broken ?? world.whyNotConverged(), null);
 });
 
 test('a fresh point is at its first successors at once, and waits for nobody', (t) => {
@@ -187,8 +187,8 @@ test('a fresh point is at its first successors at once, and waits for nobody', (
   t.deepEqual(world.config(9)?.replicas.toSorted(), ['a', 'b'], 'files may be there');
   t.is(world.moves, 0);
   world.come('a');
-  world.settle();
-  t.is(world.broken ?? world.unsettled(), null);
+  world.converge();
+  t.is(world.broken ?? world.whyNotConverged(), null);
 });
 
 test('the dead of a fresh point go before the ring rests', (t) => {
@@ -207,7 +207,7 @@ test('a store that is back before anybody looked has kept its place', (t) => {
   const { hydfs } = world.state;
   world.go('b');
   world.come('b');
-  world.settle();
+  world.converge();
   t.is(world.state.hydfs, hydfs);
 });
 
@@ -217,12 +217,12 @@ test('a store that fails at a point is replaced there and nowhere else, until it
   const version = world.config(9)?.version ?? 0;
   world.failed.add(`9 ${second}`);
   world.decide({ kind: 'hydfs-unfit', store: second, point: 9, version, reason: '' });
-  world.settle();
+  world.converge();
   const fourth = ['a', 'b', 'c', 'd'].find((each) => ![first, second, third].includes(each));
   t.deepEqual(world.config(9)?.replicas, [first, third, fourth]);
   t.is(world.moves, 1);
   world.failed.clear();
-  world.settle();
+  world.converge();
   t.deepEqual(world.config(9)?.replicas, [first, second, third]);
 });
 
@@ -231,16 +231,16 @@ test('more copies are filled together, fewer go at once', (t) => {
   world.decide({ kind: 'hydfs-copies', copies: 5 });
   world.keep();
   t.is(world.config(3)?.joining.length, 2);
-  world.settle();
-  t.is(world.unsettled(), null);
+  world.converge();
+  t.is(world.whyNotConverged(), null);
   world.decide({ kind: 'hydfs-copies', copies: 1 });
-  world.settle();
-  t.is(world.broken ?? world.unsettled(), null);
+  world.converge();
+  t.is(world.broken ?? world.whyNotConverged(), null);
 });
 
 test('a look at points that are at rest wants nothing', (t) => {
   const world = worldOf(...Array.from({ length: 64 }, (_, i) => `node-${i}`));
-  t.is(world.unsettled(), null);
+  t.is(world.whyNotConverged(), null);
   const looks = 20;
   const began = process.cpuUsage();
   for (let i = 0; i < looks; i++) t.false(world.keep());

@@ -83,8 +83,8 @@ test('a leader that was cut off decides nothing, and its orders are refused afte
   const { term } = old.log;
   await group.value(old.log.propose(admit(term, 1)));
   group.board.isolate(old.name, group.names);
-  const stale = group.settle(old.log.propose(admit(term, 2)));
-  const read = group.settle(old.log.read());
+  const stale = group.complete(old.log.propose(admit(term, 2)));
+  const read = group.complete(old.log.read());
   const next = await group.leader(old.name);
   t.true(next.log.term > term);
   await group.value(next.log.propose(admit(next.log.term, 3)));
@@ -126,7 +126,7 @@ test('a voter that joins learns everything, from a snapshot when the log is gone
   t.is(joining.log.state.nodes.size, 30);
   await group.value(leader.log.change({ kind: 'promote', id: 'v2' }));
   await group.until(() => joining.log.members.filter(({ votes }) => votes).length === 2);
-  const refused = await group.settle(leader.log.change({ kind: 'promote', id: 'v9' }));
+  const refused = await group.complete(leader.log.change({ kind: 'promote', id: 'v9' }));
   t.true(refused.status === 'rejected' && isFault(refused.reason, 'CONTROL_UNAVAILABLE'));
 });
 
@@ -194,7 +194,7 @@ test('voters grow with the nodes, and one that stays dead is replaced', async (t
 test('a leader that closes hands over first', async (t) => {
   const group = await start(t, 8, 3);
   const leader = await group.leader();
-  await group.settle(leader.close());
+  await group.complete(leader.close());
   t.is(leader.roles.at(-1), 'closed');
   t.true((await group.until(() => group.leaderBut() !== null)) < 100);
 });
@@ -203,7 +203,7 @@ test('a voter whose disk fails is one no more, and the others go on', async (t) 
   const group = await start(t, 9, 3, { callMs: 2000 });
   const leader = await group.leader();
   leader.disk.failingSyncs = 1;
-  const proposal = await group.settle(leader.log.propose(admit(leader.log.term, 1)));
+  const proposal = await group.complete(leader.log.propose(admit(leader.log.term, 1)));
   t.is(proposal.status, 'rejected');
   t.is(leader.log.role.kind, 'failed');
   await t.throwsAsync(leader.log.propose(admit(leader.log.term, 2)));
@@ -244,7 +244,7 @@ test('without a quorum calls end with their time, and nobody leads', async (t) =
   }
   const calls = [leader.log.propose(admit(leader.log.term, 1)), leader.log.read()];
   for (const call of calls) {
-    const { status } = await group.settle<unknown>(call);
+    const { status } = await group.complete<unknown>(call);
     t.is(status, 'rejected');
   }
   t.is(leader.log.role.kind, 'follower');

@@ -98,8 +98,8 @@ test.serial('an unfinished job goes on by its own command, begins anew by --rest
   running.interrupt();
   await running.ended;
   place.write('in.txt', `new\n${text}`);
-  const anew = await place.doneSoon(t, [...other, '--restart']);
-  t.regex(anew, /job other \(\w{8}\) starts/);
+  const fromScratch = await place.doneSoon(t, [...other, '--restart']);
+  t.regex(fromScratch, /job other \(\w{8}\) starts/);
   t.is(place.text('other.txt'), `new\n${text}`);
 });
 

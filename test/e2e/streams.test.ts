@@ -190,12 +190,12 @@ clicks.run()
       { name: 'hours', type: 'aggregate', run: 'hours.py' },
     ];
     const sink = { file: 'out.txt', format: 'value' };
-    const told = await place.done(
+    const reported = await place.done(
       t,
       place.job({ name: 'hours2', sources: [files[0], files[2]], stages, sink }),
     );
     t.is(sum(place.text()), 8000);
-    t.regex(told, /same runs as one task instead of 2, because the windows of hours need/);
+    t.regex(reported, /same runs as one task instead of 2, because the windows of hours need/);
   },
 );
 

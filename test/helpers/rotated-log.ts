@@ -54,17 +54,17 @@ export class RotatedLog {
   /** `compress`, which keeps the time of the file; a handler of Python's `logging` does not */
   compress(keepsTime = true): void {
     this.#shift();
-    const packed = `${this.path}.1.gz`;
-    writeFileSync(packed, gzipSync(readFileSync(this.path)));
+    const compressed = `${this.path}.1.gz`;
+    writeFileSync(compressed, gzipSync(readFileSync(this.path)));
     const { atime, mtime } = statSync(this.path);
-    if (keepsTime) utimesSync(packed, atime, mtime);
-    else this.#touch(packed);
+    if (keepsTime) utimesSync(compressed, atime, mtime);
+    else this.#touch(compressed);
     rmSync(this.path);
     this.#create();
   }
 
   /** `gzip -c` of a file that was rotated before, which does not keep its time */
-  packLate(): void {
+  compressLate(): void {
     const at = Array.from({ length: this.#generations }, (_, i) => `${this.path}.${i + 1}`);
     const plain = at.find((path) => existsSync(path));
     if (plain === undefined) return;
@@ -76,8 +76,8 @@ export class RotatedLog {
   /** Removes all but the newest generations, which somebody must have read. */
   removeOld(): void {
     for (; this.#generations > KEPT; this.#generations--) {
-      for (const packed of ['', '.gz']) {
-        rmSync(`${this.path}.${this.#generations}${packed}`, { force: true });
+      for (const compressed of ['', '.gz']) {
+        rmSync(`${this.path}.${this.#generations}${compressed}`, { force: true });
       }
     }
   }
@@ -85,9 +85,9 @@ export class RotatedLog {
   #shift(): void {
     this.#generations += 1;
     for (let i = this.#generations; i > 0; i--) {
-      for (const packed of ['', '.gz']) {
-        const from = `${this.path}.${i}${packed}`;
-        if (existsSync(from)) renameSync(from, `${this.path}.${i + 1}${packed}`);
+      for (const compressed of ['', '.gz']) {
+        const from = `${this.path}.${i}${compressed}`;
+        if (existsSync(from)) renameSync(from, `${this.path}.${i + 1}${compressed}`);
       }
     }
   }

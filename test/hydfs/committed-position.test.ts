@@ -11,17 +11,17 @@ test('the place told is the last one that was allowed, and never moves back', (t
     }),
   );
   const property = fc.property(fc.array(step, { maxLength: 3000, minLength: 1000 }), (steps) => {
-    const told = new CommittedPosition();
+    const committed = new CommittedPosition();
     const lengths = [0];
     let allowed = 0;
     for (const each of steps) {
       if (each.kind === 'mark') {
         lengths.push((lengths.at(-1) ?? 0) + each.bytes);
-        told.mark({ index: lengths.length - 1, length: lengths.at(-1) ?? 0 });
+        committed.mark({ index: lengths.length - 1, length: lengths.at(-1) ?? 0 });
       } else {
         const index = Math.floor(each.share * (lengths.length - 1));
         allowed = Math.max(allowed, index);
-        t.deepEqual(told.upTo(index), { index: allowed, length: lengths[allowed] });
+        t.deepEqual(committed.upTo(index), { index: allowed, length: lengths[allowed] });
       }
     }
   });
@@ -29,12 +29,12 @@ test('the place told is the last one that was allowed, and never moves back', (t
 });
 
 test('places that were joined are told together', (t) => {
-  const told = new CommittedPosition();
-  for (let index = 1; index <= 5000; index++) told.mark({ index, length: index * 2 });
-  told.join(4000);
-  t.deepEqual(told.upTo(3999), { index: 0, length: 0 });
-  t.deepEqual(told.upTo(4000), { index: 4000, length: 8000 });
-  t.deepEqual(told.upTo(4001), { index: 4001, length: 8002 });
-  told.join(4001);
-  t.deepEqual(told.upTo(9999), { index: 5000, length: 10_000 });
+  const committed = new CommittedPosition();
+  for (let index = 1; index <= 5000; index++) committed.mark({ index, length: index * 2 });
+  committed.join(4000);
+  t.deepEqual(committed.upTo(3999), { index: 0, length: 0 });
+  t.deepEqual(committed.upTo(4000), { index: 4000, length: 8000 });
+  t.deepEqual(committed.upTo(4001), { index: 4001, length: 8002 });
+  committed.join(4001);
+  t.deepEqual(committed.upTo(9999), { index: 5000, length: 10_000 });
 });

@@ -78,19 +78,19 @@ const points: Loose = {
   ]),
 };
 
-function placed(): { log: InstantLog; placement: ControlPlacement; told: number[][] } {
+function placed(): { log: InstantLog; placement: ControlPlacement; notified: number[][] } {
   const control = new InstantLog();
   const clock = new ManualClock();
   const placement = new ControlPlacement({ control, node: 'me:1#x', clock, log: silentLog });
-  const told: number[][] = [];
-  placement.onChange((changed) => told.push([...changed]));
-  return { log: control, placement, told };
+  const notified: number[][] = [];
+  placement.onChange((changed) => notified.push([...changed]));
+  return { log: control, placement, notified };
 }
 
 test('a change of configurations tells which points are concerned, once', (t) => {
-  const { log, placement, told } = placed();
+  const { log, placement, notified } = placed();
   log.decide(points);
-  t.deepEqual(told, [[3, 900, 901]]);
+  t.deepEqual(notified, [[3, 900, 901]]);
   t.deepEqual(placement.config(3), { point: 3, version: 1, replicas: ['a'], joining: ['b'] });
   t.is(placement.config(4), null);
   log.decide({
@@ -101,19 +101,19 @@ test('a change of configurations tells which points are concerned, once', (t) =>
       [900, 7],
     ],
   });
-  t.deepEqual(told.slice(1), [[3]]);
+  t.deepEqual(notified.slice(1), [[3]]);
   log.decide({ kind: 'hydfs-caught-up', store: 'b', points: [[3, 1]] });
-  t.is(told.length, 2);
+  t.is(notified.length, 2);
 });
 
 test('a node that goes, comes or restarts concerns the points of its store', (t) => {
-  const { log, placement, told } = placed();
+  const { log, placement, notified } = placed();
   log.decide(points, admit('h:1#x', 'b'));
   t.is(placement.address('b'), 'h:1');
   log.decide(admit('h:1#y', 'b'));
   log.decide({ kind: 'node-remove', node: 'h:1#y' });
   t.is(placement.address('b'), null);
-  t.deepEqual(told.slice(1), [
+  t.deepEqual(notified.slice(1), [
     [3, 900],
     [3, 900],
     [3, 900],
@@ -121,22 +121,22 @@ test('a node that goes, comes or restarts concerns the points of its store', (t)
 });
 
 test('a state that jumps over entries tells what is different in it', (t) => {
-  const { log, told } = placed();
+  const { log, notified } = placed();
   const far = placed();
   far.log.decide(points, admit('h:1#x', 'b'));
   log.decide(points);
   log.jump(far.log.state);
   t.deepEqual(
-    told[1].toSorted((a, b) => a - b),
+    notified[1].toSorted((a, b) => a - b),
     [3, 900, 901],
   );
 });
 
 test('who has ended listens no more', (t) => {
-  const { log, placement, told } = placed();
+  const { log, placement, notified } = placed();
   placement.close();
   log.decide(points);
-  t.deepEqual(told, []);
+  t.deepEqual(notified, []);
 });
 
 test('a wish that meets a new term is repeated in it', async (t) => {

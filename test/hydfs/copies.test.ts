@@ -218,7 +218,7 @@ test('entries that the rules refuse, or that are none, are not copied', async (t
   for (const each of bad) {
     const file = await there.install('f', snapshot, 0);
     t.is(await codeOf(file.copyIn(0, summed(each))), 'LOG_CORRUPT');
-    await file.settled();
+    await file.whenDurable();
     const kept = await payloadsOf(file);
     t.deepEqual(kept, (await payloadsOf(original)).slice(0, kept.length), 'a part that is good');
   }

@@ -71,7 +71,7 @@ class History {
   readonly #variant: Variant;
   readonly #clients: Client[];
   #files: LocalFileSystem | null = null;
-  #settling: Promise<unknown>[] = [];
+  #inFlight: Promise<unknown>[] = [];
   #broken: string | null = null;
   #serial = 0;
 
@@ -110,7 +110,7 @@ class History {
       case 'gap':
         return this.#gap(this.#clients[each.writer]);
       case 'wait':
-        await Promise.allSettled(this.#settling.splice(0));
+        await Promise.allSettled(this.#inFlight.splice(0));
         return;
       case 'turns':
         return microtasks(each.turns);
@@ -160,7 +160,7 @@ class History {
       const codes = ['FENCED', 'WRITER_GAP', 'WRITER_NOT_OPEN'] as const;
       if (codes.some((code) => isFault(error, code))) this.#breaks(String(error));
     };
-    this.#settling.push(handle.append({ seq, parts }).then(acknowledge, refused));
+    this.#inFlight.push(handle.append({ seq, parts }).then(acknowledge, refused));
   }
 
   /** A replaced handle must not get anything in, be it new or a repeat. */
@@ -187,7 +187,7 @@ class History {
   async #end({ power, reorder }: { power: boolean; reorder: boolean }): Promise<void> {
     if (power) this.#machine.crash({ reorder });
     else this.#machine.kill();
-    await Promise.allSettled(this.#settling.splice(0));
+    await Promise.allSettled(this.#inFlight.splice(0));
     this.#machine.failingSyncs = 0;
     this.#files = null;
     for (const client of this.#clients) {

@@ -124,14 +124,14 @@ test('a closed gate lets no entry through, and nothing is placed', async (t) => 
   const writer = await opened;
   gate.open = false;
   const before = gate.entries.length;
-  const told = await Promise.all([
+  const reply = await Promise.all([
     codeOf(writer.append({ seq: 1, parts: [bytes('a')] })),
     codeOf(files.append('f', bytes('a'))),
     codeOf(files.openWriter('f', 'w', 2)),
     codeOf(files.openWriter('g', 'w', 1, { create: true })),
     codeOf(files.create('h')),
   ]);
-  t.deepEqual(new Set(told), new Set(['NOT_PRIMARY']));
+  t.deepEqual(new Set(reply), new Set(['NOT_PRIMARY']));
   t.is(gate.entries.length, before);
   t.is((await files.openFile('f')).nextIndex, 2);
   t.is(await codeOf(files.openFile('h')), 'FILE_MISSING');

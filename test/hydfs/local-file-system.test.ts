@@ -352,12 +352,12 @@ test('a refused append leaves its number free, and no trace in the file', async 
   const writer = await files.openWriter('f', 'w', 1, { create: true });
   const piece = new Uint8Array(1024 * 1024);
   const tooLarge = Array.from({ length: 257 }, () => piece);
-  const told = await Promise.all([
+  const reply = await Promise.all([
     faultOf(writer.append({ seq: 1, parts: [bytes('x')] })),
     faultOf(writer.append({ seq: 2, parts: tooLarge })),
     faultOf(writer.append({ seq: 2, parts: [bytes('y')] })),
   ]);
-  t.deepEqual(told, ['none', 'ENTRY_TOO_LARGE', 'none']);
+  t.deepEqual(reply, ['none', 'ENTRY_TOO_LARGE', 'none']);
   t.is((await files.stat('f')).length, 2);
   t.is(await textOf(files.read('f')), 'xy');
   await files.close();

@@ -14,12 +14,12 @@ const { stages, ...job } = parseJobFile(
   'job.yaml',
   '/',
 );
-const settled = stages.map((each) => {
+const resolved = stages.map((each) => {
   return each.name === 'hours' ? { ...each, movesState: true, times: 'taken' as const } : each;
 });
 
 test('one task in front gives the times, and both do what the job file has at one place', (t) => {
-  const found = withTimesStages(settled);
+  const found = withTimesStages(resolved);
   t.deepEqual(
     found.map(({ name, run, tasks, times }) => [name, run, tasks, times]),
     [
@@ -43,7 +43,7 @@ test('one task in front gives the times, and both do what the job file has at on
 
 test('a longest name leaves room for the other one', (t) => {
   const name = 'h'.repeat(64);
-  const [first] = withTimesStages([{ ...settled[1], name }]);
+  const [first] = withTimesStages([{ ...resolved[1], name }]);
   t.is(first.name, `${'h'.repeat(58)}-times`);
 });
 
@@ -54,17 +54,17 @@ test('a dead letter shows the record, not the line that has its times', (t) => {
     value: '17,["DE",5,7,{"country":"DE","price":"x"},1]',
   };
   const shown = { ...letter, key: 'DE', value: '{"country":"DE","price":"x"}' };
-  t.deepEqual(withoutTimes(letter, settled), shown);
+  t.deepEqual(withoutTimes(letter, resolved), shown);
   const odd = {
     ...letter,
     value: String.raw`17,[["a,1,2,\"]",NaN],-5,7,[{"n":12345678901234567890},1]]`,
   };
-  t.like(withoutTimes(odd, settled), {
+  t.like(withoutTimes(odd, resolved), {
     key: String.raw`["a,1,2,\"]",NaN]`,
     value: '[{"n":12345678901234567890},1]',
   });
-  t.is(withoutTimes({ ...letter, value: '17,[5,5,7,"to be"]' }, settled).value, 'to be');
+  t.is(withoutTimes({ ...letter, value: '17,[5,5,7,"to be"]' }, resolved).value, 'to be');
   for (const other of [{ stage: 'top' }, { value: '17,"gASV"' }]) {
-    t.deepEqual(withoutTimes({ ...letter, ...other }, settled), { ...letter, ...other });
+    t.deepEqual(withoutTimes({ ...letter, ...other }, resolved), { ...letter, ...other });
   }
 });

@@ -132,8 +132,8 @@ test('a leader that only advises changes nothing', (t) => {
 
 test('a node that was disconnected is told the slot tables again, whose order may have been lost', (t) => {
   const leader = atWork(high);
-  const told = leader.decide({ kind: 'stage-tasks', job: 'j', stage: 1, tasks: 2 });
-  t.true(told.includes('a <- slots 2 of 1'), told.join('\n'));
+  const reported = leader.decide({ kind: 'stage-tasks', job: 'j', stage: 1, tasks: 2 });
+  t.true(reported.includes('a <- slots 2 of 1'), reported.join('\n'));
   leader.disconnect('a');
   const stage = Array.from({ length: 8 }, (_, i) => `1/${i}#1`);
   const again = leader.connect('a', [...stage, '0/0#1']);

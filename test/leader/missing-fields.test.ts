@@ -27,7 +27,7 @@ test('a job has failed when no tuple had one of the fields that it groups by', (
 });
 
 test('a job has failed when no result has a field that the sink keys results by', (t) => {
-  const told = (missing: number): Transcript => {
+  const reported = (missing: number): Transcript => {
     const leader = new Transcript();
     leader.connect('a');
     const spec = specOf(1, [1]);
@@ -36,13 +36,13 @@ test('a job has failed when no result has a field that the sink keys results by'
     leader.report(`a 1/0 finished ${missing} missing0`);
     return leader;
   };
-  const leader = told(10);
+  const leader = reported(10);
   t.is(leader.state, 'failed');
   t.is(
     leader.control.jobs.get('j')?.reason,
     "the sink keys results by 'contry', which all 10 results lack; correct `keyBy:` in the sink",
   );
-  t.deepEqual(viewJob(told(3).leader, 'j')?.remarks, [
+  t.deepEqual(viewJob(reported(3).leader, 'j')?.remarks, [
     "3 of 10 results lack 'contry' and share the empty key",
   ]);
 });

@@ -347,7 +347,9 @@ test('whoever looks at a job is told when it is forgotten for newer ones', (t) =
   const applied = { index: state.index, command, outcome, state };
   const next = step(leader.leader, { kind: 'applied', applied, at: 1 });
   t.false(next.state.runs.has('j0'));
-  const told = next.effects.flatMap((effect) => (effect.kind === 'changed' ? [effect.job] : []));
-  t.true(told.includes('j0'));
-  t.false(told.includes('j1'));
+  const reported = next.effects.flatMap((effect) =>
+    effect.kind === 'changed' ? [effect.job] : [],
+  );
+  t.true(reported.includes('j0'));
+  t.false(reported.includes('j1'));
 });

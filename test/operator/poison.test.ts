@@ -8,11 +8,11 @@ import {
   forwarded,
   numbers,
   poolOf,
+  scriptedTime,
   startPool,
   submit,
   textOf,
   through,
-  toldTime,
 } from './support.ts';
 
 /** `count` plain values with faults at some places. */
@@ -87,7 +87,7 @@ test('several poisons in one batch, of several kinds, are all found', async (t) 
 
 for (const fault of ['hang', 'hang-hard']) {
   test(`an input at which the script hangs (${fault}) is found by the deadline`, async (t) => {
-    const { pool } = await startPool(t, 'faulty.py', { crashLimit: 1, ...toldTime() });
+    const { pool } = await startPool(t, 'faulty.py', { crashLimit: 1, ...scriptedTime() });
     const values = poisoned(60, { 20: fault });
     const [answer] = await through(pool, values, 60);
     t.is(textOf([answer]), expected(values, [20]));

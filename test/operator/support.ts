@@ -65,15 +65,15 @@ export function poolOf(
  * Time that passes as operators say in their log: `60 s pass`. One that hangs says so again and again. So its deadline is
  * soon over, and that of the others is none that a busy machine could miss.
  */
-export function toldTime(): Required<Pick<PoolSettings, 'clock' | 'log'>> {
-  let toldMs = 0;
+export function scriptedTime(): Required<Pick<PoolSettings, 'clock' | 'log'>> {
+  let scriptedMs = 0;
   const write = (bytes: Uint8Array): void => {
-    const told = Buffer.from(bytes)
+    const reported = Buffer.from(bytes)
       .toString()
       .matchAll(/(\d+) s pass/g);
-    for (const [, seconds] of told) toldMs += 1000 * Number(seconds);
+    for (const [, seconds] of reported) scriptedMs += 1000 * Number(seconds);
   };
-  return { clock: { ...systemClock, now: () => systemClock.now() + toldMs }, log: { write } };
+  return { clock: { ...systemClock, now: () => systemClock.now() + scriptedMs }, log: { write } };
 }
 
 /** A started pool for a fixture or a bundled operator. */

@@ -1,6 +1,6 @@
 /** What the page tells of a night, from made-up lines. */
 import test from 'ava';
-import { eventsTold, ratesOf, turnsOf } from '../../src/page/night.ts';
+import { describeEvents, ratesOf, turnsOf } from '../../src/page/night.ts';
 
 const MINUTE = 60_000;
 const HOUR = 60 * MINUTE;
@@ -51,7 +51,7 @@ test('what happened to many tasks within a minute is one line', (t) => {
     { at: 3 * HOUR, kind: 'job-ended', text: 'job parking (a1) failed: no space\nand more' },
   ] as const;
   t.deepEqual(
-    eventsTold(events, 'parking').map(({ text, isBad }) => `${isBad ? '! ' : ''}${text}`),
+    describeEvents(events, 'parking').map(({ text, isBad }) => `${isBad ? '! ' : ''}${text}`),
     [
       'parking was submitted',
       '3 tasks of parking were rescheduled after a node was lost',

@@ -79,14 +79,14 @@ async function bareHost(t: ExecutionContext, more: readonly string[], ldd = '') 
   return { work, program, steps, far: join(dir, 'far'), server };
 }
 
-for (const [has, sums, packing] of [
+for (const [has, sums, compression] of [
   [['zstd', 'gzip'], 'sha256sum', 'zstd'],
   [['gzip'], 'shasum', 'gzip'],
   [[], 'openssl', 'plain'],
 ] as const) {
   const absent = [...has, sums].filter((tool) => find(tool) === null);
   const missing = absent.length === 0 ? null : `${absent.join(' and ')} are not installed`;
-  const title = `a host with ${has.join(' and ') || 'neither zstd nor gzip'} and with ${sums} gets the program as ${packing}, whole`;
+  const title = `a host with ${has.join(' and ') || 'neither zstd nor gzip'} and with ${sums} gets the program as ${compression}, whole`;
   testUnless(missing, title, async (t) => {
     // shasum is a script of perl
     const more = sums === 'shasum' ? [...has, sums, 'perl'] : [...has, sums];
@@ -94,11 +94,11 @@ for (const [has, sums, packing] of [
     await work.look();
     await work.deploy(null);
     t.is(work.action, 'copied');
-    t.is(steps.includes('compressing'), packing !== 'plain');
+    t.is(steps.includes('compressing'), compression !== 'plain');
     const there = readFileSync(join(far, 'versions', program.sha256, 'rainstorm'));
     t.true(there.equals(program.bytes));
     t.is(statSync(join(far, 'versions', program.sha256, 'rainstorm')).mode & 0o777, 0o700);
-    const sent = (await program.packed(packing)).bytes.length;
+    const sent = (await program.compressed(compression)).bytes.length;
     t.deepEqual(server.uploads, [sent], 'what was sent is what the host can unpack');
     await work.look();
     await work.deploy(null);

@@ -72,7 +72,7 @@ test('every mistake of a hosts file is told with its line and its key', (t) => {
   - vm5 sixty
   - vm1
 `;
-  const told = mistakes(text);
+  const reported = mistakes(text);
   for (const part of [
     "hosts:2: hosts[0].usr is not a known key; did you mean 'user'?",
     'hosts:3: hosts[1].port must be a port from 1 to 65535, got the number 0',
@@ -83,7 +83,7 @@ test('every mistake of a hosts file is told with its line and its key', (t) => {
     "hosts:9: 'sixty' is not of the form key=value",
     'hosts:10: there are two hosts named vm1, the first in line 5',
   ]) {
-    t.true(told.includes(part), `${part}\nis not in ${told}`);
+    t.true(reported.includes(part), `${part}\nis not in ${reported}`);
   }
 });
 

@@ -112,9 +112,9 @@ testUnless(
 
     place.removeHost('lost');
     const pids = place.pids();
-    const told = await place.run('up', '--json', '--bin', fresh);
-    t.is(told.code, 0, told.stderr);
-    for (const { action } of rowsOf(told)) t.regex(action, /left running another version/);
+    const reported = await place.run('up', '--json', '--bin', fresh);
+    t.is(reported.code, 0, reported.stderr);
+    for (const { action } of rowsOf(reported)) t.regex(action, /left running another version/);
     t.deepEqual(place.pids(), pids);
 
     const restarted = await place.run('up', '--json', '--bin', fresh, '--restart');

@@ -31,7 +31,7 @@ async function decode(
   return Buffer.concat(parts);
 }
 
-const pack = {
+const compress = {
   none: (bytes: Buffer) => bytes,
   gzip: (bytes: Buffer) => zlib.gzipSync(bytes),
   zstd: (bytes: Buffer) => zlib.zstdCompressSync(bytes),
@@ -60,16 +60,16 @@ const latin = fc
 const sizes = fc.array(fc.integer({ min: 1, max: 30 }), { minLength: 1, maxLength: 4 });
 
 test('text of any encoding, packed in any way and cut into any pieces, comes out as UTF-8', async (t) => {
-  const ways = fc.constantFrom(...Object.values(pack));
+  const ways = fc.constantFrom(...Object.values(compress));
   await fc.assert(
     fc.asyncProperty(
       latin,
       fc.constantFrom(...Object.keys(encode)),
       ways,
       sizes,
-      async (text, name, packed, pieces) => {
+      async (text, name, compressed, pieces) => {
         const encoding = name.split(' ')[0];
-        t.is((await decode(packed(encode[name](text)), { encoding }, pieces)).toString(), text);
+        t.is((await decode(compressed(encode[name](text)), { encoding }, pieces)).toString(), text);
       },
     ),
     { seed: 1, numRuns: 150 },
@@ -111,11 +111,11 @@ test('letters of one, two and more bytes a character are read', async (t) => {
 
 test('an archive that was cut or damaged is an error that says so', async (t) => {
   const text = Buffer.from('some text that is long enough to be packed\n'.repeat(50));
-  for (const packed of [zlib.gzipSync(text), zlib.zstdCompressSync(text)]) {
-    const cut = packed.subarray(0, packed.length - 5);
+  for (const compressed of [zlib.gzipSync(text), zlib.zstdCompressSync(text)]) {
+    const cut = compressed.subarray(0, compressed.length - 5);
     const error = await t.throwsAsync(decode(cut), { code: 'SOURCE_DAMAGED' });
     t.regex(error.message, /is truncated/);
-    const longer = Buffer.concat([packed, Buffer.from('and more')]);
+    const longer = Buffer.concat([compressed, Buffer.from('and more')]);
     await t.throwsAsync(decode(longer), { code: 'SOURCE_DAMAGED' });
     await t.throwsAsync(decode(longer, {}, [1]), { code: 'SOURCE_DAMAGED' });
   }

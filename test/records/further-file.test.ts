@@ -1,6 +1,6 @@
 /** How a further file of a table is written, beside the one that was looked at first. */
 import test from 'ava';
-import { parseJobFile, type SaidOfTables, type SourceSpec } from '../../src/job/index.ts';
+import { type CsvOptions, parseJobFile, type SourceSpec } from '../../src/job/index.ts';
 import { fieldsOfFurtherFile } from '../../src/records/index.ts';
 
 /** A table whose first file had `,`, a header and no decimal commas. */
@@ -31,20 +31,20 @@ const tables: readonly (readonly [
   ['a delimiter that was given', 'id;n\n1;2\n', { delimiter: ',' }, { found: [] }],
 ];
 
-for (const [what, text, own, settled = {}] of tables) {
+for (const [what, text, own, resolved = {}] of tables) {
   test(`a further file with ${what}`, (t) => {
-    t.like(fieldsOfFurtherFile(first(settled), Buffer.from(text), true), own);
+    t.like(fieldsOfFurtherFile(first(resolved), Buffer.from(text), true), own);
   });
 }
 
 /** Another file of a folder whose first one has the columns `a`, `k` and `v`; what a job file gets of it. */
-const said: SaidOfTables = { header: 'auto', skip: 'auto', comma: false, stream: null };
+const said: CsvOptions = { header: 'auto', skip: 'auto', comma: false, stream: null };
 const known = ['a', 'k', 'v'];
 const inFolder: readonly (readonly [
   what: string,
   text: string,
   own: Partial<SourceSpec>,
-  more?: Partial<SaidOfTables>,
+  more?: Partial<CsvOptions>,
 ])[] = [
   ['a title and another order', 'Dec,,\n,,\nk,a,v\nS,M,10\n', { skip: 3, header: ['k', 'a', 'v'] }],
   ['one known name', 'k,item,amount\nS,M,10\n', { skip: 1, header: ['k', 'item', 'amount'] }],

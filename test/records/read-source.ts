@@ -7,7 +7,7 @@ import { fault } from '../../src/core/index.ts';
 import type { FileSystem } from '../../src/hydfs/index.ts';
 import { parseJobFile, type SourceSpec } from '../../src/job/index.ts';
 import { recordFormatOf, splitRecords } from '../../src/kernels/index.ts';
-import { settleSource } from '../../src/node/jobs/settle-source.ts';
+import { resolveSource } from '../../src/node/jobs/resolve-source.ts';
 import { tmpDir } from '../helpers/tmp-dir.ts';
 import { type Split, valuesOf } from '../kernels/chunks.ts';
 
@@ -19,7 +19,7 @@ export interface Read {
   readonly note: string | null;
 }
 
-interface Settled {
+interface Detected {
   readonly path: string;
   readonly source: SourceSpec;
   readonly note: string | null;
@@ -29,12 +29,12 @@ interface Settled {
  * Writes a file and decides how it is read.
  * @param fields of the source, such as `format: csv`
  */
-export async function settle(
+export async function detect(
   t: ExecutionContext,
   content: Uint8Array | string,
   fields = 'format: csv',
   name = 'in.csv',
-): Promise<Settled> {
+): Promise<Detected> {
   const dir = tmpDir(t);
   const path = join(dir, name);
   writeFileSync(path, content);
@@ -44,14 +44,14 @@ export async function settle(
     sink: { file: out }`;
   const spec = parseJobFile(job, 'job.yaml', dir);
   const options = { id: 'j', spec, fs: noFiles, usesColumns: true, isStream: false };
-  return { path, ...(await settleSource(options, 0)) };
+  return { path, ...(await resolveSource(options, 0)) };
 }
 
 export async function readSource(
   t: ExecutionContext,
-  ...about: Parameters<typeof settle> extends [unknown, ...infer Rest] ? Rest : never
+  ...about: Parameters<typeof detect> extends [unknown, ...infer Rest] ? Rest : never
 ): Promise<Read> {
-  const { path, source, note } = await settle(t, ...about);
+  const { path, source, note } = await detect(t, ...about);
   const text = await textOf(path, source);
   const format = recordFormatOf(source);
   const split: Split = (args) => {

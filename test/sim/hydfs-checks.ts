@@ -233,8 +233,8 @@ function fenced(history: History, name: string): void {
         throw new Broken(`fence: ${name} has answered ${what} was opened`);
       }
       if ('seq' in each && each.ended < open.began && each.seq > open.position) {
-        const told = `${open.writer} stands at ${open.position} after number ${each.seq}`;
-        throw new Broken(`writers: ${name} told that ${told} was acknowledged`);
+        const reported = `${open.writer} stands at ${open.position} after number ${each.seq}`;
+        throw new Broken(`writers: ${name} told that ${reported} was acknowledged`);
       }
     }
   }

@@ -99,7 +99,7 @@ export class SimControl implements LeaderLog {
     this.#decide({ kind: 'hydfs-copies', copies: options.copies });
     this.#tick();
     this.#network.onHealed(() => {
-      for (const each of this.#followers) this.#tell(each);
+      for (const each of this.#followers) this.#notify(each);
     });
   }
 
@@ -150,7 +150,7 @@ export class SimControl implements LeaderLog {
       },
       read: async () => {
         const { index } = await this.#ask(member, () => this.state);
-        this.#tell(follower);
+        this.#notify(follower);
         await follower.reached(index);
         return follower.state;
       },
@@ -197,7 +197,7 @@ export class SimControl implements LeaderLog {
     for (const listener of [...this.#listeners]) listener(applied);
     for (const each of this.#followers) {
       each.missed.push(applied);
-      this.#tell(each);
+      this.#notify(each);
     }
     return outcome;
   }
@@ -222,7 +222,7 @@ export class SimControl implements LeaderLog {
     }
   }
 
-  #tell(follower: Follower): void {
+  #notify(follower: Follower): void {
     const { process } = follower;
     if (process.ended) {
       this.#followers.delete(follower);

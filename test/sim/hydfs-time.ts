@@ -35,12 +35,12 @@ export class SimTime {
   /** Lets time pass until `done`, at most `ms`; whether it came to that. */
   async until(done: () => boolean, ms: number): Promise<boolean> {
     const end = this.now + ms;
-    await this.#settle();
+    await this.#runUntilIdle();
     while (!done()) {
       if (!this.events.next(end)) return false;
       this.#count += 1;
       assert(this.#count < EVENTS_MAX, 'a life comes to an end');
-      await this.#settle();
+      await this.#runUntilIdle();
     }
     return true;
   }
@@ -55,7 +55,7 @@ export class SimTime {
   }
 
   /** All that is ready to run runs before this timer, however long its chain of promises is. */
-  async #settle(): Promise<void> {
+  async #runUntilIdle(): Promise<void> {
     await setImmediate();
     this.after();
     if (this.#problems.length > 0) throw this.#problems[0];

@@ -44,7 +44,7 @@ export interface WorldOptions {
 }
 
 /** How long after the last fault everything is as it should be. */
-const SETTLE_MS = 120_000;
+const CONVERGE_MS = 120_000;
 
 export class HydfsWorld {
   readonly random: Random;
@@ -179,14 +179,14 @@ export class HydfsWorld {
   }
 
   async #rests(): Promise<void> {
-    const end = this.time.now + SETTLE_MS;
+    const end = this.time.now + CONVERGE_MS;
     let problem = 'it was not looked at';
     while (this.time.now < end) {
       await this.time.run(500);
       problem = (await this.#unrest()) ?? '';
       if (problem === '') return;
     }
-    throw new Broken(`liveness: ${SETTLE_MS} ms after the last fault ${problem}`);
+    throw new Broken(`liveness: ${CONVERGE_MS} ms after the last fault ${problem}`);
   }
 
   /** Why not everything is as it should be, or null. */

@@ -110,23 +110,23 @@ export class RaftWorld {
   /** Lets `ms` pass. @throws Broken */
   async run(ms: number): Promise<void> {
     const end = this.events.now + ms;
-    await this.#settle();
-    while (this.events.next(end)) await this.#settle();
+    await this.#runUntilIdle();
+    while (this.events.next(end)) await this.#runUntilIdle();
   }
 
   /** Lets time pass until `done`, at most `ms`; whether it came to that. */
   async until(done: () => boolean, ms: number): Promise<boolean> {
     const end = this.events.now + ms;
-    await this.#settle();
+    await this.#runUntilIdle();
     while (!done()) {
       if (!this.events.next(end)) return false;
-      await this.#settle();
+      await this.#runUntilIdle();
     }
     return true;
   }
 
   /** Waits for the disks, which know no time but their gates. */
-  async #settle(): Promise<void> {
+  async #runUntilIdle(): Promise<void> {
     for (;;) {
       let busy = false;
       for (const node of this.nodes.values()) {
@@ -271,7 +271,7 @@ export class RaftWorld {
   /** After `heal`: a leader comes, decides something new, and all its members have it. */
   async recover(ms = 20_000): Promise<void> {
     let last: Operation | null = null;
-    const settled = await this.until(() => {
+    const converged = await this.until(() => {
       if (last !== null && last.ended !== Number.POSITIVE_INFINITY) return this.#converged();
       const { leader } = this;
       if (leader === null) return false;
@@ -280,7 +280,7 @@ export class RaftWorld {
       if (!tried) last = this.write(leader);
       return false;
     }, ms);
-    if (!settled) throw new Broken(`liveness: nothing decided within ${ms} ms of the healing`);
+    if (!converged) throw new Broken(`liveness: nothing decided within ${ms} ms of the healing`);
   }
 
   #converged(): boolean {

@@ -53,7 +53,7 @@ for (const [name, bug] of Object.entries<Bug>(bugs)) {
   });
 }
 
-async function settled(world: RaftWorld): Promise<RaftNode> {
+async function converged(world: RaftWorld): Promise<RaftNode> {
   await world.until(() => world.leader !== null, 10_000);
   await world.run(500);
   return present(world.leader, 'three healthy voters have a leader');
@@ -62,7 +62,7 @@ async function settled(world: RaftWorld): Promise<RaftNode> {
 /** One voter votes, loses its power and is asked again, by another candidate of the same term. */
 async function askedTwice(bug: Bug): Promise<void> {
   const world = new RaftWorld({ seed: 3, voters: 3, ...bug, rules: { asksFirst: () => false } });
-  const voter = await settled(world);
+  const voter = await converged(world);
   const [first, second] = world.ids.filter((id) => id !== voter.id).map((id) => world.node(id));
   world.stop(voter, true);
   voter.start();
@@ -90,7 +90,7 @@ test('a voter asked twice in a term votes once, also when its power fails in bet
 /** Whether the same leader leads the same term after voter `id` was cut off and came back. */
 async function undisturbed(rules: Partial<Rules>, oneWay: boolean): Promise<boolean> {
   const world = new RaftWorld({ seed: 5, voters: 3, rules });
-  const leader = await settled(world);
+  const leader = await converged(world);
   const term = leader.runner?.state.term;
   const other = present(
     world.ids.find((id) => id !== leader.id),

@@ -10,7 +10,7 @@ import { mended } from './worker-jobs.ts';
 
 const SEEDS_PER_BUG = 400;
 /** Much longer than the jobs of these seeds take. */
-const SETTLE_MS = 30_000;
+const CONVERGE_MS = 30_000;
 const workshop = new Workshop();
 test.after.always(() => workshop.close());
 
@@ -53,7 +53,7 @@ for (const [name, { patch, from }] of Object.entries(plants)) {
     const entry = 'test/sim/worker-chaos.ts';
     const planted = await workshop.load<{ chaos: typeof chaos }>(entry, [patch]);
     for (let seed = from; seed < from + SEEDS_PER_BUG; seed++) {
-      const options = { wish: mended[seed % mended.length], settleMs: SETTLE_MS };
+      const options = { wish: mended[seed % mended.length], convergeMs: CONVERGE_MS };
       const problem = await planted.chaos(seed, options).then(
         () => null,
         (error: unknown) => String(error).split('\n')[0],

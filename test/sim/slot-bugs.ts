@@ -80,15 +80,15 @@ export const slotBugs = {
   'a consumer that comes back is not told of the slot table': {
     from: 3,
     patch: () => {
-      const told = new WeakSet<object>();
+      const notified = new WeakSet<object>();
       return patched(
         OutboundChannel,
-        'tellTurn',
-        (tell) =>
+        'sendTurn',
+        (sendTurns) =>
           function (this: OutboundChannel) {
-            if (told.has(this)) return;
-            tell.call(this);
-            told.add(this);
+            if (notified.has(this)) return;
+            sendTurns.call(this);
+            notified.add(this);
           },
       );
     },
@@ -99,7 +99,7 @@ export const slotBugs = {
     patch: () =>
       patched(
         OutputSlots,
-        'settledVersion',
+        'completedVersion',
         () =>
           function (this: OutputSlots, stage) {
             return this.version(stage);

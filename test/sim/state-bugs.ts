@@ -3,9 +3,9 @@ import { LogCommit } from '../../src/worker/commits/log-commit.ts';
 import { StateSnapshots } from '../../src/worker/state/state-snapshots.ts';
 import { patched } from './patched.ts';
 import type { Bug } from './worker-bugs.ts';
-import { told } from './worker-jobs.ts';
+import { withChangelog } from './worker-jobs.ts';
 
-const [drawn] = told;
+const [drawn] = withChangelog;
 
 export const stateBugs = {
   'a snapshot counts although its process has died': {

@@ -28,11 +28,11 @@ export interface ChaosOptions {
   readonly wish?: Wish;
   readonly log?: (process: string, time: SimTime) => Logger;
   /** Of simulated time, after which a job that nothing disturbs counts as stuck. */
-  readonly settleMs?: number;
+  readonly convergeMs?: number;
 }
 
 /** A job that nothing disturbs any more has ended by then. */
-const SETTLE_MS = 60_000;
+const CONVERGE_MS = 60_000;
 
 /** Lives through `seed`: every third one in a storm, the others with a single fault. @throws Broken */
 export async function chaos(seed: number, options: ChaosOptions = {}): Promise<Outcome> {
@@ -55,8 +55,8 @@ export async function chaos(seed: number, options: ChaosOptions = {}): Promise<O
   if (seed % 3 === 1) site.disk.diesAtStep = site.disk.steps + between(random, 1, 400);
   if (seed % 3 === 2) strike(site, random);
   // A mended job runs again and again, on a disk that may be slow.
-  const { settleMs = (job.isMended ? 4 : 1) * SETTLE_MS } = options;
-  if (!(await site.time.until(hasEnded, settleMs))) throw new Broken('the job does not end');
+  const { convergeMs = (job.isMended ? 4 : 1) * CONVERGE_MS } = options;
+  if (!(await site.time.until(hasEnded, convergeMs))) throw new Broken('the job does not end');
   const counted = await look(site, job);
   return { trace: site.time.trace, counted: { ...counted, ...site.counted } };
 }
@@ -97,7 +97,7 @@ async function look(site: Site, job: ReturnType<typeof jobOf>): Promise<Record<s
     found = { lines, letters: await linesOf(server.files, deadLettersFileName(JOB)) };
   };
   read().catch((error: unknown) => site.time.broken(error));
-  await site.time.until(() => found !== null, SETTLE_MS);
+  await site.time.until(() => found !== null, CONVERGE_MS);
   const { lines, letters } = found ?? { lines: [], letters: [] };
   judge(job, { record, lines, letters });
   const tables = [...record.slots.values()].reduce((sum, { version }) => sum + version - 1, 0);

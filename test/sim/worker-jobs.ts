@@ -101,8 +101,8 @@ const programs = {
       answer({ key, value }, marks = []) {
         const at = timeOf(value);
         state.newest = Math.max(state.newest, at);
-        const told = marks.map((number) => ({ key: number, value: `@${state.newest}` }));
-        return [{ key, value: `${value}@${state.newest}` }, ...told];
+        const withChangelog = marks.map((number) => ({ key: number, value: `@${state.newest}` }));
+        return [{ key, value: `${value}@${state.newest}` }, ...withChangelog];
       },
     };
   },
@@ -213,7 +213,7 @@ export const restless: Wish = {
 };
 
 /** States that are told, one of an operator that does not always say the same. */
-export const told: readonly Wish[] = [
+export const withChangelog: readonly Wish[] = [
   { logsState: true, lines: [60, 90], rate: 300, stages: ['spread', 'draw'], deaths: 0.1 },
   { logsState: true, lines: [40, 40], stages: ['spread', 'count', 'total'] },
 ];
@@ -242,7 +242,7 @@ export function wishOf(seed: number): Wish {
     if (turn % 2 === 1) return mended[(turn >> 1) % mended.length];
     return { stages: graphs[(turn >> 1) % graphs.length] };
   }
-  if (seed % 4 === 2) return [...told, ...moving, windows][turn % 6];
+  if (seed % 4 === 2) return [...withChangelog, ...moving, windows][turn % 6];
   return seed % 4 === 3 ? [elastic, restless][turn % 2] : {};
 }
 

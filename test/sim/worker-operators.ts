@@ -20,7 +20,7 @@ import type {
   ReleasedStates,
 } from '../../src/operator/index.ts';
 import type { SimProcess } from './hydfs-time.ts';
-import type { ToldState } from './worker-states.ts';
+import type { ChangelogState } from './worker-states.ts';
 
 export interface Tuple {
   readonly key: string;
@@ -38,7 +38,7 @@ export interface Program {
   isMark?(input: Tuple): boolean;
   /** What it says after the end of its input. */
   last?(): readonly Tuple[];
-  readonly state?: ToldState;
+  readonly state?: ChangelogState;
 }
 
 export interface OperatorPace {
@@ -188,7 +188,7 @@ export class SimOperator implements Operator {
   #run({ inputs, marks }: Ticket, from: number, to: number): Omit<BatchAnswer, 'rest'> {
     const dead: DeadInput[] = [];
     const program = this.#program;
-    const told = inputs.slice(from, to).filter((input) => program.isMark?.(input)).length;
+    const markCount = inputs.slice(from, to).filter((input) => program.isMark?.(input)).length;
     const answers = inputs.slice(from, to).map((input, i) => {
       const outputs = program.answer(input, from + i === to - 1 ? marks : undefined);
       if (outputs === null) dead.push({ index: from + i, reason: 'exited with 1', trace: '' });
@@ -198,7 +198,7 @@ export class SimOperator implements Operator {
     return {
       ...{ count: to - from, answers: Buffer.from(answers.join('')), dead },
       ...(changes ? { changes: [Buffer.from(changes)] } : {}),
-      ...(told === 0 ? {} : { counted: [['marks', told] as const] }),
+      ...(markCount === 0 ? {} : { counted: [['marks', markCount] as const] }),
     };
   }
 

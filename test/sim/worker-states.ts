@@ -2,7 +2,7 @@
 import { slotOf } from '../../src/tuples/index.ts';
 
 /** What `worker-operators.ts` needs of a state that is told. */
-export interface ToldState {
+export interface ChangelogState {
   /** What is new since the last time; empty when nothing is. */
   changes(): string;
   restore(changes: string): void;
@@ -15,7 +15,7 @@ export interface ToldState {
 /** Keys in a part of a snapshot. */
 const PART_KEYS = 8;
 
-export class Counts implements ToldState {
+export class Counts implements ChangelogState {
   readonly #counts = new Map<string, number>();
   readonly #changed = new Set<string>();
   #keys: string[] | null = null;
@@ -79,9 +79,9 @@ const LENGTH = 10;
 const LATE = 3;
 
 /** Windows of time, in which lines are counted by key, and the newest time. */
-export class OpenWindows implements ToldState {
+export class OpenWindows implements ChangelogState {
   newest = 0;
-  #told = 0;
+  #reported = 0;
   #isBegun = false;
   /** By key and start. */
   readonly #counts = new Counts();
@@ -107,8 +107,8 @@ export class OpenWindows implements ToldState {
 
   changes(): string {
     const counts = this.#counts.changes();
-    if (counts === '' && this.newest === this.#told) return '';
-    this.#told = this.newest;
+    if (counts === '' && this.newest === this.#reported) return '';
+    this.#reported = this.newest;
     return JSON.stringify([this.newest, counts]);
   }
 

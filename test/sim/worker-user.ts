@@ -9,7 +9,7 @@ import { JOB, type SimJob } from './worker-jobs.ts';
 import type { Server, Site } from './worker-site.ts';
 
 /** Refusals that say: it was so already, or it has ended meanwhile. */
-const SETTLED = ['JOB_EXISTS', 'JOB_STATE_REFUSED'];
+const HARMLESS_REFUSALS = ['JOB_EXISTS', 'JOB_STATE_REFUSED'];
 const LINES_AT_ONCE = 12;
 
 export class SimUser {
@@ -118,7 +118,7 @@ export class SimUser {
     return this.#ask(async ({ leadership }) => {
       if (leadership.leader === null) throw new Error('nobody leads');
       await wish(leadership.leader).catch((error: unknown) => {
-        if (!SETTLED.some((code) => isFault(error, code as 'JOB_EXISTS'))) throw error;
+        if (!HARMLESS_REFUSALS.some((code) => isFault(error, code as 'JOB_EXISTS'))) throw error;
       });
     });
   }

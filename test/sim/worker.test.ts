@@ -9,7 +9,7 @@ import { slotBugs } from './slot-bugs.ts';
 import { stateBugs } from './state-bugs.ts';
 import { type Bug, bugs } from './worker-bugs.ts';
 import { type ChaosOptions, chaos, type Outcome } from './worker-chaos.ts';
-import { elastic, graphs, mended, moving, told, windows } from './worker-jobs.ts';
+import { elastic, graphs, mended, moving, windows, withChangelog } from './worker-jobs.ts';
 
 /** One or two of each kind of job; from this one on they meet all kinds of faults. */
 const SEED_FIRST = 15;
@@ -69,7 +69,7 @@ test.serial('it does so while stages grow and shrink', async (t) => {
 test.serial('it does so while the engine keeps the states of operators', async (t) => {
   t.timeout(TEST_MS);
   for (let seed = 1; seed <= STATE_SEEDS; seed++) {
-    await chaos(seed, { wish: told[seed % 2] }).catch((error: unknown) => {
+    await chaos(seed, { wish: withChangelog[seed % 2] }).catch((error: unknown) => {
       throw new Error(`seed ${seed}: ${error}`, { cause: error });
     });
   }

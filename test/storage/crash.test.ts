@@ -56,7 +56,7 @@ class History {
   #first = 0;
   #made = 0;
   #log: SegmentedLog | null = null;
-  #settling: Promise<unknown>[] = [];
+  #inFlight: Promise<unknown>[] = [];
 
   constructor(seed: number, variant: Variant) {
     this.#machine = simDisk(seed, variant.shortWrites ?? 0.2);
@@ -83,7 +83,7 @@ class History {
         for (const size of each.sizes) this.#append(log, size);
         return null;
       case 'wait':
-        await Promise.allSettled(this.#settling.splice(0));
+        await Promise.allSettled(this.#inFlight.splice(0));
         return null;
       case 'turns':
         await microtasks(each.turns);
@@ -114,7 +114,7 @@ class History {
       const acknowledge = (): void => {
         this.#acked = Math.max(this.#acked, index + 1);
       };
-      this.#settling.push(durable.then(acknowledge, () => {}));
+      this.#inFlight.push(durable.then(acknowledge, () => {}));
     } catch {
       // The log has ended: nothing was promised about this append.
     }
@@ -123,7 +123,7 @@ class History {
   async #end({ power, reorder }: { power: boolean; reorder: boolean }): Promise<string | null> {
     if (power) this.#machine.crash({ reorder });
     else this.#machine.kill();
-    await Promise.allSettled(this.#settling.splice(0));
+    await Promise.allSettled(this.#inFlight.splice(0));
     this.#log = null;
     this.#machine.capacity = Number.POSITIVE_INFINITY;
     this.#machine.failingSyncs = 0;

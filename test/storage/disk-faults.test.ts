@@ -16,8 +16,8 @@ import {
 async function isPoisoned(t: ExecutionContext, log: SegmentedLog, code: FaultCode): Promise<void> {
   const placed = ['x', 'y', 'z'].map((text) => log.append([Buffer.from(text)]).durable);
   const waiting = log.waitFor(log.nextIndex - 1);
-  for (const settled of await Promise.allSettled([...placed, waiting])) {
-    t.true(settled.status === 'rejected' && isFault(settled.reason, code));
+  for (const outcome of await Promise.allSettled([...placed, waiting])) {
+    t.true(outcome.status === 'rejected' && isFault(outcome.reason, code));
   }
   t.true(
     isFault(

@@ -75,13 +75,13 @@ test('an owner on another machine whose heartbeat stands still is followed after
   const dir = tmpDir(t);
   await lockOfAnotherMachine(dir);
   const clock = new SteppedClock();
-  const told: unknown[] = [];
-  const tell = (wait: unknown): unknown => (wait as LockWait).dir === dir && told.push(wait);
-  lockWaits.subscribe(tell);
-  t.teardown(() => lockWaits.unsubscribe(tell));
+  const reported: unknown[] = [];
+  const report = (wait: unknown): unknown => (wait as LockWait).dir === dir && reported.push(wait);
+  lockWaits.subscribe(report);
+  t.teardown(() => lockWaits.unsubscribe(report));
   t.is(await readLock(dir, clock), null);
   t.is(clock.now(), 8000);
-  t.deepEqual(told, [{ dir, owner: `${process.pid} on other`, seconds: 8 }]);
+  t.deepEqual(reported, [{ dir, owner: `${process.pid} on other`, seconds: 8 }]);
   const next = await lockDataDir(dir, {}, { clock });
   t.is(clock.now(), 8000, 'the same silence is not waited for twice');
   await next.release();

@@ -50,17 +50,17 @@ test('a second process is refused with the pid of the first, which others can re
 
 test('the next owner is told that memory ended the one before, and nothing of another end', async (t) => {
   const dir = tmpDir(t);
-  const told: unknown[] = [];
-  const tell = (death: unknown): void => void told.push(death);
-  memoryDeaths.subscribe(tell);
-  t.teardown(() => memoryDeaths.unsubscribe(tell));
+  const reported: unknown[] = [];
+  const report = (death: unknown): void => void reported.push(death);
+  memoryDeaths.subscribe(report);
+  t.teardown(() => memoryDeaths.unsubscribe(report));
   await staleLock(dir, { kills: '99999999' }); // other tests may cause some
   await (await lockDataDir(dir)).release();
   await (await lockDataDir(dir)).release();
-  t.deepEqual(told, []);
+  t.deepEqual(reported, []);
   await staleLock(dir, { kills: '-1' }); // fewer than there are
   await (await lockDataDir(dir)).release();
-  t.deepEqual(told, [{ dir, pid: process.pid }]);
+  t.deepEqual(reported, [{ dir, pid: process.pid }]);
 });
 
 test('of several processes that find a killed owner exactly one follows it', async (t) => {

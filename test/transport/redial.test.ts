@@ -47,14 +47,14 @@ function setUp(t: ExecutionContext, { listening = false } = {}) {
   return { clock, redial, waits, reasons, inboxes, accepted, listen };
 }
 
-const settled = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
+const nextTurn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
 test('who cannot be reached is dialled at growing intervals, up to a bound', async (t) => {
   const { clock, redial, waits, reasons } = setUp(t);
-  await settled();
+  await nextTurn();
   for (let i = 0; i < 11; i++) {
     clock.advance(waits[i]);
-    await settled();
+    await nextTurn();
   }
   t.is(waits.length, 12);
   t.true(reasons.every((reason) => isFault(reason, 'PEER_UNREACHABLE')));
@@ -68,10 +68,10 @@ test('who cannot be reached is dialled at growing intervals, up to a bound', asy
 
 test('a peer that appears is connected to, and dialled again when it is lost', async (t) => {
   const { clock, redial, waits, reasons, inboxes, accepted, listen } = setUp(t);
-  await settled();
+  await nextTurn();
   await listen();
   clock.advance(waits[0]);
-  await settled();
+  await nextTurn();
   t.is(redial.connection?.peer, farId.node);
   accepted[0].send({ kind: 'end-ack', channel: 1 });
   t.deepEqual(await inboxes[0].until(1), [{ kind: 'end-ack', channel: 1 }]);
@@ -81,45 +81,45 @@ test('a peer that appears is connected to, and dialled again when it is lost', a
   t.true(reasons[1] === reason);
   t.is(redial.state, 'waiting');
   clock.advance(waits[1]);
-  await settled();
+  await nextTurn();
   t.is(redial.state, 'connected');
   t.is(accepted.length, 2);
 });
 
 test('a peer that accepts and closes at once is not hammered', async (t) => {
   const { clock, waits, accepted } = setUp(t, { listening: true });
-  await settled();
+  await nextTurn();
   for (let i = 0; i < 8; i++) {
     accepted[i].close();
-    await settled();
-    await settled();
+    await nextTurn();
+    await nextTurn();
     clock.advance(waits[i]);
-    await settled();
+    await nextTurn();
   }
   t.true(waits[7] >= 2_500, String(waits));
   clock.advance(11_000);
-  await settled();
+  await nextTurn();
   accepted[8].close();
-  await settled();
-  await settled();
+  await nextTurn();
+  await nextTurn();
   t.true(waits[8] < 100, 'after a connection that lasted the wait is small again');
 });
 
 test('a wait can be ended by who knows better', async (t) => {
   const { redial, accepted, listen } = setUp(t);
-  await settled();
+  await nextTurn();
   await listen();
   t.is(redial.state, 'waiting');
   redial.wake();
   redial.wake();
-  await settled();
+  await nextTurn();
   t.is(redial.state, 'connected');
   t.is(accepted.length, 1);
 });
 
 test('after a close nothing is dialled, nothing waits and nothing stays open', async (t) => {
   const waiting = setUp(t);
-  await settled();
+  await nextTurn();
   waiting.redial.close();
   t.is(waiting.clock.pending, 0);
   waiting.redial.wake();
@@ -127,16 +127,16 @@ test('after a close nothing is dialled, nothing waits and nothing stays open', a
 
   const dialling = setUp(t, { listening: true });
   dialling.redial.close();
-  await settled();
-  await settled();
+  await nextTurn();
+  await nextTurn();
   t.is(dialling.redial.connection, null);
   t.is(dialling.inboxes.length, 0);
 
   const connected = setUp(t, { listening: true });
-  await settled();
+  await nextTurn();
   connected.redial.close();
   t.is(await connected.inboxes[0].ended, null);
-  await settled();
+  await nextTurn();
   t.is(connected.redial.state, 'closed');
   t.is(connected.waits.length, 0);
 });

@@ -49,22 +49,22 @@ function callSuite(harness: Harness): void {
 
   test(title('a long method tells how far it is before it answers or fails'), async (t) => {
     const seen = Array.from({ length: 3 }, () => Promise.withResolvers<void>());
-    const copy = reporting(z.string(), async (text, tell) => {
+    const copy = reporting(z.string(), async (text, onProgress) => {
       for (const [i, { promise }] of seen.entries()) {
-        tell({ done: i, total: 3 });
+        onProgress({ done: i, total: 3 });
         await promise;
       }
-      for (let done = 0; done <= 1000; done++) tell({ done, total: 1000 }); // nobody is that quick
+      for (let done = 0; done <= 1000; done++) onProgress({ done, total: 1000 }); // nobody is that quick
       if (text === 'bad') throw fault('FILE_MISSING', { name: text });
       return `copied ${text}`;
     });
     const { client } = await rpc(harness, t, { copy, upTo });
     const shares: Share[] = [];
-    const told = (share: Share): void => {
+    const onShare = (share: Share): void => {
       shares.push(share);
       seen.at(share.done)?.resolve();
     };
-    t.is(await answerOf(client.stream('copy', 'a'), told), 'copied a');
+    t.is(await answerOf(client.stream('copy', 'a'), onShare), 'copied a');
     t.deepEqual(
       shares.slice(0, 3),
       [0, 1, 2].map((done) => ({ done, total: 3 })),

@@ -37,13 +37,17 @@ test('who was not understood by another release learns both', (t) => {
     [{ release: '0.0.9+abc' }, '0.0.9+abc'],
     [{}, 'an earlier release'],
   ] as const) {
-    const told = fromWireFault({ ...wire, parameters: { method: 'tea', ...release } }, 'n1');
-    t.is(told.code, 'REQUEST_UNKNOWN');
+    const reported = fromWireFault({ ...wire, parameters: { method: 'tea', ...release } }, 'n1');
+    t.is(reported.code, 'REQUEST_UNKNOWN');
     t.true(
-      told.message.endsWith(`: n1 runs ${named}, the other side ${releaseName()}`),
-      told.message,
+      reported.message.endsWith(`: n1 runs ${named}, the other side ${releaseName()}`),
+      reported.message,
     );
-    t.is(fromWireFault(toWireFault(told), 'n2').message, told.message, 'whoever passes it on');
+    t.is(
+      fromWireFault(toWireFault(reported), 'n2').message,
+      reported.message,
+      'whoever passes it on',
+    );
   }
 });
 

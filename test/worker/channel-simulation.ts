@@ -107,7 +107,7 @@ class World {
   }
 
   #done(): boolean {
-    return this.#produced === this.#total && this.#durableEnd && this.#sender.settled;
+    return this.#produced === this.#total && this.#durableEnd && this.#sender.isFlushed;
   }
 
   #step(calm: boolean): void {

@@ -94,7 +94,7 @@ test('a source that reads again for a consumer that has finished owes it nothing
   t.is(sender.push(new Uint8Array(8), 3), 1);
   t.is(sender.keptBytes, 0);
   sender.end();
-  t.true(sender.settled);
+  t.true(sender.isFlushed);
 });
 
 test('a consumer without a memory is told the end again when the channel is opened again', (t) => {
@@ -105,10 +105,10 @@ test('a consumer without a memory is told the end again when the channel is open
     sender.opened(1, 0, 100);
     t.deepEqual(sender.take(), { kind: 'end', lastSeq: 0 });
     sender.endAcked();
-    t.true(sender.settled);
+    t.true(sender.isFlushed);
     sender.closed();
     sender.opening();
-    t.is(sender.settled, consumerRemembers);
+    t.is(sender.isFlushed, consumerRemembers);
     sender.opened(2, 0, 100);
     t.deepEqual(sender.take(), consumerRemembers ? null : { kind: 'end', lastSeq: 0 });
   }

@@ -56,7 +56,7 @@ test('an operator that becomes slow is soon given little', (t) => {
 test('a program that takes long to start is given what has gathered', (t) => {
   let now = 0;
   const clock = { ...systemClock, now: () => now };
-  const pace = new OperatorPace({ clock, processes: 1, beginsAnew: true });
+  const pace = new OperatorPace({ clock, processes: 1, restartsPerBatch: true });
   let starts = 0;
   for (let left = 50_000, gathered = 5; left > 0; starts++) {
     const batch = Math.min(left, gathered, pace.tuplesMax);
@@ -73,7 +73,7 @@ test('a program that takes long to start is given what has gathered', (t) => {
 test('a program that is slow at each line gets few of them', (t) => {
   let now = 0;
   const clock = { ...systemClock, now: () => now };
-  const pace = new OperatorPace({ clock, processes: 1, beginsAnew: true });
+  const pace = new OperatorPace({ clock, processes: 1, restartsPerBatch: true });
   for (let run = 0; run < 10; run++) {
     const batch = pace.tuplesMax;
     pace.given(batch);
@@ -86,7 +86,7 @@ test('a program that is slow at each line gets few of them', (t) => {
 test('a program that began with large batches gets small ones, also when its lines take longer', (t) => {
   let now = 0;
   const clock = { ...systemClock, now: () => now };
-  const pace = new OperatorPace({ clock, processes: 1, firstTuples: 8192, beginsAnew: true });
+  const pace = new OperatorPace({ clock, processes: 1, firstTuples: 8192, restartsPerBatch: true });
   for (const tupleMs of [1, 10]) {
     for (let run = 0; run < 5; run++) {
       const batch = Math.min(8192, pace.tuplesMax);

@@ -57,7 +57,7 @@ async function lettersAfter(t: ExecutionContext, open: typeof openOutputs): Prom
   await attempt(withoutLetters(files), 2);
   const third = await attempt(files, 3);
   third.redeliver();
-  await third.lettersSettled();
+  await third.lettersFlushed();
   let text = '';
   for await (const piece of files.read(letters)) text += Buffer.from(piece).toString();
   return text;

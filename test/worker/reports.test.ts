@@ -51,8 +51,8 @@ test('a leader that has dialled again is told, whatever still comes over its old
   await attempts.run({ term: 1 }, new AbortController().signal, []);
   before.receive({ kind: 'task-routes', term: 1, job: 'j', stage: 2, routes: [] });
   before.closed(null);
-  const told = fresh.reports;
-  await until(() => fresh.reports > told, { what: 'a report' });
+  const reported = fresh.reports;
+  await until(() => fresh.reports > reported, { what: 'a report' });
   await worker.close();
   t.pass();
 });

@@ -56,7 +56,7 @@ class Attempt {
     const made = new Attempt(outputs);
     await made.restart();
     outputs.moves?.use(made.#operator);
-    outputs.moves?.tell({ stage: 1, version: 2, table });
+    outputs.moves?.announce({ stage: 1, version: 2, table });
     return made;
   }
 

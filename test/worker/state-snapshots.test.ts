@@ -50,8 +50,8 @@ class Attempt {
       },
     });
     made.outputs.redeliver();
-    const settled = async (): Promise<void> => undefined;
-    for await (const { state } of made.outputs.states?.read(settled) ?? []) {
+    const whenDurable = async (): Promise<void> => undefined;
+    for await (const { state } of made.outputs.states?.read(whenDurable) ?? []) {
       for (const [key, value] of JSON.parse(Buffer.from(state).toString())) {
         made.states.set(key, value);
       }

@@ -95,7 +95,7 @@ async function repeated(fs: FileSystem): Promise<number> {
 /** What a fresh operator would be given. */
 async function replay(fs: FileSystem): Promise<string> {
   const texts: Uint8Array[] = [];
-  const given = { form: 'pairs', settled: () => undefined } as const;
+  const given = { form: 'pairs', whenDurable: () => undefined } as const;
   for await (const { text } of replayInputs(contextOf(fs, 9), given)) texts.push(text);
   return Buffer.concat(texts).toString();
 }
@@ -151,7 +151,7 @@ test('a replay is given far fewer blocks than there are records', async (t) => {
   let blocks = 0;
   for await (const { count } of replayInputs(contextOf(fs, 9), {
     form: 'pairs',
-    settled: () => undefined,
+    whenDurable: () => undefined,
   })) {
     t.true(count > 0);
     blocks += 1;

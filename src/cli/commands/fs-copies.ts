@@ -71,13 +71,13 @@ async function multiAppend(line: CommandLine, io: Io): Promise<ExitCode> {
       done.map((each) => ('problem' in each ? each : { ...each, replicas })),
     );
   } else {
-    for (const each of done) await tell(io, `${name}${atReplicas(places)}`, each);
+    for (const each of done) await printAppended(io, `${name}${atReplicas(places)}`, each);
   }
   return failed ? 1 : 0;
 }
 
 /** Says what one node appended; `where` is the file with its replicas. */
-function tell(io: Io, where: string, done: MultiAppended): Promise<void> {
+function printAppended(io: Io, where: string, done: MultiAppended): Promise<void> {
   const { from, path } = done;
   if ('problem' in done) return write(io.stderr, `${from}: ${visible(done.problem)}\n`);
   const text = `${from}: appended ${humanCount(done.appended)} bytes of ${path} to ${where}`;

@@ -153,8 +153,8 @@ export async function fetchBytes(
   const off = shown.io.onInterrupt(() => interrupted.abort());
   try {
     const { signal } = interrupted;
-    const bytes = await showTransfer(shown, (tell) => {
-      const took = (done: number): void => tell({ done, total });
+    const bytes = await showTransfer(shown, (onProgress) => {
+      const took = (done: number): void => onProgress({ done, total });
       took(0);
       return copyInto(writtenFile(handle), pieces, { path, signal, took });
     });

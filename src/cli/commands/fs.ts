@@ -268,15 +268,15 @@ async function appendAll(
   let { length } = await service.stat(name);
   let bytes = 0;
   const quiet = shown.quiet || typed;
-  await showTransfer({ ...shown, quiet }, async (tell) => {
-    if (total !== null) tell({ done: 0, total });
+  await showTransfer({ ...shown, quiet }, async (onProgress) => {
+    if (total !== null) onProgress({ done: 0, total });
     const append = async (piece: Uint8Array): Promise<number> => {
       const size = piece.length;
       const after = await service.append(name, piece).catch((error: unknown) => {
         throw appendTrouble(name, error);
       });
       bytes += size;
-      tell({ done: bytes, total });
+      onProgress({ done: bytes, total });
       return after;
     };
     const lengths = mapConcurrent(pieces, APPENDS_AHEAD, append);

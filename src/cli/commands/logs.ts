@@ -75,18 +75,18 @@ async function printLogs(service: Service, line: CommandLine, io: Io): Promise<E
     const none = 'the tasks of this job have no logs yet';
     const rows = files.map(({ file, task }) => ({ ...file, task }));
     await printListing(line, io, { rows, columns, none });
-    return tellSilent(found, io);
+    return reportSilent(found, io);
   }
   if (wanted === undefined) await printJobLog(service, id, io, pattern);
   for (const { file, task } of files) {
     const name = wanted === undefined ? `${task}: ` : '';
     await printFile(service, file, io, { pattern, name });
   }
-  return tellSilent(found, io);
+  return reportSilent(found, io);
 }
 
 /** Logs of nodes that did not answer are missing: that is said, and the command fails. */
-async function tellSilent({ silent }: FoundLogs, io: Io): Promise<ExitCode> {
+async function reportSilent({ silent }: FoundLogs, io: Io): Promise<ExitCode> {
   for (const { vm, problem } of silent) {
     await write(io.stderr, `cannot fetch the logs of ${vm}: ${problem}\n`);
   }

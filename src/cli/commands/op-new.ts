@@ -1,7 +1,7 @@
 /** `rainstorm op new`: writes a Python file to begin with. */
 import { writeFile } from 'node:fs/promises';
 import { basename, resolve } from 'node:path';
-import { listFiles, locate, openLocalInput, unpackedText } from '../../connectors/index.ts';
+import { decompressedText, listFiles, locate, openLocalInput } from '../../connectors/index.ts';
 import { fault, unsetBytes } from '../../core/index.ts';
 import { joinShellWords } from '../../job/index.ts';
 import type { Command, ExitCode } from '../command.ts';
@@ -51,7 +51,7 @@ async function beginningOf(script: string, data: string, cwd: string): Promise<S
   const input = await openLocalInput(location.path);
   try {
     const { size: end } = await input.identity();
-    const text = unpackedText(input, end);
+    const text = decompressedText(input, end);
     const sample = unsetBytes(SAMPLE_BYTES);
     let length = 0;
     for (let got = -1; got !== 0 && length < SAMPLE_BYTES; length += got) {

@@ -61,8 +61,11 @@ async function print<Row extends UpRow | DownRow>(
 ): Promise<void> {
   const listing = { rows, columns, none: 'no hosts' };
   if (!line.flags.json) return printListing(line, io, listing);
-  const told = rows.map(({ failure, ...row }) => ({ ...row, reason: failure?.message ?? null }));
-  await printListing(line, io, { rows: told, columns: [], none: 'no hosts' });
+  const jsonRows = rows.map(({ failure, ...row }) => ({
+    ...row,
+    reason: failure?.message ?? null,
+  }));
+  await printListing(line, io, { rows: jsonRows, columns: [], none: 'no hosts' });
 }
 
 const reaching = [...HOSTS_FLAGS, 'json', 'quiet'] as const;

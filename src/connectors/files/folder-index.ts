@@ -5,13 +5,13 @@ import { isAbsent, type LogNeighbours } from './log-folder.ts';
 import { logNamesOf } from './rotated-names.ts';
 
 /** A folder may change again within the time that its own time tells. */
-const SETTLED_MS = 2000;
+const MTIME_GRANULARITY_MS = 2000;
 
 interface KnownFolder {
   readonly modifiedMs: number;
   /** by the paths of the logs that they may belong to */
   readonly rotated: ReadonlyMap<string, readonly string[]>;
-  readonly isSettled: boolean;
+  readonly isStable: boolean;
 }
 
 /** The rotated files of many logs in few folders, which are read again only when they have changed. */
@@ -31,7 +31,7 @@ export class FolderIndex implements LogNeighbours {
     try {
       const { mtimeMs } = await stat(folder);
       let known = this.#folders.get(folder);
-      if (known?.modifiedMs !== mtimeMs || !known.isSettled) {
+      if (known?.modifiedMs !== mtimeMs || !known.isStable) {
         known = await this.#read(folder, mtimeMs);
         this.#folders.set(folder, known);
       }
@@ -43,7 +43,7 @@ export class FolderIndex implements LogNeighbours {
   }
 
   async #read(folder: string, modifiedMs: number): Promise<KnownFolder> {
-    const isSettled = this.#clock.wall() - modifiedMs > SETTLED_MS;
+    const isStable = this.#clock.wall() - modifiedMs > MTIME_GRANULARITY_MS;
     const rotated = new Map<string, string[]>();
     for (const name of await readdir(folder)) {
       const { behind, inside } = logNamesOf(name);
@@ -52,6 +52,6 @@ export class FolderIndex implements LogNeighbours {
         rotated.set(path, [...(rotated.get(path) ?? []), name]);
       }
     }
-    return { modifiedMs, rotated, isSettled };
+    return { modifiedMs, rotated, isStable };
   }
 }

@@ -1,7 +1,13 @@
 /** Finds the files of a log: the one that its path leads to, and the rotated ones beside it. */
 import { readdir, realpath, stat } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
-import { compareAge, isDatedAlike, isPackedName, tagOf, withoutPacking } from './rotated-names.ts';
+import {
+  compareAge,
+  isCompressedName,
+  isDatedAlike,
+  tagOf,
+  withoutCompressionSuffix,
+} from './rotated-names.ts';
 
 export interface LogFile {
   readonly path: string;
@@ -75,7 +81,7 @@ async function lookForFiles(path: string, neighbours: LogNeighbours): Promise<Lo
   const found = new Map<string, LogFile & Candidate>();
   for (const { path: at, age } of candidates) {
     if (neighbours.isOther(at)) continue;
-    if (found.has(age) && isPackedName(at)) continue; // it is being packed
+    if (found.has(age) && isCompressedName(at)) continue; // it is being packed
     const file = await logFileAt(at);
     if (file !== null && file.inode !== live?.inode) found.set(age, { ...file, age });
   }
@@ -99,7 +105,7 @@ async function datedFiles(target: string): Promise<Candidate[]> {
   const names = await namesIn(dirname(target));
   return names
     .filter((name) => isDatedAlike(name, newest) && compareAge(name, newest) < 0)
-    .map((name) => ({ path: join(dirname(target), name), age: withoutPacking(name) }));
+    .map((name) => ({ path: join(dirname(target), name), age: withoutCompressionSuffix(name) }));
 }
 
 async function namesIn(folder: string): Promise<string[]> {

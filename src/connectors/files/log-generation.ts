@@ -8,7 +8,12 @@ import { crc32 } from '../../core/index.ts';
 import type { SourceSpec } from '../../job/index.ts';
 import type { KernelPool, RecordFormat, TupleRoutes } from '../../kernels/index.ts';
 import type { SourceIdentity } from '../source-input.ts';
-import { isPacked, SAMPLE_BYTES, specOfFurtherFile, unpacked } from '../text/file-spec.ts';
+import {
+  isCompressed,
+  SAMPLE_BYTES,
+  specOfFurtherFile,
+  withDecompression,
+} from '../text/file-spec.ts';
 import { type CutRecords, RecordCutter } from '../text/record-cutter.ts';
 import { SourceText, type TextExtent } from '../text/source-text.ts';
 import { crcOfText, type TextPosition } from '../text/text-identity.ts';
@@ -55,7 +60,7 @@ export class LogGeneration {
   #reader: Reader | null = null;
   #isFinished = false;
   /** The file has text, but too little to tell how it is written. */
-  #isUntold = false;
+  #isFormatUnknown = false;
 
   private constructor(options: GenerationOptions, file: GrowingFile, place: GenerationPlace) {
     this.#options = options;
@@ -106,7 +111,7 @@ export class LogGeneration {
 
   /** Text was read that is no whole record yet. */
   get hasUnfinished(): boolean {
-    if (this.#reader === null) return this.#isUntold;
+    if (this.#reader === null) return this.#isFormatUnknown;
     return this.#reader.cutter.readTo > this.#place.offset;
   }
 
@@ -187,7 +192,7 @@ export class LogGeneration {
   async #openReader(): Promise<Reader | null> {
     const { kernels, routes, sourceIndex, fileNumber, formatOf } = this.#options.records;
     const source = await this.#sourceSpec();
-    this.#isUntold = source === null && (await this.#file.identity()).size > 0;
+    this.#isFormatUnknown = source === null && (await this.#file.identity()).size > 0;
     if (source === null) return null;
     const text = new SourceText({ input: this.#file, source, extent: this.#extent });
     const cutter = new RecordCutter({
@@ -212,14 +217,14 @@ export class LogGeneration {
   /** How this file is written: rotated files may be packed, and tables may have a header or none. */
   async #sourceSpec(): Promise<SourceSpec | null> {
     const { records, isRotated } = this.#options;
-    const isArchive = await isPacked(this.#file);
+    const isArchive = await isCompressed(this.#file);
     if (isArchive && isRotated) this.finish();
     const { isFurther, written } = this.#place;
-    const settled =
+    const detected =
       written === undefined ? records.source : { ...records.source, ...written, found: [] };
-    const source = isArchive ? unpacked(settled) : settled;
+    const source = isArchive ? withDecompression(detected) : detected;
     if (isFurther !== true) return source;
-    const file = { input: this.#file, extent: this.#extent, isPacked: isArchive };
+    const file = { input: this.#file, extent: this.#extent, isCompressed: isArchive };
     const own = await specOfFurtherFile(source, file);
     if (own !== null && (source.found ?? []).length > 0) {
       const { encoding, delimiter } = own;

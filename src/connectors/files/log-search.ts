@@ -22,7 +22,7 @@ import {
   LogGeneration,
   type LogRecords,
 } from './log-generation.ts';
-import { isPackedName } from './rotated-names.ts';
+import { isCompressedName } from './rotated-names.ts';
 
 /** Two files that begin with so much of the same text are one that was moved or copied. */
 const SAME_TEXT_BYTES = 1024;
@@ -140,10 +140,10 @@ export class LogSearch {
     let at = rotated.findIndex((file) => isOpen && file.inode === inode);
     if (at < 0 && isOpen) at = await this.#findCopy(place, files);
     // the time of a packed file may be that of its packing
-    const isPacked = at >= 0 && isPackedName(rotated[at].path);
+    const isCompressed = at >= 0 && isCompressedName(rotated[at].path);
     const others = rotated.slice(at + 1).filter((file) => {
       const isNewer =
-        at < 0 ? file.modifiedMs > modifiedMs : isPacked || file.modifiedMs >= modifiedMs;
+        at < 0 ? file.modifiedMs > modifiedMs : isCompressed || file.modifiedMs >= modifiedMs;
       // one that is empty may still get lines, however old it is
       return (isNewer || file.size === 0) && !open.includes(file.inode);
     });

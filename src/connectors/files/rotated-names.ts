@@ -10,20 +10,20 @@
 /** Of numbers that count generations; longer ones are dates. */
 const COUNTER_DIGITS_MAX = 4;
 const TAG = /^[._-]\d+(?:[._:T-]\d+)*$/;
-const PACKED = /\.(?:gz|gzip|zst)$/i;
+const COMPRESSED_SUFFIX = /\.(?:gz|gzip|zst)$/i;
 
 /** Whether a file of this name is packed. */
-export function isPackedName(name: string): boolean {
-  return PACKED.test(name);
+export function isCompressedName(name: string): boolean {
+  return COMPRESSED_SUFFIX.test(name);
 }
 
-export function withoutPacking(name: string): string {
-  return name.replace(PACKED, '');
+export function withoutCompressionSuffix(name: string): string {
+  return name.replace(COMPRESSED_SUFFIX, '');
 }
 
 /** What a name adds to that of the log: `.1`, `-20260101`; null when it is no generation of it. */
 export function tagOf(name: string, log: string): string | null {
-  const plain = withoutPacking(name);
+  const plain = withoutCompressionSuffix(name);
   if (plain === log) return null;
   const dot = log.lastIndexOf('.');
   const [stem, extension] = dot > 0 ? [log.slice(0, dot), log.slice(dot)] : [log, ''];
@@ -38,7 +38,7 @@ export function tagOf(name: string, log: string): string | null {
 
 /** The logs that a file of this name may be a generation of, by where its tag stands. */
 export function logNamesOf(name: string): { readonly behind: string[]; readonly inside: string[] } {
-  const plain = withoutPacking(name);
+  const plain = withoutCompressionSuffix(name);
   const dot = plain.lastIndexOf('.');
   const [stem, extension] = dot > 0 ? [plain.slice(0, dot), plain.slice(dot)] : [plain, ''];
   const inside = dot > 0 ? untagged(stem).map((log) => `${log}${extension}`) : [];
@@ -56,13 +56,13 @@ function untagged(text: string): string[] {
 
 /** Whether `name` differs from `other` in nothing but digits, and in some. */
 export function isDatedAlike(name: string, other: string): boolean {
-  const shape = (text: string): string => withoutPacking(text).replaceAll(/\d+/g, '0');
+  const shape = (text: string): string => withoutCompressionSuffix(text).replaceAll(/\d+/g, '0');
   return name !== other && /\d/.test(name) && shape(name) === shape(other);
 }
 
 /** Compares two tags, or two dated names: below 0 when `a` is the older generation, 0 when that is open. */
 export function compareAge(a: string, b: string): number {
-  const [one, other] = [a, b].map((text) => withoutPacking(text).match(/\d+/g) ?? []);
+  const [one, other] = [a, b].map((text) => withoutCompressionSuffix(text).match(/\d+/g) ?? []);
   const isCounter = (digits: readonly string[]): boolean =>
     digits.length === 1 && digits[0].length <= COUNTER_DIGITS_MAX;
   if (isCounter(one) !== isCounter(other)) return 0;

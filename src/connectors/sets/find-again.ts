@@ -1,9 +1,9 @@
 import { openLocalInput } from '../files/local-input.ts';
 import { findLogFiles } from '../files/log-folder.ts';
 import type { SourceIdentity, SourceInput } from '../source-input.ts';
-import { isPacked } from '../text/file-spec.ts';
+import { decompressedText } from '../text/decompressed-text.ts';
+import { isCompressed } from '../text/file-spec.ts';
 import { crcOfContent, crcOfText } from '../text/text-identity.ts';
-import { unpackedText } from '../text/unpacked-text.ts';
 
 export interface FoundAgain {
   readonly path: string;
@@ -22,11 +22,11 @@ export async function findAgain(path: string, known: SourceIdentity): Promise<Fo
     const input = await openLocalInput(file.path);
     try {
       const identity = await input.identity();
-      const isPlain = !(await isPacked(input)) || identity.inode === known.inode;
+      const isPlain = !(await isCompressed(input)) || identity.inode === known.inode;
       if (isPlain && (await isSameContent(input, known))) {
         return { path: file.path, identity: { ...known, inode: identity.inode } };
       }
-      if (!isPlain && (await isPackedContent(input, identity.size, known))) {
+      if (!isPlain && (await isCompressedContent(input, identity.size, known))) {
         return { path: file.path, identity };
       }
     } finally {
@@ -45,12 +45,12 @@ async function isSameContent(input: SourceInput, known: SourceIdentity): Promise
 }
 
 /** More than it had when it was listed would be read as well, so it must have exactly that. */
-async function isPackedContent(
+async function isCompressedContent(
   input: SourceInput,
   end: number,
   { size, whole }: SourceIdentity,
 ): Promise<boolean> {
-  const text = unpackedText(input, end);
+  const text = decompressedText(input, end);
   try {
     const { crc, length } = await crcOfText(text, size + 1);
     return length === size && crc === whole;

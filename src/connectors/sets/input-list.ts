@@ -35,7 +35,7 @@ const WRITING_MS = 1000;
 const LINE_BYTES = 64 * 1024;
 const LF = 10;
 /** Files with such a line that are told one by one. */
-const CUT_TOLD = 5;
+const CUT_SHOWN = 5;
 
 /** Where a source with several files is. */
 export interface SetPlace {
@@ -86,7 +86,7 @@ export async function addToInputList(
  * @param seen what earlier runs have read; then a source of one file is listed too
  * @throws SOURCE_NO_MATCH
  */
-export async function settleInputLists(
+export async function resolveInputLists(
   fs: FileSystem,
   id: string,
   spec: JobSpec,
@@ -152,7 +152,10 @@ function notesOnSeen(source: string, files: readonly ListedFile[]): string[] {
       const line = seen !== undefined && 'lines' in seen ? ` ${seen.lines}` : '';
       return `${name}: line${line} was read before it was complete, so the rest of it is skipped; correct its result manually`;
     });
-  return [`${source}: ${fresh} of ${files.length} files are new${rest}`, ...cut.slice(0, CUT_TOLD)];
+  return [
+    `${source}: ${fresh} of ${files.length} files are new${rest}`,
+    ...cut.slice(0, CUT_SHOWN),
+  ];
 }
 
 interface ListedSource {

@@ -8,9 +8,9 @@ import { crc32, isFault, unsetBytes } from '../../core/index.ts';
 import type { FileSystem, WritableFiles } from '../../hydfs/index.ts';
 import { seenFileName } from '../../job/index.ts';
 import { HYDFS_INODE, type SourceIdentity, type SourceInput } from '../source-input.ts';
+import { decompressedText } from '../text/decompressed-text.ts';
 import type { SourceText } from '../text/source-text.ts';
 import type { Beginning } from '../text/text-source.ts';
-import { unpackedText } from '../text/unpacked-text.ts';
 import { jsonLines, readJsonLines } from './json-lines.ts';
 import { allLogsOf } from './log-names.ts';
 
@@ -78,7 +78,7 @@ export class SeenFiles {
     name: string,
     { inode, end }: { readonly inode: number; readonly end: number },
   ): Promise<ReadBefore> {
-    const text = unpackedText(input, end);
+    const text = decompressedText(input, end);
     const head = unsetBytes(HEAD_BYTES);
     const start = crc32(head.subarray(0, await text.read(head, 0)));
     const rotatedFrom = new Set(allLogsOf(name));

@@ -1,19 +1,19 @@
 import { fault } from '../../core/index.ts';
 import type { SourceSpec } from '../../job/index.ts';
 import {
+  compressionOf,
   encodingOf,
   fieldsOfFurtherFile,
   hasNamedColumns,
   isPlainAscii,
   MAGIC_BYTES,
-  packingOf,
   refuseNotText,
   SIGNATURE_BYTES,
   type TextCheck,
 } from '../../records/index.ts';
 import type { SourceInput } from '../source-input.ts';
+import { encodingSample, firstLines } from './encoding-sample.ts';
 import { SourceText, type TextExtent } from './source-text.ts';
-import { firstLines, tellingPiece } from './telling-text.ts';
 
 /** Beginning of a file that tells how its records are written. */
 export const SAMPLE_BYTES = 64 * 1024;
@@ -26,24 +26,24 @@ const CR = 13;
 export interface FurtherFile {
   readonly input: SourceInput;
   readonly extent: TextExtent;
-  readonly isPacked: boolean;
+  readonly isCompressed: boolean;
 }
 
 /** Whether the file is packed; an empty one is not. */
-export async function isPacked(input: SourceInput): Promise<boolean> {
+export async function isCompressed(input: SourceInput): Promise<boolean> {
   const head = new Uint8Array(MAGIC_BYTES);
   const got = await input.read(head, 0);
-  return packingOf(head.subarray(0, got), true) !== 'none';
+  return compressionOf(head.subarray(0, got), true) !== 'none';
 }
 
 /** Where a plain text was meant, a packed file is unpacked and its bytes are kept. */
-export function unpacked(source: SourceSpec): SourceSpec {
+export function withDecompression(source: SourceSpec): SourceSpec {
   return source.encoding === 'bytes' ? { ...source, encoding: 'utf-8' } : source;
 }
 
 /**
  * How another file of a source is written; null while it has too little to tell.
- * @param source as it was settled, and `unpacked` where the file is
+ * @param source as it was settled, and `withDecompression` where the file is
  * @throws SOURCE_NOT_TEXT, SOURCE_ENCODING_UNKNOWN, and what `fieldsOfFurtherFile` throws
  */
 export async function specOfFurtherFile(
@@ -73,19 +73,19 @@ async function encodingOfFurtherFile(
   const isOpen = found.includes('encoding');
   if (!isOpen && !found.includes('utf-16')) return encoding;
   let isAll = false;
-  const telling = await withText({ ...source, encoding: 'utf-8' }, file, async (text) => {
+  const evidence = await withText({ ...source, encoding: 'utf-8' }, file, async (text) => {
     const size = sizeFor(file, ENCODING_BYTES);
-    const piece = await tellingPiece(text, size, isOpen ? undefined : 0);
+    const piece = await encodingSample(text, size, isOpen ? undefined : 0);
     const mayGrow = piece.length < size && text.end === null;
     isAll = piece.length < size && !mayGrow;
     return mayGrow && !piece.includes(LF) && !piece.includes(CR) ? null : piece;
   });
-  if (telling === null) return null;
-  const own = encodingOf(telling, isAll);
+  if (evidence === null) return null;
+  const own = encodingOf(evidence, isAll);
   if (!isOpen) return own?.startsWith('utf-16') === true ? own : 'utf-8'; // other bytes of lines are kept
   // a log goes on as it was while it shows nothing else
   const usual = encoding.startsWith('utf-16') || encoding === 'bytes' ? 'utf-8' : encoding;
-  if (follow && (own === null || isPlainAscii(telling))) return usual;
+  if (follow && (own === null || isPlainAscii(evidence))) return usual;
   if (own === null && format !== 'lines') {
     throw fault('SOURCE_ENCODING_UNKNOWN', { source: file.input.name });
   }
@@ -103,7 +103,7 @@ export async function checkText(input: SourceInput, check: TextCheck): Promise<v
     got = await input.read(memory.subarray(length), length);
   }
   const head = memory.subarray(0, length);
-  if (packingOf(head, true) === 'none') refuseNotText(head, check);
+  if (compressionOf(head, true) === 'none') refuseNotText(head, check);
 }
 
 /** Lets `use` read the text from its first line on. */
@@ -121,6 +121,6 @@ async function withText<T>(
 }
 
 /** Memory for a sample of at most `most` bytes; where the file is smaller, it is not filled. */
-function sizeFor({ extent, isPacked }: FurtherFile, most: number): number {
-  return extent.end === null || isPacked ? most : Math.min(most, extent.end + 1);
+function sizeFor({ extent, isCompressed }: FurtherFile, most: number): number {
+  return extent.end === null || isCompressed ? most : Math.min(most, extent.end + 1);
 }

@@ -11,10 +11,10 @@ import { unsetBytes } from '../../core/index.ts';
 import type { SourceSpec } from '../../job/index.ts';
 import {
   beginsWithMark,
+  compressionOf,
   Decoder,
   LeadingLines,
   MAGIC_BYTES,
-  packingOf,
 } from '../../records/index.ts';
 import type { SourceInput } from '../source-input.ts';
 
@@ -80,10 +80,10 @@ export class SourceText {
     if (encoding === 'bytes' || encoding === 'auto') return this.#plain(0);
     const head = await this.#file.head(MAGIC_BYTES);
     const isAll = this.#file.end === head.length;
-    const packing = packingOf(head, isAll);
+    const compression = compressionOf(head, isAll);
     const hasMark = beginsWithMark(head, isAll);
-    if (packing === null || hasMark === null) return null;
-    const isPlain = packing === 'none' && new TextDecoder(encoding).encoding === 'utf-8';
+    if (compression === null || hasMark === null) return null;
+    const isPlain = compression === 'none' && new TextDecoder(encoding).encoding === 'utf-8';
     return isPlain ? this.#plain(hasMark ? MARK_BYTES : 0) : this.#decoded();
   }
 
@@ -196,7 +196,7 @@ class DecodedText implements TextReader {
   /** how much of the file the decoder was given */
   #given = 0;
   /** the last place where all that was given had become text, and how much that was */
-  #settled = { given: 0, text: 0 };
+  #decoded = { given: 0, text: 0 };
   #isEnding = false;
   /** text that was decoded and not read, and its offset */
   #left: Uint8Array = NOTHING;
@@ -227,7 +227,7 @@ class DecodedText implements TextReader {
   }
 
   fileOffset(offset: number): number {
-    const { given, text } = this.#settled;
+    const { given, text } = this.#decoded;
     if (offset >= text && given === this.#given) return given;
     return text === 0 ? 0 : Math.min(this.#given, Math.floor((given * offset) / text));
   }
@@ -240,7 +240,7 @@ class DecodedText implements TextReader {
     this.#decoder.close();
     this.#decoder = this.#newDecoder();
     this.#given = 0;
-    this.#settled = { given: 0, text: 0 };
+    this.#decoded = { given: 0, text: 0 };
     this.#isEnding = false;
     this.#left = NOTHING;
     this.#at = 0;
@@ -259,7 +259,7 @@ class DecodedText implements TextReader {
         this.#left = text;
         return true;
       }
-      this.#settled = { given: this.#given, text: this.#at };
+      this.#decoded = { given: this.#given, text: this.#at };
       if (this.#isEnding) {
         this.#end = this.#at;
         return false;

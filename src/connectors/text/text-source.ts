@@ -14,7 +14,7 @@ import { fileLocation, sourceLocation } from '../locations.ts';
 import { openInput } from '../open-input.ts';
 import type { Source, SourceOptions, SourceStep } from '../source.ts';
 import { HYDFS_INODE, type SourceIdentity, type SourceInput } from '../source-input.ts';
-import { isPacked, specOfFurtherFile, unpacked } from './file-spec.ts';
+import { isCompressed, specOfFurtherFile, withDecompression } from './file-spec.ts';
 import { type CutRecords, RecordCutter } from './record-cutter.ts';
 import { SourceText, type TextExtent } from './source-text.ts';
 import { READ_BYTES } from './text-buffer.ts';
@@ -325,12 +325,12 @@ interface SpecQuestion {
 
 /** How the file is written: when the job was accepted, the first one of a set was looked at. */
 async function specOf(
-  settled: SourceSpec,
+  resolved: SourceSpec,
   { input, extent, file }: SpecQuestion,
 ): Promise<SourceSpec> {
-  if (file === null) return settled;
-  const isArchive = await isPacked(input);
-  const source = isArchive ? unpacked(settled) : settled;
+  if (file === null) return resolved;
+  const isArchive = await isCompressed(input);
+  const source = isArchive ? withDecompression(resolved) : resolved;
   if (file.number === 0) return source;
-  return (await specOfFurtherFile(source, { input, extent, isPacked: isArchive })) ?? source;
+  return (await specOfFurtherFile(source, { input, extent, isCompressed: isArchive })) ?? source;
 }

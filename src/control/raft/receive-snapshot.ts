@@ -14,10 +14,10 @@ export function onSnapshot(t: Turn, piece: LogSnapshot): void {
   const { state } = t;
   const { log } = state;
   const { from, index, lastTerm, size } = piece;
-  if (index <= log.commit) return settled(t, from);
+  if (index <= log.commit) return acknowledgeCommitted(t, from);
   if (log.termAt(index) === lastTerm) {
     log.commit = index;
-    return settled(t, from);
+    return acknowledgeCommitted(t, from);
   }
   if (size > state.limits.snapshotBytes) return;
   const { incoming } = state;
@@ -51,11 +51,11 @@ function gather(t: Turn, piece: LogSnapshot): void {
 
 function install(t: Turn, leader: string, snapshot: Snapshot): void {
   restore(t.state, snapshot);
-  settled(t, leader);
+  acknowledgeCommitted(t, leader);
 }
 
 /** S3. */
-function settled(t: Turn, to: string): void {
+function acknowledgeCommitted(t: Turn, to: string): void {
   const { term, log } = t.state;
   const none = { hintIndex: 0, hintTerm: 0, round: 0 };
   t.sendWithLog({ kind: 'log-append-reply', to, term, ok: true, index: log.commit, ...none });

@@ -39,8 +39,15 @@ export function emptyImage(id: string): Image {
 type Record = Omit<Persist, 'seq'>;
 
 export function encodeRecord({ hard, snapshot, entries }: Record): Uint8Array {
-  const whole = snapshot === null ? null : packedSnapshot(snapshot);
-  return encodeCbor([1, hard.term, hard.vote, whole, entries.at(0)?.index ?? 0, packed(entries)]);
+  const whole = snapshot === null ? null : encodeSnapshotRow(snapshot);
+  return encodeCbor([
+    1,
+    hard.term,
+    hard.vote,
+    whole,
+    entries.at(0)?.index ?? 0,
+    encodeRows(entries),
+  ]);
 }
 
 /** @throws what the codec or the schema says is wrong */
@@ -48,8 +55,8 @@ export function decodeRecord(bytes: Uint8Array): Record {
   const [, term, vote, whole, from, entries] = recordSchema.parse(decodeCbor(bytes));
   return {
     hard: { term, vote },
-    snapshot: whole === null ? null : unpackedSnapshot(whole),
-    entries: unpacked(from, entries),
+    snapshot: whole === null ? null : decodeSnapshotRow(whole),
+    entries: decodeRows(from, entries),
   };
 }
 
@@ -60,9 +67,9 @@ export function encodeHeader({ id, hard, snapshot, entries }: Image): Uint8Array
     id,
     term,
     vote,
-    packedSnapshot(snapshot),
+    encodeSnapshotRow(snapshot),
     entries.at(0)?.index ?? 0,
-    packed(entries),
+    encodeRows(entries),
   ]);
 }
 
@@ -72,8 +79,8 @@ export function decodeHeader(bytes: Uint8Array): Image {
   return {
     id,
     hard: { term, vote },
-    snapshot: unpackedSnapshot(whole),
-    entries: unpacked(from, entries),
+    snapshot: decodeSnapshotRow(whole),
+    entries: decodeRows(from, entries),
   };
 }
 
@@ -100,11 +107,11 @@ export function compactImage(image: Image, snapshot: Snapshot): void {
   image.snapshot = snapshot;
 }
 
-function packed(entries: readonly Entry[]): unknown[] {
+function encodeRows(entries: readonly Entry[]): unknown[] {
   return entries.map(({ term, type, data }) => [term, wireType(type), data]);
 }
 
-function unpacked(from: number, rows: z.output<typeof entries>): Entry[] {
+function decodeRows(from: number, rows: z.output<typeof entries>): Entry[] {
   return rows.map(([term, type, data], i) => ({
     index: from + i,
     term,
@@ -113,10 +120,10 @@ function unpacked(from: number, rows: z.output<typeof entries>): Entry[] {
   }));
 }
 
-function packedSnapshot({ index, term, members, data }: Snapshot): unknown[] {
+function encodeSnapshotRow({ index, term, members, data }: Snapshot): unknown[] {
   return [index, term, members, data];
 }
 
-function unpackedSnapshot([index, term, members, data]: z.output<typeof snapshot>): Snapshot {
+function decodeSnapshotRow([index, term, members, data]: z.output<typeof snapshot>): Snapshot {
   return { index, term, members, data };
 }

@@ -83,11 +83,11 @@ function decide(t: Turn, index: number): void {
   log.commit = index;
   broadcast(t, 'commit');
   if (role.begun > before && role.begun <= index) earlyReads(t);
-  if (log.membersIndex > before && log.membersIndex <= index) settleMembers(t);
+  if (log.membersIndex > before && log.membersIndex <= index) completeMemberChange(t);
 }
 
 /** A change of members is decided: who has left hears no more, and a leader that left hands over. */
-function settleMembers(t: Turn): void {
+function completeMemberChange(t: Turn): void {
   const { state } = t;
   const { members } = state.log;
   const { progress } = leading(t);

@@ -103,7 +103,7 @@ export class AppendLane {
     const waiting = this.#takeBack();
     this.#queue = [];
     for (const { reject } of waiting) reject(reason);
-    this.#settle();
+    this.#checkIdle();
   }
 
   /** Sends what may be sent; the only place that does. */
@@ -180,7 +180,7 @@ export class AppendLane {
       this.#progress();
       this.#answer(flight.pending, outcome.answer);
     }
-    this.#settle();
+    this.#checkIdle();
   }
 
   #answer(pending: readonly Pending[], { length, version, refused }: Appended): void {
@@ -265,7 +265,7 @@ export class AppendLane {
   }
 
   /** L6. */
-  #settle(): void {
+  #checkIdle(): void {
     if (this.#flights.length > 0 || this.#head < this.#queue.length) return;
     this.#timer?.cancel();
     this.#timer = null;

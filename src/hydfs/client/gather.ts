@@ -94,7 +94,7 @@ export async function* promptly<T>(
   try {
     for (;;) {
       const next = iterator.next();
-      if (prompt && !(await settlesSoon(next))) yield null;
+      if (prompt && !(await completesSoon(next))) yield null;
       const { done, value } = await next;
       if (done === true) {
         ended = true;
@@ -107,12 +107,12 @@ export async function* promptly<T>(
   }
 }
 
-async function settlesSoon(promise: Promise<unknown>): Promise<boolean> {
-  let settled = false;
+async function completesSoon(promise: Promise<unknown>): Promise<boolean> {
+  let isComplete = false;
   const note = (): void => {
-    settled = true;
+    isComplete = true;
   };
   promise.then(note, note);
-  for (let look = 0; look < LOOKS && !settled; look++) await null;
-  return settled;
+  for (let look = 0; look < LOOKS && !isComplete; look++) await null;
+  return isComplete;
 }

@@ -94,7 +94,7 @@ export class Backup {
     }
     this.#overtaken(start.point, start.version);
     return this.#points.run(start.point, async () => {
-      await this.#files.settled((name) => name.startsWith(prefixOf(start.point)));
+      await this.#files.whenIdle((name) => name.startsWith(prefixOf(start.point)));
       await this.#dropDrafts(start.point);
       if (start.fill !== null && start.fill !== held.fill) {
         const late = this.#refusal(start);
@@ -118,7 +118,7 @@ export class Backup {
       if (config === null || isIn(config, store) || held.version > config.version) return;
       held.version = config.version;
       held.fill = null;
-      await this.#files.settled((name) => name.startsWith(prefixOf(point)));
+      await this.#files.whenIdle((name) => name.startsWith(prefixOf(point)));
       await this.#dropDrafts(point);
       await this.#wipe(point, `configuration ${config.version} does not name this store`);
     });

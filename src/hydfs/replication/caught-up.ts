@@ -31,7 +31,7 @@ export class CaughtUp {
     return called?.version === version ? called.stores : [];
   }
 
-  tell(link: ReplicaLink): void {
+  report(link: ReplicaLink): void {
     this.#note(link);
     const links = this.#links.get(link.store) ?? new Set();
     this.#links.set(link.store, links);
@@ -51,20 +51,20 @@ export class CaughtUp {
   /** Never rejects. */
   async #run(store: string, links: Set<ReplicaLink>): Promise<void> {
     const { placement, clock, limits, log, ended } = this.#context;
-    const told = new Map<ReplicaLink, number>();
+    const reported = new Map<ReplicaLink, number>();
     // whatever else becomes complete meanwhile goes along
     await sleep(clock, limits.retryMs, ended);
     for (let round = 1; !ended.aborted; round++) {
       for (const link of links) if (!link.waitsForPlace) links.delete(link);
       if (links.size === 0) break;
-      const again = round % TELL_AGAIN_ROUNDS === 0;
-      const news = [...links].filter((link) => again || told.get(link) !== link.owner.version);
+      const again = round % REPORT_AGAIN_ROUNDS === 0;
+      const news = [...links].filter((link) => again || reported.get(link) !== link.owner.version);
       const points = news.map(({ owner: { point, version } }) => ({ point, version }));
-      for (const link of news) told.set(link, link.owner.version);
+      for (const link of news) reported.set(link, link.owner.version);
       if (points.length > 0) {
         log.info('a joining store has caught up', { store, points: points.length });
         await placement.caughtUp(store, points).catch((error: unknown) => {
-          told.clear();
+          reported.clear();
           log.warn('cannot notify the leader that a store has caught up', {
             reason: reasonOf(error),
           });
@@ -79,4 +79,4 @@ export class CaughtUp {
 /** The pause between two rounds, in units of `retryMs`. */
 const ROUND_RETRIES = 5;
 /** What was told and had no effect is told again after so many rounds. */
-const TELL_AGAIN_ROUNDS = 10;
+const REPORT_AGAIN_ROUNDS = 10;

@@ -179,7 +179,7 @@ export class FileSender {
 
   /** Runs what needs time beside `pump`, alone, and goes on with `pump`. */
   #apart(): void {
-    const anew = this.#mode === 'anew';
+    const isFullCopy = this.#mode === 'anew';
     const { stored } = this.#file;
     this.#mode = 'reading-back';
     const done = (): void => {
@@ -201,7 +201,7 @@ export class FileSender {
       if (this.#over) return;
       const length = this.#file.stored === null ? null : this.#file.placedLength;
       this.#reading = { length, bytes: 0 };
-      if (anew) return this.#beginAnew();
+      if (isFullCopy) return this.#restartCopy();
       do await this.#readBack();
       while (!this.#isDone());
     };
@@ -209,12 +209,12 @@ export class FileSender {
   }
 
   /** T3. */
-  async #beginAnew(): Promise<void> {
+  async #restartCopy(): Promise<void> {
     if (!this.counts && !this.#replaces) return this.#fill();
     const entries = await this.#beginning();
     if (this.#over) return;
-    const { toldIndex, committedIndex } = this.#file;
-    this.#wholeAt = this.counts ? toldIndex : committedIndex;
+    const { exposedIndex, committedIndex } = this.#file;
+    this.#wholeAt = this.counts ? exposedIndex : committedIndex;
     await this.#sendWhole(entries, true);
   }
 
@@ -271,7 +271,7 @@ export class FileSender {
     if (this.#sent < file.firstIndex) return this.#tooOld();
     const { signal } = this.#session;
     // what is not durable yet cannot be read back
-    if (this.#sent >= file.durableIndex) await file.settled();
+    if (this.#sent >= file.durableIndex) await file.whenDurable();
     try {
       for await (const entries of this.#batches(file.rawEntries(this.#sent, { signal }))) {
         if (this.#over || this.#acked < 0) return;

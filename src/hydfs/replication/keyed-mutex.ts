@@ -19,7 +19,7 @@ export class KeyedMutex<K> {
   }
 
   /** Resolves when the steps of the keys that `concerns` picks, asked now, have ended. */
-  async settled(concerns: (key: K) => boolean): Promise<void> {
+  async whenIdle(concerns: (key: K) => boolean): Promise<void> {
     const turns = [...this.#last].filter(([key]) => concerns(key)).map(([, turn]) => turn);
     await Promise.allSettled(turns);
   }

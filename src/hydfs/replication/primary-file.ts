@@ -49,7 +49,7 @@ export class PrimaryFile {
   phase: FilePhase = { kind: 'open' };
   nextIndex: number;
   /** What is told waits until the entries before it are committed: an earlier primary told of them. */
-  readonly settleIndex: number;
+  readonly inheritedIndex: number;
   /** Null until somebody wants to hear of the end. */
   #ended: AbortController | null = null;
   readonly #clock: Clock;
@@ -64,7 +64,7 @@ export class PrimaryFile {
   #marks: Mark[] = [];
   #waiters: Waiter[] = [];
   #timer: Timer | null = null;
-  #settling = false;
+  #isAwaitingSync = false;
   #moved: PromiseWithResolvers<void> | null = null;
 
   constructor({ clock, limits, extent }: PrimaryFileOptions) {
@@ -75,7 +75,7 @@ export class PrimaryFile {
     this.#firstIndex = extent.firstIndex;
     this.nextIndex = extent.nextIndex;
     this.#foundIndex = extent.nextIndex;
-    this.settleIndex = Math.max(1, extent.nextIndex);
+    this.inheritedIndex = Math.max(1, extent.nextIndex);
     this.kept = new KeptEntries(limits.keptBytes, extent.nextIndex);
   }
 
@@ -102,7 +102,7 @@ export class PrimaryFile {
   }
 
   /** Only entries before it may have been told to anybody, by this primary or an earlier one. */
-  get toldIndex(): number {
+  get exposedIndex(): number {
     return Math.max(this.#everywhere, this.#foundIndex);
   }
 
@@ -185,7 +185,7 @@ export class PrimaryFile {
     const deadline = this.#clock.now() + (options.ms ?? this.#limits.commitMs);
     this.#waiters.push({ index, deadline, durable: options.durable, resolve, reject });
     this.#timer ??= this.#clock.timer(deadline - this.#clock.now(), () => this.#expire());
-    if (this.#isLate(index, options.durable)) this.#settle();
+    if (this.#isLate(index, options.durable)) this.#awaitSync();
     return promise;
   }
 
@@ -218,7 +218,7 @@ export class PrimaryFile {
       this.#timer?.cancel();
       this.#timer = null;
     }
-    if (late) this.#settle();
+    if (late) this.#awaitSync();
   }
 
   /** True when only the disk here is waited for. */
@@ -227,15 +227,15 @@ export class PrimaryFile {
   }
 
   /** Looks again when the disk here has caught up with the replicas. */
-  #settle(): void {
-    if (this.#settling || this.#stored === null) return;
-    this.#settling = true;
+  #awaitSync(): void {
+    if (this.#isAwaitingSync || this.#stored === null) return;
+    this.#isAwaitingSync = true;
     const again = (): void => {
-      this.#settling = false;
+      this.#isAwaitingSync = false;
       this.#wake();
     };
     // a log that failed is told to whoever appended; here the waiters' time runs out
-    this.#stored.settled().then(again, () => {});
+    this.#stored.whenDurable().then(again, () => {});
   }
 
   #expire(): void {

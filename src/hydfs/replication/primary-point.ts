@@ -33,8 +33,8 @@ import { type Attempt, next, type PointPhase } from './point-phase.ts';
 import { PrimaryFile } from './primary-file.ts';
 import { ReadyWaiters } from './ready-waiters.ts';
 import { type LinkOwner, ReplicaLink } from './replica-link.ts';
-import { Settling } from './settling.ts';
 import type { FileExtent, StoredFile } from './stored-files.ts';
+import { SyncWaiters } from './sync-waiters.ts';
 import { fetchMissing } from './takeover.ts';
 
 const MENDING = 'a corrupt replica is being rebuilt';
@@ -49,7 +49,7 @@ export class PrimaryPoint implements LinkOwner {
   readonly #links = new Map<string, ReplicaLink>();
   readonly #removing = new Set<PrimaryFile>();
   /** Files of which a joining store will be sent more when the disk here has it. */
-  readonly #settling = new Settling();
+  readonly #syncWaiters = new SyncWaiters();
   #config: PointConfig | null = null;
   #phase: PointPhase = { kind: 'inactive' };
   readonly #waiters: ReadyWaiters;
@@ -303,7 +303,7 @@ export class PrimaryPoint implements LinkOwner {
   #whenDurable(file: PrimaryFile): void {
     const links = (): ReplicaLink[] => [...this.#links.values()].filter((link) => !link.counts);
     if (links().length === 0) return;
-    this.#settling.until(file, () => {
+    this.#syncWaiters.until(file, () => {
       for (const link of links()) {
         link.pump(file);
         this.advanced(link);

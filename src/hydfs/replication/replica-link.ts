@@ -262,7 +262,7 @@ export class ReplicaLink {
 
   #isBehind(file: PrimaryFile): boolean {
     if (file.phase.kind === 'removing' || file.phase.kind === 'gone') return false;
-    return this.acked(file) < file.toldIndex;
+    return this.acked(file) < file.exposedIndex;
   }
 
   refused(refusal: Refusal): void {

@@ -105,7 +105,7 @@ export class Replicas {
         promised: (asked: number) => this.#backup.versionOf(asked),
         survey: this.#surveys.want.bind(this.#surveys),
         sessionUsed: this.#surveys.used.bind(this.#surveys),
-        complete: caughtUp.tell.bind(caughtUp),
+        complete: caughtUp.report.bind(caughtUp),
         called: caughtUp.called.bind(caughtUp),
         damaged: (file, error) => this.#damagedHere(primary, file, error),
       };
@@ -243,13 +243,13 @@ export class Replicas {
     const file = place?.files.get(name);
     if (place?.active && file !== undefined) return this.#damagedHere(place, file, error);
     log.error('the local replica of a file is corrupt', { name, reason: reasonOf(error) });
-    const told = peers.call({
+    const reply = peers.call({
       store: config.replicas[0],
       method: METHODS.damaged,
       params: { point, version: config.version, name, store },
       answer: doneHereSchema,
     });
-    told.catch((reason: unknown) => {
+    reply.catch((reason: unknown) => {
       log.warn('cannot notify the primary of a corrupt replica', {
         name,
         reason: reasonOf(reason),

@@ -266,7 +266,7 @@ export class ServedFiles implements PrimaryFiles {
       throw fault('FILE_MISSING', { name });
     }
     const ms = this.#context.limits.readyMs;
-    await file.reached(file.settleIndex, { durable: true, ms });
+    await file.reached(file.inheritedIndex, { durable: true, ms });
     return { point, file };
   }
 
@@ -284,7 +284,7 @@ export class ServedFiles implements PrimaryFiles {
     const point = this.#options.points.get(ringPointOf(name));
     const file = point?.files.get(name);
     if (point === undefined || !point.active || file === undefined) return null;
-    if (file.stored === null || file.committedIndex < file.settleIndex) return null;
+    if (file.stored === null || file.committedIndex < file.inheritedIndex) return null;
     if (point.isAhead(file)) return null;
     return { served: { point, file }, stored: file.stored };
   }
@@ -335,7 +335,7 @@ export class ServedFiles implements PrimaryFiles {
 
   /** Null where `stat` would wait for a replica, or repair the copy here first. */
   async #factsOf(file: PrimaryFile): Promise<FileFacts | null> {
-    if (file.committedIndex < file.settleIndex) return null;
+    if (file.committedIndex < file.inheritedIndex) return null;
     try {
       return await this.#context.files.stat(file.name);
     } catch (error) {

@@ -84,7 +84,7 @@ export interface StoredFile {
    */
   sums(from: number, to: number, signal?: AbortSignal): AsyncIterable<BlockSum>;
   /** Resolves when everything that has its place is durable. @throws the fault that ended the log */
-  settled(): Promise<void>;
+  whenDurable(): Promise<void>;
   trim(beforeOffset: number): Promise<void>;
 }
 

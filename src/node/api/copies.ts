@@ -69,15 +69,15 @@ export interface CopyService {
    * Appends a file of the asked node's machine; gives the bytes, and meanwhile tells how many there are.
    * @throws SOURCE_UNREADABLE
    */
-  appendFile(name: string, path: string, tell: (share: Share) => void): Promise<number>;
+  appendFile(name: string, path: string, onProgress: (share: Share) => void): Promise<number>;
   /**
    * Appends files of several nodes' machines, all at once; what fails is told in its place. Meanwhile
-   * `tell` is given the bytes of all of them.
+   * `onProgress` is given the bytes of all of them.
    */
   multiAppend(
     name: string,
     sources: readonly LocalSource[],
-    tell: (share: Share) => void,
+    onProgress: (share: Share) => void,
   ): Promise<readonly MultiAppended[]>;
 }
 

@@ -153,7 +153,7 @@ function methodOf(request: Request, run: (args: readonly unknown[]) => unknown):
         bulkItems(stream(params, signal), request.kind === 'prompt-bytes'),
       );
     case 'report':
-      return reporting(schema, async (params, tell) => run([...args(params), tell]));
+      return reporting(schema, async (params, onProgress) => run([...args(params), onProgress]));
   }
 }
 

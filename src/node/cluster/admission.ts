@@ -101,9 +101,9 @@ export class Admission {
     this.#asking.add(member.id);
     const { ask, log } = this.#options;
     ask(member.address, (peer) => peer.introduce(cluster))
-      .then((told) => {
-        if (told.node !== member.id) return;
-        if (told.cluster === cluster) this.#known.set(member.id, told);
+      .then((reply) => {
+        if (reply.node !== member.id) return;
+        if (reply.cluster === cluster) this.#known.set(member.id, reply);
         else this.#avoid(member);
         this.act();
       })

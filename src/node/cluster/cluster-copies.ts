@@ -73,14 +73,14 @@ export class ClusterCopies implements CopyService {
     }
   }
 
-  appendFile(name: string, path: string, tell: (share: Share) => void): Promise<number> {
-    return appendFile(this.#fs, name, path, tell);
+  appendFile(name: string, path: string, onProgress: (share: Share) => void): Promise<number> {
+    return appendFile(this.#fs, name, path, onProgress);
   }
 
   async multiAppend(
     name: string,
     sources: readonly LocalSource[],
-    tell: (share: Share) => void,
+    onProgress: (share: Share) => void,
   ): Promise<readonly MultiAppended[]> {
     const living = this.#options.living();
     const nodes = sources.map(({ from }) => {
@@ -92,12 +92,12 @@ export class ClusterCopies implements CopyService {
     const shares = new Map<number, Share>();
     const noted = (i: number, share: Share): void => {
       shares.set(i, share);
-      tell(sumOf([...shares.values()]));
+      onProgress(sumOf([...shares.values()]));
     };
     return Promise.all(
       sources.map(async ({ path }, i): Promise<MultiAppended> => {
         const from = nodes[i];
-        const wanted = { name, path, tell: (share: Share) => noted(i, share) };
+        const wanted = { name, path, onProgress: (share: Share) => noted(i, share) };
         try {
           return { from, path, appended: await this.#appendAt(from, wanted) };
         } catch (error) {
@@ -111,12 +111,12 @@ export class ClusterCopies implements CopyService {
 
   async #appendAt(
     address: string,
-    { name, path, tell }: { name: string; path: string; tell: (share: Share) => void },
+    { name, path, onProgress }: { name: string; path: string; onProgress: (share: Share) => void },
   ): Promise<number> {
     const { files, address: own } = this.#options;
-    if (address === own) return this.appendFile(name, path, tell);
+    if (address === own) return this.appendFile(name, path, onProgress);
     const copies = remote<CopyService>(copyRequests, await files.clients.get(address));
-    return copies.appendFile(name, path, tell);
+    return copies.appendFile(name, path, onProgress);
   }
 }
 

@@ -124,14 +124,14 @@ export class JobParts {
         };
       },
     });
-    const tell = (job: string) => (error: unknown) => {
+    const logFailure = (job: string) => (error: unknown) => {
       log.warn('cannot remove the files of a job from this node', { job, reason: reasonOf(error) });
     };
     this.#unsubscribe = [
-      onEnded(control.log, (job) => void this.#operators.forget(job).catch(tell(job))),
+      onEnded(control.log, (job) => void this.#operators.forget(job).catch(logFailure(job))),
       onForgotten(control.log, (job) => {
-        void this.#operators.forget(job).catch(tell(job));
-        void this.#here.forget(job).catch(tell(job));
+        void this.#operators.forget(job).catch(logFailure(job));
+        void this.#here.forget(job).catch(logFailure(job));
       }),
     ];
     this.service = clusterJobs({
@@ -170,7 +170,7 @@ export class JobParts {
     this.#leadership.close();
     for (const end of this.#unsubscribe) end();
     await this.#worker.close();
-    await this.#jobLog.settled();
+    await this.#jobLog.whenIdle();
     await this.#kernels.close();
   }
 

@@ -9,7 +9,7 @@ export class LeaderWatch {
   readonly #clock: Clock;
   readonly #log: Logger;
   #ledAt: number;
-  #told = false;
+  #hasWarned = false;
 
   constructor(clock: Clock, log: Logger) {
     this.#clock = clock;
@@ -22,9 +22,9 @@ export class LeaderWatch {
     const now = this.#clock.now();
     if (leader !== null || (voters.length === 0 && !knowsOthers)) {
       this.#ledAt = now;
-      this.#told = false;
-    } else if (!this.#told && now - this.#ledAt >= LEADERLESS_MS) {
-      this.#told = true;
+      this.#hasWarned = false;
+    } else if (!this.#hasWarned && now - this.#ledAt >= LEADERLESS_MS) {
+      this.#hasWarned = true;
       const seconds = Math.round((now - this.#ledAt) / 1000);
       const why =
         voters.length === 0

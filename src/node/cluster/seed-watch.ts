@@ -32,21 +32,21 @@ export function clockMethods(clock: Clock): RpcMethods {
 export function watchSeeds(options: SeedWatchOptions): () => void {
   const { seeds, membership, clock, log } = options;
   const over = new AbortController();
-  const told = new Set<string>();
+  const warned = new Set<string>();
   let timer: Timer | null = null;
   let joined = false;
   void membership.joined.then(() => {
     joined = true;
   });
-  const tell = (error: unknown): void => {
+  const warn = (error: unknown): void => {
     const reason = reasonOf(error);
-    if (!isAbsence(error) && !told.has(reason)) log.error(`not in the cluster yet: ${reason}`);
-    told.add(reason);
+    if (!isAbsence(error) && !warned.has(reason)) log.error(`not in the cluster yet: ${reason}`);
+    warned.add(reason);
   };
   const check = async (): Promise<void> => {
     const failures = await untilOneIsMet(options, over.signal);
     if (over.signal.aborted || (joined && failures === null)) return;
-    failures?.forEach(tell);
+    failures?.forEach(warn);
     timer = clock.timer(CHECK_MS, () => void check());
   };
   if (seeds.length > 0) timer = clock.timer(CHECK_MS / 3, () => void check());

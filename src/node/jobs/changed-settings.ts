@@ -4,7 +4,7 @@
  */
 import { canonicalJson, isPipe, type JobPlan, type JobSpec } from '../../job/index.ts';
 import { describeStream } from '../../operator/index.ts';
-import { type SettleOptions, settleJob } from './settle-job.ts';
+import { type ResolveJobOptions, resolveJob } from './resolve-job.ts';
 
 export interface ChangedSetting {
   readonly source: string;
@@ -22,7 +22,7 @@ const SETTINGS = ['format', 'encoding', 'skip', 'delimiter', 'header', 'decimal'
 export async function changedSetting(
   { id, spec: stored }: JobPlan,
   written: JobSpec,
-  options: SettleOptions,
+  options: ResolveJobOptions,
 ): Promise<ChangedSetting | null> {
   const isStream = stored.stages[0].protocol === 'batch';
   // what is found out about a log that grows may be another thing tomorrow
@@ -34,7 +34,7 @@ export async function changedSetting(
     const { pattern, header } = stored.sources[i];
     return { ...source, pattern, ...(keepsHeaders && source.header === 'auto' ? { header } : {}) };
   });
-  const { spec } = await settleJob(id, { ...written, sources }, options);
+  const { spec } = await resolveJob(id, { ...written, sources }, options);
   for (const [i, before] of stored.sources.entries()) {
     const now = spec.sources[i];
     const setting = SETTINGS.find((each) => shown(before[each]) !== shown(now[each]));
@@ -48,7 +48,7 @@ export async function changedSetting(
 async function detectsHeader(
   id: string,
   spec: JobSpec,
-  { operators, clock }: SettleOptions,
+  { operators, clock }: ResolveJobOptions,
 ): Promise<boolean> {
   const { source } = await describeStream(await operators.of({ id, spec }, 1), clock);
   return source.header === 'auto';

@@ -55,16 +55,16 @@ export class JobFileCleaner {
   }
 
   /** Resolves when what was begun is done. */
-  async settled(): Promise<void> {
+  async whenIdle(): Promise<void> {
     await Promise.all(this.#working);
   }
 
   /** Removes the logs whose time is over and closes; nobody follows a job any more. */
   async finish(): Promise<void> {
     this.close();
-    await this.settled();
+    await this.whenIdle();
     this.#attempt(() => this.#disk.expire(0));
-    await this.settled();
+    await this.whenIdle();
   }
 
   #attempt(work: () => Promise<void>): void {

@@ -60,7 +60,7 @@ export class JobLog {
   }
 
   /** Resolves when nothing waits. */
-  async settled(): Promise<void> {
+  async whenIdle(): Promise<void> {
     await Promise.all(this.#writing.values());
   }
 

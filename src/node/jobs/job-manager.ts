@@ -13,9 +13,9 @@
 
 import {
   makePipedFiles,
+  resolveInputLists,
   type SeenFile,
   SeenFiles,
-  settleInputLists,
   storeSeen,
 } from '../../connectors/index.ts';
 import type { ControlLog, ControlState, JobRecord } from '../../control/index.ts';
@@ -71,16 +71,16 @@ import { destinationTaken, isSameJob, KnownJobs } from './known-jobs.ts';
 import { LetterRetry } from './letter-retry.ts';
 import type { NodeTasks } from './node-tasks.ts';
 import type { JobOperators } from './operators.ts';
+import { acceptRerun, copyInputs } from './rerun.ts';
+import { type ResolvedJob, resolveJob } from './resolve-job.ts';
 import { resumePoints } from './resume-points.ts';
-import { acceptAnew, copyInputs } from './run-anew.ts';
 import { noteOnScripts, storeScripts } from './script-versions.ts';
 import { seenBy } from './seen-by.ts';
-import { type SettledJob, settleJob } from './settle-job.ts';
 import { hasLostSource, notesOnGrowth } from './source-changes.ts';
 import { forgetUnreadable } from './unreadable-jobs.ts';
 
 interface Checked {
-  readonly settled: SettledJob;
+  readonly resolved: ResolvedJob;
   readonly destination: AcceptedDestination;
 }
 
@@ -143,23 +143,23 @@ export class JobManager implements JobService {
     const same = before !== null && isSameJob(before, spec);
     if (before !== null && same && !restart) {
       checkClient(request.client, this.#known.planOf(before.job).spec);
-      return (await this.#mustBeginAnew(before, request))
+      return (await this.#mustRestart(before, request))
         ? this.#submit({ ...request, restart: true })
         : this.#goOn(before, request);
     }
-    const anew = restart || overwrite;
-    if (before !== null && !anew && !(await this.#known.leftNothing(before))) {
+    const fromScratch = restart || overwrite;
+    if (before !== null && !fromScratch && !(await this.#known.leftNothing(before))) {
       throw fault('JOB_UNFINISHED', { name: before.name, job: before.job.slice(0, 8) });
     }
     const rivals = this.#known.rivals(spec);
     this.#spare(rivals, 'JOB_AT_WORK');
     if (rivals.length > 0 && !overwrite) throw destinationTaken(spec, rivals[0]);
-    if (before === null && !anew) {
+    if (before === null && !fromScratch) {
       const ended = await this.#known.endedButNotExported(spec);
       if (ended !== null) return { kind: 'ended', job: ended };
     }
     const id = request.id ?? randomId(this.#options.random);
-    const { settled, destination } = await this.#check(id, request);
+    const { resolved, destination } = await this.#check(id, request);
     for (const rival of rivals) {
       await this.#giveUp(rival);
       await this.#forget(rival);
@@ -167,12 +167,12 @@ export class JobManager implements JobService {
     if (before !== null) await this.#giveUp(before);
     await this.#certain();
     await prepareDestination(this.#options.fs, id, destination);
-    const accepted = withPythonApi(settled.spec);
+    const accepted = withPythonApi(resolved.spec);
     await this.#options.leader.submit(accepted, { id, fingerprint: specFingerprint(spec) });
     for (const view of this.#known.named(spec.name)) {
       if (view.job !== id && !isLive(view.state)) await this.#forget(view); // B4
     }
-    const notes = [...settled.notes, ...notesOnOldNodes(this.#options.leader.nodes(), accepted)];
+    const notes = [...resolved.notes, ...notesOnOldNodes(this.#options.leader.nodes(), accepted)];
     return { kind: 'new', job: id, ...(notes.length === 0 ? {} : { notes }) };
   }
 
@@ -303,7 +303,7 @@ export class JobManager implements JobService {
    * True when a source has changed, or a Python file reads it in another way, and nothing came of the job yet.
    * @throws SOURCE_SETTING_CHANGED
    */
-  async #mustBeginAnew(view: JobView, request: SubmitRequest): Promise<boolean> {
+  async #mustRestart(view: JobView, request: SubmitRequest): Promise<boolean> {
     const { fs } = this.#options;
     const { job, name } = view;
     const plan = this.#known.planOf(job);
@@ -355,7 +355,7 @@ export class JobManager implements JobService {
       await checkMended(this.#options.operators, { id: job, spec: plan.spec });
     };
     const retried = await this.#letters.take({ job, letters, prepare });
-    if (retried.kind === 'anew') return this.#runAnew(job, request, retried.reason);
+    if (retried.kind === 'anew') return this.#rerun(job, request, retried.reason);
     if (retried.kind === 'taken') return { ...retried, kind: 'retried', job };
     const isOver = state === 'finished' || state === 'stopped';
     const isComplete = !isOver || (await this.#known.isComplete(this.#known.find(job), plan));
@@ -363,14 +363,14 @@ export class JobManager implements JobService {
   }
 
   /** Puts a new run over the same inputs in the place of a job. @throws RETRY_REFUSED, RETRY_NEEDS_STREAM */
-  async #runAnew(job: string, request: SubmitRequest, reason: string): Promise<Submitted> {
+  async #rerun(job: string, request: SubmitRequest, reason: string): Promise<Submitted> {
     const { fs, leader, random } = this.#options;
     const view = this.#known.find(job);
     const plan = this.#known.planOf(job);
     const { name } = view;
     const id = request.id ?? randomId(random);
     await checkSources(plan.spec, fs);
-    const destination = await acceptAnew({ fs, view, plan });
+    const destination = await acceptRerun({ fs, view, plan });
     return this.#unlessRefused(id, async () => {
       await copyInputs(fs, plan, id);
       await this.#adopt(id, request);
@@ -434,12 +434,15 @@ export class JobManager implements JobService {
       await makePipedFiles(fs, id, spec);
       const seen = await this.#seenBefore(request);
       if (seen !== null) await storeSeen(fs, id, seen);
-      const listed = await settleInputLists(fs, id, spec, seen && new SeenFiles(seen));
-      const settled = await settleJob(id, listed.spec, this.#options);
-      checkClient(request.client, settled.spec);
-      const { spec: fitted, destination } = await fitToEarlierCsv(fs, settled.spec, accepted);
+      const listed = await resolveInputLists(fs, id, spec, seen && new SeenFiles(seen));
+      const resolved = await resolveJob(id, listed.spec, this.#options);
+      checkClient(request.client, resolved.spec);
+      const { spec: fitted, destination } = await fitToEarlierCsv(fs, resolved.spec, accepted);
       checkSpec(fitted, this.#options.specBytesMax);
-      return { settled: { spec: fitted, notes: [...listed.notes, ...settled.notes] }, destination };
+      return {
+        resolved: { spec: fitted, notes: [...listed.notes, ...resolved.notes] },
+        destination,
+      };
     });
   }
 

@@ -69,11 +69,11 @@ export async function storePackage(
   files: Pick<FileService, 'create' | 'append'>,
   job: string,
   local: LocalPackage,
-  tell: (share: Share) => void,
+  onProgress: (share: Share) => void,
 ): Promise<void> {
   const total = [...local.contents.values()].reduce((sum, { length }) => sum + length, 0);
   let done = 0;
-  tell({ done, total });
+  onProgress({ done, total });
   for (const [sha, bytes] of local.contents) {
     const name = packagedName(job, sha);
     await files.create(name);
@@ -81,7 +81,7 @@ export async function storePackage(
       const piece = bytes.subarray(at, at + PIECE_BYTES);
       await files.append(name, piece);
       done += piece.length;
-      tell({ done, total });
+      onProgress({ done, total });
     }
   }
 }

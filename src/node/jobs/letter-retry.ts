@@ -40,10 +40,10 @@ import type { OpenLetters } from '../api/index.ts';
 import { isExported } from '../results/export.ts';
 import { hasOnlyOwnOutput } from '../results/own-output.ts';
 import { hasEnded, removeFile } from './job-disk.ts';
-import { hasWholeStream, reasonToRunAnew } from './run-anew.ts';
+import { hasWholeStream, reasonToRerun } from './rerun.ts';
 
 /** Of the letters that are open, so many ranges are named. */
-const RANGES_TOLD = 5;
+const RANGES_SHOWN = 5;
 
 export interface LetterRetryOptions {
   readonly leader: Leader;
@@ -111,7 +111,7 @@ export class LetterRetry {
     if (!isFed && !(await hasWholeStream(this.#options.fs, plan))) {
       throw fault('RETRY_NEEDS_STREAM', { name: record.name, job: job.slice(0, 8) });
     }
-    const reason = letters.length === 0 ? null : await this.#reasonToRunAnew(record, letters);
+    const reason = letters.length === 0 ? null : await this.#reasonToRerun(record, letters);
     if (reason !== null && !begun) return { kind: 'anew', reason };
     await this.#checkDestination(record, plan);
     await prepare?.();
@@ -129,11 +129,11 @@ export class LetterRetry {
     return taken(letters.length);
   }
 
-  #reasonToRunAnew(record: JobRecord, letters: readonly NumberedLetter[]): Promise<string | null> {
+  #reasonToRerun(record: JobRecord, letters: readonly NumberedLetter[]): Promise<string | null> {
     const plan = planOf(record);
     const { stages } = makeRetry({ plan, letters, of: 0, epochOf: () => 0 });
     const rescaled = [...record.slots.values()].filter(({ version }) => version > 1);
-    return reasonToRunAnew(this.#options.fs, plan, {
+    return reasonToRerun(this.#options.fs, plan, {
       ...{ letters, stages, isOver: hasEnded(record) },
       rescaled: new Set(rescaled.map(({ stage }) => stage)),
     });
@@ -175,7 +175,7 @@ export class LetterRetry {
         number += 1;
         if (isRetried(entries, number)) continue;
         openCount += 1;
-        if (open.length <= RANGES_TOLD) addToRanges(open, number);
+        if (open.length <= RANGES_SHOWN) addToRanges(open, number);
         if (numbers?.has(number) === false) continue;
         // traces are long, and only their first line is needed here
         const trace = letter.trace.slice(0, letter.trace.indexOf('\n') + 1);
@@ -189,7 +189,7 @@ export class LetterRetry {
       const { name } = this.#record(job);
       throw fault('LETTER_UNKNOWN', { number: unknown, name, count: number });
     }
-    return { letters, open: { count: openCount, first: open.slice(0, RANGES_TOLD) }, of: number };
+    return { letters, open: { count: openCount, first: open.slice(0, RANGES_SHOWN) }, of: number };
   }
 
   async #entries(job: string): Promise<RetryEntry[]> {

@@ -5,7 +5,7 @@
 import { fault, truncate } from '../../core/index.ts';
 import type { SourceSpec } from '../../job/index.ts';
 import { couldContinue, isNumeric } from '../../records/index.ts';
-import type { SettledSource } from './settle-source.ts';
+import type { ResolvedSource } from './resolve-source.ts';
 
 /** Characters of a line, or of the names of columns, that are shown. */
 const SHOWN_CHARS_MAX = 80;
@@ -17,20 +17,20 @@ const SHOWN_CHARS_MAX = 80;
  */
 export async function withSharedNames(
   written: readonly SourceSpec[],
-  detected: readonly SettledSource[],
-  withoutHeader: (index: number) => Promise<SettledSource>,
-): Promise<readonly SettledSource[]> {
+  detected: readonly ResolvedSource[],
+  withoutHeader: (index: number) => Promise<ResolvedSource>,
+): Promise<readonly ResolvedSource[]> {
   const first = detected.findIndex(({ source }) => isNamed(source.header));
   const names = detected.at(first)?.source.header;
   if (first < 0 || !Array.isArray(names)) return detected;
-  const settled = await Promise.all(
+  const resolved = await Promise.all(
     detected.map((each, i) => {
       const isRecord =
         i > first && written[i].header === 'auto' && startsWithData(each.source, names);
       return isRecord ? withoutHeader(i) : each;
     }),
   );
-  return settled.map((each, i) => {
+  return resolved.map((each, i) => {
     const { header, decimal } = each.source;
     if (i > first && written[i].header === 'auto') refuseUnclear(each.source, names);
     const isOpen = i > first && written[i].header === 'auto' && !isNamed(header);
@@ -38,7 +38,7 @@ export async function withSharedNames(
     const renamed = Array.isArray(decimal)
       ? decimal.map((column) => names[header.indexOf(String(column))] ?? column)
       : decimal;
-    const note = `${each.note}; column names are taken from ${settled[first].source.file}`;
+    const note = `${each.note}; column names are taken from ${resolved[first].source.file}`;
     return { source: { ...each.source, header: names, decimal: renamed }, note };
   });
 }

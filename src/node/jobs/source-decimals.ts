@@ -6,7 +6,7 @@ import { listFiles } from '../../connectors/index.ts';
 import { isFault } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
 import type { JobSpec } from '../../job/index.ts';
-import { type StreamTable, settleTable } from '../../records/index.ts';
+import { detectCsv, type StreamTable } from '../../records/index.ts';
 import { SourceSample } from './source-sample.ts';
 
 /** Files whose beginning is checked, which takes a few milliseconds each. */
@@ -32,7 +32,7 @@ export async function warnOfLaterDecimals(options: Job, index: number): Promise<
     try {
       const { text, isAll } = await SourceSample.with(job, index, (sample) => sample.text('utf-8'));
       if (!THOUSANDS.test(Buffer.from(text).toString())) continue;
-      const { warnings } = settleTable(alone, text, isAll, table);
+      const { warnings } = detectCsv(alone, text, isAll, table);
       if (warnings.length > 0) return `${file}: ${warnings.join('; ')}`;
     } catch (error) {
       if (!isFault(error)) throw error; // The source task reports a file that it cannot read.

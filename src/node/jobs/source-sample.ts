@@ -1,19 +1,19 @@
 /** Reads what a source begins with, to find out how it is written. */
 import {
   checkText,
+  encodingSample,
   extentOf,
   firstLines,
   firstLocation,
   openInput,
   type SourceInput,
   SourceText,
-  tellingPiece,
 } from '../../connectors/index.ts';
 import { unsetBytes } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
 import type { FieldRef, JobSpec, SourceSpec } from '../../job/index.ts';
 import { recordFormatOf, splitRecords } from '../../kernels/index.ts';
-import { beginsWithMark, encodingOf, packingOf, type TextCheck } from '../../records/index.ts';
+import { beginsWithMark, compressionOf, encodingOf, type TextCheck } from '../../records/index.ts';
 import { evenSlots } from '../../tuples/index.ts';
 import { firstValue } from './first-value.ts';
 
@@ -70,7 +70,7 @@ export class SourceSample {
   async isPlain(): Promise<boolean> {
     const head = unsetBytes(16);
     const bytes = head.subarray(0, await this.#input.read(head, 0));
-    return packingOf(bytes, true) === 'none' && beginsWithMark(bytes, true) === false;
+    return compressionOf(bytes, true) === 'none' && beginsWithMark(bytes, true) === false;
   }
 
   /**
@@ -89,8 +89,8 @@ export class SourceSample {
   async shownEncoding(): Promise<string | null> {
     const text = this.#textIn('utf-8', 0);
     try {
-      const telling = await tellingPiece(text, SAMPLE_BYTES);
-      return encodingOf(telling, telling.length < SAMPLE_BYTES && text.end !== null);
+      const evidence = await encodingSample(text, SAMPLE_BYTES);
+      return encodingOf(evidence, evidence.length < SAMPLE_BYTES && text.end !== null);
     } finally {
       text.close();
     }

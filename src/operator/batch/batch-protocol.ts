@@ -36,10 +36,10 @@ import { type HelperOptions, Helpers, sharedSteps } from './helpers.ts';
 import {
   deadInputs,
   type ProcessMessage,
+  type ReportedCounts,
   type ResultsMessage,
   readMessage,
   type StreamDescription,
-  type ToldCounts,
 } from './messages.ts';
 import { outputPieces } from './output-pieces.ts';
 import { type RecordsFormat, skipRecords } from './records.ts';
@@ -290,9 +290,9 @@ class BatchSession implements ProtocolSession {
     }
     // a copy: the memory of the results may be given back and reused
     const changes = new Uint8Array(data.subarray(lines.length));
-    const helped = this.#helpers?.answered(records) ?? { dead: [], told: null };
+    const helped = this.#helpers?.answered(records) ?? { dead: [], reported: null };
     const dead = [...helped.dead, ...deadInputs(message)].sort((a, b) => a.index - b.index);
-    if (helped.told !== null) counted.push(...this.#countsIn(helped.told));
+    if (helped.reported !== null) counted.push(...this.#countsIn(helped.reported));
     this.#parts.push({
       records,
       results: lines,
@@ -304,7 +304,7 @@ class BatchSession implements ProtocolSession {
     this.answered += records;
   }
 
-  #countsIn({ counts, late, counters, marks, warnings }: ToldCounts): NamedCount[] {
+  #countsIn({ counts, late, counters, marks, warnings }: ReportedCounts): NamedCount[] {
     const steps = counts.flatMap(([inputs, outputs], i): NamedCount[] => {
       const step = this.#steps[i] ?? String(i);
       return inputs === 0 && outputs === 0
@@ -316,11 +316,11 @@ class BatchSession implements ProtocolSession {
     });
     const lates = Object.entries(late).map(([name, by]): NamedCount => [`${name}.late`, by]);
     const own = Object.entries(counters).map(([name, by]): NamedCount => [`counted.${name}`, by]);
-    const told: NamedCount[] = marks === 0 ? [] : [['marks', marks]];
+    const reported: NamedCount[] = marks === 0 ? [] : [['marks', marks]];
     const warned = Object.entries(warnings).map(
       ([topic, message]): NamedCount => ['warnings', 1, { topic, message }],
     );
-    return [...steps, ...lates, ...own, ...told, ...warned];
+    return [...steps, ...lates, ...own, ...reported, ...warned];
   }
 }
 

@@ -19,9 +19,9 @@ import { FrameReader, frameHead } from './frames.ts';
 import {
   deadInputs,
   type ProcessMessage,
+  type ReportedCounts,
   readMessage,
   type StreamDescription,
-  type ToldCounts,
 } from './messages.ts';
 import type { RecordsFormat } from './records.ts';
 
@@ -61,22 +61,22 @@ interface Turn {
 }
 
 /** What a helper has told of a batch besides its records: which failed, and how many went into its steps and came out. */
-interface Told {
+interface HelperReport {
   readonly dead: readonly DeadInput[];
-  readonly told: ToldCounts | null;
+  readonly reported: ReportedCounts | null;
 }
 
-interface Parcel extends Told {
+interface Parcel extends HelperReport {
   readonly data: Buffer;
 }
 
 /** A batch that the process works on. */
-interface Given extends Told {
+interface Given extends HelperReport {
   readonly records: number;
   done: number;
 }
 
-const NOTHING: Told = { dead: [], told: null };
+const NOTHING: HelperReport = { dead: [], reported: null };
 
 export class Helpers {
   readonly #options: HelperOptions;
@@ -106,7 +106,7 @@ export class Helpers {
   }
 
   /** The process has answered the next `records`; gives what a helper has told of them, the counts with the last. */
-  answered(records: number): Told {
+  answered(records: number): HelperReport {
     const [batch] = this.#given;
     if (batch === undefined) return NOTHING;
     const from = batch.done;
@@ -119,7 +119,7 @@ export class Helpers {
     }
     return {
       dead: dead.map((each) => ({ ...each, index: each.index - from })),
-      told: isWhole ? batch.told : null,
+      reported: isWhole ? batch.reported : null,
     };
   }
 
@@ -139,8 +139,8 @@ export class Helpers {
       const [{ text, records, marks, helper, parcel }] = this.#waiting;
       if (helper !== null && parcel === null) return this.#wait(helper);
       this.#waiting.shift();
-      const { dead, told } = parcel ?? NOTHING;
-      this.#given.push({ records, dead, told, done: 0 });
+      const { dead, reported } = parcel ?? NOTHING;
+      this.#given.push({ records, dead, reported, done: 0 });
       if (parcel === null) this.#writer.write('batch', records, text, marks);
       else this.#writer.write('dealt', records, parcel.data, marks);
     }
@@ -166,7 +166,7 @@ export class Helpers {
       const turn = left.at(-1);
       if (left.length < 2 || turn === undefined) return;
       turn.helper = helper;
-      helper.deal(turn.text, turn.records, (parcel) => {
+      helper.delegate(turn.text, turn.records, (parcel) => {
         turn.parcel = parcel;
         this.#patience?.cancel();
         this.#patience = null;
@@ -208,7 +208,7 @@ class Helper {
   readonly #process: OperatorProcess;
   readonly #frames = new FrameReader();
   #isOpen = false;
-  #dealt: ((parcel: Parcel) => void) | null = null;
+  #onDone: ((parcel: Parcel) => void) | null = null;
 
   constructor(options: HelperProcess) {
     this.#options = options;
@@ -226,11 +226,11 @@ class Helper {
 
   /** It has a batch, or is still starting. */
   get isBusy(): boolean {
-    return !this.#isOpen || this.#dealt !== null;
+    return !this.#isOpen || this.#onDone !== null;
   }
 
-  deal(text: Buffer, records: number, dealt: (parcel: Parcel) => void): void {
-    this.#dealt = dealt;
+  delegate(text: Buffer, records: number, delegated: (parcel: Parcel) => void): void {
+    this.#onDone = delegated;
     // a copy: when the helper is given up, the process may answer the batch before all of it was written
     const data = Buffer.from(text);
     this.#process.write(frameHead({ kind: 'batch', records }, data.length), data);
@@ -255,9 +255,9 @@ class Helper {
     } else if (message.kind === 'results' && message.ownState !== undefined) {
       this.#options.lost(this, `changed ${message.ownState}`);
     } else if (message.kind === 'results') {
-      const dealt = this.#dealt;
-      this.#dealt = null;
-      dealt?.({ data, dead: deadInputs(message), told: message });
+      const delegated = this.#onDone;
+      this.#onDone = null;
+      delegated?.({ data, dead: deadInputs(message), reported: message });
     }
   }
 }

@@ -121,7 +121,7 @@ const message = z.discriminatedUnion('kind', [
 export type StreamDescription = Omit<z.output<typeof stream>, 'kind' | 'version'>;
 export type ProcessMessage = z.output<typeof message>;
 export type ResultsMessage = z.output<typeof results>;
-export type ToldCounts = Pick<
+export type ReportedCounts = Pick<
   ResultsMessage,
   'counts' | 'late' | 'counters' | 'marks' | 'warnings'
 >;

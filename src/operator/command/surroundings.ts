@@ -77,7 +77,7 @@ async function namesOf({ script, args }: Surrounded): Promise<Names> {
     const fixed = name.replace(/^(?:\.\/+)+/, '').split(OPEN_PART);
     if (fixed.length === 1) addInside(entries, name);
     else if (fixed[0].includes('/')) addInside(entries, dirname(`${fixed[0]}.`));
-    else if (isTelling(fixed)) patterns.push(fixed);
+    else if (looksLikeFileName(fixed)) patterns.push(fixed);
   }
   const written = texts.flatMap((text) => writtenNames(text, isPython));
   return { entries, patterns, written: new Set(written) };
@@ -99,7 +99,7 @@ function addInside(entries: Set<string>, written: string): void {
 }
 
 /** `{}: {}` is the form of a text, `rates_{year}.csv` that of a name. */
-function isTelling(fixed: readonly string[]): boolean {
+function looksLikeFileName(fixed: readonly string[]): boolean {
   return !fixed.some((part) => part.includes('/')) && /[\p{L}\d]/u.test(fixed.join(''));
 }
 

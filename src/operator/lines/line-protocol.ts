@@ -133,8 +133,12 @@ class LineSession implements ProtocolSession {
 
   lastWords(): LastWords {
     const answers = this.#next(this.#scanner.answered - this.#taken);
-    const isTold = this.#isMereTalk && this.#said?.trim() !== '';
-    return { outputs: lastOutputs(answers), failed: [], ...(isTold && { counted: [['talk', 1]] }) };
+    const hasTalked = this.#isMereTalk && this.#said?.trim() !== '';
+    return {
+      outputs: lastOutputs(answers),
+      failed: [],
+      ...(hasTalked && { counted: [['talk', 1]] }),
+    };
   }
 
   #next(n: number): Uint8Array {

@@ -71,7 +71,7 @@ interface Solved {
 export class TextOperator implements Operator {
   readonly form = 'pairs';
   readonly firstTuples = BLOCK_TUPLES_MAX;
-  readonly beginsAnew = true;
+  readonly restartsPerBatch = true;
   readonly #options: OperatorPoolOptions;
   readonly #groups: GroupsFile;
   readonly #ownLog: TaskLog | null;

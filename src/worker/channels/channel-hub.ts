@@ -121,7 +121,7 @@ export class ChannelHub {
       this.#channels.delete(channel);
     };
     port.wake = () => channel.pump();
-    port.tell = () => channel.tellTurn();
+    port.sendTurn = () => channel.sendTurn();
     channel.open();
   }
 

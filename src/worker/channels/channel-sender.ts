@@ -121,7 +121,7 @@ export class ChannelSender {
   }
 
   /** True when nothing is owed to the consumer: all acked, and the end too if there was one. */
-  get settled(): boolean {
+  get isFlushed(): boolean {
     return this.#head === this.#kept.length && this.#end !== 'wanted';
   }
 

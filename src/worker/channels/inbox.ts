@@ -262,7 +262,7 @@ export class Inbox {
   }
 
   /** All that came by slot tables before `version` has taken effect: producers are told, also later ones. */
-  tellTurned(version: number): void {
+  sendTurned(version: number): void {
     this.#turnedTo = version;
     for (const { link } of this.#producers) link?.turned(version);
   }

@@ -117,7 +117,7 @@ export class OutboundChannel {
         }
         this.#wire = { ...wire, kind: 'open', toEpoch: message.toEpoch };
         this.#pauseMs = RETRY_MS_MIN;
-        this.tellTurn();
+        this.sendTurn();
         this.#port.opened();
         break;
       case 'ack':
@@ -141,7 +141,7 @@ export class OutboundChannel {
   }
 
   /** Tells the consumer which slot table its tuples go by, when that is not the first one. */
-  tellTurn(): void {
+  sendTurn(): void {
     const wire = this.#wire;
     const { turned } = this.#port;
     if (wire.kind !== 'open' || turned === null) return;

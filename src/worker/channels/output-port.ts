@@ -20,7 +20,7 @@ export interface OutputPort {
   readonly keptBytes: number;
   readonly resent: number;
   /** Nothing is owed: all acked, and the end too when `end` was called. */
-  readonly settled: boolean;
+  readonly isFlushed: boolean;
   /** Resolves when outputs can leave for the first time, or the port has been closed. */
   readonly ready: Promise<void>;
   /** How many numbers an output of `count` tuples takes: a channel counts tuples, the destination appends. */
@@ -60,7 +60,7 @@ export class ChannelPort implements OutputPort {
   /** Set by the hub that carries this channel. */
   wake: () => void = () => {};
   /** Set by the hub: tells the consumer of `turned`. */
-  tell: () => void = () => {};
+  sendTurn: () => void = () => {};
   detach: () => void = () => {};
 
   /**
@@ -113,8 +113,8 @@ export class ChannelPort implements OutputPort {
     return this.sender.resent;
   }
 
-  get settled(): boolean {
-    return this.sender.settled && this.sender.nextSeq === this.#placedSeq + 1;
+  get isFlushed(): boolean {
+    return this.sender.isFlushed && this.sender.nextSeq === this.#placedSeq + 1;
   }
 
   numbersFor(count: number): number {
@@ -146,7 +146,7 @@ export class ChannelPort implements OutputPort {
   /** Outputs go by another slot table. */
   turn(turned: ChannelTurn): void {
     this.#turned = turned;
-    this.tell();
+    this.sendTurn();
   }
 
   /** All that the consumer got by tables before this version has taken effect. */
@@ -226,7 +226,7 @@ export class SinkPort implements OutputPort {
     return this.#resent;
   }
 
-  get settled(): boolean {
+  get isFlushed(): boolean {
     return this.#closed || this.#ackedSeq >= this.#placedSeq;
   }
 

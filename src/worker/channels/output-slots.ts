@@ -32,7 +32,7 @@ import type { TupleRoutes } from '../../kernels/index.ts';
 import { decodeSlots, encodeSlots } from '../../tuples/index.ts';
 import type { SlotVersions } from '../counts.ts';
 import type { ChannelPort } from './output-port.ts';
-import { type DealtSlots, firstSlots, type SlotTables, tupleRoutes } from './tuple-routes.ts';
+import { firstSlots, type SlotAssignment, type SlotTables, tupleRoutes } from './tuple-routes.ts';
 
 /** A slot table that the leader has decided for a stage. */
 export interface SlotChange {
@@ -42,10 +42,10 @@ export interface SlotChange {
 }
 
 /** What a task deals to one stage that consumes its outputs. */
-interface Deal {
+interface StageRouting {
   readonly ports: readonly ChannelPort[];
   /** null: by the first table */
-  readonly dealt: DealtSlots | null;
+  readonly assigned: SlotAssignment | null;
   readonly losing: readonly ChannelPort[];
   /** E3 */
   readonly waiting: readonly ChannelPort[];
@@ -57,29 +57,29 @@ export interface OutputSlotsOptions {
   /** one for each of `consumerTasks` */
   readonly ports: readonly ChannelPort[];
   /** what the log of the task says */
-  readonly dealt: readonly DealtSlots[];
+  readonly assigned: readonly SlotAssignment[];
 }
 
 export class OutputSlots {
   readonly #plan: JobPlan;
   readonly #stage: number;
   /** By consumer stage. */
-  readonly #deals = new Map<number, Deal>();
+  readonly #routings = new Map<number, StageRouting>();
   #routes: TupleRoutes;
 
-  constructor({ plan, stage, ports, dealt }: OutputSlotsOptions) {
+  constructor({ plan, stage, ports, assigned }: OutputSlotsOptions) {
     this.#plan = plan;
     this.#stage = stage;
     let first = 0;
     for (const consumer of consumersOf(plan, stage)) {
       const own = ports.slice(first, first + tasksOf(plan, consumer).length);
       first += own.length;
-      const known = dealt.find((each) => each.stage === consumer);
-      this.#deals.set(consumer, { ports: own, dealt: null, losing: [], waiting: [] });
+      const known = assigned.find((each) => each.stage === consumer);
+      this.#routings.set(consumer, { ports: own, assigned: null, losing: [], waiting: [] });
       if (known !== undefined) this.#begin(known);
     }
     this.#routes = tupleRoutes(plan, stage, this.#tables());
-    this.tell();
+    this.sendTurns();
   }
 
   /** By which outputs are dealt that are made from now on. */
@@ -88,32 +88,32 @@ export class OutputSlots {
   }
 
   /** What the log of the task has to say. */
-  get dealt(): readonly DealtSlots[] {
-    return [...this.#deals.values()].flatMap(({ dealt }) => dealt ?? []);
+  get assigned(): readonly SlotAssignment[] {
+    return [...this.#routings.values()].flatMap(({ assigned }) => assigned ?? []);
   }
 
   /** The version of the table by which outputs go to `stage`. */
   version(stage: number): number {
-    return this.#deals.get(stage)?.dealt?.version ?? 1;
+    return this.#routings.get(stage)?.assigned?.version ?? 1;
   }
 
   /** The newest version for which nothing waits (E3). */
-  settledVersion(stage: number): number {
-    const deal = this.#deals.get(stage);
-    if (deal === undefined || deal.dealt === null) return 1;
-    return hasTurned(deal) ? deal.dealt.version : deal.dealt.version - 1;
+  completedVersion(stage: number): number {
+    const routing = this.#routings.get(stage);
+    if (routing === undefined || routing.assigned === null) return 1;
+    return hasTurned(routing) ? routing.assigned.version : routing.assigned.version - 1;
   }
 
   /**
-   * By consumer stage, the version that the leader is told of: the newest of `told` that is in force for all
+   * By consumer stage, the version that the leader is told of: the newest of `announced` that is in force for all
    * that the task has placed.
    * @param isEnding it places nothing more, and is through with every table; where states go with the keys, not before
    * they have
    */
-  versions(told: ReadonlyMap<number, SlotChange>, isEnding: boolean): SlotVersions {
-    const versions = [...told.values()].map(({ stage, version }) => {
+  versions(announced: ReadonlyMap<number, SlotChange>, isEnding: boolean): SlotVersions {
+    const versions = [...announced.values()].map(({ stage, version }) => {
       const isThrough = isEnding && !(this.#movesState(stage) && this.#waits(stage));
-      return [`slots${stage}`, isThrough ? version : this.settledVersion(stage)];
+      return [`slots${stage}`, isThrough ? version : this.completedVersion(stage)];
     });
     return Object.fromEntries(versions);
   }
@@ -125,8 +125,8 @@ export class OutputSlots {
   }
 
   /** What the log has to say when the outputs that are placed from now on go by `change`. */
-  after(change: SlotChange, line?: number): readonly DealtSlots[] {
-    const others = this.dealt.filter(({ stage }) => stage !== change.stage);
+  after(change: SlotChange, line?: number): readonly SlotAssignment[] {
+    const others = this.assigned.filter(({ stage }) => stage !== change.stage);
     return [...others, this.#changed(change, line)];
   }
 
@@ -136,25 +136,25 @@ export class OutputSlots {
    */
   turn(change: SlotChange, line?: number): void {
     // a successor still holds back tuples by the table in its log when consumers have not told it that keys have moved
-    const waiting = this.#deals.get(change.stage)?.waiting ?? [];
+    const waiting = this.#routings.get(change.stage)?.waiting ?? [];
     for (const port of waiting) port.sender.hold(null);
     this.#begin(this.#changed(change, line));
     for (const port of waiting) port.wake();
   }
 
-  #changed({ stage, version, table }: SlotChange, line?: number): DealtSlots {
-    const { ports, dealt } = present(this.#deals.get(stage), `outputs go to stage ${stage}`);
-    const before = dealt?.table ?? encodeSlots(firstSlots(this.#plan, stage));
+  #changed({ stage, version, table }: SlotChange, line?: number): SlotAssignment {
+    const { ports, assigned } = present(this.#routings.get(stage), `outputs go to stage ${stage}`);
+    const before = assigned?.table ?? encodeSlots(firstSlots(this.#plan, stage));
     const after = ports.map((port) => port.placedSeq);
     const at = line === undefined ? {} : { line };
     return { stage, version, table: encodeSlots(table), before, after, ...at };
   }
 
   /** Tells the consumers of the tables that the log has (E4). */
-  tell(): void {
-    for (const { ports, dealt } of this.#deals.values()) {
-      if (dealt === null) continue;
-      const { version, after } = dealt;
+  sendTurns(): void {
+    for (const { ports, assigned } of this.#routings.values()) {
+      if (assigned === null) continue;
+      const { version, after } = assigned;
       ports.forEach((port, task) => {
         if (port.turned?.version !== version) port.turn({ version, after: after[task] });
       });
@@ -163,28 +163,29 @@ export class OutputSlots {
 
   /** A consumer has said something: perhaps nothing has to wait any more. */
   progressed(): void {
-    for (const deal of this.#deals.values()) {
-      if (deal.waiting.length === 0 || !hasTurned(deal)) continue;
-      for (const port of deal.waiting) port.sender.hold(null);
-      for (const port of deal.waiting) port.wake();
-      if (deal.dealt !== null) this.#deals.set(deal.dealt.stage, { ...deal, waiting: [] });
+    for (const routing of this.#routings.values()) {
+      if (routing.waiting.length === 0 || !hasTurned(routing)) continue;
+      for (const port of routing.waiting) port.sender.hold(null);
+      for (const port of routing.waiting) port.wake();
+      if (routing.assigned !== null)
+        this.#routings.set(routing.assigned.stage, { ...routing, waiting: [] });
     }
   }
 
-  #begin(dealt: DealtSlots): void {
-    const deal = this.#deals.get(dealt.stage);
-    if (deal === undefined) return;
-    const { ports } = deal;
-    const [table, before] = [decodeSlots(dealt.table), decodeSlots(dealt.before)];
+  #begin(assigned: SlotAssignment): void {
+    const routing = this.#routings.get(assigned.stage);
+    if (routing === undefined) return;
+    const { ports } = routing;
+    const [table, before] = [decodeSlots(assigned.table), decodeSlots(assigned.before)];
     const losing = ports.filter((_, task) => hasMore(before, table, task));
-    const isLosingHeld = this.holdsLosing(dealt.stage);
+    const isLosingHeld = this.holdsLosing(assigned.stage);
     const waiting = ports.filter((port, task) => {
       return hasMore(table, before, task) || (isLosingHeld && losing.includes(port));
     });
-    this.#deals.set(dealt.stage, { ports, dealt, losing, waiting });
+    this.#routings.set(assigned.stage, { ports, assigned, losing, waiting });
     ports.forEach((port, task) => {
       if (waiting.includes(port))
-        port.sender.hold(dealt.after[task], this.#movesState(dealt.stage));
+        port.sender.hold(assigned.after[task], this.#movesState(assigned.stage));
     });
   }
 
@@ -198,11 +199,11 @@ export class OutputSlots {
   }
 
   #waits(stage: number): boolean {
-    return this.settledVersion(stage) < this.version(stage);
+    return this.completedVersion(stage) < this.version(stage);
   }
 
   #tables(): SlotTables {
-    return new Map(this.dealt.map(({ stage, table }) => [stage, decodeSlots(table)]));
+    return new Map(this.assigned.map(({ stage, table }) => [stage, decodeSlots(table)]));
   }
 }
 
@@ -222,6 +223,6 @@ function hasMore(table: Uint16Array, other: Uint16Array, task: number): boolean 
   return table.some((owner, slot) => owner === task && other[slot] !== task);
 }
 
-function hasTurned({ losing, dealt }: Deal): boolean {
-  return losing.every((port) => port.turnedTo >= (dealt?.version ?? 1));
+function hasTurned({ losing, assigned }: StageRouting): boolean {
+  return losing.every((port) => port.turnedTo >= (assigned?.version ?? 1));
 }

@@ -12,7 +12,7 @@ import { decodeSlots, evenSlots } from '../../tuples/index.ts';
 export type SlotTables = ReadonlyMap<number, Uint16Array>;
 
 /** A later slot table of a consumer stage, as the log of a task has it. */
-export interface DealtSlots {
+export interface SlotAssignment {
   readonly stage: number;
   readonly version: number;
   /** as `encodeSlots` writes it */
@@ -48,10 +48,10 @@ export interface TablesOfRecord {
 }
 
 /** The tables by which record `line` of a source goes. */
-export function tablesAt(dealt: readonly DealtSlots[], line: number): TablesOfRecord {
+export function tablesAt(assigned: readonly SlotAssignment[], line: number): TablesOfRecord {
   const tables = new Map<number, Uint16Array>();
   let until = Number.POSITIVE_INFINITY;
-  for (const { stage, table, before, line: from = 0 } of dealt) {
+  for (const { stage, table, before, line: from = 0 } of assigned) {
     tables.set(stage, decodeSlots(line < from ? before : table));
     if (line < from) until = Math.min(until, from);
   }

@@ -42,16 +42,16 @@ export class DeadLetterPort {
     return this.#ackedSeq;
   }
 
-  get settled(): boolean {
+  get isFlushed(): boolean {
     return this.#ackedSeq === this.#placedSeq;
   }
 
   /** Resolves when every letter that was written so far, or is meanwhile, is durable. */
-  async whenSettled(): Promise<void> {
-    while (!this.settled) await new Promise<void>((resolve) => this.#waiting.push(resolve));
+  async whenFlushed(): Promise<void> {
+    while (!this.isFlushed) await new Promise<void>((resolve) => this.#waiting.push(resolve));
   }
 
-  /** Writes the next letter; `settled` says when it is durable. */
+  /** Writes the next letter; `isFlushed` says when it is durable. */
   write(death: StagedDeath): void {
     this.#placedSeq += 1;
     this.#append(this.#placedSeq, death);

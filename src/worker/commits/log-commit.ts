@@ -55,7 +55,7 @@ export interface LogCommitOptions {
   readonly from: number;
   readonly ports: readonly OutputPort[];
   /** null: a last stage, which has no consumers */
-  readonly slots: Pick<OutputSlots, 'dealt'> | null;
+  readonly slots: Pick<OutputSlots, 'assigned'> | null;
   readonly deadLetters: DeadLetterPort;
   /** Where the log's inputs are an operator's state: what repeats them. Such a log is not trimmed. */
   readonly kept: ReplayFile | null;
@@ -231,7 +231,7 @@ export class LogCommit implements CommitStrategy {
         committedSeqs: [...this.#committedSeqs],
         ended: [...this.#ended],
         placed,
-        ...(slots === null || slots.dealt.length === 0 ? {} : { slots: slots.dealt }),
+        ...(slots === null || slots.assigned.length === 0 ? {} : { slots: slots.assigned }),
         ...(this.#snapshot === null ? {} : { snapshot: this.#snapshot }),
         ...(this.#moved === nothingMoved ? {} : { moved: this.#moved }),
         ...(recovered.retry === 0 ? {} : { retry: recovered.retry }),

@@ -14,7 +14,7 @@
  */
 import { assert } from '../../core/index.ts';
 import type { DeadLetter, WalRecord } from '../../kernels/index.ts';
-import type { DealtSlots } from '../channels/tuple-routes.ts';
+import type { SlotAssignment } from '../channels/tuple-routes.ts';
 import { type DurableCounts, noCounts } from '../counts.ts';
 import { type MovedStates, nothingMoved } from '../state/moved-states.ts';
 
@@ -53,7 +53,7 @@ export interface RecordState {
     readonly ended: readonly boolean[];
     readonly placed: readonly number[];
     /** slot tables of consumer stages that are not their first ones */
-    readonly slots?: readonly DealtSlots[];
+    readonly slots?: readonly SlotAssignment[];
     /** the newest snapshot of its operator's state */
     readonly snapshot?: StateSnapshot;
     /** which states have gone to and come from other tasks of its stage */
@@ -72,7 +72,7 @@ export class RecoveredTask {
   deadLetters: { readonly seq: number; readonly letter: DeadLetter }[] = [];
   counts: DurableCounts = noCounts;
   /** Later slot tables of the stages that consume its outputs. */
-  slots: readonly DealtSlots[] = [];
+  slots: readonly SlotAssignment[] = [];
   snapshot: StateSnapshot | null = null;
   moved: MovedStates = nothingMoved;
   /** See `RecordState.owed`. */

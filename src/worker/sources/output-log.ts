@@ -11,7 +11,7 @@
 import { failpoint } from '../../core/index.ts';
 import type { FileSystem, FileWriter } from '../../hydfs/index.ts';
 import { encodeRecord, type WalOutput } from '../../kernels/index.ts';
-import type { DealtSlots } from '../channels/tuple-routes.ts';
+import type { SlotAssignment } from '../channels/tuple-routes.ts';
 import { encodeLogMeta } from '../commits/log-meta.ts';
 import type { SourceBatch, SourceLog } from './source-log.ts';
 import { encodeSourceState, type SourceLogState, type SourceProgress } from './source-state.ts';
@@ -45,7 +45,7 @@ export class OutputLog implements SourceLog {
   readonly #fs: FileSystem;
   readonly #writer: FileWriter;
   #stopAt: SourceProgress | null;
-  #slots: readonly DealtSlots[];
+  #slots: readonly SlotAssignment[];
   /** Not acknowledged, oldest first. */
   #sent: LoggedBatch[] = [];
   #from: number;
@@ -107,7 +107,7 @@ export class OutputLog implements SourceLog {
   }
 
   /** What is in front of the present record is in the log, with the tasks that it went to. */
-  turn(slots: readonly DealtSlots[]): Promise<void> {
+  turn(slots: readonly SlotAssignment[]): Promise<void> {
     this.#slots = slots;
     return this.#append([]);
   }

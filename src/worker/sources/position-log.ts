@@ -5,7 +5,7 @@
 import { failpoint } from '../../core/index.ts';
 import type { FileSystem, FileWriter } from '../../hydfs/index.ts';
 import { encodeRecord } from '../../kernels/index.ts';
-import type { DealtSlots } from '../channels/tuple-routes.ts';
+import type { SlotAssignment } from '../channels/tuple-routes.ts';
 import type { SourceBatch, SourceLog } from './source-log.ts';
 import { encodeSourceState, type SourceLogState, type SourceProgress } from './source-state.ts';
 
@@ -43,7 +43,7 @@ export class PositionLog implements SourceLog {
   readonly #fs: FileSystem;
   readonly #writer: FileWriter;
   #stopAt: SourceProgress | null;
-  #slots: readonly DealtSlots[];
+  #slots: readonly SlotAssignment[];
   /** Oldest first. */
   #marks: Mark[] = [];
   #sentBytes = 0;
@@ -155,7 +155,7 @@ export class PositionLog implements SourceLog {
   }
 
   /** A successor reads from the logged position on, and knows two tables for each stage. */
-  turn(slots: readonly DealtSlots[], acked: readonly number[]): Promise<void> | null {
+  turn(slots: readonly SlotAssignment[], acked: readonly number[]): Promise<void> | null {
     const mark = this.#newestAcked(acked) ?? this.#logged;
     const last = Math.max(0, ...this.#slots.map(({ line = 0 }) => line));
     if (mark.progress.line < last) return null;

@@ -1,6 +1,6 @@
 /** What a source task keeps in its log; what exactly depends on whether the source can be read again. */
 import type { WalOutput } from '../../kernels/index.ts';
-import type { DealtSlots } from '../channels/tuple-routes.ts';
+import type { SlotAssignment } from '../channels/tuple-routes.ts';
 import type { SourceProgress } from './source-state.ts';
 
 /** Records that were taken from the source and numbered. */
@@ -41,7 +41,7 @@ export interface SourceLog {
    * Logs `slots`, the last of which deals the records from the present one on. Null: not now, since a successor
    * could have to read records again that went by the tables before those.
    */
-  turn(slots: readonly DealtSlots[], acked: readonly number[]): Promise<void> | null;
+  turn(slots: readonly SlotAssignment[], acked: readonly number[]): Promise<void> | null;
   /** Logs that no other slot table is taken any more. */
   finish(): Promise<void>;
 }

@@ -6,20 +6,20 @@
  */
 import type { JobPlan } from '../../job/index.ts';
 import type { TupleRoutes } from '../../kernels/index.ts';
-import { type DealtSlots, tablesAt, tupleRoutes } from '../channels/tuple-routes.ts';
+import { type SlotAssignment, tablesAt, tupleRoutes } from '../channels/tuple-routes.ts';
 
 export class SourceRoutes {
   readonly #plan: JobPlan;
   readonly #stage: number;
-  #dealt: readonly DealtSlots[];
+  #assigned: readonly SlotAssignment[];
   #current: TupleRoutes;
   /** The next record that goes by other tables. */
   #until = 0;
 
-  constructor(plan: JobPlan, stage: number, dealt: readonly DealtSlots[]) {
+  constructor(plan: JobPlan, stage: number, assigned: readonly SlotAssignment[]) {
     this.#plan = plan;
     this.#stage = stage;
-    this.#dealt = dealt;
+    this.#assigned = assigned;
     this.#current = tupleRoutes(plan, stage, new Map());
   }
 
@@ -39,15 +39,15 @@ export class SourceRoutes {
   }
 
   /** Another table is in force from a record on that was not read yet. */
-  deal(dealt: readonly DealtSlots[]): void {
-    this.#dealt = dealt;
+  repartition(assigned: readonly SlotAssignment[]): void {
+    this.#assigned = assigned;
     this.#until = 0;
   }
 
   /** Chooses the tables for record `line`; gives how many records go by them, from that one on. */
   seek(line: number): number {
     if (line >= this.#until) {
-      const { tables, until } = tablesAt(this.#dealt, line);
+      const { tables, until } = tablesAt(this.#assigned, line);
       this.#current = tupleRoutes(this.#plan, this.#stage, tables);
       this.#until = until;
     }

@@ -54,7 +54,7 @@ export async function openSourceSide(
   const { placed } = state.progress;
   const { isReplayable } = source;
   const ports = openPorts(context, { placed, outputs, isReplayable }, events);
-  const slots = new OutputSlots({ plan, stage: attempt.stage, ports, dealt: state.slots });
+  const slots = new OutputSlots({ plan, stage: attempt.stage, ports, assigned: state.slots });
   events.own(() => {
     for (const port of ports) port.close();
   });
@@ -184,14 +184,14 @@ export class SourceSide {
   turn(change: SlotChange): Promise<void> | null {
     const { log, slots, ports } = this;
     const { line } = log.current;
-    const dealt = slots.after(change, line);
+    const assigned = slots.after(change, line);
     const acked = ports.map((port) => port.ackedSeq);
-    const logged = log.turn(dealt, acked);
+    const logged = log.turn(assigned, acked);
     if (logged === null) return null;
     return logged.then(() => {
       slots.turn(change, line);
-      slots.tell();
-      this.#routes.deal(slots.dealt);
+      slots.sendTurns();
+      this.#routes.repartition(slots.assigned);
     });
   }
 

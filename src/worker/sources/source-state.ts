@@ -3,7 +3,7 @@ import type { SourceIdentity, SourcePosition, TextPosition } from '../../connect
 import type { FileSystem } from '../../hydfs/index.ts';
 import { type TaskRef, walFileName } from '../../job/index.ts';
 import { decodeRecord, type WalOutput } from '../../kernels/index.ts';
-import type { DealtSlots } from '../channels/tuple-routes.ts';
+import type { SlotAssignment } from '../channels/tuple-routes.ts';
 
 /** A place in the stream: where the source was, and what the channels had been given by then. */
 export interface SourceProgress {
@@ -31,7 +31,7 @@ export interface SourceState {
   /** at least once: no attempt has sent more records than these */
   readonly reach?: number;
   /** slot tables of the first stages that are not their first ones */
-  readonly slots?: readonly DealtSlots[];
+  readonly slots?: readonly SlotAssignment[];
   /** all was read: nothing is dealt by another table any more */
   readonly over?: boolean;
 }
@@ -41,7 +41,7 @@ export interface SourceLogState {
   readonly progress: SourceProgress;
   readonly stopAt: SourceProgress | null;
   readonly reach: number;
-  readonly slots: readonly DealtSlots[];
+  readonly slots: readonly SlotAssignment[];
   readonly isOver: boolean;
 }
 

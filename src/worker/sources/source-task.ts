@@ -70,7 +70,7 @@ export class SourceTask implements Task {
   #asked: 'nothing' | 'pause' | 'drain' = 'nothing';
   #timer: Timer | null = null;
   /** By stage, the newest slot table that the leader has told of. */
-  readonly #told = new Map<number, SlotChange>();
+  readonly #announced = new Map<number, SlotChange>();
   #isTurning = false;
   /** Null where no stage behind it can grow. */
   readonly #pace: QueuePace | null;
@@ -112,7 +112,7 @@ export class SourceTask implements Task {
   }
 
   #slotVersions({ slots, log }: SourceSide): SlotVersions {
-    return slots.versions(this.#told, this.#life.phase.kind === 'ending' || log.isOver);
+    return slots.versions(this.#announced, this.#life.phase.kind === 'ending' || log.isOver);
   }
 
   /** A missing source is reported by the read itself. */
@@ -176,8 +176,8 @@ export class SourceTask implements Task {
     this.#resume();
   }
 
-  deal(change: SlotChange): void {
-    this.#told.set(change.stage, change);
+  repartition(change: SlotChange): void {
+    this.#announced.set(change.stage, change);
     this.#resume();
   }
 
@@ -202,7 +202,7 @@ export class SourceTask implements Task {
       this.#time.enter(this.#doing(phase.live));
     } else if (phase.kind === 'ending') {
       phase.live.slots.progressed();
-      if (this.#endsGiven && phase.live.ports.every((port) => port.settled)) {
+      if (this.#endsGiven && phase.live.ports.every((port) => port.isFlushed)) {
         this.#life.enter({ kind: 'finished', counts: this.counts });
       }
     }
@@ -219,7 +219,7 @@ export class SourceTask implements Task {
     const ends = this.#asked === 'drain' || this.#isUnfinished;
     if (ends && log.stopAt === null && this.#hasCaughtUp(live)) return this.#stopHere(live);
     if (this.#asked === 'pause') {
-      if (!this.#isReading && ports.every((port) => port.settled)) this.#life.drained();
+      if (!this.#isReading && ports.every((port) => port.isFlushed)) this.#life.drained();
       return;
     }
     if (this.#hasEnded) return this.#endStream(live);
@@ -244,7 +244,7 @@ export class SourceTask implements Task {
   /** F6. True when nothing else may happen now. */
   #turns(live: SourceSide): boolean {
     const { log, slots } = live;
-    const next = [...this.#told.values()].find(
+    const next = [...this.#announced.values()].find(
       ({ stage, version }) => version > slots.version(stage),
     );
     if (next === undefined || log.isStopping || log.isOver) return false;

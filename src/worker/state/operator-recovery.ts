@@ -68,13 +68,13 @@ export function operatorRecovery(context: TaskContext, sources: RecoverySources)
   }
   const taken = async (): Promise<number> => {
     await committed();
-    await outputs.lettersSettled();
+    await outputs.lettersFlushed();
     return sources.committedSeq() - (inputLog?.length ?? 0);
   };
   const earlier = (): AsyncIterable<InputBatch> | Iterable<InputBatch> => {
     if (rebuildsFrom === null) return [];
     return rebuildsFrom === 'log'
-      ? replayInputs(context, { form: sources.form(), settled: committed })
+      ? replayInputs(context, { form: sources.form(), whenDurable: committed })
       : replaySource(context, { form: sources.form(), taken });
   };
   return { ...refusal, rebuild: () => thenLoggedInput(earlier) };

@@ -18,10 +18,13 @@ import { inputsOf, type LogPart, partOf } from './replay-file.ts';
  */
 export async function* replayInputs(
   context: TaskContext,
-  { form, settled }: { readonly form: TextForm; readonly settled: () => Promise<void> | undefined },
+  {
+    form,
+    whenDurable,
+  }: { readonly form: TextForm; readonly whenDurable: () => Promise<void> | undefined },
 ): AsyncIterable<{ text: Uint8Array; count: number }> {
   const { kernels } = context.services;
-  await settled();
+  await whenDurable();
   for await (const { block, skip, dead } of keptBlocks(context)) {
     const { text, count } = await kernels.run('ingest', { block, skip, dead, form });
     if (count > 0) yield { text, count };

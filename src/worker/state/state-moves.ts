@@ -47,8 +47,8 @@ export class StateMoves {
   #moved: MovedStates;
   #owed: number;
   /** The newest table that the leader has told of. */
-  #told: SlotChange | null = null;
-  #telling = Promise.withResolvers<void>();
+  #announced: SlotChange | null = null;
+  #nextAnnouncement = Promise.withResolvers<void>();
   /** The table by which states are here, where it is known. */
   #held: Pick<SlotChange, 'version' | 'table'>;
   #operator: Operator | null = null;
@@ -82,10 +82,10 @@ export class StateMoves {
   }
 
   /** The leader has decided another table. */
-  tell(change: SlotChange): void {
-    this.#told = change;
-    this.#telling.resolve();
-    this.#telling = Promise.withResolvers();
+  announce(change: SlotChange): void {
+    this.#announced = change;
+    this.#nextAnnouncement.resolve();
+    this.#nextAnnouncement = Promise.withResolvers();
   }
 
   /** A producer deals by table `version`. */
@@ -117,10 +117,11 @@ export class StateMoves {
 
   /** For each task that gets some, the slots that it gets by table `version`. */
   async #leaving(version: number): Promise<ReadonlyMap<number, readonly number[]>> {
-    while (this.#told === null || this.#told.version < version) await this.#telling.promise;
+    while (this.#announced === null || this.#announced.version < version)
+      await this.#nextAnnouncement.promise;
     // the next table is decided when whoever loses slots by this one has given them up
-    if (this.#told.version > version) return new Map();
-    const { table } = this.#told;
+    if (this.#announced.version > version) return new Map();
+    const { table } = this.#announced;
     const before = this.#held.version === version - 1 ? this.#held.table : null;
     this.#held = { version, table };
     return leavingSlots(table, before, this.#options.context.attempt.index);

@@ -86,11 +86,11 @@ export class StateSnapshots {
 
   /**
    * The newest snapshot, and what the log says behind it.
-   * @param settled resolves when all that the operator has answered is in the log
+   * @param whenDurable resolves when all that the operator has answered is in the log
    */
-  async *read(settled: () => Promise<void>): AsyncGenerator<KeptState> {
+  async *read(whenDurable: () => Promise<void>): AsyncGenerator<KeptState> {
     const { context, log } = this.#options;
-    await settled();
+    await whenDurable();
     const { fs } = context.services;
     await this.#naming; // what is read now is not trimmed: no other snapshot counts before the operator is back
     const { snapshot } = log;

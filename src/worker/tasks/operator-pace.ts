@@ -24,16 +24,16 @@ export class OperatorPace {
 
   /**
    * @param options.firstTuples size of the first batches; 1 unless a batch costs more than a tuple
-   * @param options.beginsAnew whether the operator is started for each batch
+   * @param options.restartsPerBatch whether the operator is started for each batch
    */
   constructor(options: {
     readonly clock: Clock;
     readonly processes: number;
     readonly firstTuples?: number | undefined;
-    readonly beginsAnew?: boolean | undefined;
+    readonly restartsPerBatch?: boolean | undefined;
   }) {
     this.#firstTuples = options.firstTuples ?? 1;
-    this.#runs = options.beginsAnew === true ? new RunCost() : null;
+    this.#runs = options.restartsPerBatch === true ? new RunCost() : null;
     this.#clock = options.clock;
     this.#processes = options.processes;
   }

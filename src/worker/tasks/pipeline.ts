@@ -69,8 +69,8 @@ export class Pipeline {
   constructor(options: PipelineOptions) {
     this.#options = options;
     const { clock, processes, operator } = options;
-    const { firstTuples, beginsAnew } = operator;
-    this.#pace = new OperatorPace({ clock, processes, firstTuples, beginsAnew });
+    const { firstTuples, restartsPerBatch } = operator;
+    this.#pace = new OperatorPace({ clock, processes, firstTuples, restartsPerBatch });
   }
 
   /** No room for another batch now (P2). */

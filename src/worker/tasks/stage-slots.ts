@@ -19,7 +19,7 @@ import type { Pipeline } from './pipeline.ts';
 
 export interface StageSlotsOptions {
   /** The newest table of each consumer stage that the leader has told of. */
-  readonly told: ReadonlyMap<number, SlotChange>;
+  readonly announced: ReadonlyMap<number, SlotChange>;
   /** null: a last stage, which has no consumers */
   readonly slots: OutputSlots | null;
   readonly strategy: CommitStrategy;
@@ -47,15 +47,15 @@ export class StageSlots {
 
   /** See `OutputSlots.versions`. */
   versions(isEnding: boolean): SlotVersions {
-    const { told, slots } = this.#options;
-    return slots?.versions(told, isEnding) ?? {};
+    const { announced, slots } = this.#options;
+    return slots?.versions(announced, isEnding) ?? {};
   }
 
   /** Deals what follows by the newest tables. */
   takeNewest(pipeline: Pipeline): void {
-    const { told, slots, strategy, changed, broken } = this.#options;
+    const { announced, slots, strategy, changed, broken } = this.#options;
     if (slots === null) return;
-    for (const change of told.values()) {
+    for (const change of announced.values()) {
       const { stage, version } = change;
       if (version <= Math.max(this.#taken.get(stage) ?? 1, slots.version(stage))) continue;
       this.#taken.set(stage, version);
@@ -63,7 +63,7 @@ export class StageSlots {
       pipeline.between(() => {
         slots.turn(change);
         strategy.turned().then(() => {
-          slots.tell();
+          slots.sendTurns();
           changed();
         }, broken);
       });
@@ -76,9 +76,9 @@ export class StageSlots {
     slots?.progressed();
     const version = drain.progress(inbox, ports);
     if (version === null) return;
-    if (moves === null) return inbox.tellTurned(version);
+    if (moves === null) return inbox.sendTurned(version);
     moves.leave(version).then(() => {
-      inbox.tellTurned(version);
+      inbox.sendTurned(version);
       moved();
     }, broken);
   }

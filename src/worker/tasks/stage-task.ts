@@ -72,7 +72,7 @@ export class StageTask implements Task {
   #share: SlotChange | null = null;
   #moves: StateMoves | null = null;
   /** By stage, the newest slot table of those that consume its outputs. */
-  readonly #told = new Map<number, SlotChange>();
+  readonly #announced = new Map<number, SlotChange>();
   /** Null where no stage behind it can grow. */
   readonly #pace: QueuePace | null;
   readonly #hotKeys = new HotKeys();
@@ -164,15 +164,15 @@ export class StageTask implements Task {
     this.#resume();
   }
 
-  deal(change: SlotChange): void {
-    this.#told.set(change.stage, change);
+  repartition(change: SlotChange): void {
+    this.#announced.set(change.stage, change);
     this.#resume();
   }
 
   /** Another table says which keys the tasks of the stage have. */
   share(change: SlotChange): void {
     this.#share = change;
-    this.#moves?.tell(change);
+    this.#moves?.announce(change);
     if (change.table.includes(this.#context.attempt.index)) this.#wake();
   }
 
@@ -219,7 +219,7 @@ export class StageTask implements Task {
     const outputs = await openOutputs(this.#context, events, this.#retries);
     this.#life.own(() => outputs.close());
     this.#moves = outputs.moves;
-    if (this.#share !== null) this.#moves?.tell(this.#share);
+    if (this.#share !== null) this.#moves?.announce(this.#share);
     return outputs;
   }
 
@@ -326,7 +326,7 @@ export class StageTask implements Task {
     return {
       inbox,
       slots: new StageSlots({
-        ...{ told: this.#told, slots, strategy, ports, drain, moves, changed },
+        ...{ announced: this.#announced, slots, strategy, ports, drain, moves, changed },
         moved: () => this.#resume(),
         broken: (error) => this.#fail(error),
       }),
@@ -355,9 +355,9 @@ export class StageTask implements Task {
     const isOver = inbox.finished && slots.isOver;
     if (phase.kind === 'running' && takes && worked && isOver) this.#end(phase.live);
     else if (phase.kind === 'ending') {
-      if (!this.#endsGiven || !outputs.settled) return;
+      if (!this.#endsGiven || !outputs.isFlushed) return;
       this.#life.enter({ kind: 'finished', counts: this.counts });
-    } else if (this.#pause !== 'none' && worked && outputs.settled) this.#life.drained();
+    } else if (this.#pause !== 'none' && worked && outputs.isFlushed) this.#life.drained();
   }
 
   #doing({ inbox, outputs, pipeline }: Live): Doing {

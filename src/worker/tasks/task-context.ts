@@ -76,7 +76,7 @@ export interface Task {
   /** A source ends the stream at its present record; other tasks end when their producers do. */
   drain(): void;
   /** Deals its outputs by another slot table as soon as it can. */
-  deal(change: SlotChange): void;
+  repartition(change: SlotChange): void;
   /** Ends at once and releases everything. Idempotent. */
   stop(): Promise<void>;
 }

@@ -25,7 +25,7 @@ import {
   SinkPort,
 } from '../channels/output-port.ts';
 import { OutputSlots } from '../channels/output-slots.ts';
-import { type DealtSlots, firstSlots } from '../channels/tuple-routes.ts';
+import { firstSlots, type SlotAssignment } from '../channels/tuple-routes.ts';
 import { AtLeastOnceCommit, endsOf, hasLast } from '../commits/at-least-once-commit.ts';
 import type { CommitStrategy } from '../commits/commit-strategy.ts';
 import { DeadLetterPort } from '../commits/dead-letters.ts';
@@ -70,9 +70,9 @@ export interface TaskOutputs {
   /** Null where no states go with the keys of the stage. */
   readonly moves: StateMoves | null;
   /** Resolves when the job's file has all dead letters of the task. */
-  lettersSettled(): Promise<void>;
+  lettersFlushed(): Promise<void>;
   /** nothing is owed to any receiver */
-  readonly settled: boolean;
+  readonly isFlushed: boolean;
   /** Resolves when every port has been connected once: from then on inputs flow straight through. */
   ready(): Promise<unknown>;
   /** Hands out what earlier attempts committed and receivers may lack. */
@@ -289,7 +289,7 @@ function makeOutputs(
     rebuildsFrom: own.rebuildsFrom,
     states: own.states ?? null,
     moves: own.moves ?? null,
-    lettersSettled: () => deadLetters.whenSettled(),
+    lettersFlushed: () => deadLetters.whenFlushed(),
     redeliver: () => {
       own.redeliver();
       for (const port of ports) if (port instanceof ChannelPort) context.connect(port);
@@ -301,8 +301,8 @@ function makeOutputs(
     get shape() {
       return outputShape(context, own.slots);
     },
-    get settled() {
-      return deadLetters.settled && ports.every((port) => port.settled);
+    get isFlushed() {
+      return deadLetters.isFlushed && ports.every((port) => port.isFlushed);
     },
     close: () => {
       for (const port of ports) port.close();
@@ -321,10 +321,12 @@ function outputShape({ plan }: TaskContext, slots: OutputSlots | null): OutputSh
 function outputSlots(
   { plan, attempt: { stage } }: TaskContext,
   ports: readonly OutputPort[],
-  dealt: readonly DealtSlots[],
+  assigned: readonly SlotAssignment[],
 ): OutputSlots | null {
   const channels = ports.filter((port) => port instanceof ChannelPort);
-  return isLastStage(plan, stage) ? null : new OutputSlots({ plan, stage, ports: channels, dealt });
+  return isLastStage(plan, stage)
+    ? null
+    : new OutputSlots({ plan, stage, ports: channels, assigned });
 }
 
 /** Number of the output before the first that must be delivered again. */

@@ -121,7 +121,7 @@ export class PointsWorld {
   }
 
   /** Lets everything happen that is on its way. */
-  settle(): void {
+  converge(): void {
     this.rested = true;
     this.calm = true;
     for (let n = 0; this.keep() || this.fill(); n++) {
@@ -132,7 +132,7 @@ export class PointsWorld {
   }
 
   /** What is not as it should be at rest, or null. */
-  unsettled(): string | null {
+  whyNotConverged(): string | null {
     const { copies } = this.state.hydfs;
     for (let point = 0; point < RING_POINTS; point++) {
       const config = this.config(point);

@@ -168,24 +168,24 @@ export class Voters {
   }
 
   /** What `promise` comes to while time passes. */
-  async settle<T>(promise: Promise<T>): Promise<PromiseSettledResult<T>> {
-    let settled = false;
+  async complete<T>(promise: Promise<T>): Promise<PromiseSettledResult<T>> {
+    let isComplete = false;
     const result = Promise.allSettled([promise]).then(([outcome]) => {
-      settled = true;
+      isComplete = true;
       return outcome;
     });
-    await this.until(() => settled);
+    await this.until(() => isComplete);
     return result;
   }
 
   /** The value of `promise`, while time passes. */
   async value<T>(promise: Promise<T>): Promise<T> {
-    await this.settle(promise);
+    await this.complete(promise);
     return promise;
   }
 
   async close(): Promise<void> {
     const all = Promise.all(this.running.map((voter) => voter.close()));
-    await this.settle(all);
+    await this.complete(all);
   }
 }

@@ -15,7 +15,7 @@ async function lines(
   { node, writer, count }: { node: number; writer: string; count: number },
 ): Promise<Promise<void>[]> {
   const { files } = cluster.nodes[node];
-  const opened = await cluster.settle(files.openWriter(NAME, writer, 1, { create: true }));
+  const opened = await cluster.complete(files.openWriter(NAME, writer, 1, { create: true }));
   return Array.from({ length: count }, (_, i) =>
     opened.append({ seq: i + 1, parts: parts(`${writer} ${i}\n`), meta: Buffer.from([i % 256]) }),
   );
@@ -33,7 +33,7 @@ const upTo = (count: number): number[] => Array.from({ length: count }, (_, i) =
 test('appends of one turn travel in few requests, in the order of the calls', async (t) => {
   const cluster = await SmallCluster.make('ab');
   const all = await lines(cluster, { node: 1, writer: 'w', count: 5000 });
-  await cluster.settle(Promise.all(all));
+  await cluster.complete(Promise.all(all));
   t.deepEqual(await numbersOf(cluster, 'w'), upTo(5000));
   const requests = cluster.requests.filter((method) => method === 'files.append').length;
   t.true(requests <= 5, `${requests} requests`);
@@ -41,9 +41,9 @@ test('appends of one turn travel in few requests, in the order of the calls', as
 
 test('a node that is the primary asks nobody', async (t) => {
   const cluster = await SmallCluster.make('ab');
-  await cluster.settle(Promise.all(await lines(cluster, { node: 0, writer: 'w', count: 10 })));
-  await cluster.settle(cluster.nodes[0].files.stat(NAME));
-  t.is(await cluster.settle(textOf(cluster.nodes[0].files.read(NAME, { to: 4 }))), 'w 0\n');
+  await cluster.complete(Promise.all(await lines(cluster, { node: 0, writer: 'w', count: 10 })));
+  await cluster.complete(cluster.nodes[0].files.stat(NAME));
+  t.is(await cluster.complete(textOf(cluster.nodes[0].files.read(NAME, { to: 4 }))), 'w 0\n');
   t.deepEqual(cluster.requests, []);
 });
 
@@ -61,7 +61,7 @@ for (const mishap of ['request-lost', 'answer-lost', 'stuck', 'swapped'] as cons
       await cluster.turns();
       cluster.configure('cab', 3);
     }
-    await cluster.settle(Promise.all(all));
+    await cluster.complete(Promise.all(all));
     t.deepEqual(await numbersOf(cluster, 'v'), upTo(60));
     t.deepEqual(await numbersOf(cluster, 'w'), upTo(60));
     t.deepEqual(
@@ -78,18 +78,18 @@ test('appends follow the primary from node to node', async (t) => {
     await cluster.turns(2);
     cluster.configure(stores, version + 2);
   }
-  await cluster.settle(Promise.all(all));
+  await cluster.complete(Promise.all(all));
   t.deepEqual(await numbersOf(cluster, 'w'), upTo(100));
 });
 
 test('a fence is final at once, for its writer alone', async (t) => {
   const cluster = await SmallCluster.make('ab');
   const { files } = cluster.nodes[1];
-  const old = await cluster.settle(files.openWriter(NAME, 'w', 1, { create: true }));
-  const other = await cluster.settle(files.openWriter(NAME, 'v', 1));
-  await cluster.settle(files.openWriter(NAME, 'w', 2));
+  const old = await cluster.complete(files.openWriter(NAME, 'w', 1, { create: true }));
+  const other = await cluster.complete(files.openWriter(NAME, 'v', 1));
+  await cluster.complete(files.openWriter(NAME, 'w', 2));
   const appends = [old, other].map((writer) => writer.append({ seq: 1, parts: parts('x\n') }));
-  const [fenced, fine] = await cluster.settle(Promise.allSettled(appends));
+  const [fenced, fine] = await cluster.complete(Promise.allSettled(appends));
   t.is(fine.status, 'fulfilled');
   t.is(fenced.status === 'rejected' && fenced.reason.code, 'FENCED');
   t.is(cluster.nodes[1].placement.refreshes, 0);
@@ -99,8 +99,8 @@ test('a file of another creation is refused at once, wherever its primary is', a
   const cluster = await SmallCluster.make('ab');
   for (const [i, { files, placement }] of cluster.nodes.entries()) {
     const name = `made by ${i}`;
-    await cluster.settle(files.openWriter(name, 'w', 1, { create: true, creation: 'mine' }));
-    const foreign = cluster.settle(files.openWriter(name, 'w', 2, { creation: 'other' }));
+    await cluster.complete(files.openWriter(name, 'w', 1, { create: true, creation: 'mine' }));
+    const foreign = cluster.complete(files.openWriter(name, 'w', 2, { creation: 'other' }));
     await t.throwsAsync(foreign, { code: 'FILE_REMADE' });
     t.is(placement.refreshes, 0);
   }
@@ -109,19 +109,19 @@ test('a file of another creation is refused at once, wherever its primary is', a
 test('a gap that is the caller’s own is final', async (t) => {
   const cluster = await SmallCluster.make('ab');
   const { files } = cluster.nodes[1];
-  const writer = await cluster.settle(files.openWriter(NAME, 'w', 1, { create: true }));
-  const append = cluster.settle(writer.append({ seq: 2, parts: parts('x\n') }));
+  const writer = await cluster.complete(files.openWriter(NAME, 'w', 1, { create: true }));
+  const append = cluster.complete(writer.append({ seq: 2, parts: parts('x\n') }));
   await t.throwsAsync(append, { code: 'WRITER_GAP' });
 });
 
 test('what cannot be appended ends with one sentence that says what was waited for', async (t) => {
   const cluster = await SmallCluster.make('ab', { patienceMs: 2_000 });
   const { files, placement } = cluster.nodes[1];
-  const writer = await cluster.settle(files.openWriter(NAME, 'w', 1, { create: true }));
+  const writer = await cluster.complete(files.openWriter(NAME, 'w', 1, { create: true }));
   placement.dead.add('a');
   const before = cluster.clock.now();
   const failed = await t.throwsAsync(
-    cluster.settle(writer.append({ seq: 1, parts: parts('x\n') })),
+    cluster.complete(writer.append({ seq: 1, parts: parts('x\n') })),
     { code: 'FILES_UNREACHABLE' },
   );
   t.regex(failed.message, /^counts\.txt could not be reached for 2 s \(.*store a, is not running/);
@@ -133,7 +133,7 @@ test('a primary that keeps a request for ever is given up', async (t) => {
   const cluster = await SmallCluster.make('ab', { patienceMs: 2_000 });
   cluster.mishaps.set('files.append', ['stuck']);
   const all = await lines(cluster, { node: 1, writer: 'w', count: 3 });
-  const outcomes = await cluster.settle(Promise.allSettled(all));
+  const outcomes = await cluster.complete(Promise.allSettled(all));
   t.true(outcomes.every(({ status }) => status === 'rejected'));
 });
 
@@ -142,7 +142,7 @@ test('small appends wait for the requests before them, large ones only for bytes
   const underWay = async (bytes: number): Promise<number> => {
     const cluster = await SmallCluster.make('ab', limits);
     const { files } = cluster.nodes[1];
-    const writer = await cluster.settle(files.openWriter(NAME, 'w', 1, { create: true }));
+    const writer = await cluster.complete(files.openWriter(NAME, 'w', 1, { create: true }));
     cluster.mishaps.set('files.append', new Array(30).fill('stuck'));
     const all = Array.from({ length: 30 }, (_, i) =>
       writer.append({ seq: i + 1, parts: [Buffer.alloc(bytes)] }),
@@ -161,7 +161,7 @@ test('bytes under way to one primary are bounded over all files', async (t) => {
   const { files } = cluster.nodes[1];
   const all: Promise<void>[] = [];
   for (let i = 0; i < 8; i++) {
-    const writer = await cluster.settle(files.openWriter(`f${i}`, 'w', 1, { create: true }));
+    const writer = await cluster.complete(files.openWriter(`f${i}`, 'w', 1, { create: true }));
     for (let seq = 1; seq <= 4; seq++) {
       all.push(writer.append({ seq, parts: [Buffer.alloc(3_500, i)] }));
     }
@@ -171,18 +171,18 @@ test('bytes under way to one primary are bounded over all files', async (t) => {
   t.is(cluster.mishaps.get('files.append')?.length, 1, 'a third request has no room');
   cluster.mishaps.clear();
   cluster.configure('ba', 2);
-  await cluster.settle(Promise.all(all));
+  await cluster.complete(Promise.all(all));
   for (let i = 0; i < 8; i++) t.is((await cluster.disk.stat(`f${i}`)).length, 14_000);
 });
 
 test('appends without a writer are not doubled by a lost answer, and keep their order', async (t) => {
   const cluster = await SmallCluster.make('ab');
   const { files } = cluster.nodes[1];
-  await cluster.settle(files.create(NAME));
+  await cluster.complete(files.create(NAME));
   cluster.mishaps.set('files.append', ['answer-lost', 'answer-lost']);
   const texts = upTo(20).map((i) => `line ${i}\n`);
   const appended = texts.map((text) => files.append(NAME, Buffer.from(text)));
-  const lengths = (await cluster.settle(Promise.all(appended))).map(({ length }) => length);
+  const lengths = (await cluster.complete(Promise.all(appended))).map(({ length }) => length);
   t.is(await textOf(cluster.disk.read(NAME)), texts.join(''));
   t.is(lengths.at(-1), texts.join('').length);
   t.is((await cluster.disk.stat(NAME)).writers, 1);
@@ -191,23 +191,23 @@ test('appends without a writer are not doubled by a lost answer, and keep their 
 test('a file that was made anew takes appends without a writer', async (t) => {
   const cluster = await SmallCluster.make('ab');
   const { files } = cluster.nodes[1];
-  await cluster.settle(files.create(NAME));
-  await cluster.settle(files.append(NAME, Buffer.from('old')));
+  await cluster.complete(files.create(NAME));
+  await cluster.complete(files.append(NAME, Buffer.from('old')));
   await cluster.disk.remove(NAME);
   await cluster.disk.create(NAME);
   cluster.nodes[0].primary.faults.push(
     fault('WRITER_NOT_OPEN', { name: NAME, writer: 'x', epoch: 1, newest: 0 }),
   );
-  await cluster.settle(files.append(NAME, Buffer.from('new')));
+  await cluster.complete(files.append(NAME, Buffer.from('new')));
   t.is(await textOf(cluster.disk.read(NAME)), 'new');
 });
 
 test('an append of another life of the node does not take a number of this one', async (t) => {
   const cluster = await SmallCluster.make('ab');
   const { files } = cluster.nodes[1];
-  await cluster.settle(files.create(NAME));
-  await cluster.settle(cluster.disk.openWriter(NAME, 'appends/b', 1_000_000));
-  await cluster.settle(files.append(NAME, Buffer.from('x')));
+  await cluster.complete(files.create(NAME));
+  await cluster.complete(cluster.disk.openWriter(NAME, 'appends/b', 1_000_000));
+  await cluster.complete(files.append(NAME, Buffer.from('x')));
   const entries = await collect(cluster.disk.entries(NAME));
   t.is(entries.at(-1)?.epoch, 1_000_001);
 });
@@ -221,7 +221,7 @@ test('after the end of a client nothing waits', async (t) => {
   await cluster.turns();
   const outcomes = Promise.allSettled([append, stat]);
   await cluster.nodes[1].files.close();
-  for (const outcome of await cluster.settle(outcomes)) {
+  for (const outcome of await cluster.complete(outcomes)) {
     t.is(outcome.status === 'rejected' && outcome.reason.code, 'LOG_CLOSED');
   }
 });
@@ -229,7 +229,7 @@ test('after the end of a client nothing waits', async (t) => {
 test('an append larger than a message arrives in parts, once, whatever is lost', async (t) => {
   const cluster = await SmallCluster.make('ab');
   const { files } = cluster.nodes[1];
-  const writer = await cluster.settle(files.openWriter(NAME, 'w', 1, { create: true }));
+  const writer = await cluster.complete(files.openWriter(NAME, 'w', 1, { create: true }));
   const large = Buffer.alloc(40 * 1024 * 1024);
   for (let at = 0; at < large.length; at += 4096) large.writeUInt32LE(at, at);
   cluster.mishaps.set('files.part', ['none', 'none', 'answer-lost', 'none', 'request-lost']);
@@ -238,7 +238,7 @@ test('an append larger than a message arrives in parts, once, whatever is lost',
     writer.append({ seq: 1, parts: [large.subarray(0, 100), large.subarray(100)] }),
     writer.append({ seq: 2, parts: parts('end') }),
   ];
-  await cluster.settle(Promise.all(appends));
+  await cluster.complete(Promise.all(appends));
   const found = Buffer.concat(await collect(cluster.disk.read(NAME)));
   t.is(found.length, large.length + 3);
   t.true(found.subarray(0, large.length).equals(large));

@@ -46,12 +46,12 @@ export class FakePrimary implements PrimaryFiles {
 
   async create(name: string, token?: string): Promise<PrimaryInfo> {
     this.#admit(name);
-    return this.#told(await this.#files.create(name, token));
+    return this.#withVersion(await this.#files.create(name, token));
   }
 
   async stat(name: string): Promise<PrimaryInfo> {
     this.#admit(name);
-    return this.#told(await this.#files.stat(name));
+    return this.#withVersion(await this.#files.stat(name));
   }
 
   async openWriter(
@@ -89,7 +89,7 @@ export class FakePrimary implements PrimaryFiles {
   }
 
   async statAll(prefix?: string): Promise<readonly PrimaryInfo[]> {
-    return (await this.#files.statAll(prefix)).map((file) => this.#told(file));
+    return (await this.#files.statAll(prefix)).map((file) => this.#withVersion(file));
   }
 
   async remove(name: string): Promise<void> {
@@ -168,7 +168,9 @@ export class FakePrimary implements PrimaryFiles {
     throw fault('NOT_PRIMARY', { point, version: config?.version ?? 0 });
   }
 
-  #told<T extends object>(info: T & { readonly name: string }): T & { readonly version: number } {
+  #withVersion<T extends object>(
+    info: T & { readonly name: string },
+  ): T & { readonly version: number } {
     return { ...info, version: this.#placement.config(ringPointOf(info.name))?.version ?? 0 };
   }
 }

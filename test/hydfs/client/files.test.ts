@@ -10,9 +10,9 @@ test('a creation whose answer was lost is not in its own way', async (t) => {
   const cluster = await SmallCluster.make('ab');
   const { files } = cluster.nodes[1];
   cluster.mishaps.set('files.create', ['answer-lost', 'answer-lost']);
-  t.is((await cluster.settle(files.create(NAME))).name, NAME);
-  await t.throwsAsync(cluster.settle(files.create(NAME)), { code: 'FILE_EXISTS' });
-  await t.throwsAsync(cluster.settle(cluster.nodes[0].files.create(NAME)), {
+  t.is((await cluster.complete(files.create(NAME))).name, NAME);
+  await t.throwsAsync(cluster.complete(files.create(NAME)), { code: 'FILE_EXISTS' });
+  await t.throwsAsync(cluster.complete(cluster.nodes[0].files.create(NAME)), {
     code: 'FILE_EXISTS',
   });
 });
@@ -21,7 +21,7 @@ test('of many that create one name one has done it, whatever is lost', async (t)
   const cluster = await SmallCluster.make('abc');
   cluster.mishaps.set('files.create', ['answer-lost', 'request-lost', 'answer-lost', 'none']);
   const all = Array.from({ length: 12 }, (_, i) => cluster.nodes[i % 3].files.create(NAME));
-  const outcomes = await cluster.settle(Promise.allSettled(all));
+  const outcomes = await cluster.complete(Promise.allSettled(all));
   t.is(outcomes.filter(({ status }) => status === 'fulfilled').length, 1);
 });
 
@@ -39,7 +39,7 @@ test('what a node is asked about its files is noted when it is received and when
   const file = { name: NAME, version: 1 };
   const { signal } = new AbortController();
   const noted = async (work: Promise<unknown>, ...expected: unknown[]): Promise<void> => {
-    await cluster.settle(work);
+    await cluster.complete(work);
     t.deepEqual(notes.splice(0), expected);
   };
   const both = (method: string): unknown[][] => [
@@ -65,17 +65,17 @@ test('what a node is asked about its files is noted when it is received and when
     ['received', 'files.read', NAME, undefined],
     ['done', 'files.read', NAME, 4, 'done'],
   );
-  await t.throwsAsync(cluster.settle(access.stat({ name: NAME, version: 2 })));
+  await t.throwsAsync(cluster.complete(access.stat({ name: NAME, version: 2 })));
   t.is(notes.length, 2, 'a request that is refused too');
 });
 
 test('a removal whose answer was lost has done what it was asked to', async (t) => {
   const cluster = await SmallCluster.make('ab');
   const { files } = cluster.nodes[1];
-  await cluster.settle(files.create(NAME));
+  await cluster.complete(files.create(NAME));
   cluster.mishaps.set('files.remove', ['answer-lost']);
-  await cluster.settle(files.remove(NAME));
-  await t.throwsAsync(cluster.settle(files.remove(NAME)), { code: 'FILE_MISSING' });
+  await cluster.complete(files.remove(NAME));
+  await t.throwsAsync(cluster.complete(files.remove(NAME)), { code: 'FILE_MISSING' });
 });
 
 test('a node that missed a configuration does not answer a client that heard of it', async (t) => {
@@ -84,45 +84,45 @@ test('a node that missed a configuration does not answer a client that heard of 
   const config = { point: ringPointOf(NAME), replicas: ['b', 'c', 'a'], joining: [] };
   a.placement.deaf = true;
   cluster.configure('bca', 2);
-  await cluster.settle(c.files.create(NAME));
-  await cluster.settle(c.files.append(NAME, Buffer.from('mine')));
+  await cluster.complete(c.files.create(NAME));
+  await cluster.complete(c.files.append(NAME, Buffer.from('mine')));
   // c forgets what it knew of the primary, but not under which version it was acknowledged.
   c.placement.set({ ...config, version: 1, replicas: ['a', 'b', 'c'] });
   const asked = c.files.stat(NAME);
   await cluster.turns();
   t.is(cluster.requests.at(-1), 'files.stat');
   c.placement.set({ ...config, version: 2 });
-  t.is((await cluster.settle(asked)).length, 4);
+  t.is((await cluster.complete(asked)).length, 4);
   t.true(a.placement.refreshes > 0 && c.placement.refreshes > 0, 'both wanted to hear more');
 });
 
 test('a primary that missed its own new configuration is waited for', async (t) => {
   const cluster = await SmallCluster.make('abc', { patienceMs: 1_000 });
   const [a, b, c] = cluster.nodes;
-  await cluster.settle(c.files.create(NAME));
+  await cluster.complete(c.files.create(NAME));
   a.placement.deaf = true;
   cluster.configure('abc', 2);
   for (const { files } of [b, c]) {
-    await t.throwsAsync(cluster.settle(files.stat(NAME)), { code: 'FILES_UNREACHABLE' });
+    await t.throwsAsync(cluster.complete(files.stat(NAME)), { code: 'FILES_UNREACHABLE' });
   }
   a.placement.deaf = false;
   cluster.configure('abc', 2);
-  t.is((await cluster.settle(b.files.stat(NAME))).length, 0);
+  t.is((await cluster.complete(b.files.stat(NAME))).length, 0);
 });
 
 test('whoever merges a file that nobody serves waits as long as anybody, and hears what for', async (t) => {
   const cluster = await SmallCluster.make('abc', { patienceMs: 1_000 });
   const [a, b] = cluster.nodes;
-  await cluster.settle(b.files.create(NAME));
+  await cluster.complete(b.files.create(NAME));
   a.placement.deaf = true;
   cluster.configure('abc', 2);
-  const failed = await t.throwsAsync(cluster.settle(b.files.merge(NAME)), {
+  const failed = await t.throwsAsync(cluster.complete(b.files.merge(NAME)), {
     code: 'FILES_UNREACHABLE',
   });
   t.regex(failed.message, /could not be reached for 1 s \(.+\)/);
   a.placement.deaf = false;
   cluster.configure('abc', 2);
-  t.like(await cluster.settle(b.files.merge(NAME)), { repaired: [] });
+  t.like(await cluster.complete(b.files.merge(NAME)), { repaired: [] });
 });
 
 test('files of all primaries are listed once each', async (t) => {
@@ -136,9 +136,9 @@ test('files of all primaries are listed once each', async (t) => {
     }
   }
   const { files } = cluster.nodes[1];
-  t.deepEqual(await cluster.settle(files.list('f/')), names.toSorted());
+  t.deepEqual(await cluster.complete(files.list('f/')), names.toSorted());
   t.deepEqual(cluster.requests, ['files.listing', 'files.listing']);
-  t.deepEqual(await cluster.settle(files.list('g')), []);
+  t.deepEqual(await cluster.complete(files.list('g')), []);
 });
 
 test('a list waits for the points that have moved, and says which nodes are missing', async (t) => {
@@ -149,9 +149,11 @@ test('a list waits for the points that have moved, and says which nodes are miss
   const listing = b.files.list();
   await cluster.turns();
   b.placement.set({ point: ringPointOf(NAME), version: 2, replicas: ['b', 'a'], joining: [] });
-  t.deepEqual(await cluster.settle(listing), [NAME]);
+  t.deepEqual(await cluster.complete(listing), [NAME]);
   b.placement.dead.add('a');
-  const failed = await t.throwsAsync(cluster.settle(b.files.list()), { code: 'FILES_UNREACHABLE' });
+  const failed = await t.throwsAsync(cluster.complete(b.files.list()), {
+    code: 'FILES_UNREACHABLE',
+  });
   t.regex(failed.message, /the list of files.*store a, is not running/);
 });
 
@@ -159,8 +161,8 @@ test('who holds a file is told by address, the primary first', async (t) => {
   const cluster = await SmallCluster.make('abc');
   const { files, placement } = cluster.nodes[1];
   placement.dead.add('c');
-  await cluster.settle(files.create(NAME));
-  t.deepEqual((await cluster.settle(files.stat(NAME))).replicas, ['node-a', 'node-b', 'c']);
+  await cluster.complete(files.create(NAME));
+  t.deepEqual((await cluster.complete(files.stat(NAME))).replicas, ['node-a', 'node-b', 'c']);
   t.deepEqual(files.replicas(NAME), {
     fileId: ringPointOf(NAME),
     version: 1,

@@ -27,7 +27,7 @@ test('a stream that breaks goes on at the byte where it broke', async (t) => {
   const whole = await filled(cluster, 3 * LARGE);
   cluster.nodes[1].primary.copyBytesMax = 100_000;
   cluster.breaks.set('files.read', [0, 2, 1]);
-  const read = await cluster.settle(bytesOf(cluster.nodes[1].files.read(NAME)));
+  const read = await cluster.complete(bytesOf(cluster.nodes[1].files.read(NAME)));
   t.true(read.equals(whole));
   t.is(cluster.requests.filter((method) => method === 'files.read').length, 4);
 });
@@ -35,7 +35,7 @@ test('a stream that breaks goes on at the byte where it broke', async (t) => {
 test('a node reads its own copy, below the length that the primary told', async (t) => {
   const cluster = await SmallCluster.make('ab');
   const whole = await filled(cluster, LARGE);
-  const read = await cluster.settle(bytesOf(cluster.nodes[1].files.read(NAME, { from: 5 })));
+  const read = await cluster.complete(bytesOf(cluster.nodes[1].files.read(NAME, { from: 5 })));
   t.true(read.equals(whole.subarray(5)));
   t.deepEqual(cluster.requests, ['files.stat']);
   const [range] = cluster.nodes[1].primary.copies;
@@ -48,7 +48,7 @@ test('a copy of another configuration is not read', async (t) => {
   const [a, b, c] = cluster.nodes;
   b.placement.deaf = true;
   cluster.configure('ac', 2);
-  const read = await cluster.settle(bytesOf(b.files.read(NAME)));
+  const read = await cluster.complete(bytesOf(b.files.read(NAME)));
   t.true(read.equals(whole));
   t.deepEqual(
     [a, b, c].map(({ primary }) => primary.copies.length),
@@ -62,7 +62,7 @@ test('small ranges of other nodes’ files are kept, and those of a file made an
   const whole = await filled(cluster, LARGE);
   const { files } = cluster.nodes[1];
   const range = (from: number): Promise<Buffer> =>
-    cluster.settle(bytesOf(files.read(NAME, { from, to: from + 1_000 })));
+    cluster.complete(bytesOf(files.read(NAME, { from, to: from + 1_000 })));
   for (const from of [70_000, 71_000, 65_000, 131_000]) {
     t.true((await range(from)).equals(whole.subarray(from, from + 1_000)), `from ${from}`);
   }
@@ -91,14 +91,14 @@ test('a follower goes on at the new primary, with every byte once', async (t) =>
   const text = (): string => Buffer.concat(seen).toString();
   let wanted = '0 ';
   for (const [i, stores] of ['bca', 'abc', 'cab', 'abc'].entries()) {
-    await cluster.settle(until(cluster, () => text() === wanted));
+    await cluster.complete(until(cluster, () => text() === wanted));
     cluster.configure(stores, i + 2);
     await cluster.disk.append(NAME, Buffer.from(`${i + 1} `));
     wanted += `${i + 1} `;
   }
-  await cluster.settle(until(cluster, () => text() === wanted));
+  await cluster.complete(until(cluster, () => text() === wanted));
   stop.abort();
-  await cluster.settle(following);
+  await cluster.complete(following);
   t.is(text(), '0 1 2 3 4 ');
 });
 
@@ -108,7 +108,7 @@ test('a follower ends when its file is removed, also when another took its name'
   await cluster.disk.append(NAME, Buffer.from('old'));
   cluster.clock.advance(5);
   const { signal } = new AbortController();
-  const following = cluster.settle(textOf(cluster.nodes[1].files.tail(NAME, { signal })));
+  const following = cluster.complete(textOf(cluster.nodes[1].files.tail(NAME, { signal })));
   await cluster.turns();
   await cluster.disk.remove(NAME);
   cluster.clock.advance(5);
@@ -129,7 +129,7 @@ test('a reader whose file was made anew is not given a mixture', async (t) => {
   cluster.clock.advance(5);
   await filled(cluster, LARGE);
   cluster.configure('ba', 2);
-  await t.throwsAsync(cluster.settle(reading), { code: 'FILE_MISSING' });
+  await t.throwsAsync(cluster.complete(reading), { code: 'FILE_MISSING' });
 });
 
 test('entries come once each and in order through any number of breaks', async (t) => {
@@ -142,7 +142,7 @@ test('entries come once each and in order through any number of breaks', async (
   }
   const expected = await collect(cluster.disk.entries(NAME));
   cluster.breaks.set('files.entries', [0, 1, 2, 3, 1, 2]);
-  const found = await cluster.settle(collect(cluster.nodes[1].files.entries(NAME)));
+  const found = await cluster.complete(collect(cluster.nodes[1].files.entries(NAME)));
   t.deepEqual(found.map(comparable), expected.map(comparable));
 });
 
@@ -151,8 +151,8 @@ test('a reader that leaves ends its stream at the primary', async (t) => {
   await filled(cluster, LARGE);
   cluster.configure('a', 2);
   const pieces = cluster.nodes[1].files.read(NAME)[Symbol.asyncIterator]();
-  await cluster.settle(pieces.next());
-  await cluster.settle(Promise.resolve(pieces.return?.()));
+  await cluster.complete(pieces.next());
+  await cluster.complete(Promise.resolve(pieces.return?.()));
   const timers = cluster.clock.pending;
   cluster.clock.advance(60_000);
   t.true(timers <= 2, 'only the connection has timers');
@@ -164,9 +164,9 @@ test('what was trimmed is told as such, and what is aborted just ends', async (t
   const { files } = cluster.nodes[1];
   const stop = new AbortController();
   stop.abort();
-  t.deepEqual(await cluster.settle(collect(files.read(NAME, { signal: stop.signal }))), []);
-  t.deepEqual(await cluster.settle(collect(files.read(NAME, { from: 400 }))), []);
-  const missing = cluster.settle(collect(files.read('other.txt')));
+  t.deepEqual(await cluster.complete(collect(files.read(NAME, { signal: stop.signal }))), []);
+  t.deepEqual(await cluster.complete(collect(files.read(NAME, { from: 400 }))), []);
+  const missing = cluster.complete(collect(files.read('other.txt')));
   await t.throwsAsync(missing, { code: 'FILE_MISSING' });
 });
 

@@ -65,17 +65,17 @@ export class SmallCluster {
   }
 
   /** What `promise` gives, while virtual time passes. */
-  async settle<T>(promise: Promise<T>): Promise<T> {
-    let settled = false;
+  async complete<T>(promise: Promise<T>): Promise<T> {
+    let isComplete = false;
     const note = (): void => {
-      settled = true;
+      isComplete = true;
     };
     promise.then(note, note);
-    for (let step = 0; !settled && step < STEPS_MAX; step++) {
+    for (let step = 0; !isComplete && step < STEPS_MAX; step++) {
       await setImmediate();
-      if (!settled) this.clock.advance(STEP_MS);
+      if (!isComplete) this.clock.advance(STEP_MS);
     }
-    if (!settled) throw new Error(`nothing came of it in ${STEPS_MAX * STEP_MS} ms`);
+    if (!isComplete) throw new Error(`nothing came of it in ${STEPS_MAX * STEP_MS} ms`);
     return promise;
   }
 

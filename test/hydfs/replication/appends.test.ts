@@ -121,7 +121,7 @@ test('a joining store counts only with all that may be acknowledged without it',
     what: 'the store to have what is durable',
   });
   await isPending(last, 200);
-  t.false(a.told.some(({ point }) => point === ringPointOf(NAME)));
+  t.false(a.reports.some(({ point }) => point === ringPointOf(NAME)));
   a.disk.gate = null;
   gate.resolve();
   t.is((await last).length, 8);

@@ -10,10 +10,10 @@ const POINT = ringPointOf(NAME);
 
 test('a store that was called complete keeps what it has when its primary begins anew', async (t) => {
   const { cluster, text } = await written(t, ['a']);
-  const { disk, replicas, told } = cluster.site('a');
+  const { disk, replicas, reports } = cluster.site('a');
   cluster.keeper.takesJoiners = false;
   cluster.keeper.set(['a'], ['b']);
-  await until(() => told.some(({ point }) => point === POINT), { what: 'b to be complete' });
+  await until(() => reports.some(({ point }) => point === POINT), { what: 'b to be complete' });
   cluster.loses = ({ method }) => method === METHODS.copy;
   disk.failingSyncs = 1;
   const append = (): Promise<object> => replicas.files().append(NAME, Buffer.from('end\n'));
@@ -45,9 +45,9 @@ test('no store is called complete while a replica is made anew of which it is no
   };
   cluster.keeper.set(['a', 'b'], ['c']);
   await cluster.restart('b', disks.b);
-  const { told } = await cluster.restart('a', disks.a);
+  const { reports } = await cluster.restart('a', disks.a);
   await until(() => copies > 3, { what: 'c to be sent to' });
-  t.false(told.some(({ point }) => point === POINT));
+  t.false(reports.some(({ point }) => point === POINT));
   cluster.loses = () => false;
   await until(() => configOf(cluster).replicas.includes('c'), { what: 'c to be a replica' });
   for (const store of ['a', 'b']) await cluster.kill(store);

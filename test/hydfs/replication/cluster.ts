@@ -44,7 +44,7 @@ const quick: Partial<ReplicaLimits> = {
 const testPoints = [...new Set(['one.txt', 'two.txt', 'other.txt'].map(ringPointOf))];
 
 /** What the keeper was told. */
-export interface Told {
+export interface Report {
   readonly kind: 'caught-up' | 'unfit';
   readonly store: string;
   readonly point: number;
@@ -55,7 +55,7 @@ export interface Told {
 export class Site {
   readonly store: string;
   readonly disk: SimDisk;
-  readonly told: Told[] = [];
+  readonly reports: Report[] = [];
   /** What this store knows of the configurations, unless it sees the newest. */
   frozen: Map<number, PointConfig> | null = null;
   replicas: Replicas;
@@ -151,12 +151,12 @@ export class Site {
       refresh: () => {},
       caughtUp: async (store, points) => {
         for (const { point, version } of points) {
-          this.told.push({ kind: 'caught-up', store, point, version });
+          this.reports.push({ kind: 'caught-up', store, point, version });
         }
         keeper.caughtUp(store, points);
       },
       replicaFailed: async (store, point, version) => {
-        this.told.push({ kind: 'unfit', store, point, version });
+        this.reports.push({ kind: 'unfit', store, point, version });
       },
     };
   }

@@ -49,12 +49,12 @@ test('a bit that flipped at the primary is never served, and made good from a ba
   const files = cluster.site('a').replicas.files();
   damage(cluster.site('a'));
   t.is(await textOf(files.read(NAME)), text);
-  const told = await files.append(NAME, Buffer.from('end\n'));
+  const reply = await files.append(NAME, Buffer.from('end\n'));
   await cluster.kill('b');
   await cluster.kill('c');
   cluster.keeper.set(['a']);
   t.is(await textOf(files.read(NAME)), `${text}end\n`);
-  t.is(told.length, text.length + 4);
+  t.is(reply.length, text.length + 4);
 });
 
 test('a primary whose copy is damaged surveys again who has begun anew, and takes the copy there', async (t) => {
@@ -79,9 +79,9 @@ test('a bit that flipped in a copy is not served by it, and the primary makes it
   const { cluster, text } = await segmented(t);
   const files = cluster.site('a').replicas.files();
   damage(cluster.site('b'));
-  const told = await files.stat(NAME);
-  await t.throwsAsync(copyAt(cluster, 'b', told), { code: 'REPLICA_NOT_READY' });
-  const whole = await until(() => copyAt(cluster, 'b', told).catch(() => null), {
+  const reply = await files.stat(NAME);
+  await t.throwsAsync(copyAt(cluster, 'b', reply), { code: 'REPLICA_NOT_READY' });
+  const whole = await until(() => copyAt(cluster, 'b', reply).catch(() => null), {
     what: 'the copy to be made anew',
   });
   t.is(whole, text);
@@ -129,8 +129,8 @@ test('a removed file goes also where its copy cannot be read any more', async (t
 test('the background comparison finds damage that nobody reads', async (t) => {
   const { cluster, text } = await segmented(t, { limits: { scrubMs: 5 } });
   damage(cluster.site('c'));
-  const told = await cluster.site('a').replicas.files().stat(NAME);
-  const whole = await until(() => copyAt(cluster, 'c', told).catch(() => null), {
+  const reply = await cluster.site('a').replicas.files().stat(NAME);
+  const whole = await until(() => copyAt(cluster, 'c', reply).catch(() => null), {
     what: 'the copy to be made anew',
   });
   t.is(whole, text);
@@ -143,8 +143,8 @@ test('a damaged copy at the primary is not sent to a store that is being filled'
   damage(cluster.site('a'));
   cluster.keeper.set(['a', 'b'], ['c']);
   await until(() => configOf(cluster).replicas.includes('c'), { what: 'c to be a replica' });
-  const told = await cluster.site('a').replicas.files().stat(NAME);
-  t.is(await copyAt(cluster, 'c', told), text);
+  const reply = await cluster.site('a').replicas.files().stat(NAME);
+  t.is(await copyAt(cluster, 'c', reply), text);
 });
 
 test('a backup whose disk is full is reported, and appends go on without it', async (t) => {
@@ -153,8 +153,8 @@ test('a backup whose disk is full is reported, and appends go on without it', as
   cluster.site('c').disk.capacity = 100;
   const append = files.append(NAME, Buffer.from('end\n'));
   append.catch(() => {});
-  const { told } = cluster.site('a');
-  await until(() => told.some(({ kind, store }) => kind === 'unfit' && store === 'c'), {
+  const { reports: reply } = cluster.site('a');
+  await until(() => reply.some(({ kind, store }) => kind === 'unfit' && store === 'c'), {
     what: 'the full disk to be reported',
   });
   t.true(await isPending(append));
@@ -169,7 +169,7 @@ test('a primary whose sync fails reports itself and acknowledges nothing', async
   await t.throwsAsync(old.replicas.files().append(NAME, Buffer.from('end\n')), {
     code: 'DISK_FAILED',
   });
-  t.true(old.told.some(({ kind, store }) => kind === 'unfit' && store === 'a'));
+  t.true(old.reports.some(({ kind, store }) => kind === 'unfit' && store === 'a'));
   cluster.keeper.set(['b', 'c']);
   const files = cluster.site('b').replicas.files();
   t.true((await textOf(files.read(NAME))).startsWith(text));
@@ -206,7 +206,7 @@ test('the last replica whose sync failed goes on when its disk does, and loses a
   }
   t.is(await textOf(site.replicas.files().read(NAME)), 'line 1\nline 2\nline 3\n');
   site.disk.crash();
-  t.deepEqual(site.told, [], 'nobody can take its place');
+  t.deepEqual(site.reports, [], 'nobody can take its place');
 });
 
 test('a file is never said to be missing because its primary begins anew', async (t) => {
@@ -271,7 +271,7 @@ test('a primary whose disk has failed and that nobody replaces goes on when its 
   site.disk.failingSyncs = 3;
   const files = site.replicas.files();
   await t.throwsAsync(files.append(NAME, Buffer.from('end\n')), { code: 'DISK_FAILED' });
-  t.true(site.told.some(({ kind, store }) => kind === 'unfit' && store === 'a'));
+  t.true(site.reports.some(({ kind, store }) => kind === 'unfit' && store === 'a'));
   const append = (): Promise<object | null> =>
     files.append(NAME, Buffer.from('more\n')).catch(() => null);
   await until(append, { what: 'the disk to be tried again' });
@@ -301,8 +301,8 @@ test('a replica that was taken out for its disk is filled again while it runs', 
   const { disk } = cluster.site('c');
   disk.failingSyncs = 2;
   const append = files.append(NAME, Buffer.from('end\n'));
-  const { told } = cluster.site('a');
-  await until(() => told.some(({ kind, store }) => kind === 'unfit' && store === 'c'), {
+  const { reports: reply } = cluster.site('a');
+  await until(() => reply.some(({ kind, store }) => kind === 'unfit' && store === 'c'), {
     what: 'the disk to be reported',
   });
   cluster.keeper.set(['a', 'b']);
@@ -332,7 +332,7 @@ test('a store that does not answer is not called unfit', async (t) => {
   const append = cluster.site('a').replicas.files().append(NAME, Buffer.from('end\n'));
   append.catch(() => {});
   t.true(await isPending(append));
-  t.deepEqual(cluster.site('a').told, []);
+  t.deepEqual(cluster.site('a').reports, []);
 });
 
 test('files much larger than what is kept in memory reach a store that joins during appends', async (t) => {
@@ -358,10 +358,10 @@ test('files much larger than what is kept in memory reach a store that joins dur
   await some(150);
   await until(() => configOf(cluster).replicas.includes('c'), { what: 'c to be a replica' });
   await some(50);
-  const told = await files.stat(NAME);
+  const reply = await files.stat(NAME);
   const text = lines.join('');
-  t.is(told.length, text.length);
-  for (const store of ['a', 'b', 'c']) t.is(await copyAt(cluster, store, told), text);
+  t.is(reply.length, text.length);
+  for (const store of ['a', 'b', 'c']) t.is(await copyAt(cluster, store, reply), text);
   t.deepEqual((await files.merge(NAME)).repaired, []);
 });
 
@@ -393,9 +393,9 @@ test('a store that was called complete is waited for until the configuration cha
   await files.create(NAME);
   cluster.keeper.takesJoiners = false;
   cluster.keeper.set(['a'], ['b']);
-  const { told } = cluster.site('a');
+  const { reports: reply } = cluster.site('a');
   const point = ringPointOf(NAME);
-  await until(() => told.some((each) => each.point === point), { what: 'b to be complete' });
+  await until(() => reply.some((each) => each.point === point), { what: 'b to be complete' });
   cluster.cut('b');
   const append = files.append(NAME, Buffer.from('first\n'));
   t.true(await isPending(append), 'b may be a replica by now, and must not lack it');
@@ -412,9 +412,9 @@ test('a store that was called complete is not emptied when it is surveyed again'
   await files.append(NAME, Buffer.from('first\n'));
   cluster.keeper.takesJoiners = false;
   cluster.keeper.set(['a'], ['b']);
-  const { told } = cluster.site('a');
+  const { reports: reply } = cluster.site('a');
   const point = ringPointOf(NAME);
-  await until(() => told.some((each) => each.point === point), { what: 'b to be complete' });
+  await until(() => reply.some((each) => each.point === point), { what: 'b to be complete' });
   const disk = await cluster.kill('b');
   cluster.loses = ({ method }) => method === METHODS.copy;
   const asked = cluster.asked.length;
@@ -463,7 +463,7 @@ test('a longest copy that cannot be read is given up for the next one, which has
   cluster.keeper.set(['c', 'b']);
   const files = cluster.site('c').replicas.files();
   t.is((await files.stat(NAME)).length, text.length);
-  t.deepEqual(cluster.site('c').told, [], 'and nobody is blamed for the disk of another');
+  t.deepEqual(cluster.site('c').reports, [], 'and nobody is blamed for the disk of another');
 });
 
 test('a file whose only copy is damaged is not said to be missing', async (t) => {

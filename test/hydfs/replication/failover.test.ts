@@ -40,10 +40,10 @@ test('a tail that one survivor has is taken over by a new primary that lacks it'
   cluster.loses = () => false;
   cluster.keeper.set(['c', 'b']);
   const files = cluster.site('c').replicas.files();
-  const told = await files.stat(NAME);
-  t.is(told.length, 11);
+  const reply = await files.stat(NAME);
+  t.is(reply.length, 11);
   t.is(await textOf(files.read(NAME)), 'first\ntail\n');
-  t.is(await copyAt(cluster, 'b', told), 'first\ntail\n');
+  t.is(await copyAt(cluster, 'b', reply), 'first\ntail\n');
 });
 
 test('an append is not acknowledged while one replica of the configuration lacks it', async (t) => {
@@ -70,8 +70,8 @@ test('a primary that lost its place without knowing acknowledges nothing and tel
   await t.throwsAsync(old.replicas.files().append(NAME, Buffer.from('again\n')));
   await t.throwsAsync(old.replicas.files().remove(NAME));
   t.is(await textOf(files.read(NAME)), 'first\nfrom b\n');
-  const told = await files.append(NAME, Buffer.from('more\n'));
-  t.is(await copyAt(cluster, 'c', told), 'first\nfrom b\nmore\n');
+  const reply = await files.append(NAME, Buffer.from('more\n'));
+  t.is(await copyAt(cluster, 'c', reply), 'first\nfrom b\nmore\n');
 });
 
 test('a store that missed its removal is emptied before it is filled again', async (t) => {
@@ -87,8 +87,8 @@ test('a store that missed its removal is emptied before it is filled again', asy
   cluster.keeper.set(['c'], ['b']);
   await until(() => configOf(cluster).replicas.includes('b'), { what: 'b to be a replica' });
   b.frozen = null;
-  const told = await files.append(NAME, Buffer.from('end\n'));
-  t.is(await copyAt(cluster, 'b', told), 'first\nother\nend\n');
+  const reply = await files.append(NAME, Buffer.from('end\n'));
+  t.is(await copyAt(cluster, 'b', reply), 'first\nother\nend\n');
 });
 
 test('a store that is in no configuration of a point discards its files', async (t) => {
@@ -109,8 +109,8 @@ test('what a whole cluster had acknowledged is there after all of it restarted',
   }
   const files = cluster.site('a').replicas.files();
   t.is(await textOf(files.read(NAME)), 'first\n');
-  const told = await files.append(NAME, Buffer.from('second\n'));
-  t.is(await copyAt(cluster, 'c', told), 'first\nsecond\n');
+  const reply = await files.append(NAME, Buffer.from('second\n'));
+  t.is(await copyAt(cluster, 'c', reply), 'first\nsecond\n');
 });
 
 test('a backup that restarts is surveyed again, and appends go on', async (t) => {
@@ -121,8 +121,8 @@ test('a backup that restarts is surveyed again, and appends go on', async (t) =>
   t.true(await isPending(append));
   disk.crash();
   await cluster.restart('b', disk);
-  const told = await append;
-  t.is(await copyAt(cluster, 'b', told), 'first\nmeanwhile\n');
+  const reply = await append;
+  t.is(await copyAt(cluster, 'b', reply), 'first\nmeanwhile\n');
 });
 
 test('a creation that its primary did not live to answer is known as such by the next one', async (t) => {
@@ -186,9 +186,9 @@ test('a removal that reached some replicas comes out one way at all of them', as
   cluster.keeper.set(['b', 'c']);
   const files = cluster.site('b').replicas.files();
   t.deepEqual(await files.list(), [NAME], 'it was not acknowledged: it is kept');
-  const told = await files.append(NAME, Buffer.from('second\n'));
-  t.is(await copyAt(cluster, 'b', told), 'first\nsecond\n');
-  t.is(await copyAt(cluster, 'c', told), 'first\nsecond\n');
+  const reply = await files.append(NAME, Buffer.from('second\n'));
+  t.is(await copyAt(cluster, 'b', reply), 'first\nsecond\n');
+  t.is(await copyAt(cluster, 'c', reply), 'first\nsecond\n');
 });
 
 test('an acknowledged removal is never undone, and the name is free again', async (t) => {

@@ -41,8 +41,8 @@ async function appendUntilJoined(cluster: Cluster, most: number): Promise<number
 
 async function haveTheSame(t: ExecutionContext, cluster: Cluster): Promise<void> {
   const files = cluster.site('a').replicas.files();
-  const told = await files.stat(NAME);
-  for (const store of ['b', 'c']) t.is((await copyAt(cluster, store, told)).length, told.length);
+  const reply = await files.stat(NAME);
+  for (const store of ['b', 'c']) t.is((await copyAt(cluster, store, reply)).length, reply.length);
   t.deepEqual((await files.merge(NAME)).repaired, []);
 }
 

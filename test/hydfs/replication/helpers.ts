@@ -33,9 +33,9 @@ export async function written(
 export async function copyAt(
   cluster: Cluster,
   store: string,
-  told: { readonly length: number; readonly version: number },
+  reply: { readonly length: number; readonly version: number },
 ): Promise<string> {
-  const range = { from: 0, to: told.length, version: told.version };
+  const range = { from: 0, to: reply.length, version: reply.version };
   return textOf(cluster.site(store).replicas.files().readCopy(NAME, range));
 }
 

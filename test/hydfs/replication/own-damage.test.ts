@@ -29,10 +29,10 @@ test('a tail that nobody has acknowledged and that cannot be read is given up, a
   const files = b.replicas.files();
   const info = await until(() => files.stat(NAME).catch(() => null), { what: 'the file' });
   t.is(info.length, text.length);
-  const told = await files.append(NAME, Buffer.from('more\n'));
+  const reply = await files.append(NAME, Buffer.from('more\n'));
   t.is(await textOf(files.read(NAME)), `${text}more\n`);
-  t.is(await copyAt(cluster, 'c', told), `${text}more\n`);
-  t.deepEqual(b.told, [], 'and no store is blamed');
+  t.is(await copyAt(cluster, 'c', reply), `${text}more\n`);
+  t.deepEqual(b.reports, [], 'and no store is blamed');
 });
 
 test('a damaged copy is made anew when the only one that has everything can be reached again', async (t) => {
@@ -40,13 +40,13 @@ test('a damaged copy is made anew when the only one that has everything can be r
   const disk = await cluster.kill('a');
   const { replicas } = await cluster.restart('a', disk, { limits: { commitMs: 200 } });
   const files = replicas.files();
-  const told = await until(() => files.stat(NAME).catch(() => null), { what: 'the file' });
+  const reply = await until(() => files.stat(NAME).catch(() => null), { what: 'the file' });
   for (const store of ['a', 'b']) damage(cluster.site(store), 'oldest');
   cluster.cut('c');
-  await t.throwsAsync(copyAt(cluster, 'b', told), { code: 'REPLICA_NOT_READY' });
+  await t.throwsAsync(copyAt(cluster, 'b', reply), { code: 'REPLICA_NOT_READY' });
   await t.throwsAsync(textOf(files.read(NAME)));
   cluster.heal('c');
-  const whole = await until(() => copyAt(cluster, 'b', told).catch(() => null), {
+  const whole = await until(() => copyAt(cluster, 'b', reply).catch(() => null), {
     what: 'the copy at b to be made anew',
   });
   t.is(whole, text);

@@ -130,8 +130,8 @@ export class Transcript {
     const code = codes[message] ?? 'OPERATOR_LOST';
     const fault = state === 'failed' ? { code, message, parameters: {} } : null;
     const what = { kind: 'task-report', job: 'j', stage, index, epoch, state, fault } as const;
-    const told = state === 'failed' ? [] : message.matchAll(/(\d+) (\w+)/g);
-    const named = Object.fromEntries([...told].map(([, count, name]) => [name, Number(count)]));
+    const reported = state === 'failed' ? [] : message.matchAll(/(\d+) (\w+)/g);
+    const named = Object.fromEntries([...reported].map(([, count, name]) => [name, Number(count)]));
     const facts = {
       counts: state === 'failed' ? {} : { in: 10 * epoch, out: 10 * epoch, dead: 0, ...named },
       pids: [100 + epoch],

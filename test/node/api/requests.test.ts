@@ -73,7 +73,7 @@ test('lists of jobs and of tasks that fit no frame are told whole', async (t) =>
 const spec: JobSpec = { ...specOf(1, [2]), baseDir: '/jobs' };
 const log = { job: 'ab12', stage: 1, index: 0, older: false };
 const id = 'a'.repeat(32);
-const tell = (): void => undefined;
+const report = (): void => undefined;
 const { signal } = new AbortController();
 
 interface Released {
@@ -120,12 +120,12 @@ const released: Readonly<Record<string, Released>> = {
   'fs.append-file': {
     kind: 'stream',
     params: { name: 'a', path: '/b' },
-    calls: ['copies.appendFile', 'a', '/b', tell],
+    calls: ['copies.appendFile', 'a', '/b', report],
   },
   'fs.multi-append': {
     kind: 'stream',
     params: { name: 'a', sources: [{ from: 'a:1', path: '/b' }] },
-    calls: ['copies.multiAppend', 'a', [{ from: 'a:1', path: '/b' }], tell],
+    calls: ['copies.multiAppend', 'a', [{ from: 'a:1', path: '/b' }], report],
   },
   'logs.search-all': {
     kind: 'stream',
@@ -173,7 +173,7 @@ function noting(calls: unknown[][], path = ''): object {
 
 /** Arguments that travel, bytes as they arrive. */
 function sentOf({ calls }: Released): unknown[] {
-  return calls.filter((arg) => arg !== tell);
+  return calls.filter((arg) => arg !== report);
 }
 
 test('a request of a released program calls the method that it stands for', async (t) => {

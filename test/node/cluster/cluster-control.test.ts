@@ -21,7 +21,7 @@ const SELF = { address: 'h1:1', id: 'h1:1#a', boot: 'a' } as const;
 const OTHER = { address: 'h2:1', id: 'h2:1#b', boot: 'b' } as const;
 
 /** Says what it is told to, when it is told to. */
-class ToldMembership {
+class ScriptedMembership {
   readonly #listeners = new Set<MembershipListener>();
   #others: readonly MemberView[] = [];
 
@@ -37,7 +37,7 @@ class ToldMembership {
     return () => this.#listeners.delete(listener);
   }
 
-  tell(status: MemberView['status'], event: MemberEvent): void {
+  emit(status: MemberView['status'], event: MemberEvent): void {
     const figures = { load: null, incarnation: 1, isSelf: false };
     this.#others = [{ ...OTHER, ...figures, status } as MemberView];
     for (const listener of this.#listeners) listener(event);
@@ -47,7 +47,7 @@ class ToldMembership {
 /** The control of a node beside another one, and what membership tells it. */
 async function opened(
   t: ExecutionContext,
-  membership: ToldMembership,
+  membership: ScriptedMembership,
   first: boolean,
 ): Promise<{ control: ClusterControl; clock: ManualClock }> {
   const clock = new ManualClock();
@@ -56,10 +56,10 @@ async function opened(
     const identity: Identity = { node, role: 'node', term: () => 0 };
     return new InProcessTransport({ hub, identity, clock });
   };
-  const told = { voter: 'v2', node: OTHER.id, cores: 1, store: 'b'.repeat(32) };
+  const reply = { voter: 'v2', node: OTHER.id, cores: 1, store: 'b'.repeat(32) };
   const params = z.strictObject({ cluster: z.string() });
   const methods = {
-    'cluster.introduce': unary(params, async ({ cluster }) => ({ ...told, cluster })),
+    'cluster.introduce': unary(params, async ({ cluster }) => ({ ...reply, cluster })),
   };
   const listener = await transportOf(OTHER.id).listen(OTHER.address, (connection) =>
     dispatch(connection, [new RpcServer(connection, methods, silentLog)]),
@@ -88,7 +88,10 @@ async function opened(
 }
 
 /** One that leads alone; time stands still after. */
-async function leading(t: ExecutionContext, membership: ToldMembership): Promise<ClusterControl> {
+async function leading(
+  t: ExecutionContext,
+  membership: ScriptedMembership,
+): Promise<ClusterControl> {
   const { control, clock } = await opened(t, membership, true);
   const leads = (): boolean => {
     clock.advance(10); // no faster than the disk: a vote that takes longer than an election is none
@@ -99,12 +102,12 @@ async function leading(t: ExecutionContext, membership: ToldMembership): Promise
 }
 
 test('who comes and who dies is decided when membership tells it, without a time that passes', async (t) => {
-  const membership = new ToldMembership();
+  const membership = new ScriptedMembership();
   const control = await leading(t, membership);
   const node = { address: OTHER.address, boot: OTHER.boot, incarnation: 1 };
-  membership.tell('alive', { kind: 'joined', node });
+  membership.emit('alive', { kind: 'joined', node });
   await until(() => control.state.nodes.has(OTHER.id), { what: 'the node to be admitted' });
-  membership.tell('dead', { kind: 'dead', node, cause: 'unanswered' });
+  membership.emit('dead', { kind: 'dead', node, cause: 'unanswered' });
   await until(() => !control.state.nodes.has(OTHER.id), { what: 'the node to be removed' });
   t.false(control.state.nodes.has(OTHER.id));
 });
@@ -117,7 +120,7 @@ async function introduced(control: ClusterControl, cluster: string): Promise<unk
 }
 
 test('a node that begins a cluster belongs to no other one that asks in that moment', async (t) => {
-  const { control, clock } = await opened(t, new ToldMembership(), true);
+  const { control, clock } = await opened(t, new ScriptedMembership(), true);
   await t.throwsAsync(introduced(control, 'x:1#x'), { code: 'CONTROL_UNAVAILABLE' });
   const begun = (): boolean => {
     clock.advance(10);
@@ -129,7 +132,7 @@ test('a node that begins a cluster belongs to no other one that asks in that mom
 });
 
 test('a node that two clusters ask belongs to the one that asked first', async (t) => {
-  const { control } = await opened(t, new ToldMembership(), false);
+  const { control } = await opened(t, new ScriptedMembership(), false);
   const ask = (cluster: string): Promise<unknown> => introduced(control, cluster);
   t.like(await ask('x:1#x'), { node: SELF.id, cluster: 'x:1#x' });
   t.like(await ask('y:1#y'), { node: SELF.id, cluster: 'x:1#x' });

@@ -32,7 +32,7 @@ test('who came, died, left and led is remembered over a restart, once', async (t
     const options = { path, control, hasLeft, address: 'me', clock: systemClock, log: silentLog };
     return { control, history: new NodeHistory(options) };
   };
-  const tell = ({ control }: ReturnType<typeof open>): void => {
+  const report = ({ control }: ReturnType<typeof open>): void => {
     control.apply({ kind: 'node-admit', address: 'a', at: at - 8 * 86_400_000 });
     control.apply({ kind: 'node-admit', address: 'b', at }, { ok: true, replaced: ['b#0'] });
     control.apply({ kind: 'node-remove', node: 'b#1', at });
@@ -42,12 +42,12 @@ test('who came, died, left and led is remembered over a restart, once', async (t
     control.role({ kind: 'follower', leader: 'c' });
   };
   const first = open();
-  tell(first);
+  report(first);
   const seen = (await first.history.events()).map(({ kind, node }) => `${node} ${kind}`);
   t.deepEqual(seen, ['a came', 'b returned', 'b left', 'a died', 'c leads']);
   await first.history.close();
   const second = open();
-  tell(second);
+  report(second);
   second.control.role({ kind: 'leader' });
   const kept = (await second.history.events()).map(({ kind, node }) => `${node} ${kind}`);
   t.deepEqual(kept.slice(0, 4), ['b returned', 'b left', 'a died', 'c leads'], 'a week is kept');

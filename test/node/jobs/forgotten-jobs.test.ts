@@ -106,8 +106,8 @@ test('what could not be removed is told, and is left to the next leader', async 
   const w = await world(t);
   await submit(w, JOB);
   await w.fs.create(`jobs/${JOB}/log`);
-  const told: string[] = [];
-  const log: Logger = { ...silentLog, warn: (text) => void told.push(text) };
+  const reported: string[] = [];
+  const log: Logger = { ...silentLog, warn: (text) => void reported.push(text) };
   const remove = w.fs.remove.bind(w.fs);
   w.fs.remove = async (name) => {
     throw fault('FILES_UNREACHABLE', { name, seconds: 30, reason: 'a test' });
@@ -115,8 +115,8 @@ test('what could not be removed is told, and is left to the next leader', async 
   const first = w.lead(0, log);
   await end(w, JOB, 'cancelled');
   await w.control.propose({ kind: 'job-forget', term: w.control.term, job: JOB, at: 3 });
-  await until(() => told.length > 0, { what: 'a warning' });
-  t.deepEqual(told, ['cannot delete the files of a finished job']);
+  await until(() => reported.length > 0, { what: 'a warning' });
+  t.deepEqual(reported, ['cannot delete the files of a finished job']);
   first.close();
   w.fs.remove = remove;
   w.lead(HOUR_MS);

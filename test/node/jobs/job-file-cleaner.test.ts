@@ -27,7 +27,7 @@ test('files of jobs that nobody knows go when they are old, files of people neve
   });
   const sweep = new JobFileCleaner({ control, fs, clock, log: silentLog });
   sweep.begin();
-  await sweep.settled();
+  await sweep.whenIdle();
   t.deepEqual((await fs.list('jobs/')).toSorted(), [...theirs, young].sort());
   sweep.close();
   await control.close();

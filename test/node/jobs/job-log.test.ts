@@ -10,9 +10,9 @@ test('a job whose first leader died before its log was made has one, a forgotten
   const fs = await openFiles(simDisk().mount());
   const log = new JobLog({ fs, log: silentLog, isKnown: (job) => job === 'known' });
   for (const job of ['known', 'forgotten']) log.note(job, event('task-restarted', 1));
-  await log.settled();
+  await log.whenIdle();
   log.note('known', event('job-ended', 2));
-  await log.settled();
+  await log.whenIdle();
   t.deepEqual(await fs.list('jobs/'), [jobLogName('known')]);
   const lines = (await textOf(fs.read(jobLogName('known')))).trimEnd().split('\n');
   t.deepEqual(

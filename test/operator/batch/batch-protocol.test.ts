@@ -12,7 +12,7 @@ import {
   startAhead,
 } from '../../../src/operator/index.ts';
 import { steadyClock } from '../../helpers/steady-clock.ts';
-import { commandOf, poolOf, scratch, submit, textOf, toldTime } from '../support.ts';
+import { commandOf, poolOf, scratch, scriptedTime, submit, textOf } from '../support.ts';
 
 type Settings = Parameters<typeof poolOf>[2];
 
@@ -161,7 +161,7 @@ def slow(line):
         print('60 s pass', flush=True)
         time.sleep(0.1)
     return True`;
-  const { pool } = await streamOf(t, slow, { crashLimit: 1, ...toldTime() });
+  const { pool } = await streamOf(t, slow, { crashLimit: 1, ...scriptedTime() });
   const { dead } = await submit(pool, recordsOf([...numbers(0, 4), 'hang', 'z']));
   t.deepEqual(
     dead.map(({ index, reason }) => [index, reason]),

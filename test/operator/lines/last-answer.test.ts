@@ -8,11 +8,11 @@ import {
   lastTextOf,
   numbers,
   poolOf,
+  scriptedTime,
   startPool,
   submit,
   textOf,
   through,
-  toldTime,
 } from '../support.ts';
 
 const VALUES = ['1', '2', '3', '4'];
@@ -97,7 +97,7 @@ for (const [how, code, message] of [
 }
 
 test('a script that never leaves after its input ended is a fault', async (t) => {
-  const { pool } = await startPool(t, 'last_words.py', { args: ['hang'], ...toldTime() });
+  const { pool } = await startPool(t, 'last_words.py', { args: ['hang'], ...scriptedTime() });
   await through(pool, VALUES, 4);
   const message = /did not exit within 60 s after the end of its input/;
   await t.throwsAsync(pool.finish(), { code: 'OPERATOR_END_FAILED', message });

@@ -12,9 +12,9 @@ import {
   numbers,
   poolOf,
   scratch,
+  scriptedTime,
   textOf,
   through,
-  toldTime,
 } from '../support.ts';
 
 interface Settings extends Partial<Omit<OperatorPoolOptions, 'command'>> {
@@ -161,7 +161,7 @@ print('40 s pass', file=sys.stderr, flush=True)
 time.sleep(1.2)
 open(sys.argv[1], 'w').close()
 `,
-    { args: [report], ...toldTime() },
+    { args: [report], ...scriptedTime() },
   );
   await through(pool, ['a'], 1);
   await pool.finish();

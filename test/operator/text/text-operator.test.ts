@@ -19,8 +19,8 @@ import {
   lastTextOf,
   numbers,
   scratch,
+  scriptedTime,
   textOf,
-  toldTime,
 } from '../support.ts';
 
 type Stage = 'filter' | 'transform' | 'aggregate';
@@ -198,7 +198,7 @@ test('a program that stops reading early is no failure', async (t) => {
 test('a program that hangs is stopped at the deadline', async (t) => {
   const hang = 'while [ "$line" = bad ]; do echo "60 s pass" >&2; sleep 0.1; done';
   const text = `#!/bin/sh\nwhile read -r line; do ${hang}; echo "$line"; done\n`;
-  const { operator } = await textOperator(t, 'filter', [script(t, text)], toldTime());
+  const { operator } = await textOperator(t, 'filter', [script(t, text)], scriptedTime());
   const [{ dead }] = await submitAll(operator, ['a', 'bad'], 2);
   t.deepEqual(
     dead.map(({ index, reason }) => [index, reason]),

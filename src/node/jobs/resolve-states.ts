@@ -13,7 +13,7 @@ import { replaysSource } from '../../worker/index.ts';
 const AGAIN_BYTES_MAX = 128 * 1024 * 1024;
 
 /** `spec` with `logsState` decided for each stage. */
-export async function settleStates(id: string, spec: JobSpec, fs: FileSystem): Promise<JobSpec> {
+export async function resolveStates(id: string, spec: JobSpec, fs: FileSystem): Promise<JobSpec> {
   const plan = planJob(id, spec);
   const stages = spec.stages.map(async (stage, i) => {
     const isStream = stage.protocol === 'batch' && stage.type === 'aggregate';

@@ -22,7 +22,7 @@ export type TableFields = Pick<
   'delimiter' | 'header' | 'decimal' | 'skip' | 'escapes' | 'skipsHeaders' | 'headerRow'
 >;
 
-export interface SettledTable {
+export interface DetectedCsv {
   readonly fields: TableFields;
   /** what was found out, as parts of a sentence */
   readonly found: readonly string[];
@@ -39,11 +39,11 @@ export interface StreamTable {
 }
 
 /** Names that are told one by one. */
-const NAMES_TOLD = 8;
+const NAMES_SHOWN = 8;
 /** Characters of a line that are told. */
-const LINE_TOLD = 80;
+const LINE_SHOWN = 80;
 /** Characters of a text that are told. */
-const TEXT_TOLD = 40;
+const TEXT_SHOWN = 40;
 
 /**
  * @param text the beginning of the source, in UTF-8
@@ -51,12 +51,12 @@ const TEXT_TOLD = 40;
  * @param stream of the Python file that reads it, if one does
  * @throws SOURCE_COLUMNS_UNKNOWN, SOURCE_HEADERS_DIFFER, SOURCE_QUOTE_OPEN, SOURCE_TOO_MANY_COLUMNS
  */
-export function settleTable(
+export function detectCsv(
   source: SourceSpec,
   text: Uint8Array,
   isAll: boolean,
   stream: StreamTable | null = null,
-): SettledTable {
+): DetectedCsv {
   const given = source.skip === 'auto' ? 0 : source.skip;
   const lines = Buffer.from(text.subarray(new LeadingLines(given, true).pass(text))).toString();
   const escapes = source.format === 'csv' ? escapesQuotes(source, lines, isAll) : undefined;
@@ -127,7 +127,7 @@ function aboutHeader(
   const doubt =
     value === undefined
       ? ''
-      : `, although '${truncate(value, TEXT_TOLD)}' could be data (${option(false)} overrides this)`;
+      : `, although '${truncate(value, TEXT_SHOWN)}' could be data (${option(false)} overrides this)`;
   const title = titles === 0 ? [] : ['the title above it is skipped'];
   return [columns, `header in line ${given + skip}${doubt}`, ...title];
 }
@@ -187,7 +187,7 @@ function refuseOtherOrder(
     return row.fields.length === names.length && isOtherHeader(row, names);
   });
   if (other === undefined) return;
-  const line = truncate(other.fields.join(', '), LINE_TOLD);
+  const line = truncate(other.fields.join(', '), LINE_SHOWN);
   throw fault('SOURCE_HEADERS_DIFFER', { source: isPipe(file) ? 'stdin' : file, line });
 }
 
@@ -211,8 +211,8 @@ function openDecimals(open: readonly number[], names: readonly string[], remedy:
 
 /** What is no number with a decimal comma, in columns of such numbers. */
 function leftAsWritten(left: readonly LeftColumn[], names: readonly string[]): string[] {
-  return left.slice(0, NAMES_TOLD).map(({ column, text, isWhole }) => {
-    const shown = `'${text.slice(0, TEXT_TOLD)}'`;
+  return left.slice(0, NAMES_SHOWN).map(({ column, text, isWhole }) => {
+    const shown = `'${text.slice(0, TEXT_SHOWN)}'`;
     return isWhole
       ? `numbers in ${names[column]} are not converted, because ${shown} does not use a decimal comma`
       : `${shown} in ${names[column]} is not a plain number and is not converted`;
@@ -246,17 +246,20 @@ function decimalsFor(
   if (decimal === '.') return { columns: [], found: [] };
   if (typeof decimal === 'object')
     return { columns: decimal, found: unknownColumns(decimal, names) };
-  const told = (places: readonly number[]): string[] =>
+  const describePlaces = (places: readonly number[]): string[] =>
     places.length > 0 ? [`decimal comma in ${namesAt(places, names)}`] : [];
   if (decimal === ',') {
     const { read, shown, left } = commaColumns(records, names.length, delimiter);
     const columns = read.map((place) => names[place]);
-    return { columns, found: [...told(shown), ...leftAsWritten(left, names)] };
+    return { columns, found: [...describePlaces(shown), ...leftAsWritten(left, names)] };
   }
   const { sure, open } = decimalsOf(records, names.length, delimiter);
   const doubts =
     open.length > 0 ? [openDecimals(open, names, "`decimal: ','` or `decimal: '.'`")] : [];
-  return { columns: sure.map((place) => names[place]), found: [...told(sure), ...doubts] };
+  return {
+    columns: sure.map((place) => names[place]),
+    found: [...describePlaces(sure), ...doubts],
+  };
 }
 
 function unknownColumns(columns: readonly FieldRef[], names: readonly string[]): string[] {
@@ -268,6 +271,6 @@ function unknownColumns(columns: readonly FieldRef[], names: readonly string[]):
 }
 
 function listed(names: readonly string[]): string {
-  if (names.length <= NAMES_TOLD) return names.join(', ');
-  return `${names.slice(0, NAMES_TOLD - 1).join(', ')}, ... ${names.at(-1)}`;
+  if (names.length <= NAMES_SHOWN) return names.join(', ');
+  return `${names.slice(0, NAMES_SHOWN - 1).join(', ')}, ... ${names.at(-1)}`;
 }

@@ -13,21 +13,21 @@ import type { FieldRef, JobSpec, StageSpec } from './job-spec.ts';
 /** Bundled operators that pass keys on as they are. `project` does unless it is given `--key`. */
 const KEEP_KEYS: ReadonlySet<string> = new Set(['identity', 'filter', 'replace', 'project']);
 
-export interface SettledKeys {
+export interface ResolvedKeys {
   readonly stages: readonly StageSpec[];
   /** What was decided for the user, a sentence each. */
   readonly notes: readonly string[];
 }
 
 /** @param bundled per stage the name of its bundled operator, null for a script of the user */
-export function settleKeys(
+export function resolveKeys(
   { stages }: Pick<JobSpec, 'stages'>,
   bundled: readonly (string | null)[],
-): SettledKeys {
+): ResolvedKeys {
   const notes: string[] = [];
   /** By number of the stage: whether its outputs have keys. */
   const hasKeys = [false];
-  const settled = stages.map((stage, i): StageSpec => {
+  const resolved = stages.map((stage, i): StageSpec => {
     const keyBy = ownColumn(stage, bundled[i]) ?? stage.keyBy;
     const isGrouped = keyBy.length > 0 || inputsOf(stages, i + 1).every((from) => hasKeys[from]);
     hasKeys.push(isGrouped || setsKeys(stage, bundled[i]));
@@ -37,7 +37,7 @@ export function settleKeys(
     );
     return { ...stage, keyBy, tasks: 1 };
   });
-  return { stages: settled, notes };
+  return { stages: resolved, notes };
 }
 
 /** How the inputs of a stage belong together. */
@@ -54,8 +54,8 @@ export interface StageGroups {
 export function stageGroups(stages: readonly StageSpec[]): StageGroups[] {
   const names = stages.map(({ run }) => run.replace(/\.py$/, ''));
   const asSent = names.map((name) => (name === 'count_by_column' ? null : name));
-  const sent = settleKeys({ stages }, asSent).stages;
-  return settleKeys({ stages }, names).stages.map(({ keyBy }, i) => {
+  const sent = resolveKeys({ stages }, asSent).stages;
+  return resolveKeys({ stages }, names).stages.map(({ keyBy }, i) => {
     const isScattered = sent[i].tasks < stages[i].tasks && names[i] !== 'count_by_key';
     const mayHaveKeys = names.slice(0, i).some((name) => !KEEP_KEYS.has(name));
     return { keyBy, isScattered, mayHaveKeys };

@@ -17,7 +17,7 @@ interface Table {
   readonly tasks: Uint16Array;
 }
 
-export class DealtOutputs {
+export class PartitionCheck {
   readonly #findings: Findings;
   readonly #plan: JobPlan;
   readonly #receivers: readonly TaskRef[];

@@ -48,7 +48,7 @@ export interface LettersOfStages {
 }
 
 /** Why `letters` cannot be taken in by themselves, as the end of a sentence; null when they can. */
-export async function reasonToRunAnew(
+export async function reasonToRerun(
   fs: FileSystem,
   plan: JobPlan,
   { letters, stages, isOver, rescaled }: LettersOfStages,
@@ -103,7 +103,7 @@ async function hasAppendedLast(fs: FileSystem, plan: JobPlan, stage: number): Pr
   }
 }
 
-export interface AnewQuestion {
+export interface RerunQuestion {
   readonly fs: FileSystem;
   readonly view: JobView;
   readonly plan: JobPlan;
@@ -113,7 +113,7 @@ export interface AnewQuestion {
  * What becomes of the results of a job when another run over the same inputs takes its place.
  * @throws RETRY_REFUSED when that would not give the same results, or would take those of others
  */
-export async function acceptAnew({ fs, view, plan }: AnewQuestion): Promise<AcceptedDestination> {
+export async function acceptRerun({ fs, view, plan }: RerunQuestion): Promise<AcceptedDestination> {
   const { sink } = plan.spec;
   const about = { name: view.name, job: view.job.slice(0, 8) };
   const changed = await whatChanged(fs, plan);

@@ -1,6 +1,6 @@
 import type { JobSpec } from './job-spec.ts';
 
-export interface SettledDelivery {
+export interface ResolvedDelivery {
   readonly exactlyOnce: boolean;
   /** What was decided for the user, a sentence each. */
   readonly notes: readonly string[];
@@ -11,10 +11,10 @@ export interface SettledDelivery {
  * has had only while its producers number them for good. At-least-once does neither: it would allow
  * repeats and lose whole counts. So a job with an aggregate is exactly-once, which keeps both promises.
  */
-export function settleDelivery({
+export function resolveDelivery({
   exactlyOnce,
   stages,
-}: Pick<JobSpec, 'exactlyOnce' | 'stages'>): SettledDelivery {
+}: Pick<JobSpec, 'exactlyOnce' | 'stages'>): ResolvedDelivery {
   const aggregate = stages.find(({ type }) => type === 'aggregate');
   if (exactlyOnce || aggregate === undefined) return { exactlyOnce, notes: [] };
   const note = `the job runs with exactly-once processing although \`exactlyOnce\` is false, because the aggregate ${aggregate.name} needs it to recover its state after a crash`;

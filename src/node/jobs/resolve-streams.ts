@@ -16,7 +16,7 @@ import { withoutColumns } from './resolve-sink.ts';
 
 type InspectedStream = Awaited<ReturnType<typeof describeStream>>;
 
-export interface SettledStreams {
+export interface ResolvedStreams {
   readonly spec: JobSpec;
   /** What was decided for the user, a sentence each. */
   readonly notes: readonly string[];
@@ -29,11 +29,11 @@ export interface SettledStreams {
 }
 
 /** @throws OPERATOR_START_FAILED for a file that cannot say what it does, and COLUMNS_WITHOUT_RECORDS */
-export async function settleStreams(
+export async function resolveStreams(
   spec: JobSpec,
   commands: readonly OperatorCommand[],
   clock: Clock,
-): Promise<SettledStreams> {
+): Promise<ResolvedStreams> {
   const streams = await Promise.all(
     commands.map((command, i) =>
       command.protocol === 'batch'
@@ -69,8 +69,8 @@ export async function settleStreams(
       : null;
   const readsJson = first?.source.format.startsWith('json') === true;
   const exactlyOnce = spec.exactlyOnce || streams.some((stream) => stream && ownStateOf(stream));
-  const settled = { ...spec, stages: withTimesStages(stages), sources, exactlyOnce };
-  return { spec: settled, notes, table, readsJson, last };
+  const resolved = { ...spec, stages: withTimesStages(stages), sources, exactlyOnce };
+  return { spec: resolved, notes, table, readsJson, last };
 }
 
 /**

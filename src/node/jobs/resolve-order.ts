@@ -13,7 +13,7 @@ const SHORT_BYTES_MAX = 64 * 1024 * 1024;
 const FILES_MAX = 200;
 
 /** `spec` with `anyOrder` decided for each stage. */
-export async function settleOrder(spec: JobSpec, fs: FileSystem): Promise<JobSpec> {
+export async function resolveOrder(spec: JobSpec, fs: FileSystem): Promise<JobSpec> {
   const anyOrder = await isShort(spec, fs);
   const stages = spec.stages.map((stage) => ({
     ...stage,

@@ -1,5 +1,5 @@
 import test from 'ava';
-import { parseJobFile, settleDelivery } from '../../src/job/index.ts';
+import { parseJobFile, resolveDelivery } from '../../src/job/index.ts';
 
 const job = (type: string, exactlyOnce: boolean) =>
   parseJobFile(
@@ -14,12 +14,12 @@ exactlyOnce: ${exactlyOnce}
   );
 
 test('a job with an aggregate is exactly-once, and says so when another thing was asked', (t) => {
-  const { exactlyOnce, notes } = settleDelivery(job('aggregate', false));
+  const { exactlyOnce, notes } = resolveDelivery(job('aggregate', false));
   t.true(exactlyOnce);
   t.regex(notes.join(), /the aggregate last needs it to recover its state/);
-  t.deepEqual(settleDelivery(job('aggregate', true)), { exactlyOnce: true, notes: [] });
+  t.deepEqual(resolveDelivery(job('aggregate', true)), { exactlyOnce: true, notes: [] });
 });
 
 test('a job without state is at-least-once when it is asked to be', (t) => {
-  t.deepEqual(settleDelivery(job('transform', false)), { exactlyOnce: false, notes: [] });
+  t.deepEqual(resolveDelivery(job('transform', false)), { exactlyOnce: false, notes: [] });
 });

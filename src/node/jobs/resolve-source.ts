@@ -6,19 +6,19 @@ import { logFileAt, sourceLocation } from '../../connectors/index.ts';
 import { fault, truncate } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
 import {
+  type CsvOptions,
   type FoundSetting,
   isPipe,
   type JobSpec,
-  type SaidOfTables,
   type SourceSpec,
 } from '../../job/index.ts';
 import {
   delimiterOf,
+  detectCsv,
   isSpreadJson,
   isWholeUtf8,
   QuotedBreaks,
   type StreamTable,
-  settleTable,
 } from '../../records/index.ts';
 import { warnOfLaterDecimals } from './source-decimals.ts';
 import { SourceSample } from './source-sample.ts';
@@ -32,13 +32,13 @@ const WORDS = /\S\s+\S/;
 const SHOWN_CHARS_MAX = 80;
 const BEYOND_ASCII = /[\p{L}\p{N}]{0,20}[^\p{ASCII}][\p{L}\p{N}]{0,20}/u;
 
-export interface SettledSource {
+export interface ResolvedSource {
   readonly source: SourceSpec;
   /** what the user is told about it */
   readonly note: string | null;
 }
 
-export interface SettleSourceOptions {
+export interface ResolveSourceOptions {
   readonly id: string;
   readonly spec: JobSpec;
   readonly fs: FileSystem;
@@ -55,11 +55,11 @@ export interface SettleSourceOptions {
 }
 
 /**
- * Searches a source for its encoding before all is known that `settleSource` needs: of a long text without any letter
+ * Searches a source for its encoding before all is known that `resolveSource` needs: of a long text without any letter
  * beyond ASCII that takes as long as the start of a stream. Null for a source that may not be there yet.
  */
 export function lookAhead(
-  job: Pick<SettleSourceOptions, 'id' | 'spec' | 'fs'>,
+  job: Pick<ResolveSourceOptions, 'id' | 'spec' | 'fs'>,
   index: number,
 ): Promise<string | null> | null {
   const { encoding, follow, pattern } = job.spec.sources[index];
@@ -71,14 +71,14 @@ export function lookAhead(
 }
 
 /** @throws SOURCE_NOT_TEXT, SOURCE_COLUMNS_UNKNOWN, SOURCE_DAMAGED, SOURCE_UNDECODABLE, and what reading throws */
-export async function settleSource(
-  options: SettleSourceOptions,
+export async function resolveSource(
+  options: ResolveSourceOptions,
   index: number,
-): Promise<SettledSource> {
-  const { source, note } = await settleByFirst(options, index);
+): Promise<ResolvedSource> {
+  const { source, note } = await resolveFromFirstFile(options, index);
   const found = foundIn(options.spec.sources[index], options.isStream);
   const began = await beginningOf(options, index);
-  const said = saidOfTables(options, index);
+  const said = csvOptionsOf(options, index);
   const later = await warnOfLaterDecimals(options, index);
   return {
     source: {
@@ -93,7 +93,7 @@ export async function settleSource(
 
 /** The file that a log leads to now. */
 async function beginningOf(
-  job: SettleSourceOptions,
+  job: ResolveSourceOptions,
   index: number,
 ): Promise<Pick<SourceSpec, 'began'>> {
   const { follow, pattern } = job.spec.sources[index];
@@ -106,7 +106,7 @@ async function beginningOf(
 }
 
 /** What holds for each table of a folder or a pattern. The next file of a log goes on as the one before. */
-function saidOfTables({ spec, table }: SettleSourceOptions, index: number): SaidOfTables | null {
+function csvOptionsOf({ spec, table }: ResolveSourceOptions, index: number): CsvOptions | null {
   const { pattern, follow, format, header, skip, decimal } = spec.sources[index];
   if (pattern !== true || follow || (format !== 'csv' && format !== 'tsv')) return null;
   const stage = spec.stages[0].name;
@@ -130,21 +130,24 @@ function foundIn(source: SourceSpec, isStream: boolean): readonly FoundSetting[]
   return found;
 }
 
-function settleByFirst(options: SettleSourceOptions, index: number): Promise<SettledSource> {
+function resolveFromFirstFile(
+  options: ResolveSourceOptions,
+  index: number,
+): Promise<ResolvedSource> {
   const source = options.spec.sources[index];
   return SourceSample.with(options, index, async (sample) => {
     // Scripts that are not streams may read lines of any bytes.
     const allowsDocuments = !options.isStream && source.format === 'lines';
     const wantsBytes = allowsDocuments && source.encoding === 'bytes';
     if (!wantsBytes) await sample.checkText({ source: nameOf(source), allowsDocuments });
-    if (source.format === 'lines') return settleLines(source, sample, options, index);
+    if (source.format === 'lines') return resolveLines(source, sample, options, index);
     const encoding = await sample.encoding(options.ahead?.[index]);
     if (encoding === null) throw fault('SOURCE_ENCODING_UNKNOWN', { source: nameOf(source) });
     const { text, isAll } = await sample.text(encoding);
     const { fields, found } =
       source.format === 'json'
         ? { fields: { skip: skipOf(source) }, found: [] }
-        : settleTable(source, text, isAll, options.table);
+        : detectCsv(source, text, isAll, options.table);
     const parts = [...aboutEncoding(source, encoding, text), ...found];
     const note = `${nameOf(source)} is read as ${source.format}: ${parts.join('; ')}`;
     return { source: { ...source, ...fields, encoding }, note: parts.length === 0 ? null : note };
@@ -174,21 +177,21 @@ function skipOf({ skip }: SourceSpec): number {
 }
 
 /** Lines keep their bytes; only UTF-16, which has no lines of bytes, is decoded. */
-async function settleLines(
+async function resolveLines(
   source: SourceSpec,
   sample: SourceSample,
-  { usesColumns, isStream, readsJson, ahead }: SettleSourceOptions,
+  { usesColumns, isStream, readsJson, ahead }: ResolveSourceOptions,
   index: number,
-): Promise<SettledSource> {
+): Promise<ResolvedSource> {
   const found = await sample.encoding(ahead?.[index]);
   const isAsked = isStream || source.encoding !== 'auto';
   const isDecoded = found !== null && (isAsked || found.startsWith('utf-16'));
   const plain = (await sample.isPlain()) ? 'bytes' : 'utf-8';
   const encoding = isDecoded ? found : plain;
-  const settled = { ...source, encoding, skip: skipOf(source) };
+  const resolved = { ...source, encoding, skip: skipOf(source) };
   if (isStream) {
     const isJson = readsJson && (await isSpread(sample, encoding));
-    return { source: isJson ? { ...settled, format: 'json' } : settled, note: null };
+    return { source: isJson ? { ...resolved, format: 'json' } : resolved, note: null };
   }
   const isUnread = !isDecoded && found !== 'utf-8';
   const doubts = await doubtsOf(source, sample, { encoding, usesColumns });
@@ -196,14 +199,14 @@ async function settleLines(
   if (isUnread) doubts.push(`its text is not UTF-8${guess}`);
   if (doubts.length === 0) {
     return {
-      source: settled,
+      source: resolved,
       note: usesColumns ? await noteOnWords(source, sample, encoding) : null,
     };
   }
   const isTable = doubts.length > 1 || !isUnread || TABLE_NAME.test(source.file);
   const remedy = isTable ? '`format: csv`' : `\`encoding: ${found ?? 'NAME'}\``;
   const note = `${nameOf(source)} is read line by line, but ${doubts.join(' and ')}; set ${remedy} on the source to read it correctly`;
-  return { source: settled, note };
+  return { source: resolved, note };
 }
 
 /** Where words stand between blanks, the whole line is column 0: people who mean the first word would get other groups. */

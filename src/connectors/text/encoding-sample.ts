@@ -53,7 +53,7 @@ function hasTwoLines(bytes: Uint8Array): boolean {
  * @param size of a piece
  * @param most how far is looked
  */
-export async function tellingPiece(
+export async function encodingSample(
   text: SourceText,
   size: number,
   most = ASCII_BYTES_MAX,

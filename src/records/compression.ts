@@ -11,13 +11,13 @@ import type { Transform } from 'node:stream';
 import zlib from 'node:zlib';
 import { fault, reasonOf } from '../core/index.ts';
 
-export type Packing = 'none' | 'gzip' | 'zstd';
+export type Compression = 'none' | 'gzip' | 'zstd';
 
 /** First bytes that tell an archive from a text. */
 export const MAGIC_BYTES = 4;
 /** The window of `zstd --long=31`; memory is only used as far as a file needs it. */
 const ZSTD_WINDOW_LOG = 31;
-const MAGIC: readonly (readonly [Packing, readonly number[]])[] = [
+const MAGIC: readonly (readonly [Compression, readonly number[]])[] = [
   ['gzip', [0x1f, 0x8b, 0x08]],
   ['zstd', [0x28, 0xb5, 0x2f, 0xfd]],
   // A skippable frame may come first, as in the output of pzstd.
@@ -25,17 +25,17 @@ const MAGIC: readonly (readonly [Packing, readonly number[]])[] = [
 ];
 
 /** What the file that begins with `head` is packed with; null while that is too short to tell. */
-export function packingOf(head: Uint8Array, isAll: boolean): Packing | null {
-  for (const [packing, magic] of MAGIC) {
+export function compressionOf(head: Uint8Array, isAll: boolean): Compression | null {
+  for (const [compression, magic] of MAGIC) {
     const common = magic.findIndex((byte, i) => head[i] !== byte);
-    if (common < 0) return packing;
+    if (common < 0) return compression;
     if (!isAll && common === head.length) return null;
   }
   return 'none';
 }
 
-export class Unpacker {
-  readonly #packing: Exclude<Packing, 'none'>;
+export class Decompressor {
+  readonly #compression: Exclude<Compression, 'none'>;
   readonly #source: string;
   readonly #changed = (): void => this.#wake.resolve();
   #wake: PromiseWithResolvers<void> = Promise.withResolvers();
@@ -46,11 +46,11 @@ export class Unpacker {
    * @param source what people call the file
    * @throws ZSTD_UNSUPPORTED
    */
-  constructor(packing: Exclude<Packing, 'none'>, source: string) {
-    if (packing === 'zstd' && zlib.createZstdDecompress === undefined) {
+  constructor(compression: Exclude<Compression, 'none'>, source: string) {
+    if (compression === 'zstd' && zlib.createZstdDecompress === undefined) {
       throw fault('ZSTD_UNSUPPORTED', { source, version: process.versions.node });
     }
-    this.#packing = packing;
+    this.#compression = compression;
     this.#source = source;
   }
 
@@ -58,9 +58,9 @@ export class Unpacker {
   push(bytes: Uint8Array): void {
     if (this.#archive === null) {
       // Zeroes may follow a gzip archive: tapes are filled up so.
-      const start = this.#packing === 'zstd' ? 0 : bytes.findIndex((byte) => byte !== 0);
+      const start = this.#compression === 'zstd' ? 0 : bytes.findIndex((byte) => byte !== 0);
       if (start < 0) return;
-      this.#archive = new Archive(this.#packing, this.#changed);
+      this.#archive = new Archive(this.#compression, this.#changed);
       this.#archive.push(bytes.subarray(start));
     } else this.#archive.push(bytes);
   }
@@ -116,9 +116,9 @@ class Archive {
   #given = 0;
   #isBusy = false;
 
-  constructor(packing: Exclude<Packing, 'none'>, changed: () => void) {
+  constructor(compression: Exclude<Compression, 'none'>, changed: () => void) {
     this.stream =
-      packing === 'gzip'
+      compression === 'gzip'
         ? zlib.createGunzip()
         : zlib.createZstdDecompress({
             params: { [zlib.constants.ZSTD_d_windowLogMax]: ZSTD_WINDOW_LOG },

@@ -1,7 +1,7 @@
 import test from 'ava';
 import fc from 'fast-check';
 import type { SourceText } from '../../src/connectors/index.ts';
-import { tellingPiece } from '../../src/connectors/index.ts';
+import { encodingSample } from '../../src/connectors/index.ts';
 
 const SIZE = 16;
 /** The next piece begins with the last bytes of this one. */
@@ -24,7 +24,7 @@ test('the first piece with something beyond ASCII tells the encoding, otherwise 
       const last = length < SIZE ? 0 : Math.floor((length - SIZE) / STEP) + 1;
       const place = Math.min(byLetter, last, behindFirst(most));
       const expected = bytes.subarray(place * STEP, place * STEP + SIZE);
-      const found = await tellingPiece(textOf(bytes), SIZE, most);
+      const found = await encodingSample(textOf(bytes), SIZE, most);
       t.deepEqual(Buffer.from(found).toString('latin1'), expected.toString('latin1'));
     }),
   );

@@ -2,21 +2,21 @@
 import type { Clock } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
 import type { JobSpec, SourceSpec, StageSpec } from '../../job/index.ts';
-import { checkStorable, settleDelivery, settleKeys, writtenStage } from '../../job/index.ts';
+import { checkStorable, resolveDelivery, resolveKeys, writtenStage } from '../../job/index.ts';
 import { noteOnParts, noteOnRecords, type OperatorCommand } from '../../operator/index.ts';
 import type { StreamTable } from '../../records/index.ts';
 import { checkFields } from './check-fields.ts';
 import { refuseCutJson } from './cut-json.ts';
 import type { JobOperators } from './operators.ts';
 import { readColumns } from './read-columns.ts';
+import { resolveOrder } from './resolve-order.ts';
 import { hasColumnsOfSources, sinkOf } from './resolve-sink.ts';
-import { settleOrder } from './settle-order.ts';
-import { lookAhead, type SettledSource, settleSource } from './settle-source.ts';
-import { settleStates } from './settle-states.ts';
-import { settleStreams } from './settle-streams.ts';
+import { lookAhead, type ResolvedSource, resolveSource } from './resolve-source.ts';
+import { resolveStates } from './resolve-states.ts';
+import { resolveStreams } from './resolve-streams.ts';
 import { withSharedNames } from './shared-names.ts';
 
-export interface SettledJob {
+export interface ResolvedJob {
   readonly spec: JobSpec;
   /** What was found out or decided for the user, a sentence each. */
   readonly notes: readonly string[];
@@ -25,18 +25,18 @@ export interface SettledJob {
 /** Bundled operators whose arguments are columns. */
 const BY_COLUMN: ReadonlySet<string> = new Set(['count_by_column', 'project']);
 
-export interface SettleOptions {
+export interface ResolveJobOptions {
   readonly operators: JobOperators;
   readonly fs: FileSystem;
   readonly clock: Clock;
 }
 
 /** Fills in what `written` leaves to be found out. */
-export async function settleJob(
+export async function resolveJob(
   id: string,
   written: JobSpec,
-  { operators, fs, clock }: SettleOptions,
-): Promise<SettledJob> {
+  { operators, fs, clock }: ResolveJobOptions,
+): Promise<ResolvedJob> {
   const of = (_: StageSpec, i: number): Promise<OperatorCommand> =>
     operators.of({ id, spec: written }, i + 1);
   const commands = await Promise.all(written.stages.map(of));
@@ -44,26 +44,26 @@ export async function settleJob(
   const ahead = isStream
     ? written.sources.map((_, i) => lookAhead({ id, spec: written, fs }, i))
     : [];
-  const streams = await settleStreams(written, commands, clock);
+  const streams = await resolveStreams(written, commands, clock);
   const { spec, notes: streamNotes, table, readsJson, last } = streams;
   checkStorable({ ...written, sources: spec.sources });
   const bundled = spec.stages.map((_, i) => {
     return commands[writtenStage(spec.stages, i + 1) - 1].bundled ?? null;
   });
-  const keys = settleKeys(spec, bundled);
+  const keys = resolveKeys(spec, bundled);
   const usesColumns = keys.stages.some((stage, i) => takesColumns(stage, bundled[i]));
-  const { exactlyOnce, notes: deliveryNotes } = settleDelivery(spec);
+  const { exactlyOnce, notes: deliveryNotes } = resolveDelivery(spec);
   const options = { id, spec, fs, usesColumns, isStream, readsJson, ahead };
   const tableOf = ({ decimal }: SourceSpec): StreamTable | null =>
     table !== null && (decimal === '.' || decimal === ',')
       ? { ...table, saysDecimal: true }
       : table;
   const each = await Promise.all(
-    written.sources.map((source, i) => settleSource({ ...options, table: tableOf(source) }, i)),
+    written.sources.map((source, i) => resolveSource({ ...options, table: tableOf(source) }, i)),
   );
-  const withoutHeader = (i: number): Promise<SettledSource> => {
+  const withoutHeader = (i: number): Promise<ResolvedSource> => {
     const sources = spec.sources.with(i, { ...spec.sources[i], header: false });
-    return settleSource(
+    return resolveSource(
       { ...options, spec: { ...spec, sources }, table: tableOf(written.sources[i]) },
       i,
     );
@@ -76,16 +76,16 @@ export async function settleJob(
   ];
   const found = { exactlyOnce, sources: sources.map(({ source }) => source), stages: keys.stages };
   await refuseCutJson({ ...spec, ...found }, fs);
-  const ordered = await settleOrder({ ...spec, ...found }, fs);
+  const ordered = await resolveOrder({ ...spec, ...found }, fs);
   const read =
     last !== null && hasColumnsOfSources(spec, last)
       ? await readColumns({ ...options, table }, found.sources)
       : null;
   const sink = last === null ? spec.sink : sinkOf(ordered, last, read);
-  const settled = await settleStates(id, { ...ordered, sink }, fs);
-  const fieldNotes = await checkFields({ id, spec: settled, fs }, bundled, table?.columns);
+  const resolved = await resolveStates(id, { ...ordered, sink }, fs);
+  const fieldNotes = await checkFields({ id, spec: resolved, fs }, bundled, table?.columns);
   return {
-    spec: settled,
+    spec: resolved,
     notes: [
       ...streamNotes,
       ...notes.filter((note) => note !== null),

@@ -1,7 +1,7 @@
 import zlib from 'node:zlib';
 import test from 'ava';
-import { settleTable } from '../../src/records/index.ts';
-import { readSource, settle } from './read-source.ts';
+import { detectCsv } from '../../src/records/index.ts';
+import { detect, readSource } from './read-source.ts';
 
 const utf16 = (text: string): Buffer => Buffer.from(`\ufeff${text}`, 'utf16le');
 
@@ -22,7 +22,7 @@ const headers: readonly (readonly [string, readonly string[], string])[] = [
 
 for (const [table, names, what] of headers) {
   test(`the columns of a table are found: ${what}`, async (t) => {
-    const { source } = await settle(t, table);
+    const { source } = await detect(t, table);
     t.deepEqual(source.header, names);
   });
 }
@@ -49,9 +49,9 @@ const streams: readonly (readonly [string, readonly string[], number, RegExp])[]
   ['k;v;w\nDE;1.234;2.5\n', ['k', 'v', 'w'], 1, /\(k, v, w\); header in line 1$/],
 ];
 
-for (const [table, header, skip, told] of streams) {
+for (const [table, header, skip, reported] of streams) {
   test(`a Python file gets the columns of ${JSON.stringify(table)}`, async (t) => {
-    const { source } = await settle(t, table);
+    const { source } = await detect(t, table);
     const open = {
       ...source,
       delimiter: 'auto',
@@ -60,9 +60,9 @@ for (const [table, header, skip, told] of streams) {
       decimal: '.',
     } as const;
     const stream = { columns: ['land'], saysDecimal: false };
-    const { fields, found } = settleTable(open, Buffer.from(table), true, stream);
+    const { fields, found } = detectCsv(open, Buffer.from(table), true, stream);
     t.like(fields, { header, skip, decimal: '.' });
-    t.regex(found.join('; '), told);
+    t.regex(found.join('; '), reported);
   });
 }
 
@@ -95,9 +95,9 @@ test('tables that were put together are one, and their headers no records', asyn
 
 test('a table above a wider one is no title, and one in another order is refused', async (t) => {
   const wider = 'id,c,n\n1,Rom,2\n2,Ulm,3\nid,c,n,tip\n3,Bonn,4,1\n4,Kiel,5,1\n5,Bern,5,1\n';
-  const { source } = await settle(t, wider);
+  const { source } = await detect(t, wider);
   t.deepEqual(source.header, ['id', 'c', 'n']);
-  await t.throwsAsync(settle(t, 'id,c,n\n1,Rom,2\nc,n,id\nUlm,3,2\n'), {
+  await t.throwsAsync(detect(t, 'id,c,n\n1,Rom,2\nc,n,id\nUlm,3,2\n'), {
     code: 'SOURCE_HEADERS_DIFFER',
     message: /columns in another order \(c, n, id\)/,
   });
@@ -121,7 +121,7 @@ test('a header is known again whose fields are no names', async (t) => {
 });
 
 test('rows that are longer than the header do not make it a title', async (t) => {
-  const { source } = await settle(t, 'a,b\n1,2,3\n4,5,6\n', 'format: csv, header: true');
+  const { source } = await detect(t, 'a,b\n1,2,3\n4,5,6\n', 'format: csv, header: true');
   t.deepEqual(source.header, ['a', 'b']);
 });
 
@@ -130,8 +130,8 @@ test('a number that could be a thousand stays as it is, and is pointed out', asy
   const open = await readSource(t, table);
   t.regex(open.note ?? '', /numbers in people .*`decimal: ','`/);
   t.is(open.values[0], '{"city":"Bonn","people":"1,234"}');
-  const told = await readSource(t, table, 'format: csv, decimal: ","');
-  t.is(told.values[0], '{"city":"Bonn","people":"1.234"}');
+  const reported = await readSource(t, table, 'format: csv, decimal: ","');
+  t.is(reported.values[0], '{"city":"Bonn","people":"1.234"}');
 });
 
 test('a column whose decimals begin far down has them where the job file says so', async (t) => {
@@ -154,7 +154,7 @@ const commas: readonly (readonly [string, readonly string[], readonly string[], 
   ['addresses', ['192.168.100.200', '10.0.0.1'], ['192.168.100.200', '10.0.0.1'], /'10\.0\.0\.1'/],
 ];
 
-for (const [what, texts, read, told] of commas) {
+for (const [what, texts, read, reported] of commas) {
   test(`who says that decimals have a comma has said it of a column with ${what}`, async (t) => {
     const table = `k;v\n${texts.map((text) => `DE;${text}\n`).join('')}`;
     const { values, note } = await readSource(t, table, 'format: csv, decimal: ","');
@@ -162,7 +162,7 @@ for (const [what, texts, read, told] of commas) {
       values.map((value) => JSON.parse(value).v),
       read,
     );
-    t.regex(note ?? '', told);
+    t.regex(note ?? '', reported);
   });
 }
 
@@ -178,11 +178,11 @@ test('thousands of a table with decimal points stay, whatever is said of the tab
 });
 
 test('columns that are not known are asked for', async (t) => {
-  await t.throwsAsync(settle(t, '', 'format: csv, follow: true'), {
+  await t.throwsAsync(detect(t, '', 'format: csv, follow: true'), {
     code: 'SOURCE_COLUMNS_UNKNOWN',
     message: /header: \[time, level\]/,
   });
-  const { source } = await settle(t, '', 'format: csv, follow: true, header: [time, level]');
+  const { source } = await detect(t, '', 'format: csv, follow: true, header: [time, level]');
   t.deepEqual(source.header, ['time', 'level']);
   t.deepEqual(
     (await readSource(t, '')).values,
@@ -208,7 +208,7 @@ test('lines are read from packed files, UTF-16 and behind a byte order mark', as
 
 test('plain lines keep their bytes, as in jobs of format 1', async (t) => {
   for (const content of ['a\n', Buffer.from('K\xf6ln\n', 'latin1')]) {
-    const { source } = await settle(t, content, 'format: lines', 'in.txt');
+    const { source } = await detect(t, content, 'format: lines', 'in.txt');
     t.like(source, { encoding: 'bytes', skip: 0 });
   }
 });
@@ -230,7 +230,7 @@ test('a table that is read by lines and not as it was meant is pointed out', asy
     ['host1\nhost2\n', 'in.txt', null],
   ];
   for (const [content, name, says] of cases) {
-    const { note } = await settle(t, content, 'format: lines', name);
+    const { note } = await detect(t, content, 'format: lines', name);
     if (says === null) t.is(note, null);
     else t.regex(note ?? '', says);
   }
@@ -242,20 +242,24 @@ test('json is read in UTF-16 as well', async (t) => {
 });
 
 test('a code page is told with a word to judge it by, and foreign letters are not guessed', async (t) => {
-  const german = await settle(t, Buffer.from('stadt;x\nK\xf6ln;1\n', 'latin1'));
+  const german = await detect(t, Buffer.from('stadt;x\nK\xf6ln;1\n', 'latin1'));
   t.regex(german.note ?? '', /windows-1252 \(guessed; check that 'Köln'/);
-  const json = await settle(t, Buffer.from('{"a":"K\xf6ln"}\n', 'latin1'), 'format: json');
+  const json = await detect(t, Buffer.from('{"a":"K\xf6ln"}\n', 'latin1'), 'format: json');
   t.regex(json.note ?? '', /windows-1252 \(guessed; check that 'Köln'/);
   const russian = Buffer.from('\xcc\xee\xf1\xea\xe2\xe0;1\n', 'latin1');
   for (const format of ['csv', 'json']) {
-    await t.throwsAsync(settle(t, russian, `format: ${format}`), {
+    await t.throwsAsync(detect(t, russian, `format: ${format}`), {
       code: 'SOURCE_ENCODING_UNKNOWN',
       message: /windows-1251/,
     });
   }
-  const told = await readSource(t, russian, 'format: csv, encoding: windows-1251, header: [a, b]');
-  t.is(told.values[0], '{"a":"Москва","b":"1"}');
-  const lines = await settle(t, russian, 'format: lines', 'in.txt');
+  const reported = await readSource(
+    t,
+    russian,
+    'format: csv, encoding: windows-1251, header: [a, b]',
+  );
+  t.is(reported.values[0], '{"a":"Москва","b":"1"}');
+  const lines = await detect(t, russian, 'format: lines', 'in.txt');
   t.is(lines.source.encoding, 'bytes');
   t.regex(lines.note ?? '', /not UTF-8/);
 });
