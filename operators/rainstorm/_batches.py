@@ -1,12 +1,13 @@
 """Runs a batch step. When the function raises, it is called on smaller lists until the bad record is alone.
 
-That is only correct if the failed call left no trace. The variables that the function is seen to change are therefore
-saved before each call and restored after a failure. If they cannot be restored, the run fails.
+That is only correct if the failed call left no trace. The records, and the variables that the function is seen to
+change, are therefore saved before each call and restored after a failure. If they cannot be restored, the run fails.
 """
 
 from __future__ import annotations
 
 from ._origins import inexact
+from ._report import counters
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -41,7 +42,9 @@ class Batches:
         self._watch = watch
         self._input_origins = input_origins
         self._state: list[Variable] = []  # the variables that the function changes
-        self._is_too_large = False
+        self._others: dict[Variable, Snapshot] = {}  # those that only other steps have changed, before this run
+        self._too_large = ''  # the name of a variable of `_state` that cannot be saved
+        self._is_first_call = True
         self._has_unchecked_calls = False
         self._records: list[Any] = []
         self._calls: list[tuple[int, int, list[Any]]] = []  # the range and results of each successful call
@@ -51,23 +54,32 @@ class Batches:
         total = len(self._records)
         size = self.step.size or total or 1
         ranges = [(start, min(start + size, total)) for start in range(0, total, size)][::-1]
-        self._watch.check()  # changes up to here are those of other steps
+        watch = self._watch
+        watch.check()  # changes up to here are those of other steps
+        self._others = watch.snapshots((one for one in watch.changed if one not in self._state), SAVED_REFERENCES_MAX)
+        is_cheap = watch.size + sum(other.size for other in self._others.values()) <= CHEAP_CHECK_REFERENCES
         while ranges:
             start, end = ranges.pop()
-            saved = self._save()
+            saved, counted = self._save(), dict(counters)
+            inputs = watch.snapshot_of(self._records[start:end]) if end - start > 1 else None
             try:
                 self._calls.append((start, end, list(self.step.fn(self._records[start:end]) or ())))
                 self._has_unchecked_calls = True
-                if ranges and self._watch.size <= CHEAP_CHECK_REFERENCES:
+                if ranges and (is_cheap or self._is_first_call):
                     self._check()
+                self._is_first_call = False
             except Exception as error:
                 unrestored = self._roll_back(saved)
-                if end - start == 1:
+                if inputs is None:
                     self.cursor = iter(range(end, total))
                     failed(error, self._records[start])
                     continue
+                if inputs.has_changed() and not inputs.restore():
+                    unrestored = 'its records'
                 if unrestored:
                     raise RetryUnsafeError(self._explain(error, unrestored)) from error
+                counters.clear()
+                counters.update(counted)
                 middle = self._middle(start, end)
                 ranges += [(middle, end), (start, middle)]
         self._check()
@@ -107,33 +119,33 @@ class Batches:
         cuts = (*range(middle, start, -1), *range(middle + 1, end))
         return next((cut for cut in cuts if origins[cut - 1] != origins[cut]), middle)
 
-    def _check(self) -> list[Variable]:
-        found = self._watch.check()
+    def _check(self) -> dict[Variable, Snapshot]:
+        """The variables that the function has changed for the first time, with their contents at the last check."""
+        found = {variable: variable.initial for variable in self._watch.check()}
+        for variable in [variable for variable, snapshot in self._others.items() if snapshot.has_changed()]:
+            found[variable] = self._others.pop(variable)
         self._state += found
         self._has_unchecked_calls = False
         return found
 
-    def _save(self) -> list[Snapshot]:
-        from ._snapshot import TooLargeError
+    def _save(self) -> dict[Variable, Snapshot]:
+        if not self._state or self._too_large:
+            return {}
+        saved = {variable: variable.snapshot(SAVED_REFERENCES_MAX) for variable in self._state}
+        self._too_large = next((variable.name for variable in saved if saved[variable].is_truncated), '')
+        return saved
 
-        if self._state and not self._is_too_large:
-            try:
-                return [variable.snapshot(SAVED_REFERENCES_MAX) for variable in self._state]
-            except TooLargeError:
-                self._is_too_large = True
-        return []
-
-    def _roll_back(self, saved: list[Snapshot]) -> str:
+    def _roll_back(self, saved: dict[Variable, Snapshot]) -> str:
         """Undo the failed call's changes. Return the name of what could not be restored, or ''."""
-        known, is_only_call = self._state[:], not self._has_unchecked_calls
+        is_only_call = not self._has_unchecked_calls
         new = self._check()
         if self.step.is_stateful and not self._state:
             return 'its state'
-        if self._is_too_large:
-            return known[0].name
+        if self._too_large:
+            return self._too_large
         if new and not is_only_call:
-            return new[0].name
-        for variable, snapshot in (*zip(known, saved), *((variable, variable.initial) for variable in new)):
+            return next(iter(new)).name
+        for variable, snapshot in {**saved, **new}.items():
             if snapshot.has_changed() and not snapshot.restore():
                 return variable.name
         return ''

@@ -1,22 +1,25 @@
 """Looks in the source of a function for a variable that it changes.
 
-This only keeps job files working that ask for several tasks although a step has undeclared state: the engine runs such a
-stage as one task instead of failing it. It never allows anything, and recovery does not depend on it (`_watch.py`).
+This only keeps earlier programs working. The engine runs a stage with undeclared state as one task instead of failing it,
+and a change of a library object that the watch cannot see (`_watch.py`) is still recovered. It never allows anything.
 """
 from __future__ import annotations
 
 import ast
 import os
-from functools import lru_cache
-from types import CodeType, FunctionType, ModuleType
+from functools import cached_property, lru_cache
+from itertools import takewhile
+from types import CodeType, FunctionType, MemberDescriptorType, ModuleType
 
 from ._steps import name_of, undecorated
+from ._unwatched import UNWATCHED
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Iterator
     from typing import Any, Union
 
+    Change = tuple[str, Any]
     Function = Union[ast.FunctionDef, ast.AsyncFunctionDef, ast.Lambda]
 
 LIBRARY = os.path.dirname(os.__file__) + os.sep
@@ -27,24 +30,27 @@ CHANGING = {'heappop', 'heappush', 'heappushpop', 'heapreplace', 'insort', 'inso
 NOTHING = object()
 
 
-def memory_of(fn: Any, has_state: bool = False, is_method: bool = False, seen: frozenset[Any] = frozenset()) -> str | None:
-    """The name of what `fn` changes outside of itself; None when nothing shows.
+def memory_of(fn: Any, has_state: bool = False) -> str | None:
+    """The name of what `fn` changes outside of itself; None when nothing shows."""
+    return next((name for name, _ in changes_of(fn, has_state)), None)
 
-    `has_state`: the default of an argument is a state that the engine keeps.
+
+def changes_of(fn: Any, has_state: bool, instance: Any = NOTHING, seen: set[Any] | None = None) -> Iterator[Change]:
+    """The names of what `fn` changes outside of itself, each with the object, or NOTHING if that is not known.
+
+    `has_state`: the default of an argument is a state that the engine keeps. `instance`: the `self` of a method.
     """
-    fn = undecorated(fn)
+    fn, seen = undecorated(fn), seen or set()
     method = getattr(fn, '__func__', None) or getattr(type(fn), '__call__', None)
     if not isinstance(fn, FunctionType) and isinstance(method, FunctionType):
-        return name_of(fn) if memory_of(method, has_state, True, seen) else None
-    if not isinstance(fn, FunctionType) or fn.__code__ in seen or not is_own(fn.__code__.co_filename):
-        return None
-    seen = seen | {fn.__code__}
-    outside = outside_of(fn, has_state, is_method)
+        yield from ((name_of(fn), value) for _, value in changes_of(method, has_state, getattr(fn, '__self__', fn), seen))
+    if not isinstance(fn, FunctionType) or (fn, id(instance)) in seen or not is_own(fn.__code__.co_filename):
+        return
+    seen.add((fn, id(instance)))
+    outside = outside_of(fn, has_state, instance is not NOTHING)
+    objects = {**outside, **dict.fromkeys(fn.__code__.co_varnames[:instance is not NOTHING], instance)}
     for node in nodes_of(fn.__code__):
-        found = next(changed_in(node, outside, seen), None)
-        if found is not None:
-            return found
-    return None
+        yield from changed_in(node, outside, objects, seen)
 
 
 def is_own(path: str) -> bool:
@@ -98,7 +104,7 @@ def names_in(function: Function) -> set[str]:
     return used | {node.attr for node in nodes if isinstance(node, ast.Attribute)}
 
 
-def changed_in(function: Function, outside: dict[str, Any], seen: frozenset[Any]) -> Iterator[str]:
+def changed_in(function: Function, outside: dict[str, Any], objects: dict[str, Any], seen: set[Any]) -> Iterator[Change]:
     body = function.body if isinstance(function.body, list) else [function.body]
     nodes = [node for part in body for node in ast.walk(part)]
     told = {name for node in nodes if isinstance(node, (ast.Global, ast.Nonlocal)) for name in node.names}
@@ -110,35 +116,51 @@ def changed_in(function: Function, outside: dict[str, Any], seen: frozenset[Any]
             return NOTHING if node.id in own else outside.get(node.id, NOTHING)
         if isinstance(node, ast.Attribute):
             inner = value_of(node.value)
-            return inner if isinstance(inner, FunctionType) else getattr(inner, node.attr, NOTHING)
+            return inner if isinstance(inner, FunctionType) else attribute_of(inner, node.attr)
         return value_of(node.value) if isinstance(node, ast.Subscript) else NOTHING
 
-    def name(node: Any) -> str:
-        while not isinstance(node, ast.Name):
-            node = node.value
-        return str(node.id)
+    def change(node: Any) -> Iterator[Change]:
+        """Of what `node` stands for, unless the user has declared that, or its owner, not to be state."""
+        path = [node]
+        while not isinstance(path[0], ast.Name):
+            path.insert(0, path[0].value)
+        values = [objects[path[0].id]]
+        for part in takewhile(lambda part: isinstance(part, ast.Attribute), path[1:]):
+            values.append(attribute_of(values[-1], part.attr))
+        if not any(id(value) in UNWATCHED for value in values):
+            yield path[0].id, values[-1]
 
     for node in nodes:
         if isinstance(node, ast.Name) and node.id in told and not isinstance(node.ctx, ast.Load):
-            yield node.id
+            yield node.id, NOTHING
         elif isinstance(node, (ast.Attribute, ast.Subscript)) and not isinstance(node.ctx, ast.Load):
             if value_of(node.value) is not NOTHING:
-                yield name(node.value)
+                yield from change(node.value)
         elif isinstance(node, ast.Call) and isinstance(node.func, ast.Attribute) and value_of(node.func.value) is not NOTHING:
             owner, called = value_of(node.func.value), node.func.attr
             if isinstance(owner, ModuleType):
                 if called in CHANGING and node.args and value_of(node.args[0]) is not NOTHING:
-                    yield name(node.args[0])
+                    yield from change(node.args[0])
             elif called in CHANGES and (is_container(owner) or isinstance(owner, FunctionType)):
-                yield name(node.func.value)
-            elif memory_of(getattr(type(owner), called, None), False, True, seen):
-                yield name(node.func.value)
+                yield from change(node.func.value)
+            else:
+                for name, _ in change(node.func.value):
+                    yield from ((name, value) for _, value in changes_of(getattr(type(owner), called, None), False, owner, seen))
         elif isinstance(node, ast.Call) and isinstance(node.func, ast.Name):
             if node.func.id in CHANGING and node.args and value_of(node.args[0]) is not NOTHING:
-                yield name(node.args[0])
-            within = memory_of(value_of(node.func), False, False, seen)
-            if within:
-                yield within
+                yield from change(node.args[0])
+            yield from changes_of(value_of(node.func), False, NOTHING, seen)
+
+
+def attribute_of(owner: Any, name: str) -> Any:
+    """Without running a property or `__getattr__`. An attribute that is not stored counts as a part of its owner."""
+    kind = type(owner)
+    own = [object.__getattribute__(owner, '__dict__')] if kind.__dictoffset__ else []
+    classes = owner.__mro__ if issubclass(kind, type) else kind.__mro__
+    value = next((names[name] for names in (*own, *map(vars, classes)) if name in names), owner)
+    if type(value) is MemberDescriptorType:
+        return getattr(owner, name, owner)
+    return owner if isinstance(value, (property, cached_property)) else value
 
 
 def is_container(value: Any) -> bool:

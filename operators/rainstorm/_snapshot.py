@@ -11,17 +11,28 @@ from __future__ import annotations
 
 import gc
 from _collections_abc import Iterator, MutableMapping, MutableSequence, MutableSet
-from collections import OrderedDict, deque
+from _thread import _local
+from collections import OrderedDict, defaultdict, deque
 from functools import partial
 from itertools import chain, count, islice
 from operator import length_hint
-from types import BuiltinMethodType, CellType, FunctionType, GeneratorType, MemberDescriptorType, MethodType
+from types import (
+    BuiltinMethodType,
+    CellType,
+    FunctionType,
+    GeneratorType,
+    MappingProxyType,
+    MemberDescriptorType,
+    MethodType,
+    ModuleType,
+)
 
-from ._user_code import is_user_class, is_user_function
+from ._rows import Row
+from ._user_code import is_user_class, is_user_function, is_user_module
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
+    from collections.abc import Callable, Container, Iterable
     from typing import Any
 
     Read = Callable[[], Any]
@@ -32,7 +43,7 @@ MISSING: Any = object()
 
 # Checking this many bytes of an array takes about as long as checking one reference.
 _BYTES_PER_REFERENCE = 16
-_DATA_MODULES = frozenset(('builtins', 'collections', 'types', 'argparse', 'queue', '_thread', 'rainstorm._rows'))
+_DATA_MODULES = frozenset(('builtins', 'collections', 'types', 'argparse', 'queue', '_thread'))
 _NAMESPACES = frozenset(('SimpleNamespace', 'Namespace', 'Queue', 'LifoQueue', 'PriorityQueue', '_local'))
 _SEQUENCES = (list, set, deque)
 
@@ -40,33 +51,42 @@ _SEQUENCES = (list, set, deque)
 _opaque: set[type] = {str, bytes, int, float, bool, type(None), object}
 
 
-class TooLargeError(Exception):
-    """The objects hold more references than the snapshot's limit."""
+def is_opaque(value: object) -> bool:
+    """Whether a snapshot has come across this type of object and does not look inside."""
+    return type(value) in _opaque
 
 
 class Snapshot:
     """The contents of a variable, given by `read` and `write`, and of everything that it refers to.
 
-    Objects whose ids are in `visited` are skipped, and the others are added to it.
+    Objects whose ids are in `visited` or `skipped` are left out, and the others are added to `visited`. Beyond `limit`
+    references the snapshot is truncated: it has only the length of large containers, and cannot be restored.
     """
 
-    def __init__(self, read: Read, write: Write | None, visited: set[int], limit: float = float('inf')) -> None:
+    def __init__(self, read: Read, write: Write | None, visited: set[int], limit: int | None = None,
+                 skipped: Container[int] = ()) -> None:
         self.size = 0
-        self._limit = limit
+        self.is_truncated = False
+        self.namespaces: list[dict[str, Any]] = []  # the globals of the user's functions and modules on the way
         self._is_complete = True
         self._dicts: list[dict[Any, Any]] = []
         self._sequences: list[Any] = []
         self._cells: list[tuple[Read, Write | None]] = []
         level = list(self._cell(read, write))
-        while level:
+        while level := [value for value in level if type(value) not in _opaque]:
             children: list[Any] = []
             for value in level:
-                if type(value) not in _opaque and id(value) not in visited:
-                    visited.add(id(value))
+                key = id(value)
+                if key in visited or key in skipped:
+                    continue
+                visited.add(key)
+                if limit is None:
                     children += self._visit(value)
-                    self._reserve(len(children))
+                elif self.size + len(children) <= limit:
+                    children += self._visit_up_to(limit, value)
             self.size += len(children)
             level = children
+        self.is_truncated |= limit is not None and self.size > limit
         self._saved = self._read()
 
     def has_changed(self) -> bool:
@@ -79,7 +99,7 @@ class Snapshot:
         """Undo all changes in place. Return False, leaving the objects as they are, if that is impossible."""
         lengths, keys, values, items, cells = self._saved
         changed = [(write, old) for (read, write), old in zip(self._cells, cells) if not _is_same(read(), old)]
-        if not self._is_complete or any(write is None for write, _ in changed):
+        if self.is_truncated or not self._is_complete or any(write is None for write, _ in changed):
             return False
         sizes, pairs, elements = iter(lengths), zip(keys, values), iter(items)
         for mapping in self._dicts:
@@ -102,9 +122,14 @@ class Snapshot:
             [read() for read, _ in self._cells],
         )
 
-    def _reserve(self, references: int) -> None:
-        if self.size + references > self._limit:
-            raise TooLargeError
+    def _visit_up_to(self, limit: int, value: Any) -> Iterable[Any]:
+        for base in (dict, *_SEQUENCES, tuple, frozenset):
+            length: Any = base.__len__
+            if issubclass(type(value), base) and length(value) > limit:
+                self.is_truncated = True
+                self._cells.append((partial(length, value), None))
+                return ()
+        return self._visit(value)
 
     def _visit(self, value: Any) -> Iterable[Any]:
         """Record what can change in `value`, and return the objects that it refers to."""
@@ -112,7 +137,6 @@ class Snapshot:
         if kind is dict:
             return self._dict(value)
         if kind in _SEQUENCES:
-            self._reserve(len(value))
             self._sequences.append(value)
             return chain(value)
         if kind is tuple or kind is frozenset:
@@ -126,7 +150,6 @@ class Snapshot:
         return self._library_object(value)
 
     def _dict(self, value: dict[Any, Any]) -> Iterable[Any]:
-        self._reserve(dict.__len__(value))
         self._dicts.append(value)
         return chain(dict.keys(value), dict.values(value))
 
@@ -144,6 +167,8 @@ class Snapshot:
         kind = type(value)
         if issubclass(kind, OrderedDict):  # it keeps its order outside of the underlying dictionary
             return self._copied(lambda: [*chain(*OrderedDict.items(value))], partial(_refill_ordered, value))
+        if issubclass(kind, defaultdict):
+            return chain(self._dict(value), (value.default_factory,))
         if issubclass(kind, dict):
             return self._dict(value)
         base: Any = next((base for base in (*_SEQUENCES, tuple, frozenset) if issubclass(kind, base)), None)
@@ -160,8 +185,10 @@ class Snapshot:
             if type(slot) is MemberDescriptorType
             for child in self._cell(partial(_read_slot, slot, value), partial(_write_slot, slot, value))
         ]
-        if kind.__name__ == '_local':  # a threading.local has a dictionary for each thread
-            return [vars(value)]
+        if issubclass(kind, _local):  # a threading.local has a dictionary for each thread
+            return [*found, _local.__getattribute__(value, '__dict__')]
+        if '_member_map_' in vars(kind):  # the member of an enum has caches of the same kind as a class
+            return [value._value_, *self._copied(partial(_read_class, value), partial(_write_class, value))]
         return [*found, object.__getattribute__(value, '__dict__')] if kind.__dictoffset__ else found
 
     def _function(self, fn: FunctionType) -> Iterable[Any]:
@@ -169,6 +196,7 @@ class Snapshot:
         if not is_user_function(fn):  # a library's decorator, whose own state is not the user's
             inner = (vars(fn).get('__wrapped__'), *map(_read_cell, cells))
             return [value for value in inner if type(value) is FunctionType or is_user_class(type(value))]
+        self.namespaces.append(fn.__globals__)
         return [*cells, fn.__defaults__, fn.__kwdefaults__, vars(fn)]
 
     def _class(self, kind: type) -> Iterable[Any]:
@@ -188,6 +216,11 @@ class Snapshot:
             return [getattr(value, name, None) for name in ('__self__', '__func__', 'fget', 'fset')]
         if issubclass(kind, partial):
             return value.func, value.args, value.keywords
+        if kind is MappingProxyType:
+            return gc.get_referents(value)
+        if is_user_module(value):
+            self.namespaces.append(vars(value))
+            return ()
         if kind is GeneratorType:
             return self._copied(partial(_read_generator, value))
         if package in ('builtins', 'itertools') and issubclass(kind, Iterator):
@@ -205,12 +238,11 @@ class Snapshot:
             self._cells.append((lambda: value.closed or value.getvalue(), None))
             return ()
         is_standard = kind.__module__ in _DATA_MODULES
-        if issubclass(kind, (MutableMapping, MutableSequence, MutableSet, tuple)) or (
-            is_standard and kind.__name__ in _NAMESPACES
-        ):
+        is_container = issubclass(kind, (MutableMapping, MutableSequence, MutableSet, tuple))
+        if is_container and not issubclass(kind, Row) or is_standard and kind.__name__ in _NAMESPACES:
             self._is_complete = self._is_complete and (is_standard or issubclass(kind, tuple))
             return [*self._contents(value), *self._attributes(value)]
-        if not callable(value):
+        if not callable(value) and kind is not ModuleType:
             _opaque.add(kind)
             return ()
         return [object.__getattribute__(value, '__dict__').get('__wrapped__')] if kind.__dictoffset__ else ()
@@ -221,7 +253,6 @@ class Snapshot:
         if hasattr(array, 'dtype') and array.dtype.hasobject:
             return self._copied(lambda: array.ravel().tolist())
         self.size += (getattr(array, 'nbytes', None) or memoryview(array).nbytes) // _BYTES_PER_REFERENCE
-        self._reserve(0)
         self._cells.append((partial(_checksum, array), None))
         return ()
 
@@ -245,17 +276,14 @@ def _checksum(array: Any) -> int:
     from zlib import crc32
 
     if hasattr(array, 'dtype'):  # a NumPy array may be strided, or have a type that buffers do not support
-        return crc32(array.ravel('K').view('B')) if array.size and array.itemsize else 0
+        return crc32(array.__array__().ravel('K').view('B')) if array.size and array.itemsize else 0
     return crc32(array)
 
 
 def _read_frame(frame: Any) -> list[Any]:
     columns = [frame] if frame.ndim == 1 else [column for _, column in frame.items()]
-    arrays = [column.to_numpy() for column in (frame.index, *columns)]
-    return [
-        [column.name for column in columns],
-        *(array.tolist() if array.dtype.hasobject else _checksum(array) for array in arrays),
-    ]
+    arrays = [column.to_numpy() for column in (*frame.axes, *columns)]
+    return [array.tolist() if array.dtype.hasobject else _checksum(array) for array in arrays]
 
 
 def _read_generator(generator: Any) -> list[Any]:

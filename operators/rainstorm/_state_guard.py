@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from ._memory import NOTHING, changes_of
 from ._warnings import warn
 
 TYPE_CHECKING = False
@@ -21,6 +22,9 @@ class StateGuard:
     def __init__(self, steps: Sequence[Step], watch: Watch) -> None:
         self._watch = watch
         self._state = next((f'the state of {step.name}' for step in steps if step.is_stateful), None)
+        changes = (change for step in steps for change in changes_of(step.fn, step.kind == 'aggregate'))
+        # A plain change of a library object, such as `next(reader)`, which the watch would miss.
+        self._unseen = next((name for name, value in changes if value is not NOTHING and not watch.sees(value)), None)
         largest = watch.largest()
         if self._state is None and largest is not None and largest.initial.size > LARGE_REFERENCES:
             warn(
@@ -33,8 +37,8 @@ class StateGuard:
         """The name of the process's own state, or None while it has none."""
         if self._state is None:
             self._watch.check()
-            if self._watch.changed:
-                self._state = self._watch.changed[0].name
+            self._state = self._watch.changed[0].name if self._watch.changed else self._unseen
+            if self._state is not None:
                 warn(
                     'undeclared-state',
                     f'a step changes {self._state}, so RainStorm logs all further input and replays it after a '

@@ -10,9 +10,10 @@ from __future__ import annotations
 import sys
 from _weakref import ref
 from functools import partial
+from time import perf_counter
 from types import FunctionType, ModuleType
 
-from ._snapshot import MISSING, Snapshot
+from ._snapshot import MISSING, Snapshot, is_opaque
 from ._steps import name_of
 from ._unwatched import UNWATCHED
 from ._user_code import ImportListener, is_user_function, is_user_module
@@ -24,6 +25,7 @@ if TYPE_CHECKING:
 
     from ._snapshot import Read, Write
 
+    Namespace = dict[str, Any]
     Place = tuple[str, Read, Optional[Write]]
 
 
@@ -37,7 +39,7 @@ class Variable:
         self.initial = Snapshot(read, write, visited)
 
     def snapshot(self, limit: int) -> Snapshot:
-        """Its present contents. Raises TooLargeError above `limit` references."""
+        """Its present contents, truncated above `limit` references."""
         return Snapshot(self.read, self.write, set(UNWATCHED), limit)
 
 
@@ -47,10 +49,12 @@ class Watch:
     def __init__(self, functions: Iterable[Any]) -> None:
         self.changed: list[Variable] = []
         self.size = 0  # references at the start
+        self.seconds = 0.0  # spent on work that takes the same time however many records there are
+        self.check_seconds = 0.0  # of the last check
         self._variables: list[Variable] = []
-        self._modules: list[tuple[ModuleType, set[str]]] = []
+        self._namespaces: dict[int, tuple[Namespace, set[str]]] = {}  # by id, with the names that are known
         self._visited = {id(sys.modules)}
-        self.add([module for module in list(sys.modules.values()) if is_user_module(module)], list(functions))
+        self.add([vars(module) for module in list(sys.modules.values()) if is_user_module(module)], list(functions))
         _watches[:] = [*(watch for watch in _watches if watch()), ref(self)]
         if _listener not in sys.meta_path:
             sys.meta_path.insert(0, _listener)
@@ -58,67 +62,92 @@ class Watch:
     def largest(self) -> Variable | None:
         return max(self._variables, key=lambda variable: variable.initial.size, default=None)
 
+    def sees(self, value: object) -> bool:
+        """Whether a change of `value` would be found."""
+        if issubclass(type(value), ModuleType):
+            return is_user_module(value)
+        return id(value) in self._visited and not is_opaque(value)
+
     def check(self) -> list[Variable]:
         """Return the variables that have changed since the last check."""
-        for module, names in self._modules:
-            namespace = vars(module)
+        start = perf_counter()
+        for namespace, names in self._namespaces.values():
             if not namespace.keys() <= names:
-                self._add_new_globals(module, names)
+                self._add_new_globals(namespace, names)
         found = [variable for variable in self._variables if variable.initial.has_changed()]
         if found:
             self._variables = [variable for variable in self._variables if variable not in found]
             self.changed += found
+        self.check_seconds = perf_counter() - start
+        self.seconds += self.check_seconds
         return found
 
-    def add(self, modules: list[ModuleType], functions: list[Any]) -> None:
-        places = [_global(module, name) for module in modules for name in _names_in(module)]
-        self._modules += [(module, set(vars(module))) for module in modules]
+    def snapshots(self, variables: Iterable[Variable], limit: int) -> dict[Variable, Snapshot]:
+        start = perf_counter()
+        found = {variable: variable.snapshot(limit) for variable in variables}
+        self.seconds += perf_counter() - start
+        return found
+
+    def snapshot_of(self, records: list[Any]) -> Snapshot:
+        """The contents of `records`, without what they share with the variables."""
+        return Snapshot(partial(_identity, records), None, set(), skipped=self._visited)
+
+    def add(self, namespaces: list[Namespace], functions: list[Any]) -> None:
+        new = {id(namespace): namespace for namespace in namespaces if id(namespace) not in self._namespaces}
+        self._namespaces.update({key: (namespace, set(namespace)) for key, namespace in new.items()})
+        places = [_global(namespace, name) for namespace in new.values() for name in _names_in(namespace)]
         own = [value for value in (*functions, *(read() for _, read, _ in places)) if type(value) is FunctionType]
         held = [place for fn in dict.fromkeys(own) if is_user_function(fn) for place in _held_by(fn)]
         steps: list[Place] = [(name_of(fn), partial(_identity, fn), None) for fn in functions]
         self._visited.update(UNWATCHED)
         # An object belongs to the first variable that reaches it. Data variables have the most telling names.
-        for place in sorted([*places, *held, *steps], key=lambda place: callable(place[1]())):
-            self._variables.append(Variable(*place, self._visited))
-            self.size += self._variables[-1].initial.size
+        places = sorted([*places, *held, *steps], key=lambda place: callable(place[1]()))
+        variables = [Variable(*place, self._visited) for place in places]
+        self._variables += variables
+        self.size += sum(variable.initial.size for variable in variables)
+        # Files that were loaded by their path are not in `sys.modules`.
+        values = [value for namespace in new.values() for value in namespace.values()]
+        reached: list[Namespace] = [value.__dict__ for value in values if is_user_module(value)]
+        reached += [namespace for variable in variables for namespace in variable.initial.namespaces]
+        reached = [one for one in reached if id(one) not in self._namespaces and one.get('__name__') not in sys.modules]
+        if reached:
+            self.add(reached, [])
 
-    def _add_new_globals(self, module: ModuleType, names: set[str]) -> None:
-        namespace = vars(module)
-        for name in [name for name in _names_in(module) if name not in names]:
+    def _add_new_globals(self, namespace: Namespace, names: set[str]) -> None:
+        for name in [name for name in _names_in(namespace) if name not in names]:
             value = namespace.pop(name)  # its initial state is "not set"
-            self._variables.append(Variable(*_global(module, name), self._visited))
+            self._variables.append(Variable(*_global(namespace, name), self._visited))
             namespace[name] = value
         names.update(namespace)
 
 
 def _watch_imported(module: ModuleType) -> None:
     for watch in filter(None, (watch() for watch in _watches)):
-        watch.add([module], [])
+        watch.add([vars(module)], [])
 
 
 _watches: list[ref[Watch]] = []
 _listener = ImportListener(_watch_imported)
 
 
-def _names_in(module: ModuleType) -> list[str]:
+def _names_in(namespace: Namespace) -> list[str]:
     """Python adds names like `__warningregistry__`, and a package gains the submodules that are imported."""
     return [
         name
-        for name, value in list(vars(module).items())
+        for name, value in list(namespace.items())
         if not (name.startswith('__') and name.endswith('__')) and not issubclass(type(value), ModuleType)
     ]
 
 
-def _global(module: ModuleType, name: str) -> Place:
-    namespace = vars(module)
-
+def _global(namespace: Namespace, name: str) -> Place:
     def write(value: Any) -> None:
         if value is MISSING:
             del namespace[name]
         else:
             namespace[name] = value
 
-    label = name if module.__name__ == '__main__' else f'{module.__name__}.{name}'
+    module = namespace.get('__name__')
+    label = name if module == '__main__' else f'{module}.{name}'
     return label, partial(namespace.get, name, MISSING), write
 
 

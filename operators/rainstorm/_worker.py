@@ -14,6 +14,7 @@ from json import loads
 from time import monotonic, sleep
 
 from ._batch import Batch, lines_in
+from ._batches import CHEAP_CHECK_REFERENCES
 from ._chain import Chain
 from ._folds import Fold, Setting
 from ._journal import Journal
@@ -66,6 +67,7 @@ class Worker:
         self.blanks_at_end = 0  # of the batch before
         self.deal = False  # records get their keys here, and go on in another process in this order
         self.parcel = b''
+        self.overhead = 0.0  # seconds of the watch that the engine has heard of
 
     def serve(self) -> None:
         """Does what it is told until the socket ends."""
@@ -95,7 +97,7 @@ class Worker:
             following, has_rows, self.hidden = None, False, 0
         elif has_rows and records['format'] != 'csv':
             steps, has_rows, self.hidden = [Transform(row_of_json), *steps], False, 1
-        watch = Watch(fn for step in steps for fn in step.functions())
+        watch = self.watch = Watch(fn for step in steps for fn in step.functions())
         self.guard = StateGuard(stream.steps(), watch)
         self.chain = Chain(steps, has_rows, self.take_failure, Setting(self.take_late, True, is_kept), following,
                            is_ordered, watch)
@@ -155,14 +157,14 @@ class Worker:
     def work(self, records: int, skip: int, left: Callable[[], int], take: Callable[[int], None]) -> None:
         """Does a batch. What takes long is answered in parts, all but the last one."""
         self.answered = skip
-        part = begin = monotonic()
+        part = begin = self.busy_time()
         before = left()
         while before:
             take(min(before, self.slice_records))
-            now, after = monotonic(), left()
+            now, after = self.busy_time(), left()
             self.adapt(before - after, now - begin)
             begin, before = now, after
-            if now - part >= PART_SECONDS and after:
+            if now - part >= PART_SECONDS * self.stretch() and after:
                 self.answer(records - after - self.answered)
                 part = now
 
@@ -179,9 +181,17 @@ class Worker:
 
     # -- answers ---------------------------------------------------------------------------------------------------
 
+    def busy_time(self) -> float:
+        """A clock that stands still while variables are checked, since smaller slices would not make that faster."""
+        return monotonic() - self.watch.seconds
+
+    def stretch(self) -> float:
+        """How much longer slices and parts must be, so that checking variables does not take most of the time."""
+        return max(1, self.watch.check_seconds / SLICE_SECONDS)
+
     def adapt(self, records: int, seconds: float) -> None:
         """As many records a slice as take a moment, growing step by step."""
-        fitting = int(records * SLICE_SECONDS / max(seconds, 1e-6))
+        fitting = int(records * SLICE_SECONDS * self.stretch() / max(seconds, 1e-6))
         self.slice_records = max(1, min(fitting, GROWTH * max(records, self.slice_records)))
 
     def take_part(self, piece: Piece, size: int) -> None:
@@ -210,6 +220,9 @@ class Worker:
             data.append(self.parcel)
         if own_state := self.guard.state():
             members['ownState'] = own_state
+        if self.watch.size > CHEAP_CHECK_REFERENCES:
+            members['overheadMs'] = round(1000 * (self.watch.seconds - self.overhead))
+            self.overhead = self.watch.seconds
         if self.journal is not None and own_state:
             self.journal.discard()
         elif self.journal is not None:

@@ -31,6 +31,7 @@ export class PendingBatch {
   #changes: Uint8Array[] = [];
   #counted: NamedCount[] = [];
   #hasOwnState = false;
+  #overheadMs = 0;
   #dead: DeadInput[] = [];
   /** The input whose offset was asked for last. */
   #found = { index: 0, offset: 0 };
@@ -76,6 +77,7 @@ export class PendingBatch {
   accept(taken: Omit<TakenAnswers, 'dead'>, n: number): void {
     const { answers, changes = [], counted = [], hasOwnState = false } = taken;
     this.#hasOwnState ||= hasOwnState;
+    this.#overheadMs += taken.overheadMs ?? 0;
     this.#parts.push(answers);
     this.#changes.push(...changes);
     this.#counted.push(...counted);
@@ -134,11 +136,13 @@ export class PendingBatch {
     const changes = this.#changes.length === 0 ? {} : { changes: this.#changes };
     const counted = this.#counted.length === 0 ? {} : { counted: this.#counted };
     const ownState = this.#hasOwnState ? { hasOwnState: true } : {};
+    const overhead = this.#overheadMs === 0 ? {} : { overheadMs: this.#overheadMs };
+    this.#overheadMs = 0;
     this.#parts = [];
     this.#changes = [];
     this.#counted = [];
     this.#delivered = this.answered;
-    return { count, answers, dead, ...changes, ...counted, ...ownState, rest };
+    return { count, answers, dead, ...changes, ...counted, ...ownState, ...overhead, rest };
   }
 
   /** Some answers were not handed over. */

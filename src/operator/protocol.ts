@@ -80,6 +80,7 @@ export interface TakenAnswers {
   readonly changes?: readonly Uint8Array[];
   readonly counted?: readonly NamedCount[];
   readonly hasOwnState?: boolean;
+  readonly overheadMs?: number;
 }
 
 /** The session of one process, as the protocol sees it. */

@@ -78,6 +78,8 @@ export interface BatchAnswer {
   readonly changes?: readonly Uint8Array[];
   /** The process keeps state in its own variables, which only a replay can recover. */
   readonly hasOwnState?: boolean;
+  /** Time that the operator would have needed for fewer inputs as well. */
+  readonly overheadMs?: number;
   /** A name may occur more than once. */
   readonly counted?: readonly NamedCount[];
   /** The answers of the inputs behind these; null when the batch has no more. */

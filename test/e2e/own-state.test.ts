@@ -55,7 +55,7 @@ test.serial('a stateful step keeps its stage in one process', async (t) => {
 
 test.serial('--tasks runs a step with an unwatched cache in several tasks', async (t) => {
   const body =
-    'cache = rainstorm.unwatched({})\ns.transform(lambda line: dict.setdefault(cache, line, line))';
+    'cache = rainstorm.unwatched({})\ns.transform(lambda line: cache.setdefault(line, line))';
   const place = placeWith(t, body, repeated);
   const { stdout, stderr } = await place.run([...run, '--tasks', '2']);
   t.deepEqual(linesOf(stdout).sort(), repeated.map(String).sort(), stderr);
@@ -136,6 +136,15 @@ test.serial(
     t.regex(stderr, /a record that succeeded before now raised TimeoutError/);
   },
 );
+
+test.serial('the position of a library iterator that a step advances is recovered', async (t) => {
+  const body = `import csv\nrows = csv.reader(open('in.txt'))${DIES_ONCE}
+s.transform(lambda line: int(next(rows)[0]))`;
+  const place = placeWith(t, body, range(1, 1001));
+  const { code, stderr } = await runWithDeath(place);
+  t.is(code, 0, stderr);
+  t.deepEqual(place.lines().map(Number), range(1, 1001));
+});
 
 test.serial('a key with fields named start and end is not taken for a window', async (t) => {
   const place = new Place(t);

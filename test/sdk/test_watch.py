@@ -63,6 +63,12 @@ STATEFUL = {
     's = types.SimpleNamespace(n=0)\ndef step(x): s.n += 1': 's',
     's = argparse.Namespace(n=0)\ndef step(x): s.n += 1': 's',
     's = threading.local()\ndef step(x): s.n = 1': 's',
+    'class L(threading.local):\n n = 0\ns = L()\ndef step(x): s.n += 1': 's',
+    'view = types.MappingProxyType(collections.defaultdict(int))\ndef step(x): view[x]': 'view',
+    'class E(enum.Enum):\n A = []\ndef step(x): E.A.value.append(x)': 'E',
+    'm = types.ModuleType("m")\nm.__file__ = "/job/m.py"\nm.n = 0\ndef step(x): m.n += 1': 'm.n',
+    'g = {"__name__": "m", "__file__": "/job/m.py"}\nexec("s = []\\ndef f(x): s.append(x)", g)\n'
+    'step = g.pop("f")\ndel g': 'm.s',
     'q = queue.Queue()\ndef step(x): q.put(x)': 'q',
     'ids = itertools.count()\ndef step(x): next(ids)': 'ids',
     'turns = itertools.cycle(["p", "q"])\ndef step(x): next(turns)': 'turns',
@@ -81,7 +87,7 @@ STATELESS = [
     'db = sqlite3.connect(":memory:")\ndef step(x): db.execute("select 1").fetchall()',
     'rng = random.Random(1)\ndef step(x): return rng.random()',
     'out = open("/dev/null", "w")\ndef step(x): out.write(x)',
-    'class F(enum.Flag):\n A = 1\n B = 2\ndef step(x): return F.A | F.B',
+    'class F(enum.Flag):\n A = 1\n B = 2\ndef step(x): return F.A | F.B, ~F.A',
     '@dataclasses.dataclass\nclass P:\n n: int\np = P(1)\ndef step(x): import copy; copy.deepcopy(p); vars(p)',
     'class A:\n def f(self, x: int): pass\na = A()\ndef step(x): import copy; copy.copy(a); A.f.__annotations__',
     'def step(x):\n global json\n import json',
@@ -139,6 +145,44 @@ class FailedBatchCalls(unittest.TestCase):
     def test_state_in_a_module_that_the_function_imports_is_rolled_back_too(self):
         ended = run(DEDUPLICATING.format(options='', prepare='from store import seen'), RECORDS, store='seen = set()')
         self.assertEqual(ended.stdout.split(), [str(i) for i in range(100)], ended.stderr)
+
+    def test_a_variable_that_an_earlier_step_changes_too_is_rolled_back(self):
+        counting = '\n    memory = [set(), []]\n    s.filter(lambda line: not memory[1].append(line))'
+        for options in ('', '(size=16)'):
+            ended = run(counting + DEDUPLICATING.format(options=options, prepare='seen = memory[0]'), RECORDS)
+            self.assertEqual(ended.stdout.split(), [str(i) for i in range(100)], ended.stderr)
+
+    def test_a_large_variable_of_another_step_fails_the_run_only_if_the_function_changes_it(self):
+        large = '\n    seen = set(range(200_000))\n    s.filter(lambda line: not seen.add((line,)))'
+        ended = run(large + '\n    s.batch(lambda lines: [int(line) for line in lines])', RECORDS)
+        self.assertEqual(ended.stdout.split(), [str(record) for record in RECORDS if record != 'bad'], ended.stderr)
+        ended = run(large + DEDUPLICATING.format(options='', prepare=''), RECORDS)
+        self.assertEqual((ended.returncode, ended.stdout), (1, ''))
+        self.assertIn('changes to seen cannot be undone', ended.stderr)
+
+    def test_changes_to_the_records_are_rolled_back(self):
+        ended = run('''
+            s.transform(lambda line: {'text': line, 'price': [1]})
+            @s.batch
+            def cents(records):
+                for record in records:
+                    record['price'][0] *= 100 + int(record.pop('text'))
+                return [record['price'][0] for record in records]
+        ''', RECORDS)
+        self.assertEqual(ended.stdout.split(), [str(100 + record) for record in RECORDS if record != 'bad'])
+
+    def test_records_that_cannot_be_rolled_back_fail_the_run(self):
+        ended = run('s.transform(lambda line: iter([line]))\ns.batch(lambda its: [int(*it) for it in its])', RECORDS)
+        self.assertEqual((ended.returncode, ended.stdout), (1, ''))
+        self.assertIn('changes to its records cannot be undone', ended.stderr)
+
+    def test_a_failed_call_adds_nothing_to_a_counter(self):
+        ended = run('''
+            from rainstorm._report import counters
+            s.batch(lambda lines: [(int(line), rainstorm.count('parsed')) for line in lines])
+            s.aggregate(lambda record, n=0: counters['parsed'])
+        ''', RECORDS)
+        self.assertEqual(ended.stdout, '{"value": 150}\n')
 
     def test_state_that_cannot_be_rolled_back_fails_the_run(self):
         ended = run("""

@@ -105,6 +105,23 @@ class Pieces(unittest.TestCase):
         (_, results, members), = worker.connection.frames
         self.assertEqual((results, members['counts']), (b'1\n2\n4\n', [[3, 5], [5, 3]]))
 
+    def test_slow_checks_of_variables_are_reported_and_do_not_shrink_the_slices(self):
+        now, table = [0.0], list(range(20_000))
+
+        def check_takes_a_second():
+            now[0] += 1
+            return now[0]
+
+        stream = rainstorm.lines()
+        stream.batch(lambda lines, table=table: [len(lines)])
+        worker = Worker(stream, Answers())
+        with mock.patch('rainstorm._worker.monotonic', lambda: worker.watch.seconds), \
+                mock.patch('rainstorm._watch.perf_counter', check_takes_a_second):
+            worker.on_open({'records': {'format': 'lines'}}, b'')
+            worker.on_batch({'records': 100}, b'a\n' * 100)
+        (_, results, members), = worker.connection.frames
+        self.assertEqual((results, members['overheadMs']), (b'1\n8\n64\n27\n', 1000 * worker.watch.seconds))
+
 
 class Slowness(unittest.TestCase):
     def start(self, script):

@@ -35,6 +35,18 @@ test('a slow first answer does not keep batches small', (t) => {
   t.is(run({ tupleMs, processes: 1, rounds: 12 }).batch, 8192);
 });
 
+test('an overhead that the operator reports does not shrink its batches', (t) => {
+  let now = 0;
+  const pace = new OperatorPace({ clock: { ...systemClock, now: () => now }, processes: 1 });
+  for (let round = 0; round < 20; round++) {
+    const batch = pace.tuplesMax;
+    pace.given(batch);
+    now += 500 + batch;
+    pace.answered(batch, 500);
+  }
+  t.true(pace.tuplesMax > 1400 && pace.tuplesMax <= 1500, `${pace.tuplesMax}`);
+});
+
 test('a slow operator has about a second of work ahead', (t) => {
   const { batch, ahead } = run({ tupleMs: () => 20, processes: 1, rounds: 50 });
   t.is(batch, 10);

@@ -94,6 +94,7 @@ interface Part {
   readonly changes: Uint8Array;
   readonly counted: readonly NamedCount[];
   readonly hasOwnState: boolean;
+  readonly overheadMs: number;
 }
 
 /** What a process is told before its first records. */
@@ -214,7 +215,9 @@ class BatchSession implements ProtocolSession {
       parts.length === 1 ? first.results : Buffer.concat(parts.map(({ results }) => results));
     const changes = parts.map((part) => part.changes).filter(({ length }) => length > 0);
     const counted = parts.flatMap((part) => part.counted);
-    return { answers, dead, changes, counted, hasOwnState: parts.some((part) => part.hasOwnState) };
+    const hasOwnState = parts.some((part) => part.hasOwnState);
+    const overheadMs = parts.reduce((sum, part) => sum + part.overheadMs, 0);
+    return { answers, dead, changes, counted, hasOwnState, overheadMs };
   }
 
   faultAtEnd({ code, how }: Exit): string | null {
@@ -300,6 +303,7 @@ class BatchSession implements ProtocolSession {
       changes,
       counted,
       hasOwnState: ownState !== undefined,
+      overheadMs: message.overheadMs,
     });
     this.answered += records;
   }

@@ -69,6 +69,8 @@ const results = z.object({
   counters: z.record(text, z.number()).default({}),
   /** The name of the state that the process keeps in its own variables, once it has any. */
   ownState: text.optional(),
+  /** Time spent on checking large variables, which smaller batches would not save. */
+  overheadMs: z.number().default(0),
   /** New warnings for the user, by topic. */
   warnings: z.record(text, text).default({}),
   /** How many bytes at the end of the data say what has changed in the state. */

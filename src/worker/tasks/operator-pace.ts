@@ -7,6 +7,8 @@ const BATCH_MS = 200;
 const AHEAD_MS = 1000;
 /** One slow answer is no slow operator: an estimate grows by this factor at most. */
 const GROWTH_MAX = 4;
+/** A batch takes at least this many times its overhead. Otherwise batches would shrink to one tuple. */
+const OVERHEADS_MIN = 4;
 
 /** How fast an operator answers, all its processes together, and so how much it is given. */
 export class OperatorPace {
@@ -15,6 +17,7 @@ export class OperatorPace {
   readonly #firstTuples: number;
   /** Time for one tuple; 0 as long as nothing was answered. */
   #tupleMs = 0;
+  #batchMs = BATCH_MS;
   /** Null where a batch costs no more than its tuples. */
   readonly #runs: RunCost | null;
   #waiting = 0;
@@ -47,7 +50,7 @@ export class OperatorPace {
   /** How many tuples the next batch may have. */
   get tuplesMax(): number {
     if (this.#tupleMs === 0) return this.#firstTuples;
-    const tuples = this.#runs?.tuplesIn(BATCH_MS) ?? BATCH_MS / this.#tupleMs;
+    const tuples = this.#runs?.tuplesIn(BATCH_MS) ?? this.#batchMs / this.#tupleMs;
     return Math.max(1, Math.floor(tuples));
   }
 
@@ -65,7 +68,9 @@ export class OperatorPace {
     this.#waiting += tuples;
   }
 
-  answered(tuples: number): void {
+  /** @param overheadMs the part of the time that does not depend on the number of tuples */
+  answered(tuples: number, overheadMs = 0): void {
+    this.#batchMs = Math.max(BATCH_MS, OVERHEADS_MIN * overheadMs);
     this.#waiting -= tuples;
     const now = this.#clock.now();
     const measured = (now - this.#since) / Math.max(1, tuples);

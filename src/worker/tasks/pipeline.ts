@@ -208,7 +208,7 @@ export class Pipeline {
       this.#givenNotDurable += 1;
       const { answers, count, rest } = part;
       this.#answerBytes = Math.max(answers.length / Math.max(1, count), this.#answerBytes / 2);
-      this.#pace.answered(count);
+      this.#pace.answered(count, part.overheadMs);
       if (rest === null) this.#unanswered -= 1;
       this.#options.answered();
       return rest === null ? part : { ...part, rest: this.#take(rest) };
