@@ -5,10 +5,12 @@
  * RAINSTORM_SOAK_SEED, RAINSTORM_SOAK_ROUNDS and RAINSTORM_SOAK_ROUND_KILLS change the run
  * (`npm run soak:crash`).
  */
-import { readFileSync, writeFileSync } from 'node:fs';
+import { execFileSync } from 'node:child_process';
+import { readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { between, type Random, seededRandom, sleep, systemClock } from '../../src/core/index.ts';
+import { until } from '../helpers/poll.ts';
 import { tmpDir } from '../helpers/tmp-dir.ts';
 import type { CrashJob } from './jobs.ts';
 import { KilledRun } from './kills.ts';
@@ -146,18 +148,39 @@ for (const [failpoint, file] of [
   });
 }
 
-/** A log after a kill in the middle of its second run. */
+/** Forwards every tuple, but stops at the last line of a round while the named pipe argv[1] exists. */
+const HOLD = `import os, sys
+while key := sys.stdin.readline():
+    value = sys.stdin.readline()
+    if '-${LINES - 1},' in value and os.path.exists(sys.argv[1]):
+        open(sys.argv[1])
+    print('forward\\n' + key + value, end='', flush=True)
+`;
+
+/**
+ * A log after a kill in the middle of its second run. Counting writes would not find the middle:
+ * on a busy machine, all results of a run can arrive in one.
+ */
 async function secondRun(t: ExecutionContext, program: Program): Promise<string> {
   await turns.take(t);
   const random = seededRandom(SEED);
-  const job = writeShape(tmpDir(t), shapes.log);
+  const dir = tmpDir(t);
+  const pipe = join(dir, 'hold');
+  writeFileSync(join(dir, 'hold.py'), HOLD);
+  const stage = `type: transform, run: ./hold.py, args: ['${pipe}'], tasks: 2`;
+  const job = writeShape(dir, { ...shapes.log, stage });
   const rounds = [linesOf(random, 0), linesOf(random, 1)];
   const run = new KilledRun(t, program, job, ['--quiet']);
   writeFileSync(job.sources[0], `${rounds[0].join('\n')}\n`);
   const first = await run.resumes();
   t.is(first.code, 0, first.stderr);
   writeFileSync(job.sources[0], `${rounds[1].join('\n')}\n`);
-  await run.diesAt('export.before-write', 3);
+  execFileSync('mkfifo', [pipe]);
+  const { size } = statSync(job.destination);
+  const running = run.start();
+  await until(() => statSync(job.destination).size > size, { what: 'results of the second run' });
+  await running.kill('SIGKILL');
+  rmSync(pipe);
   await run.finishes();
   const text = shapes.log.seen(readFileSync(job.destination, 'utf8'));
   return text === shapes.log.expected(rounds) ? 'exact' : 'doubled or lost';
