@@ -193,6 +193,11 @@ class TableReader:
             if self.has_backslashes:
                 text = doubled
         self.delimiter = dialect.delimiter or delimiter_of(text, told)
+        given = text
+        if self.has_backslashes is None and '\\"' in text:
+            from ._quotes import doubled_rows
+
+            text = doubled_rows(text, self.delimiter, final)
         lines = lines_of(text)
         rows, spans = first_rows(lines, self.delimiter)
         is_open = bool(spans) and spans[-1][1] > len(lines)  # the last row ends inside quotes
@@ -204,7 +209,7 @@ class TableReader:
             del rows[-1]
         # one row may be a title, the header or a record: the next row decides
         if not rows or len(rows) == 1 and not final and dialect.header in (None, True):
-            self.rest, self.is_in_quotes, self.quote_line = text, is_open, spans[-1][0] if is_open else 0
+            self.rest, self.is_in_quotes, self.quote_line = given, is_open, spans[-1][0] if is_open else 0
             return ''
         place = find_header(dialect, rows, self.line == 1)
         header, rest = (None, rows) if place is None else (rows[place], rows[place + 1:])
@@ -231,7 +236,7 @@ class TableReader:
         self.decimals = decimals_of(dialect.decimal, self.names, rest, self.delimiter)
         end = spans[0][0] if place is None else spans[place][1]
         self.line += end
-        return ''.join(lines[end:])
+        return given[sum(map(len, lines[:end])):]
 
     def refuse_runaway(self, text: str) -> None:
         """An unclosed quote must not swallow the rows up to the next quoted field."""

@@ -13,7 +13,7 @@ import { commaColumns, decimalsOf, type LeftColumn } from './decimals.ts';
 import { delimiterOf } from './delimiter.ts';
 import { dataValueIn, isNumeric } from './header.ts';
 import { LeadingLines } from './leading-lines.ts';
-import { doubledQuotes, escapesIn, quoteDoubts } from './quotes.ts';
+import { doubledQuotes, doubledRows, escapesIn, quoteDoubts } from './quotes.ts';
 import { isBlankRow, type SampleRow, sampleRows } from './sample-rows.ts';
 
 /** How the records of a table are read; each field of the source that can be `auto`, decided. */
@@ -60,11 +60,13 @@ export function detectCsv(
   const given = source.skip === 'auto' ? 0 : source.skip;
   const lines = Buffer.from(text.subarray(new LeadingLines(given, true).pass(text))).toString();
   const escapes = source.format === 'csv' ? escapesQuotes(source, lines, isAll) : undefined;
-  const sample = escapes ? doubledQuotes(lines) : lines;
-  if (sample.trim() === '' && !isAll && !Array.isArray(source.header)) {
+  const written = escapes ? doubledQuotes(lines) : lines;
+  if (written.trim() === '' && !isAll && !Array.isArray(source.header)) {
     throw fault('SOURCE_COLUMNS_UNKNOWN', { source: source.file });
   }
-  const delimiter = delimiterFor(source, sample, isAll);
+  const delimiter = delimiterFor(source, written, isAll);
+  const isByRow = source.format === 'csv' && escapes === undefined;
+  const sample = isByRow ? doubledRows(written, delimiter, isAll) : written;
   const rows = sampleRows(sample, delimiter, isAll || !/[\r\n]/.test(sample));
   const columns = columnsFor(source, rows, stream);
   const { names } = columns;

@@ -6,8 +6,8 @@
  *    a closing quote, so an opening quote whose next one has a backslash in front and a letter behind tells it.
  * 2. `a, "b, c"`: a field with a blank in front of its quotes, which end right in front of the next delimiter.
  */
-import { withDoubledQuotes } from '../tuples/index.ts';
-import { type SampleRow, sampleRows, usualWidth } from './sample-rows.ts';
+import { withDoubledQuotes, withDoubledRows } from '../tuples/index.ts';
+import { isBlankRow, type SampleRow, sampleRows, usualWidth } from './sample-rows.ts';
 
 const BLANK_AND_QUOTE = /^ +"/;
 
@@ -16,14 +16,20 @@ export function doubledQuotes(text: string): string {
   return Buffer.from(withDoubledQuotes(Buffer.from(text))).toString();
 }
 
+/** The same for single rows, as the kernel reads them in a file for which `escapesIn` gives no answer. */
+export function doubledRows(text: string, delimiter: string, isAll: boolean): string {
+  return Buffer.from(withDoubledRows(Buffer.from(text), delimiter, isAll)).toString();
+}
+
 /**
  * Whether backslashes stand in front of quotes, and the table fits together when it is read so (1); undefined where nothing
  * speaks for it or against it: then each row shows that.
  */
 export function escapesIn(text: string, delimiter: string, isAll: boolean): boolean | undefined {
   const doubled = doubledQuotes(text);
-  const plain = sampleRows(text, delimiter, isAll);
-  const rows = sampleRows(doubled, delimiter, isAll);
+  const [plain, rows] = [text, doubled].map((each) =>
+    sampleRows(each, delimiter, isAll).filter((row) => !isBlankRow(row)),
+  );
   if (isEscaped(text, delimiter)) {
     return misfits(rows) <= misfits(plain) && !hasTextBehind(doubled, delimiter);
   }
@@ -59,7 +65,7 @@ export function hasBlanks(text: string, delimiter: string, isAll: boolean): bool
 function quotedFields(text: string, delimiter: string): { blanks: string; behind: string }[] {
   const between = classOf(delimiter);
   const quoted = `( *)"[^"]*(?:""[^"]*)*(?:"([^${between}]*)|$)`;
-  const field = new RegExp(`(?:^|[${between}])(?:${quoted}|[^${between}]*)`, 'gu');
+  const field = new RegExp(`(?<![^${between}])(?:${quoted}|[^${between}]*)`, 'gu');
   return [...text.matchAll(field)].flatMap(([, blanks, behind = '']) =>
     blanks === undefined ? [] : [{ blanks, behind }],
   );

@@ -16,9 +16,22 @@ export interface ReaderCase {
   };
 }
 
-export type Outcome =
-  | { readonly records: readonly Readonly<Record<string, string | null>>[] }
-  | { readonly error: string };
+type Row = Readonly<Record<string, string | null>>;
+
+export type Outcome = { readonly records: readonly Row[] } | { readonly error: string };
+
+/**
+ * Node 24's `JSON.parse` returns the key `a\` for `a"` if an earlier object had that key in the
+ * same place, so backslashes are hidden from it.
+ */
+function parse<T>(json: string): T {
+  const restore = (text: string): string => text.replaceAll('\ue000', '\\');
+  return JSON.parse(json.replaceAll('\\\\', '\ue000'), (_, value) => {
+    if (typeof value === 'string') return restore(value);
+    if (value === null || typeof value !== 'object' || Array.isArray(value)) return value;
+    return Object.fromEntries(Object.entries(value).map(([key, item]) => [restore(key), item]));
+  });
+}
 
 export async function readWithEngine(
   t: ExecutionContext,
@@ -28,7 +41,7 @@ export async function readWithEngine(
   const fields = JSON.stringify({ format: 'csv', decimal: '.', ...options }).slice(1, -1);
   try {
     const { values } = await readSource(t, content, fields);
-    return { records: values.map((value) => JSON.parse(value)) };
+    return { records: values.map(parse<Row>) };
   } catch (error) {
     if (!isFault(error)) throw error;
     return { error: error.message };
@@ -46,5 +59,5 @@ export function readWithPython(cases: readonly ReaderCase[]): Outcome[] {
     stdio: 'pipe',
     maxBuffer: 1 << 28,
   });
-  return JSON.parse(output.toString());
+  return parse(output.toString());
 }

@@ -105,6 +105,18 @@ const cases: readonly Case[] = [
   ['a quoted empty value is a record', 'a\n1\n""\n2\n', ['a', '1', '', '2']],
   ['short records', 'a,b\n1,2\n3\n4,5\n', ['a|b', '1|2', '3|∅', '4|5']],
   ['quotes', 'a,b\r\n1,"x, ""y""\r\nz"\r\n', ['a|b', '1|x, "y"\r\nz']],
+  [
+    'a backslash before the last inner quote of the first record',
+    '1,"""a\\""\n2,b\n',
+    ['0|1', '1|"a"', '2|b'],
+  ],
+  [
+    'a backslash before the last inner quote of a name',
+    'id,"size 5\\""\n1,2\n',
+    ['id|size 5"', '1|2'],
+  ],
+  ['a blank line below backslashes', 'a,b\n1,"x\\"y,z"\n\n\n\n', ['a|b', '1|x"y,z']],
+  ['a space before quotes after an empty first field', ', "a,b"\n1,2\n', ['0|a,b', '1|2']],
   ['CR line ends', 'a,b\r1,2\r', ['a|b', '1|2']],
   ['skipped lines that end with CR', 'x\ra,b\r1,"y\nz"\r', ['a|b', '1|y\nz'], { skip: 1 }],
   ['an empty file', '', []],

@@ -69,7 +69,7 @@ const tables = fc
 /** Malformed files: the characters that matter, in any order. */
 const noise = fc
   .record({
-    parts: fc.array(fc.constantFrom(...'aab112,,,;"" \\\n\n\n', '\r\n'), {
+    parts: fc.array(fc.constantFrom(...'aab112,,,;"" \\\n\n\n', '\r\n', '\\"', ',"', '",'), {
       maxLength: 30,
       size: 'max',
     }),
