@@ -120,6 +120,10 @@ class Aggregate(Step):
     def functions(self) -> list[Callable[..., Any]]:
         return [fn for fn in (self.fn, self.key, self.time, self.merge, self.on_late) if callable(fn)]
 
+    def keeps_failures(self) -> bool:
+        """Whether a record may have had an effect when the function raises: on a mutable state, or on the watermark."""
+        return self.has_windows or self.start is None or not is_constant(self.start)
+
     def columns(self) -> tuple[str, ...]:
         """The columns that a table must have, so that this works at all."""
         return tuple(name for names in (self.key, self.time) if isinstance(names, tuple) for name in names)

@@ -184,7 +184,10 @@ class Keyed(Fold):
 
     def recall(self, start: Any, key: Any) -> Any:
         state = self.states[start].get(key, MISSING)
-        return self.aggregate.begin() if state is MISSING else state
+        if state is MISSING:
+            return self.aggregate.begin()
+        self.fresh[start][key] = state  # the function may change it in place and then raise
+        return state
 
     def taken(self, start: Any) -> Iterator[tuple[Any, Any]]:
         """Keys and states of a window, which is forgotten."""
@@ -323,6 +326,7 @@ class Sessions(Fold):
             session = Session(key, at, at, state)
             self.add(session)
             return session
+        self.touched.add(key)  # the function may change the state in place and then raise
         session = near[0]
         if len(near) > 1:
             near.sort(key=lambda one: one.first)
@@ -332,7 +336,6 @@ class Sessions(Fold):
         else:
             session.state = aggregate.fold(record, session.state)
         session.first, session.last = min(session.first, at), max(session.last, at)
-        self.touched.add(key)
         return session
 
     def join(self, session: Session, other: Session, at: int, record: Any) -> Session:

@@ -103,6 +103,7 @@ class Worker:
                            is_ordered, watch)
         self.chain.decimals = stream.form().decimal_check()
         folds = [link for link in self.chain.links if isinstance(link, Fold)]
+        self.keeping_failures = {fold.aggregate.name for fold in folds if fold.aggregate.keeps_failures()}
         self.journal = Journal(folds, self.is_timed) if is_kept else None
         self.deal = is_ordered
 
@@ -250,6 +251,8 @@ class Worker:
                                   'trace': place.trace(), 'value': shown(failure.record)}
         if record is not None and not failure.is_whole:
             failed['partly'] = True
+        elif record is not None and place.role in self.keeping_failures:
+            failed['reachedState'] = True
         if failure.near is not None:
             failed['near'] = failure.near - self.answered
         if failure.line is not None and (blanks := self.blanks_before(failure.line)):

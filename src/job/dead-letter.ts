@@ -76,6 +76,7 @@ function withRemedy(last: string, { reason }: Pick<DeadLetterLine, 'reason'>): s
 // Stored traces start with these markers, so their spelling is fixed. `readableTrace` translates them.
 const SEVERAL = 'the value that failed was derived from this record or others near it: ';
 const BESIDE = 'other results of this record were kept; the value that failed was: ';
+const REACHED_STATE = 'the record had reached the state of an aggregate\n';
 /** The same prefixes in dead letters of data format 2. */
 const FORMER_PREFIXES = ['made from records before it: ', 'made beside results that stay: '];
 
@@ -89,8 +90,19 @@ export function madeBeside(value: string): string {
   return `${BESIDE}${value}\n`;
 }
 
+/** Marks the trace of a record that may have changed the state of an aggregate before it raised. */
+export function withReachedState(trace: string): string {
+  return trace === '' ? trace : REACHED_STATE + trace;
+}
+
+/** True if a replay must include the record to arrive at the same state. */
+export function hasReachedState({ trace }: Pick<DeadLetterLine, 'trace'>): boolean {
+  return trace.startsWith(REACHED_STATE);
+}
+
 /** The trace as the user sees it. */
 export function readableTrace(trace: string): string {
+  if (hasReachedState({ trace })) return trace.slice(REACHED_STATE.length);
   if (trace.startsWith(SEVERAL)) {
     return `failed on a value derived from several records: ${trace.slice(SEVERAL.length)}`;
   }

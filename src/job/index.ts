@@ -11,6 +11,7 @@ export {
   causeOf,
   type DeadLetterLine,
   hasGoneOn,
+  hasReachedState,
   inputOf,
   isMadeOfSeveral,
   isOfEnd,
@@ -21,6 +22,7 @@ export {
   readDeadLetters,
   resultNameOf,
   traceLines,
+  withReachedState,
 } from './dead-letter.ts';
 export { formatDuration, parseDuration } from './duration.ts';
 export {

@@ -104,10 +104,10 @@ def alive(line):
 `;
 
 /** Runs the job with a process that dies after the earlier records have committed. */
-function runWithDeath(place: Place) {
+function runWithDeath(place: Place, file = 'in.txt') {
   const stages = [{ name: 's', type: 'aggregate', run: 's.py' }];
   const sink = { file: 'out.txt', format: 'value' };
-  return place.run(place.job({ sources: [{ file: 'in.txt', rate: 1000 }], stages, sink }));
+  return place.run(place.job({ sources: [{ file, rate: 1000 }], stages, sink }));
 }
 
 test.serial(
@@ -136,6 +136,34 @@ test.serial(
     t.regex(stderr, /a record that succeeded before now raised TimeoutError/);
   },
 );
+
+/** Counts a record in place before it parses it. */
+const counting = (options: string): string => `
+@s.aggregate(key=lambda line: line[0] == 'x'${options})
+def seen(line, state={'records': 0}):
+    state['records'] += 1
+    int(line[1:] or 0)
+`;
+
+for (const [recovery, file, options] of [
+  ['the source', 'in.txt', ''],
+  ['the changelog', 'in*.txt', ''],
+  ['the changelog of sessions', 'in*.txt', ", time=lambda line: 1.7e9, gap='1h'"],
+]) {
+  test.serial(
+    `a change that an aggregate made before it raised is recovered from ${recovery}`,
+    async (t) => {
+      const records = ['x1', ...range(1, 400), 'xx', ...range(400, 1001)];
+      const place = placeWith(t, DIES_ONCE + counting(options), records);
+      const { code, stderr } = await runWithDeath(place, file);
+      t.is(code, 0, stderr);
+      t.deepEqual(
+        place.lines().map((line) => JSON.parse(line).seen.records),
+        [2, 1000],
+      );
+    },
+  );
+}
 
 test.serial('the position of a library iterator that a step advances is recovered', async (t) => {
   const body = `import csv\nrows = csv.reader(open('in.txt'))${DIES_ONCE}

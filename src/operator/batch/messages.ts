@@ -1,6 +1,6 @@
 /** What a process of the Python package says, checked: it runs code of users. */
 import { z } from 'zod';
-import { madeBeside, madeOfSeveral } from '../../job/index.ts';
+import { madeBeside, madeOfSeveral, withReachedState } from '../../job/index.ts';
 import type { DeadInput } from '../types.ts';
 
 const count = z.number().int().min(0);
@@ -50,6 +50,8 @@ const failure = z.object({
   value: text.optional(),
   /** Other results of the record have gone on. */
   partly: z.boolean().default(false),
+  /** An aggregate raised, and the record may have changed its state first. */
+  reachedState: z.boolean().default(false),
   /** How many rows without any text stand right in front of it. */
   blanks: count.default(0),
 });
@@ -138,7 +140,9 @@ export function deadInputs({ records, failed }: ResultsMessage): readonly DeadIn
   const untracedLast = failed.toSorted(
     (a, b) => Number(a.record === null) - Number(b.record === null),
   );
-  for (const { record, near = -1, reason, trace, value = '', blanks, partly } of untracedLast) {
+  for (const failure of untracedLast) {
+    const { record, near = -1, reason, value = '', blanks, partly, reachedState } = failure;
+    const trace = reachedState ? withReachedState(failure.trace) : failure.trace;
     while (lastFree > 0 && dead.has(lastFree)) lastFree -= 1;
     const index = record ?? (near >= 0 && near < records && !dead.has(near) ? near : lastFree);
     const made = record === null ? madeOfSeveral(value) : partly ? madeBeside(value) : '';

@@ -11,6 +11,7 @@ import { fault, isFault } from '../../core/index.ts';
 import {
   deadLettersFileName,
   hasGoneOn,
+  hasReachedState,
   isStateful,
   type JobPlan,
   readDeadLetters,
@@ -52,7 +53,7 @@ export async function* replaySource(
   const { kernels } = services;
   const records = await taken();
   if (records === 0) return;
-  const { dead, hasPartialFailure } = await deadRecords(context);
+  const { dead, raising, hasPartialFailure } = await deadRecords(context);
   const source = await openSource({
     plan,
     index: 0,
@@ -73,10 +74,11 @@ export async function* replaySource(
         throw fault('SOURCE_CHANGED', { source: source.name, how: `record ${first} is missing` });
       }
       for (const { bytes: block, count } of step.blocks) {
-        const lost = dead.filter((record) => record >= first && record < first + count);
+        const isInBlock = (record: number): boolean => record >= first && record < first + count;
+        const lost = dead.filter(isInBlock);
         const left = { skip: 0, dead: lost.map((record) => record - first) };
         const input = await kernels.run('ingest', { block, ...left, form });
-        const failures = hasPartialFailure ? input.count : 0;
+        const failures = hasPartialFailure ? input.count : raising.filter(isInBlock).length;
         if (input.count > 0) yield { text: input.text, count: input.count, failures };
         first += count;
       }
@@ -87,25 +89,28 @@ export async function* replaySource(
   }
 }
 
-/** S2: numbers of records, rising. */
+/** S2: the numbers of the records to leave out, rising, and of those that will raise again. */
 async function deadRecords({
   plan,
   attempt,
   services,
-}: TaskContext): Promise<{ dead: number[]; hasPartialFailure: boolean }> {
+}: TaskContext): Promise<{ dead: number[]; raising: number[]; hasPartialFailure: boolean }> {
   const { name } = stageOf(plan, attempt.stage);
   const found = new Set<number>();
+  const raising: number[] = [];
   let hasPartialFailure = false;
   try {
     for await (const { stage, id, trace } of readDeadLetters(
       services.fs.read(deadLettersFileName(attempt.job)),
     )) {
       if (stage !== name) continue;
+      const record = Number(id.slice(id.lastIndexOf(':') + 1));
       if (hasGoneOn({ trace })) hasPartialFailure = true;
-      else found.add(Number(id.slice(id.lastIndexOf(':') + 1)));
+      else if (hasReachedState({ trace })) raising.push(record);
+      else found.add(record);
     }
   } catch (error) {
     if (!isFault(error, 'FILE_MISSING')) throw error;
   }
-  return { dead: [...found].sort((a, b) => a - b), hasPartialFailure };
+  return { dead: [...found].sort((a, b) => a - b), raising, hasPartialFailure };
 }
