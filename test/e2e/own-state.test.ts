@@ -46,6 +46,14 @@ test.serial('undeclared state fails an at-least-once job', async (t) => {
   t.regex(ended.stderr, /changes seen .* the job is at-least-once/);
 });
 
+test.serial('a stream without an aggregate may be scalable', async (t) => {
+  const place = placeWith(t, 's.transform(int)', [1, 2]);
+  const stages = [{ name: 's', type: 'transform', run: 's.py', tasksMax: 2 }];
+  const sink = { file: 'out.txt', format: 'value' };
+  await place.done(t, place.job({ sources: ['in.txt'], stages, sink }));
+  t.deepEqual(place.lines(), ['1', '2']);
+});
+
 test.serial('a stateful step keeps its stage in one process', async (t) => {
   const place = placeWith(t, deduplicating('@s.filter(stateful=True)'), repeated);
   const { stdout, stderr } = await place.run([...run, '--tasks', '3']);
@@ -64,14 +72,17 @@ test.serial('--tasks runs a step with an unwatched cache in several tasks', asyn
   t.regex((await place.run([...run, '--tasks', '0'])).stderr, /--tasks must be .* from 1 to 64/);
 });
 
-test.serial('a retried record is not taken for a duplicate of its failed attempt', async (t) => {
-  const parse = '@s.transform\ndef parse(line):\n    return int(line)';
-  const place = placeWith(t, deduplicating() + parse, [1, 'x', 1, 2]);
-  await place.done(t, [...run, '--to', 'out.txt']);
-  place.write('s.py', place.text('s.py').replace('int(line)', 'line'));
-  await place.done(t, ['dlq', 'retry', 's']);
-  t.deepEqual(place.lines(), ['1', '2', 'x']);
-});
+test.serial(
+  'a retried record is not taken for a duplicate of itself or of a later one',
+  async (t) => {
+    const parse = '@s.transform\ndef parse(line):\n    return int(line)';
+    const place = placeWith(t, deduplicating() + parse, [1, 'x', 1, 'x', 2]);
+    await place.done(t, [...run, '--to', 'out.txt']);
+    place.write('s.py', place.text('s.py').replace('int(line)', 'line'));
+    await place.done(t, ['dlq', 'retry', 's']);
+    t.deepEqual(place.lines(), ['1', 'x', '2']);
+  },
+);
 
 test.serial('each value that fails after a batch step is a dead letter of its own', async (t) => {
   const body = `

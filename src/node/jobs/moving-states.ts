@@ -25,6 +25,7 @@ export function movingStates(
   if (tasksMax === 0 && autoscale === false) return null;
   const isInOrder = stage === 0 && sources.length > 1 && !sources.some(mayNeverEnd);
   const place = steps.findIndex(({ kind }) => kind === 'aggregate');
+  if (place < 0) return null;
   const { name, key = null, names, window: isTimed } = steps[place];
   if (isTimed && autoscale === 'advise' && tasksMax <= 1) return null; // 4 costs time, and nothing would move
   const hasKeys = names.length > (isTimed ? BOUNDS : 0);

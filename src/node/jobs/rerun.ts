@@ -7,6 +7,7 @@ import { fault } from '../../core/index.ts';
 import { type FileSystem, lengthOf } from '../../hydfs/index.ts';
 import {
   hasGoneOn,
+  inputLogFileName,
   inputsFileName,
   isLastStage,
   isOfEnd,
@@ -63,12 +64,24 @@ export async function reasonToRerun(
     const hasMoved = stageSpecOf(plan, stage).movesState && rescaled.has(stage);
     const needsAll = hasNoState || hasMoved || (await hasAnsweredEnd(fs, plan, stage));
     if (needsAll) return needsInput(nameOf(stage));
+    const hasLetters = letters.some(({ letter }) => letter.stage === nameOf(stage));
+    if (hasLetters && (await needsOwnStateAgain(fs, plan, stage))) return needsInput(nameOf(stage));
   }
   return null;
 }
 
 function needsInput(stage: string): string {
   return `the results of ${stage} depend on its whole input`;
+}
+
+/**
+ * A record that failed may have changed a step's own variables first, and with them the results of later
+ * records. A followed source has no end to read up to, so there the state is only rebuilt without the record.
+ */
+async function needsOwnStateAgain(fs: FileSystem, plan: JobPlan, stage: number): Promise<boolean> {
+  if (plan.spec.sources.some(({ follow }) => follow)) return false;
+  const [task] = tasksOf(plan, stage);
+  return ((await lengthOf(fs, inputLogFileName(task))) ?? 0) > 0;
 }
 
 /** True when an operator of the stage gave tuples after the end of its input. */
