@@ -3,12 +3,15 @@
 Of `1.234` and `2.500,50`, `float()` misreads the first and raises on the second. Treating the
 second as one bad record would leave a wrong total that looks plausible. The decision rests on the
 exception and on the data; the user's code is never inspected.
+
+Commas that separate thousands (`1,200.50`) make no other value wrong, so they get a warning.
 """
 
 from __future__ import annotations
 
 from ._encoding import Unreadable
 from ._rows import Row
+from ._warnings import warn
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -21,6 +24,8 @@ if TYPE_CHECKING:
 # Records at the start of the input that are kept as evidence, in addition to the current batch.
 SAMPLE_RECORDS = 2000
 FLOAT_ERROR = 'could not convert string to float: '
+INT_ERROR = 'invalid literal for int() with base 10: '
+THOUSANDS = r'[+-]?[1-9]\d{0,2}(?:,\d{2,3})*,\d{3}(?:\.\d+)?'
 
 
 class DecimalCommaError(Unreadable):
@@ -30,9 +35,10 @@ class DecimalCommaError(Unreadable):
 class DecimalCheck:
     """Watches the records of one CSV source and the exceptions that steps raise on them."""
 
-    def __init__(self, declared: Sequence[str] | None) -> None:
-        """`declared` lists the columns that `decimal=` already covers."""
-        self.declared = declared or ()
+    def __init__(self, decimal: str | Sequence[str] | None) -> None:
+        """`decimal` is the option: '.', or the columns that it already covers."""
+        self.has_points = decimal == '.'
+        self.declared = () if isinstance(decimal, str) else decimal or ()
         self.sample: list[Piece | Dealt] = []
         self.sampled = 0
         self.latest: Piece | Dealt | None = None
@@ -63,14 +69,30 @@ class DecimalCheck:
         if piece is not None and index is not None:
             self.watch(piece)
             record = next(piece.made(iter(piece.origins[index:index + 1])), record)
-        for column, value in self.causes(error, record):
+        for column, value in () if self.has_points else self.causes(error, record):
             if column not in self.declared and column not in self.have_points:
                 self.judge(column, value, is_earlier=False)
+        self.warn_of_thousands(error, record)
+
+    def warn_of_thousands(self, error: Exception, record: object) -> None:
+        """Names the remedy if a number with thousands separators raised `error`."""
+        message = str(error) if isinstance(error, ValueError) else ''
+        if not message.startswith((FLOAT_ERROR, INT_ERROR)) and not is_decimal_error(error):
+            return
+        import re
+
+        failed = message.partition(': ')[2].strip("' ")
+        fields = dict(fields_of(record))
+        for column, text in fields.items():
+            if re.fullmatch(THOUSANDS, text) and (text == failed if message else not self.has_other_cause(fields)):
+                warn(f'thousands in {column}',
+                     f'cannot convert {text!r} in column {column!r} to a number, so records with such values are '
+                     "missing from the results; if the commas separate thousands, remove them with .replace(',', '')")
 
     def causes(self, error: Exception, record: object) -> list[tuple[str, str]]:
         """The columns whose number with a comma can have raised `error`, and that number."""
         is_float = isinstance(error, ValueError) and str(error).startswith(FLOAT_ERROR)
-        if not is_float and 'decimal.ConversionSyntax' not in repr(error.args):
+        if not is_float and not is_decimal_error(error):
             return []
         from ._decimals import COMMA_NUMBER
 
@@ -88,9 +110,11 @@ class DecimalCheck:
                 return []  # raised by other code, in the same words
             return [(name, text) for name, text in commas
                     if failed in (text, text.replace(',', '.'))]
-        # Decimal() does not report the value. Any other bad number in the record explains it too.
-        others = [name for name, text in fields.items() if not is_number(text)]
-        return [] if commas and any(map(self.is_numeric, others)) else commas
+        return [] if commas and self.has_other_cause(fields) else commas
+
+    def has_other_cause(self, fields: dict[str, str]) -> bool:
+        """Decimal() does not report the value. Any other bad number in the record explains its error too."""
+        return any(self.is_numeric(name) for name, text in fields.items() if not is_number(text))
 
     def is_numeric(self, column: str) -> bool:
         if column not in self.numeric:
@@ -125,6 +149,10 @@ class DecimalCheck:
                     for field, text in fields_of(record):
                         self.columns.setdefault(field, []).append(text)
         return self.columns.get(name, [])
+
+
+def is_decimal_error(error: Exception) -> bool:
+    return 'decimal.ConversionSyntax' in repr(error.args)
 
 
 def fields_of(record: Any) -> Iterator[tuple[str, str]]:

@@ -55,8 +55,8 @@ class Format:
         return Format(self.kind, self.encoding, self.skip, dialect)
 
     def decimal_check(self) -> DecimalCheck | None:
-        """The check for a CSV source, unless `decimal=` declares the format of all its numbers."""
-        if self.dialect is None or isinstance(self.dialect.decimal, str):
+        """The check for a CSV source, unless `decimal=','` converts all its numbers."""
+        if self.dialect is None or self.dialect.decimal == ',':
             return None
         from ._decimal_check import DecimalCheck
 
