@@ -3,7 +3,7 @@ from __future__ import annotations
 
 from ._bytecode import kept_bytecode
 from ._copies import copy_of
-from ._keys import NEVER_NAN, canonical
+from ._key_clashes import KeyClashes
 from ._steps import Step, code_of, dictionary, write_fields
 from ._warnings import warn
 
@@ -41,6 +41,7 @@ class Aggregate(Step):
         super().__init__(fn, stateful)
         self.key = key if callable(key) or key is None else (key,) if isinstance(key, str) else tuple(key)
         self.time = (time,) if isinstance(time, str) else time
+        self.clashes = KeyClashes(self.name)
         self.merge = merge
         self.on_late = on_late
         self.is_running = emit == 'each'
@@ -170,8 +171,8 @@ class Aggregate(Step):
         loop.add(f's = get(k, {missing})')
         loop.enter(f'if s is {missing}:')
         if not has_string_keys:
-            loop.enter(f'if {loop.bind(type)}(k) not in {loop.bind(NEVER_NAN)}:')
-            loop.add(f'k = {loop.bind(canonical)}(k)', f'the key of {self.name}')
+            loop.enter(f'if {loop.bind(type)}(k) not in {loop.bind(self.clashes.skipped)}:')
+            loop.add(f'k = {loop.bind(self.clashes.add)}(k)', f'the key of {self.name}')
             loop.add(f's = get(k, {missing})')
             loop.leave()
             new = f'{new} if s is {missing} else s'

@@ -18,7 +18,6 @@ from itertools import islice
 from ._aggregate import MISSING
 from ._copies import copier, copy_of
 from ._held import Held, are_equal
-from ._keys import canonical
 from ._loop import DEALT, TIMED, Loop
 
 TYPE_CHECKING = False
@@ -316,7 +315,7 @@ class Sessions(Fold):
         aggregate = self.aggregate
         gap, watermark = aggregate.gap, newest - aggregate.late
         if key not in self.sessions:
-            key = canonical(key)
+            key = aggregate.clashes.add(key)
         is_taken = self.holds_records and self.keep_one_folded(key, watermark)
         near = [one for one in self.sessions.get(key, ()) if one.first - gap < at < one.last + gap > watermark]
         if not near:

@@ -18,7 +18,6 @@ from base64 import b64decode, b64encode
 from json import JSONDecoder
 
 from ._folds import FUTURE, Fold
-from ._keys import canonical
 from ._pickled import dumps, loads
 from ._results import FLAT, encoder
 from ._rows import Row, row_of
@@ -41,7 +40,11 @@ class Clock(Fold):
     told: int | None = None
 
     def write(self, loop: Loop) -> None:
-        loop.add(f'put({loop.bind(line_of)}(k, t, newest, {loop.record}))', f'the key of {self.aggregate.name}')
+        clashes, role = self.aggregate.clashes, f'the key of {self.aggregate.name}'
+        loop.enter(f'if {loop.bind(type)}(k) not in {loop.bind(clashes.skipped)}:')
+        loop.add(f'k = {loop.bind(clashes.add)}(k)', role)
+        loop.leave()
+        loop.add(f'put({loop.bind(line_of)}(k, t, newest, {loop.record}))', role)
 
     def closed(self, watermark: int) -> Iterator[Any]:
         return iter(())
@@ -57,8 +60,6 @@ class Clock(Fold):
 
 
 def line_of(key: Any, at: int, newest: int, record: Any) -> str:
-    if type(key) is not str:
-        key = canonical(key)
     number = number_of_key(key)
     is_row = isinstance(record, Row)
     content = dict(zip(record._names, record)) if is_row else record

@@ -78,7 +78,7 @@ class JsonWriter:
         keys: dict[str, Any] = {}
         members = {}
         for key, item in items:
-            name = self._name(key)
+            name = self.name(key)
             if name in keys:
                 raise ValueError(
                     f'cannot write the result as JSON: the dictionary keys {keys[name]!r} and {key!r} both become '
@@ -86,7 +86,7 @@ class JsonWriter:
             keys[name], members[name] = key, item
         return members
 
-    def _name(self, key: Any) -> str:
+    def name(self, key: Any) -> str:
         """A key is its JSON form if that is a string, and the text of its JSON form otherwise."""
         while type(key) not in FLAT and type(key) not in (dict, list, Digits):
             key = simplified(key)
