@@ -83,8 +83,9 @@ class DecimalCheck:
 
         failed = message.partition(': ')[2].strip("' ")
         fields = dict(fields_of(record))
-        for column, text in fields.items():
-            if re.fullmatch(THOUSANDS, text) and (text == failed if message else not self.has_other_cause(fields)):
+        grouped = {column: fields.pop(column) for column in list(fields) if re.fullmatch(THOUSANDS, fields[column])}
+        for column, text in grouped.items():
+            if text == failed if message else not self.has_other_cause(fields):
                 warn(f'thousands in {column}',
                      f'cannot convert {text!r} in column {column!r} to a number, so records with such values are '
                      "missing from the results; if the commas separate thousands, remove them with .replace(',', '')")
