@@ -89,6 +89,12 @@ const smallBatches: readonly Patch[] = [
     from: 'PIPELINE_BYTES = 6 * 1024 * 1024;',
     to: 'PIPELINE_BYTES = 16 * 1024;',
   },
+  // Blocks that have queued up would otherwise become one batch, and a failpoint might not be reached.
+  {
+    file: 'worker/tasks/pipeline.ts',
+    from: 'Math.min(fitting, this.#pace.tuplesMax)',
+    to: 'Math.min(fitting, this.#pace.tuplesMax, 100)',
+  },
 ];
 const planted = (from: string, to: string, file = 'worker/state/input-log.ts'): Patch[] => [
   ...smallBatches,
