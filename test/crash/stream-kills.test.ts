@@ -68,12 +68,12 @@ const workshop = new Workshop();
 const programs = workshop.buildAll({
   'small blocks': [smallBlocks],
   'replays dead letters': patch(
-    'const { dead, hasPartialFailure } = await deadRecords(context);',
-    'const dead: number[] = [], hasPartialFailure = true;',
+    'const { dead, raising, hasPartialFailure } = await deadRecords(context);',
+    'const dead: number[] = [], raising = dead, hasPartialFailure = true;',
   ),
   'replays 100 records too many': [
     ...patch('const records = await taken();', 'const records = (await taken()) + 100;'),
-    ...patch('hasPartialFailure ? input.count : 0', 'input.count'),
+    ...patch('hasPartialFailure ? input.count : raising.filter(isInBlock).length', 'input.count'),
   ],
   'snapshots all the time': smallBatches,
   'ignores the changelog': [
