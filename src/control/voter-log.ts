@@ -352,7 +352,7 @@ export class VoterLog implements ControlLog {
   /** Takes a message from another voter. @throws Fault WIRE_INVALID for what no voter says */
   #expect(connection: Connection, message: Message): void {
     if (!isRaft(message) || connection.remote.role !== 'node') {
-      throw fault('WIRE_INVALID', { problem: `${message.kind} is not expected here` });
+      throw fault('WIRE_INVALID', { problem: `${message.kind} is an unexpected message` });
     }
     checkMessage(message);
     this.#links.heard(message.from, connection);

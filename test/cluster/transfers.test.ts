@@ -42,7 +42,7 @@ test.serial(
     t.regex(many, /^appending to a: \d+%, [\d.]+ \w+ of 32\.0 MiB, .*\/s, elapsed /m);
     for (const [i, address] of addresses.entries()) {
       const copied = await says('fs', 'get-from-replica', address, 'a', `copy-${i}`);
-      t.regex(copied, /^fetching a of 127.*: \d+%, [\d.]+ \w+ of 32\.0 MiB, .*\/s, elapsed /m);
+      t.regex(copied, /^fetching a from 127.*: \d+%, [\d.]+ \w+ of 32\.0 MiB, .*\/s, elapsed /m);
     }
     t.regex(await says('fs', 'merge', 'a'), /^(merging a: elapsed .*\n)+$/);
 

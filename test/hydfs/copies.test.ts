@@ -335,7 +335,7 @@ test('a damaged file does not count, stays on disk, and gives way to a copy', as
     disk.flip(path, byte * 8);
     const files = await openFiles(disk.mount(), { log });
     t.deepEqual(await files.inventory(fileId), []);
-    t.true(lines.some((line) => line.includes('damaged')));
+    t.true(lines.some((line) => line.includes('ignoring a corrupt file')));
     t.is(await codeOf(files.openFile('f')), 'LOG_CORRUPT');
     t.deepEqual(await files.pointsWithFiles(), [fileId]);
     t.true(disk.paths(ROOT).includes(path));

@@ -13,6 +13,7 @@ import { between, type Logger, type Random, seededRandom } from '../../src/core/
 import { type FileCore, type FileSystem, LocalFileSystem } from '../../src/hydfs/index.ts';
 import { type JobPlan, stageSpecOf } from '../../src/job/index.ts';
 import { KernelPool } from '../../src/kernels/index.ts';
+import { versionMethods } from '../../src/node/api/index.ts';
 import { JobLeadership } from '../../src/node/cluster/job-leadership.ts';
 import { firstDeadLetter } from '../../src/node/index.ts';
 import type { OperatorCommand, OperatorPoolOptions } from '../../src/operator/index.ts';
@@ -236,7 +237,11 @@ export class Site {
       node: id,
     });
     this.network.listen(node, (connection) => {
-      const answers = new RpcServer(connection, worker.methods(connection), shared.log);
+      const answers = new RpcServer(
+        connection,
+        { ...worker.methods(connection), ...versionMethods() },
+        shared.log,
+      );
       dispatch(connection, [answers, worker.receiverFor(connection)]);
     });
     this.nodes.set(address, node);

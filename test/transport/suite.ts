@@ -209,7 +209,7 @@ function endSuite(harness: Harness): void {
     clock.advance(1);
     const reason = await inbox.ended;
     t.true(isFault(reason, 'PEER_SILENT'), String(reason));
-    t.regex(reason?.message ?? '', /has not answered for 10 s/);
+    t.regex(reason?.message ?? '', /has not responded for 10 s/);
     t.is(clock.pending, 0, 'a connection that has ended leaves no timer');
   });
 }

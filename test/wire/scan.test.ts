@@ -26,13 +26,13 @@ test('plain CBOR is accepted', (t) => {
 
 test('every other form is refused with its reason', (t) => {
   const cases: readonly (readonly [string, string])[] = [
-    ['', 'cut off'],
-    ['19', 'cut off'],
-    ['1900', 'cut off'],
-    ['4201', 'cut off'],
-    ['8200', 'cut off'],
-    ['5bffffffffffffffff', 'cut off'],
-    ['9bffffffffffffffff', 'cut off'],
+    ['', 'truncated'],
+    ['19', 'truncated'],
+    ['1900', 'truncated'],
+    ['4201', 'truncated'],
+    ['8200', 'truncated'],
+    ['5bffffffffffffffff', 'truncated'],
+    ['9bffffffffffffffff', 'truncated'],
     ['9affffffff', `more than ${ITEMS_MAX} items`],
     ['baffffffff', `more than ${ITEMS_MAX} items`],
     ['0000', 'bytes after the end'],

@@ -20,7 +20,7 @@ import {
 } from '../../connectors/index.ts';
 import type { ControlLog, ControlState, JobRecord } from '../../control/index.ts';
 import { isLive, type JobState } from '../../control/index.ts';
-import { type Clock, Fault, fault, isFault, type Random, randomId } from '../../core/index.ts';
+import { type Clock, Fault, fault, type Random, randomId } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
 import {
   checkControlLog,
@@ -65,7 +65,7 @@ import { checkMended, checkOperators } from './check-operators.ts';
 import { checkSpec } from './check-spec.ts';
 import { checkSources } from './checks.ts';
 import { checkClient } from './client-versions.ts';
-import { JobDisk } from './job-disk.ts';
+import { JobDisk, removeFile } from './job-disk.ts';
 import { adoptPackage } from './job-package.ts';
 import { destinationTaken, isSameJob, KnownJobs } from './known-jobs.ts';
 import { LetterRetry } from './letter-retry.ts';
@@ -409,8 +409,8 @@ export class JobManager implements JobService {
     const marker = exportedFileName(job);
     const files = await fs.list(`jobs/${job}/`);
     // The marker goes last: a job without it, but with an output, would be taken for unexported.
-    for (const file of files) if (file !== marker) await this.#remove(file);
-    if (files.includes(marker)) await this.#remove(marker);
+    for (const file of files) if (file !== marker) await removeFile(fs, file);
+    if (files.includes(marker)) await removeFile(fs, marker);
     await control.propose({ kind: 'job-forget', term: control.term, job, at: 0 });
   }
 
@@ -458,7 +458,7 @@ export class JobManager implements JobService {
       if ((await this.#certain()).jobs.has(id)) {
         throw fault('CONTROL_UNAVAILABLE', { reason: 'the job has already started' }, error);
       }
-      for (const file of await fs.list(`jobs/${id}/`)) await this.#remove(file);
+      for (const file of await fs.list(`jobs/${id}/`)) await removeFile(fs, file);
       await operators.forget(id);
       throw error;
     }
@@ -493,11 +493,5 @@ export class JobManager implements JobService {
     const plan = this.#known.planOf(newest.job);
     const isWhole = await this.#known.isComplete(newest, plan); // otherwise its work is given up
     return seenBy(this.#options.fs, plan, isWhole ? newest.state : null);
-  }
-
-  async #remove(file: string): Promise<void> {
-    await this.#options.fs.remove(file).catch((error: unknown) => {
-      if (!isFault(error, 'FILE_MISSING')) throw error; // the sweep was there first
-    });
   }
 }
