@@ -38,7 +38,7 @@ const plants: Readonly<Record<string, Plant>> = {
     },
   },
   'a retry that was written down is forgotten when its leader dies': {
-    from: 291,
+    from: 136,
     patch: {
       file: 'node/jobs/letter-retry.ts',
       from: 'if (entries.length === retries) return false;',

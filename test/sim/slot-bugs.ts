@@ -34,7 +34,7 @@ export const slotBugs = {
     wish: elastic,
   },
   'one producer speaks for all of a stage that has another slot table': {
-    from: 82,
+    from: 135,
     patch: () => {
       const spoken = new WeakMap<SlotDrain, number>();
       return together(
@@ -65,7 +65,7 @@ export const slotBugs = {
     wish: restless,
   },
   'keys have moved when their tuples were taken, and not yet passed on': {
-    from: 89,
+    from: 93,
     patch: () =>
       patched(
         SlotDrain,
@@ -95,7 +95,7 @@ export const slotBugs = {
     wish: elastic,
   },
   'another slot table is decided before the last one is in force': {
-    from: 59,
+    from: 82,
     patch: () =>
       patched(
         OutputSlots,
@@ -120,7 +120,7 @@ export const slotBugs = {
     wish: { ...elastic, follow: false },
   },
   'a source takes another slot table after it has ended': {
-    from: 666,
+    from: 546,
     patch: () => patched(PositionLog, 'finish', () => async () => undefined),
     wish: restless,
   },

@@ -114,18 +114,18 @@ export const bugs = {
       ),
   },
   'a successor does not know what was consumed': {
-    from: 7,
+    from: 21,
     patch: misread((record) => ({ ...record, inputs: [] })),
   },
   'a successor does not know which producers have ended': {
-    from: 45,
+    from: 61,
     patch: misread((record) => ({
       ...record,
       state: storedRecordState({ ...recordState(record), ended: [] }),
     })),
   },
   'an attempt that was replaced may still write': {
-    from: 57,
+    from: 111,
     plant: { core: anyEpoch },
   },
   'an append is repeated under a number that was used': {
@@ -133,7 +133,7 @@ export const bugs = {
     plant: { core: repeats },
   },
   'tuples that come again are taken again': {
-    from: 25,
+    from: 96,
     patch: () =>
       patched(
         ChannelReceiver,

@@ -12,7 +12,7 @@ import { type ChaosOptions, chaos, type Outcome } from './worker-chaos.ts';
 import { elastic, graphs, mended, moving, windows, withChangelog } from './worker-jobs.ts';
 
 /** One or two of each kind of job; from this one on they meet all kinds of faults. */
-const SEED_FIRST = 15;
+const SEED_FIRST = 17;
 const SEEDS = 8;
 const GRAPH_SEEDS = 4;
 const ELASTIC_SEEDS = 5;
