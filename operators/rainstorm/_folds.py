@@ -19,6 +19,7 @@ from ._aggregate import MISSING
 from ._copies import copier, copy_of
 from ._held import Held, are_equal
 from ._loop import DEALT, TIMED, Loop
+from ._warnings import warn
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -51,6 +52,7 @@ class Fold:
 
     prologue: tuple[str, ...] = ()
     has_lines = False
+    has_dropped = False
     failed: Failed  # set by the chain: reports a record that fails after its batch is over
 
     def __init__(self, aggregate: Aggregate, before: Sequence[Union[Filter, Transform]], is_row: bool,
@@ -129,6 +131,16 @@ class Fold:
 
     def write_passed(self, loop: Loop) -> None:
         """What the loop does when a record of others may have closed the window of the record before."""
+
+    def drop_late(self, record: Any, at: int, newest: int) -> None:
+        """The first one names the time that closed its window, which may be a mistake far in the future."""
+        aggregate = self.aggregate
+        if aggregate.on_late is None and not self.has_dropped:
+            self.has_dropped = True
+            warn(f'late records in {aggregate.name}',
+                 f'{aggregate.name} dropped a record with the event time {self.iso(at)}, because an earlier record had the '
+                 f'time {self.iso(newest)}; if that time is wrong, filter such records out, and otherwise raise late=')
+        self.setting.late(aggregate, record)
 
     def and_closed(self, results: list[Any]) -> list[Any]:
         closed = list(self.closed(self.newest - self.aggregate.late))
@@ -222,7 +234,7 @@ class Windows(Keyed):
     def write(self, loop: Loop) -> None:
         loop.is_sure = False
         each = self.aggregate
-        every, last, late = each.every, each.last, f'{loop.bind(self.setting.late)}({loop.bind(each)}, {loop.record})'
+        every, last, late = each.every, each.last, f'{loop.bind(self.drop_late)}({loop.record}, t, newest)'
         if every == last:
             # Most records are in the window of the one before.
             loop.enter('if not a <= t < z:')
@@ -320,7 +332,7 @@ class Sessions(Fold):
         near = [one for one in self.sessions.get(key, ()) if one.first - gap < at < one.last + gap > watermark]
         if not near:
             if at + gap <= watermark:
-                return self.setting.late(aggregate, record)
+                return self.drop_late(record, at, newest)
             state = Held([(at, copy_of(record))]) if is_taken else aggregate.fold(record, aggregate.begin())
             session = Session(key, at, at, state)
             self.add(session)

@@ -59,6 +59,8 @@ class Process:
             for name in ('late', 'counters'):
                 for key, number in part.get(name, {}).items():
                     head.setdefault(name, {})[key] = head.get(name, {}).get(key, 0) + number
+            if 'warnings' in part:
+                head['warnings'] = {**head.get('warnings', {}), **part['warnings']}
             if 'marks' in part:
                 head['marks'] = head.get('marks', 0) + part['marks']
             head['records'] += part['records']

@@ -151,6 +151,7 @@ class Running(unittest.TestCase):
         self.assertEqual([json.loads(line)['n'] for line in ended.stdout.splitlines()], [1, 1])
         self.assertEqual(ended.stderr.splitlines(), [
             'INFO: line 10', 'INFO: line 20', 'INFO: line 10',
+            'warning: n dropped a record with the event time 1970-01-01T00:00:10Z, because an earlier record had the time 1970-01-01T00:00:20Z; if that time is wrong, filter such records out, and otherwise raise late=',
             'n: 1 late record was dropped; raise late= to wait longer, or handle them with on_late=',
             'counted: seen 3, letters 6'])
 

@@ -188,7 +188,7 @@ class Tasks(unittest.TestCase):
         self.assertEqual(job.results(), right, (options, records))
         self.assertEqual(sum(fold.late for fold in job.folds), len(too_late), (options, records))
 
-    @mock.patch.multiple('rainstorm._worker', PART_SECONDS=0, GROWTH=1, SLICE_SECONDS=1)
+    @mock.patch.multiple('rainstorm._worker', PART_SECONDS=0, GROWTH=1, SLICE_SECONDS=1e6)
     @mock.patch('rainstorm._folds.RESULTS', 2)
     @mock.patch('rainstorm._journal.SNAPSHOT_KEYS', 1)
     def compare(self):

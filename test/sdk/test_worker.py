@@ -25,14 +25,19 @@ class Transcripts(unittest.TestCase):
         opaque, process = {}, None
         for frame in [{'start': True}, *frames]:
             if 'start' in frame:
-                self.assertIn(process and process.close(), (None, ('', 0)))
+                self.assert_ends_cleanly(process)
                 process = Process('\n'.join([WHOLE, *first['script']]), folder)
                 self.addCleanup(process.end)
             elif 'engine' in frame:
                 process.send(frame['engine'], self.data_of(frame, opaque))
             else:
                 self.check(process, frame, opaque)
-        self.assertEqual(process.close(), ('', 0))
+        self.assert_ends_cleanly(process)
+
+    def assert_ends_cleanly(self, process):
+        """It has printed nothing but the warnings that its frames carry."""
+        said, code = process.close() if process else ('', 0)
+        self.assertEqual(([line for line in said.splitlines() if not line.startswith('warning: ')], code), ([], 0))
 
     def data_of(self, frame, opaque):
         if 'slots' in frame:
@@ -44,6 +49,7 @@ class Transcripts(unittest.TestCase):
         """Reads what `frame` says, and keeps bytes that only the package understands under the names that it gives."""
         expected = frame['process']
         head, data = process.results(expected['records']) if expected['kind'] == 'results' else process.read()
+        head.pop('overheadMs', None)  # only a stalled machine reports it here
         for failed in head.get('failed', ()):
             self.assertIsInstance(failed.pop('trace'), str)
         if 'opaque' in frame:
