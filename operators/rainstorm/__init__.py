@@ -1,4 +1,6 @@
-"""RainStorm: a file that describes a stream is a job.
+"""Write exactly-once stream processing jobs in plain Python.
+
+A job is a file that creates a stream, adds steps with decorators and calls `run()`:
 
     import rainstorm
 
@@ -14,7 +16,8 @@
 
     orders.run()
 
-`python3 revenue.py < orders.csv` gives a line of JSON for each country. See `rainstorm help python`.
+`rainstorm run revenue.py orders.csv` prints one line of JSON per country. So does `python3 revenue.py orders.csv`,
+but without crash recovery. See `rainstorm help python` for the full guide.
 """
 from __future__ import annotations
 
@@ -43,21 +46,25 @@ __all__ = ['Row', 'Stream', 'count', 'csv', 'jsonl', 'lines', 'log', 'unwatched'
 
 
 def lines(*, encoding: str | None = None, skip: int = 0) -> Stream:
-    """A stream of lines of text. `skip` lines at the beginning are left out."""
+    """Return a stream whose records are the lines of the input, as strings without line endings.
+
+    encoding  The character encoding. By default, UTF-8, UTF-16, Windows-1252 and Mac OS Roman are detected.
+    skip      The number of lines to skip at the start of each file.
+    """
     return Stream(Format('lines', encoding, skip))
 
 
 def csv(*, delimiter: str | None = None, header: bool | Sequence[str] | None = None, skip: int = 0,
         decimal: str | Sequence[str] | None = None, encoding: str | None = None) -> Stream:
-    """A stream of the rows of a table, whose fields are texts: `order.price` or `order['price']`.
+    """Return a stream whose records are CSV rows. Fields are strings: `order.price` or `order['price']`.
 
-    delimiter  found out when it is one of `,`, `;`, `|` and tab
-    header     True: the first row names the columns; False: it is a record, and the columns are `'0'`, `'1'`, ...;
-               or a list of names. By default the first row is the header unless it looks like the rows below it
-    skip       lines above the header, where a title above it is not found by itself
-    decimal    `','` reads 1.234,56 as 1234.56 and 1.234 as 1234; or a list of the columns for which it does;
-               `'.'` leaves numbers as they are, also where a job file says `format: csv`
-    encoding   found out for UTF-8, UTF-16, Windows-1252 and Mac OS Roman
+    delimiter  The field delimiter. By default, `,`, `;`, `|` and tab are detected.
+    header     True if the first row names the columns; False if it is a record, which names them `'0'`, `'1'`, ...;
+               or a list of names. By default, the first row is the header unless it looks like the rows below it.
+    skip       The number of lines to skip before the header. By default, a title above it is detected and skipped.
+    decimal    `','` rewrites 1.234,56 to 1234.56 and 1.234 to 1234; a list of columns does so only in those.
+               `'.'` leaves numbers unchanged, even if a job file says `format: csv`.
+    encoding   The character encoding. By default, UTF-8, UTF-16, Windows-1252 and Mac OS Roman are detected.
     """
     from ._table import Dialect
 
@@ -65,7 +72,7 @@ def csv(*, delimiter: str | None = None, header: bool | Sequence[str] | None = N
 
 
 def jsonl(*, encoding: str | None = None, skip: int = 0) -> Stream:
-    """A stream of JSON values, one on each line."""
+    """Return a stream whose records are the parsed values of JSON Lines input. See `lines` for the arguments."""
     from ._json_lines import record
 
     return Stream(Format('jsonl', encoding, skip), [Transform(record)])

@@ -28,7 +28,7 @@ counters: Counter[str] = Counter()
 
 
 def count(name: str, by: int = 1) -> None:
-    """Counts something under a name of yours: `rainstorm.count('no postcode')`. The end of the run tells it."""
+    """Add `by` to a counter that appears in the run summary, as in `rainstorm.count('no postcode')`."""
     counters[name] += by
 
 

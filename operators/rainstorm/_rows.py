@@ -21,7 +21,7 @@ LONGEST_NAME = 1024
 
 
 class Row(tuple):  # type: ignore[type-arg]
-    """One record of a table. Every field is text, or None where the record is too short."""
+    """A CSV row: read `row.price`, `row['Order ID']` or `row[3]`. Fields are strings, or None in a short row."""
 
     __slots__ = ()
     _names: tuple[str, ...] = ()

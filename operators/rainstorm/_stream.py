@@ -26,7 +26,11 @@ else:
 
 
 class Stream:
-    """Records of a source, and what is done with them. Decorated functions stay plain functions."""
+    """A source and the steps that process its records. Create one with `lines()`, `csv()` or `jsonl()`.
+
+    Add steps with the decorators `filter`, `transform`, `batch` and `aggregate`, then call `run` or `test`. Steps run
+    in the order in which they are defined, and decorated functions remain plain functions. Other methods are internal.
+    """
 
     def __init__(self, form: Format, first: Sequence[Step] = ()) -> None:
         self._form = form
@@ -41,7 +45,8 @@ class Stream:
     def filter(self, fn: Any = None, *, stateful: bool = False) -> Any:
         """Keep the records for which the function returns a true value.
 
-        stateful  the function keeps its own state, such as a set of ids: run it in one process, and recover it by replay
+        stateful  True if the function keeps its own state, such as a set of ids. The job then runs it in one process
+                  and recovers the state by replaying the input.
         """
         return self._add(fn, lambda fn: Filter(fn, stateful))
 
@@ -53,7 +58,7 @@ class Stream:
     def transform(self, fn: Any = None, *, stateful: bool = False) -> Any:
         """Map each record to a new one. Return None to drop it, or yield to emit several.
 
-        stateful  as for `filter`
+        stateful  True if the function keeps its own state; see `filter`.
         """
         return self._add(fn, lambda fn: (Spread if Step(fn).flags & GENERATOR else Transform)(fn, stateful))
 
@@ -68,7 +73,7 @@ class Stream:
         Batch sizes vary; do not rely on where a batch ends. If the function raises, it is called again on smaller
         lists to find the bad record.
 
-        stateful  as for `filter`
+        stateful  True if the function keeps its own state; see `filter`.
         """
         return self._add(fn, lambda fn: Batch(fn, size, stateful))
 
@@ -89,26 +94,31 @@ class Stream:
                   stateful: bool = False) -> Callable[[Function], Function]: ...
 
     def aggregate(self, fn: Any = None, **options: Any) -> Any:
-        """One result per key: `fn(record, state)` returns the new state, whose default is the first one.
+        """Fold the records of each key, or of each key and window, into a state.
 
-        key      a field, several, or a function; without it there is one result for everything
-        time     the field, or a function, that says when; for windows:
-        time_format  a strptime pattern for `time`, such as '%d/%m/%Y %H:%M'
-        every    one window after the other, `every='5min'`; weeks that begin on Monday are '1w'
-        last     with `every`: windows that overlap, `last='1h', every='5min'`
-        gap      sessions: a window ends when nothing came for so long
-        late     how far out of order records may come
-        on_late  a function that gets records whose windows are closed
-        emit     'each': a result for each record, the state so far
-        merge    makes one state of two: when a late record joins two sessions
-        stateful as for `filter`: the function also keeps state outside of its second parameter
+        `fn(record, state=initial)` returns the new state. The default of its second parameter is the initial state.
+        A result is a dictionary with the key fields, a window's `start` and `end`, and the state under the
+        function's name. Durations are strings such as '5min', or timedeltas.
+
+        key          A field name, a list of names or a function. Without it there is one global state.
+        time         The field that holds the event time, or a function that returns it. Required for windows.
+        time_format  A strptime pattern for `time`, such as '%d/%m/%Y %H:%M'.
+        every        The length of a tumbling window. With `last`, the interval between sliding windows.
+        last         The length of a sliding window, as in `last='1h', every='5min'`.
+        gap          The period of inactivity that ends a session window.
+        late         Allowed lateness: how far the watermark trails the highest event time.
+        on_late      A function that receives each record whose windows have all closed.
+        emit         'end' (default) emits when the window closes or the input ends; 'each' after every record.
+        merge        A function that combines two states when an out-of-order record joins two sessions.
+        stateful     True if the function also keeps state outside its second parameter; see `filter`.
         """
         return self._add(fn, lambda fn: Aggregate(fn, **options))
 
     def run(self, *files: str) -> None:
-        """Reads the files, those of the command line, or stdin, and writes results to stdout.
+        """Run the job. Does nothing if the calling file is imported, for example by a test.
 
-        Does nothing in a module that is imported, by a test for example.
+        Under `rainstorm run`, the command or the job file chooses the input and output, and `files` is ignored.
+        Under plain Python, read `files`, or else the files on the command line, or else stdin, and write to stdout.
         """
         caller = sys._getframe(1)
         if caller.f_globals.get('__name__') != '__main__':
@@ -123,9 +133,9 @@ class Stream:
         run(self, files or sys.argv[1:])
 
     def test(self, *records: Any) -> list[Any]:
-        """The results for these records: lines of the source (a table's begin with its header), or dictionaries.
+        """Run the steps on `records` and return the results as a list.
 
-        The first exception of a step is raised.
+        Pass input lines (for CSV, starting with the header) or dictionaries. The first exception in a step is raised.
         """
         form = self.form()
         is_plain = form.dialect is None or not records or isinstance(records[0], str)
@@ -146,7 +156,7 @@ class Stream:
         return list(map(value_of, results))
 
     def form(self) -> Format:
-        """How the source is written; for a table, also which columns cannot be missing."""
+        """Internal: the format of the source, including the required columns of a CSV file."""
         dialect = self._form.dialect
         if dialect is not None:
             for step in self._steps:
@@ -157,7 +167,7 @@ class Stream:
         return self._form
 
     def chain(self, failed: Callable[[Failure], None], late: Callable[[Aggregate, Any], None]) -> Chain:
-        """The steps, ready to work, without any state."""
+        """Internal: the steps, ready to run with empty state."""
         from ._chain import Chain
         from ._folds import Setting
 
@@ -166,7 +176,7 @@ class Stream:
         return chain
 
     def take_any_order(self) -> None:
-        """Windows wait for the end of the input, unless something is said about late records."""
+        """Internal: keep windows open until the input ends, unless `late` or `on_late` is set."""
         from ._folds import FUTURE
 
         for step in self._steps:
@@ -177,18 +187,18 @@ class Stream:
         return self._steps
 
     def first_aggregate(self) -> int:
-        """Its place among the steps of the user; -1 when there is none."""
+        """Internal: the index of the first aggregate among the user's steps, or -1."""
         return next((place for place, step in enumerate(self._steps[self.hidden:]) if isinstance(step, Aggregate)), -1)
 
     def parted(self, place: int) -> tuple[list[Step], Aggregate, list[Step]]:
-        """The steps in front of the aggregate at `place`, that one, and it with all behind."""
+        """Internal: the steps before the aggregate at `place`, the aggregate, and the steps from it onward."""
         place += self.hidden
         aggregate = self._steps[place]
         assert isinstance(aggregate, Aggregate)
         return self._steps[:place], aggregate, self._steps[place:]
 
     def described(self) -> list[dict[str, Any]]:
-        """The steps, as the engine is told."""
+        """Internal: the descriptions of the steps that are sent to the engine."""
         return [step.described() for step in self._steps[self.hidden:]]
 
 

@@ -76,7 +76,7 @@ class Worker:
             head, data = frame
             act = getattr(self, f"on_{head['kind']}", None)
             if act is None:
-                raise ValueError(f"the engine sent a frame of the unknown kind {head['kind']!r}")
+                raise ValueError(f"the engine sent a frame of unknown kind {head['kind']!r}")
             act(head, data)
 
     # -- frames ----------------------------------------------------------------------------------------------------
@@ -241,7 +241,7 @@ class Worker:
 
     def kept(self) -> Journal:
         if self.journal is None:
-            raise ValueError('the engine asks for states that it did not want to have when it opened the stream')
+            raise ValueError('the engine requested state, but opened the stream without state tracking')
         return self.journal
 
     def take_failure(self, failure: Failure) -> None:

@@ -117,7 +117,7 @@ async function outcomeInCluster(
 }
 
 function stateOf(submitted: Submitted): string {
-  if (submitted.kind !== 'resumed') return 'starts';
+  if (submitted.kind !== 'resumed') return 'started';
   return submitted.atWork ? 'is already running' : 'resumed';
 }
 

@@ -99,7 +99,7 @@ function refuseUnknown(argv: readonly string[]): void {
     const name = flagName(text);
     if (text.startsWith('--') && isFlag(name)) continue;
     const near = suggest(name, Object.keys(options));
-    const hint = near === null ? '' : `, did you mean --${kebabCase(near)}?`;
+    const hint = near === null ? '' : ` (did you mean --${kebabCase(near)}?)`;
     throw fault('USAGE', { problem: `unknown option ${text.split('=')[0]}${hint}` });
   }
 }

@@ -31,7 +31,7 @@ import { PAGE_FLAGS, withPage } from './serve-page.ts';
 export const commands: Readonly<Record<string, Command>> = {
   run: {
     usage: 'run JOB.yaml',
-    summary: 'run a job and show its progress; run it again to resume',
+    summary: 'run a job file or a Python file; run it again to resume',
     help: `A local job runs in this process and reads local files. Ctrl-C suspends it, and the same command
 resumes it. With --cluster, or with the --data directory of a cluster node, the job runs on the
 cluster and reads and writes HyDFS files. Its scripts and the files listed under \`files\` are

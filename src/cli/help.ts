@@ -27,7 +27,7 @@ export function helpText(commands: Commands, words: readonly string[] = []): str
   if (isTopic(first)) return renderPage(readPage(first), PAGE_COLUMNS).trimEnd();
   const name = words.join(' ');
   const near = suggest(name, [...Object.keys(commands), ...Object.keys(topics)]);
-  const hint = near === null ? '' : `, did you mean ${near}?`;
+  const hint = near === null ? '' : ` (did you mean ${near}?)`;
   const unknown = `there is no command or help topic ${name}${hint}`;
   throw fault('USAGE', { problem: JOB_FILE.test(name) ? noCommand(name, commands) : unknown });
 }
@@ -41,7 +41,7 @@ export function noCommand(name: string, commands: Commands, rest: readonly strin
     return `${name} is not a command; to run this file, use: rainstorm run ${words.join(' ')}`;
   }
   const near = suggest(name, Object.keys(commands));
-  return `unknown command ${name}${near === null ? '' : `, did you mean ${near}?`}`;
+  return `unknown command ${name}${near === null ? '' : ` (did you mean ${near}?)`}`;
 }
 
 function about({ usage, summary, help, flags, optionTexts }: Command): string {

@@ -106,7 +106,7 @@ function checkUse(command: Command, line: CommandLine, own: number): void {
   if (words.length < least || words.length > most) {
     const wrong =
       words.length < least ? 'an argument is missing' : `unexpected argument ${words[most]}`;
-    throw fault('USAGE', { problem: `${wrong}, usage: rainstorm ${command.usage}` });
+    throw fault('USAGE', { problem: `${wrong} (usage: rainstorm ${command.usage})` });
   }
   for (const flag of line.given) {
     if (!command.flags.includes(flag)) {

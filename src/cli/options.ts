@@ -84,8 +84,8 @@ export const options = {
     'seed nodes as host:port,...; omit for the first node of a cluster',
   ),
   advertise: text(
-    '--advertise HP',
-    'host:port that other nodes use to reach this one (default: --bind)',
+    '--advertise HOST:PORT',
+    'address that other nodes use to reach this one (default: --bind)',
   ),
   keyFile: text(
     '--key-file FILE',

@@ -198,7 +198,7 @@ function noFile(path: string, cwd: string): string {
   const folder = dirname(path);
   const beside = existsSync(resolve(cwd, folder)) ? readdirSync(resolve(cwd, folder)) : [];
   const near = suggest(basename(path), beside);
-  return `there is no file ${path}${near === null ? '' : `, did you mean ${join(folder, near)}?`}`;
+  return `there is no file ${path}${near === null ? '' : ` (did you mean ${join(folder, near)}?)`}`;
 }
 
 function nodeOptions(flags: Flags, io: Io): Parameters<typeof Node.open>[0] {

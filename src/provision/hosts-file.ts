@@ -51,14 +51,14 @@ type Defaults = Partial<HostsFile>;
 export function parseHostsFile(text: string, path: string): HostList {
   const bytes = Buffer.byteLength(text);
   if (bytes > HOSTS_FILE_BYTES_MAX) {
-    const says = `the file has ${bytes} bytes, at most ${HOSTS_FILE_BYTES_MAX} are allowed`;
+    const says = `the file has ${bytes} bytes, and the limit is ${HOSTS_FILE_BYTES_MAX}`;
     throw invalid(path, [{ line: 1, says }]);
   }
   const mistakes: Mistake[] = [];
   const read = isYaml(text) ? readYaml(text, mistakes) : readPlain(text, mistakes);
   const beyond = read.found.at(HOSTS_MAX);
   if (beyond !== undefined) {
-    const says = `this is host ${HOSTS_MAX + 1}, at most ${HOSTS_MAX} are allowed`;
+    const says = `too many hosts; the limit is ${HOSTS_MAX}`;
     throw invalid(path, [{ line: beyond.line, says }]);
   }
   const hosts = checked(read.found, read.defaults, mistakes);
@@ -158,7 +158,7 @@ function checked(found: readonly Found[], defaults: Defaults, mistakes: Mistake[
     const host = completed(parsed.data, defaults);
     const first = names.get(host.name);
     if (first !== undefined) {
-      const says = `there are two hosts named ${host.name}, the first in line ${first}; rename one of them`;
+      const says = `there are two hosts named ${host.name}, the first on line ${first}; rename one of them`;
       mistakes.push({ line, says });
     }
     names.set(host.name, first ?? line);
@@ -197,18 +197,18 @@ function mistakesOf(
     return issue.keys.map((key) => {
       const meant = suggest(key, known);
       const guess = meant === null ? '' : `; did you mean '${meant}'?`;
-      const says = `${named(key)} is not a known key${guess} (known here: ${known.join(', ')})`;
+      const says = `${named(key)} is not a known key${guess} (valid keys: ${known.join(', ')})`;
       return { line: lineOf(key), says };
     });
   }
   const [key] = issue.path.map(String);
   if (key === undefined) {
     const what = at === '' ? 'the file' : at;
-    return [{ line: lineOf(''), says: `${what} must be a map of keys, got ${describe(value)}` }];
+    return [{ line: lineOf(''), says: `${what} must be a map, got ${describe(value)}` }];
   }
   const field = Object.entries(schema.shape).find(([name]) => name === key)?.[1];
   const given = Object.entries(value ?? {}).find(([name]) => name === key)?.[1];
-  const allowed = field === undefined ? 'something else' : descriptionOf(field);
+  const allowed = field === undefined ? 'a valid value' : descriptionOf(field);
   if (given === undefined) {
     return [{ line: lineOf(''), says: `${named(key)} is missing; it must be ${allowed}` }];
   }
@@ -219,7 +219,7 @@ function descriptionOf(field: z.ZodType): string {
   const own = field.description;
   if (own !== undefined) return own;
   const inner = 'unwrap' in field && typeof field.unwrap === 'function' ? field.unwrap() : null;
-  return (inner as z.ZodType | null)?.description ?? 'something else';
+  return (inner as z.ZodType | null)?.description ?? 'a valid value';
 }
 
 function invalid(path: string, mistakes: readonly Mistake[]): Error {

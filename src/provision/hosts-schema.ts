@@ -13,11 +13,11 @@ const path = z
 const user = z
   .string()
   .regex(/^[^\s\p{Cc}:/-][^\s\p{Cc}:/]{0,63}$/u)
-  .describe('the name of a user');
+  .describe('a user name');
 const hostName = z
   .string()
   .refine((text) => isIP(text) !== 0 || /^[A-Za-z0-9_][A-Za-z0-9_.-]{0,252}$/.test(text))
-  .describe('the name or the IP address of a machine');
+  .describe('a host name or IP address');
 const address = z
   .string()
   .regex(/^(\[[0-9A-Fa-f:.]+\]|[A-Za-z0-9_][A-Za-z0-9_.-]*):\d{1,5}$/)
@@ -25,7 +25,7 @@ const address = z
 const dir = z
   .string()
   .refine((text) => /^[^\p{Cc}]{1,512}$/u.test(text) && isOwnDirectory(text))
-  .describe('a directory of its own, such as ~/.rainstorm-node');
+  .describe('a dedicated directory, such as ~/.rainstorm-node');
 
 /** Keys that an entry has and that may stand beside `hosts` for all of them. */
 const shared = {

@@ -6,10 +6,10 @@ import { command, shell } from './helpers.ts';
 
 const mistakes: readonly (readonly [words: string, code: number, says: RegExp])[] = [
   ['jobs', 3, /there is no data directory .*; pass the directory that your job used with --data/],
-  ['jobs now', 2, /unexpected argument now, usage: rainstorm jobs/],
+  ['jobs now', 2, /unexpected argument now \(usage: rainstorm jobs\)/],
   ['tasks --overwrite', 2, /--overwrite is not an option of rainstorm tasks/],
-  ['tasks --jsn', 2, /unknown option --jsn, did you mean --json\?/],
-  ['verify', 2, /an argument is missing, usage: rainstorm verify JOB/],
+  ['tasks --jsn', 2, /unknown option --jsn \(did you mean --json\?\)/],
+  ['verify', 2, /an argument is missing \(usage: rainstorm verify JOB\)/],
   ['jobs --data', 2, /--data requires a value/],
   ['jobs --data --json', 2, /--data requires a value/],
   [
@@ -21,7 +21,7 @@ const mistakes: readonly (readonly [words: string, code: number, says: RegExp])[
   ['fs cat a --from 5 --to 2', 2, /--from 5 is greater than --to 2/],
   ['fs tail a --lines many', 2, /--lines must be a whole number/],
   ['frobnicate', 2, /unknown command frobnicate/],
-  ['job', 2, /unknown command job, did you mean jobs\?/],
+  ['job', 2, /unknown command job \(did you mean jobs\?\)/],
   [
     'node --bind 127.0.0.1:47101',
     2,

@@ -111,7 +111,7 @@ test.serial('a leader that was stopped obeys the next one when it goes on', asyn
     'it to step down',
   );
   await cluster.complete();
-  const [stale] = stopped.stderr.slice(before).split('this node leads now');
+  const [stale] = stopped.stderr.slice(before).split('this node is now the leader');
   t.false(stale.includes(`committed: node-remove ${admitted}`), 'a stale order took effect');
   const areNodes = async (): Promise<boolean> => {
     const { nodes } = await (await cluster.leader()).control(); // only voters hear of every decision

@@ -414,7 +414,7 @@ test.serial('a file that cannot say what it does is told why', async (t) => {
   place.write('slip.py', 'import rainstorm\nlines = rainstorm.line()\n');
   const silent = await place.run(['run', 'no_run.py', 'in.txt']);
   t.is(silent.code, 1);
-  t.regex(silent.stderr, /no_run\.py ended without a call of run\(\)/);
+  t.regex(silent.stderr, /no_run\.py never called run\(\) and exited/);
   const slip = await place.run(['run', 'slip.py', 'in.txt']);
   t.regex(slip.stderr, /slip\.py exited with 1 before it read any input[\s\S]*AttributeError/);
 });

@@ -76,12 +76,12 @@ test('every mistake of a hosts file is told with its line and its key', (t) => {
   for (const part of [
     "hosts:2: hosts[0].usr is not a known key; did you mean 'user'?",
     'hosts:3: hosts[1].port must be a port from 1 to 65535, got the number 0',
-    'hosts:4: hosts[2].host is missing; it must be the name or the IP address of a machine',
-    'hosts:6: hosts[4].dir must be a directory of its own',
-    'hosts:7: hosts[5] must be a map of keys, got the number 7',
+    'hosts:4: hosts[2].host is missing; it must be a host name or IP address',
+    'hosts:6: hosts[4].dir must be a dedicated directory',
+    'hosts:7: hosts[5] must be a map, got the number 7',
     "hosts:8: hosts[6].port must be a port from 1 to 65535, got 'many'",
     "hosts:9: 'sixty' is not of the form key=value",
-    'hosts:10: there are two hosts named vm1, the first in line 5',
+    'hosts:10: there are two hosts named vm1, the first on line 5',
   ]) {
     t.true(reported.includes(part), `${part}\nis not in ${reported}`);
   }
@@ -90,11 +90,11 @@ test('every mistake of a hosts file is told with its line and its key', (t) => {
 test('a hosts file without hosts, or one that is not YAML, is refused', (t) => {
   t.regex(mistakes('# nobody\n'), /it lists no hosts/);
   t.regex(mistakes('hosts: []\n'), /hosts must be a list of 1 to 256 hosts, got an empty list/);
-  t.is(mistakes('a\n'.repeat(257)), 'hosts:257: this is host 257, at most 256 are allowed');
+  t.is(mistakes('a\n'.repeat(257)), 'hosts:257: too many hosts; the limit is 256');
   t.regex(mistakes('user: me\n'), /hosts is missing/);
   t.regex(mistakes('hosts:\n\t- a\n'), /hosts:2: .*tab/);
   t.regex(mistakes('hosts: [a]\nhots: [b]\n'), /hosts:2: hots is not a known key/);
-  t.regex(mistakes('hosts: [a]\nuser: [b]\n'), /hosts:2: user must be the name of a user/);
+  t.regex(mistakes('hosts: [a]\nuser: [b]\n'), /hosts:2: user must be a user name/);
 });
 
 test('a name that a shell or ssh could take for something else is no host', (t) => {
@@ -105,7 +105,7 @@ test('a name that a shell or ssh could take for something else is no host', (t) 
 
 test('a directory that down --clean could harm is refused', (t) => {
   for (const dir of ['/', '~', '~/', '.', '..', '/srv/../etc', '~root/x', '~/..', '.']) {
-    t.regex(mistakes(`hosts:\n  - { host: a, dir: "${dir}" }\n`), /a directory of its own/, dir);
+    t.regex(mistakes(`hosts:\n  - { host: a, dir: "${dir}" }\n`), /a dedicated directory/, dir);
   }
   t.is(mistakes('hosts:\n  - { host: a, dir: "~/x/y" }\n'), 'no mistake');
 });

@@ -33,7 +33,7 @@ export function renderVerdict(verdict: Verdict, terminal: Terminal): string {
 
 function examinedText({ examined }: Check): string {
   return Object.entries(examined)
-    .map(([what, count]) => `${humanCount(count)} ${what}`)
+    .map(([what, count]) => `${humanCount(count)} ${what === 'tuples' ? 'records' : what}`)
     .join(', ');
 }
 

@@ -23,7 +23,7 @@ export class RefusedThere extends Error {
   readonly refusal: Refusal;
 
   constructor(file: string, store: string, refusal: Refusal) {
-    const reason = `store ${store} refuses (${refusal.why})`;
+    const reason = `store ${store} refused the request (${refusal.why})`;
     super(`${file} cannot be fetched`, { cause: notReady(file, reason) });
     this.refusal = refusal;
   }

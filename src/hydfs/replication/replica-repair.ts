@@ -239,7 +239,7 @@ export class ReplicaRepair {
       for await (const { value } of peers.stream({ ...request, signal: file.ended })) {
         if (value.kind === 'refused') {
           this.#refused(link, stamp, value);
-          throw notReady(file.name, `store ${link.store} refuses`);
+          throw notReady(file.name, `store ${link.store} refused the request`);
         }
         for (const [to, sum] of value.sums) {
           const own = here.at(at);

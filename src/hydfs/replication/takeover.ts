@@ -83,7 +83,8 @@ async function fetchOne(
     const params = { ...stampFor(store), name };
     const request = { store, method: METHODS.remove, params, answer: replySchema, signal };
     const reply = await context.peers.call(request);
-    if (reply.kind === 'refused') throw notReady(name, `store ${store} refuses (${reply.why})`);
+    if (reply.kind === 'refused')
+      throw notReady(name, `store ${store} refused the request (${reply.why})`);
     withdrawn(store, name);
   }
 }

@@ -214,12 +214,12 @@ export class ClusterControl {
     const { log } = this.#options;
     if (role.kind === 'leader') {
       this.#admission.began();
-      log.info(`this node leads now, in term ${role.term}`);
+      log.info(`this node is now the leader, in term ${role.term}`);
       this.#act();
     }
     if (role.kind === 'failed') log.error(`the control log failed: ${reasonOf(role.reason)}`);
     else if (role.kind === 'follower' && role.leader !== null) {
-      log.info(`${role.leader} leads in term ${role.term}`);
+      log.info(`${role.leader} is the leader in term ${role.term}`);
     }
   }
 

@@ -187,8 +187,8 @@ class BatchSession implements ProtocolSession {
     try {
       for (const { head, data } of this.#frames.push(chunk)) this.#take(readMessage(head), data);
     } catch (error) {
-      const line = `a frame that cannot be read (${reasonOf(error)})`;
-      const expected = 'one of the batch protocol';
+      const line = `an invalid frame (${reasonOf(error)})`;
+      const expected = 'a batch protocol frame';
       this.breach = { answer: this.answered, line, expected, tooLong: false };
     }
   }
@@ -222,7 +222,7 @@ class BatchSession implements ProtocolSession {
 
   faultAtEnd({ code, how }: Exit): string | null {
     if (code !== 0) return how;
-    return this.#hasLast ? null : 'ended without its last results';
+    return this.#hasLast ? null : 'exited without sending its final results';
   }
 
   lastWords(): LastWords {

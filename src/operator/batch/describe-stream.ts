@@ -113,7 +113,7 @@ function start(command: OperatorCommand, clock: Clock, groupsFile?: string): Sta
     const said = process.stderr.all();
     const trace = startTrace(said, operator);
     const ended = how + becauseOf(command, said);
-    const why = code === 0 ? 'ended without a call of run()' : ended;
+    const why = code === 0 ? 'never called run() and exited' : ended;
     const error = fault('OPERATOR_START_FAILED', { operator, how: why, trace });
     reject(error);
     inspected.reject(error);
@@ -139,7 +139,7 @@ function start(command: OperatorCommand, clock: Clock, groupsFile?: string): Sta
     },
   });
   const late = clock.timer(ANSWER_MS, () => {
-    refuse({ code: null, how: `did not say what it does for ${ANSWER_MS / 1000} s` });
+    refuse({ code: null, how: `took over ${ANSWER_MS / 1000} s to call run() and was killed` });
   });
   promise.then(
     () => late.cancel(),

@@ -48,11 +48,12 @@ export class FrameReader {
       this.#pieces = [bytes];
       const dataAt = SIZES_BYTES + bytes.readUInt32LE(0);
       const end = dataAt + bytes.readUInt32LE(4);
-      if (end > FRAME_BYTES_MAX) throw new RangeError(`a frame of ${end} bytes`);
+      if (end > FRAME_BYTES_MAX) throw new RangeError(`${end} bytes is too long`);
       this.#wanted = end;
       if (bytes.length < end) return;
       const head: unknown = JSON.parse(bytes.toString('utf8', SIZES_BYTES, dataAt));
-      if (head === null || typeof head !== 'object') throw new SyntaxError('the head is no object');
+      if (head === null || typeof head !== 'object')
+        throw new SyntaxError('the head is not a JSON object');
       this.#pieces = bytes.length === end ? [] : [bytes.subarray(end)];
       this.#bytes = bytes.length - end;
       this.#wanted = SIZES_BYTES;

@@ -152,7 +152,7 @@ export class Helpers {
     const { patienceMs, process } = this.#options;
     this.#patience = process.clock.timer(patienceMs, () => {
       this.#patience = null;
-      if (helper.isBusy) this.#lose(`gave no answer for ${patienceMs / 1000} s`);
+      if (helper.isBusy) this.#lose(`did not respond for ${patienceMs / 1000} s`);
     });
   }
 
@@ -244,7 +244,7 @@ class Helper {
     try {
       for (const { head, data } of this.#frames.push(chunk)) this.#take(readMessage(head), data);
     } catch (error) {
-      this.#options.lost(this, `wrote a frame that cannot be read (${reasonOf(error)})`);
+      this.#options.lost(this, `wrote an invalid frame (${reasonOf(error)})`);
     }
   }
 

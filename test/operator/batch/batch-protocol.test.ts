@@ -347,7 +347,7 @@ test('a process that writes something else into the socket breaks the protocol',
     t,
     '@lines.filter\ndef junk(line): os.write(3, b"junk" * 9); return True',
   );
-  const message = /a frame that cannot be read .* where one of the batch protocol was expected/;
+  const message = /an invalid frame .* where a batch protocol frame was expected/;
   await t.throwsAsync(submit(pool, recordsOf(['a'])), { code: 'OPERATOR_PROTOCOL', message });
 });
 
