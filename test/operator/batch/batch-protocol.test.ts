@@ -135,7 +135,7 @@ def n(row, n=0): return n + 1`;
   for (; part !== null; part = await part.rest) add(part);
   add(await pool.finish());
   const expected = { 'parse.in': 4, 'parse.out': 4, 'n.in': 4, 'n.out': 2 };
-  t.deepEqual(sums, { ...expected, 'n.late': 1, 'counted.no time': 2 });
+  t.deepEqual(sums, { ...expected, 'n.late': 1, 'counted.no time': 2, warnings: 1 });
 });
 
 test('the record that ends its process is found among others', async (t) => {
