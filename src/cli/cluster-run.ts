@@ -117,7 +117,7 @@ async function outcomeInCluster(
 }
 
 function stateOf(submitted: Submitted): string {
-  if (submitted.kind !== 'resumed') return 'started';
+  if (submitted.kind !== 'resumed') return 'starts';
   return submitted.atWork ? 'is already running' : 'resumed';
 }
 

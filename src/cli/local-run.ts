@@ -168,7 +168,7 @@ export class LocalRun {
     if (submitted.kind === 'new' || submitted.kind === 'resumed') {
       for (const note of submitted.notes ?? []) await this.#say(note);
     }
-    if (submitted.kind === 'new') return this.#say(`job ${name} (${id}) started`);
+    if (submitted.kind === 'new') return this.#say(`job ${name} (${id}) starts`);
     if (submitted.kind === 'ended') {
       return this.#say(`job ${name} (${id}) has already finished; writing the rest of its output`);
     }

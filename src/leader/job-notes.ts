@@ -8,7 +8,7 @@ type Note = readonly [kind: JobEvent['kind'], says: string];
 /** What the job log says when a job has come into a state. */
 const notes: Readonly<Partial<Record<JobState, Note>>> = {
   submitted: ['job-submitted', 'was submitted'],
-  starting: ['job-started', 'started'],
+  starting: ['job-started', 'starts'],
   finished: ['job-ended', 'finished'],
   suspended: ['job-suspended', 'is suspended'],
   stopped: ['job-ended', 'was stopped'],

@@ -137,7 +137,7 @@ test('a script and what is beside it travel with the job, and --print streams wh
   const ran = await ask('run', 'job.yaml', '--print');
   t.is(ran.code, 0, ran.stderr);
   t.deepEqual(ran.stdout.trimEnd().split('\n').sort(), ['ONE!', 'THREE!', 'TWO!']);
-  t.regex(ran.stderr, /job loud \(\w{8}\) started\n/);
+  t.regex(ran.stderr, /job loud \(\w{8}\) starts\n/);
   t.regex(ran.stderr, /3 records in|in +3/);
   const [{ job }] = await node.service.jobs();
   await until(async () => (await node.service.list(`jobs/${job}/files/`)).length === 0, {
@@ -310,7 +310,7 @@ test('an operator is killed by vm and pid, nothing else is, and the logs tell it
   const logs = async (): Promise<string> => (await ask('logs', 'loud')).stdout;
   await until(async () => /was stopped\n/.test(await logs()), { what: 'the end in the job log' });
   const stdout = await logs();
-  t.regex(stdout, /job loud \(\w+\) was submitted\n.* started\n/);
+  t.regex(stdout, /job loud \(\w+\) was submitted\n.* starts\n/);
   t.regex(
     stdout,
     /loud\/shout\[0\] started \(attempt 1, vm 127\.0\.0\.1:\d+, pid \d+, operator .*shout\.py/,

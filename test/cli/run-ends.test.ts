@@ -10,7 +10,7 @@ test('a run ends with its job, whoever else is still connected to its process', 
   const cwd = tmpDir(t);
   writeFollowJob(cwd, 3);
   const running = startRainstorm(t, ['run', 'job.yaml', '--quiet'], { cwd });
-  await running.untilStderr(/started/);
+  await running.untilStderr(/starts/);
   const visitor = await reachService(join(cwd, '.rainstorm'), { make: false });
   const isRunning = async (): Promise<boolean> => (await visitor.jobs())[0]?.state === 'running';
   await until(isRunning, { what: 'the job to run' });

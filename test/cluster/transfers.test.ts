@@ -61,7 +61,7 @@ sink: { file: out }
       submitted,
       /^uploading the files of copy: \d+%, [\d.]+ \w+ of 8\.0 MiB, .*\/s, elapsed /m,
     );
-    t.regex(submitted, /^job copy \(\w+\) started\n$/m);
+    t.regex(submitted, /^job copy \(\w+\) starts\n$/m);
     await says('stop', 'copy', '--now');
   },
 );

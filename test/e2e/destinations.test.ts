@@ -99,7 +99,7 @@ test.serial('an unfinished job goes on by its own command, begins anew by --rest
   await running.ended;
   place.write('in.txt', `new\n${text}`);
   const fromScratch = await place.doneSoon(t, [...other, '--restart']);
-  t.regex(fromScratch, /job other \(\w{8}\) started/);
+  t.regex(fromScratch, /job other \(\w{8}\) starts/);
   t.is(place.text('other.txt'), `new\n${text}`);
 });
 

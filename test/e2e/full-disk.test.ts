@@ -55,7 +55,7 @@ testUnless(
     const [first, second] = ended.stderr.split('----\n');
     t.regex(
       first,
-      /^job job \(\w+\) started\nrainstorm: [^\n]*no space left while writing [^\n]*; free some disk space and run the same command again [^\n]*\n$/,
+      /^job job \(\w+\) starts\nrainstorm: [^\n]*no space left while writing [^\n]*; free some disk space and run the same command again [^\n]*\n$/,
     );
     t.regex(second, /^job job \(\w+\) resumed/);
     t.deepEqual(place.lines().sort(), lines);

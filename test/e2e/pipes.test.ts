@@ -40,7 +40,7 @@ test('a stream goes through a job and out again, and nothing else is on stdout',
   const through = await sh('gzip -c in.txt | gunzip | run');
   t.is(through.code, 0, through.stderr);
   t.true(through.stdout === text);
-  t.regex(through.stderr, /job job \(\w{8}\) started/);
+  t.regex(through.stderr, /job job \(\w{8}\) starts/);
 });
 
 test('a reader that leaves ends the job quietly, as it ends any program', async (t) => {
@@ -48,7 +48,7 @@ test('a reader that leaves ends the job quietly, as it ends any program', async 
   const left = await sh('run < in.txt | head -n 2');
   t.is(left.code, 141);
   t.is(left.stdout, 'line 0 of a stream\nline 1 of a stream\n');
-  t.regex(left.stderr, /^job job \(\w{8}\) started\n$/);
+  t.regex(left.stderr, /^job job \(\w{8}\) starts\n$/);
   const again = await sh('head -n 3 in.txt | run');
   t.is(again.stdout, text.slice(0, text.indexOf('line 3')), 'the next run is another job');
 });

@@ -100,5 +100,5 @@ test.serial('off a terminal progress is a line at a time, and --quiet leaves it 
   t.is(loud.stdout, '');
   const quiet = await place.done(t, [...words, '--overwrite', '--quiet']);
   t.notRegex(quiet, /^sums: /m);
-  t.regex(quiet, /^job sums \(\w{8}\) started\nsums finished; .*\n {2}records in /);
+  t.regex(quiet, /^job sums \(\w{8}\) starts\nsums finished; .*\n {2}records in /);
 });

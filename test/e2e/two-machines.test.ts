@@ -36,7 +36,7 @@ test.serial(
     writeFileSync(join(cwd, 'job.yaml'), job);
     const run = () => startProcess(t, [...command, 'run', 'job.yaml', '--quiet'], { cwd, env });
     const paused = run();
-    await paused.untilStderr(/started/);
+    await paused.untilStderr(/starts/);
     const written = (): string =>
       readFileSync(join(cwd, 'out.txt'), { encoding: 'utf8', flag: 'a+' });
     const has = (count: number): boolean => written().split('\n').length - 1 === count;
