@@ -14,8 +14,10 @@ import {
   exportedFileName,
   isPipe,
   type JobPlan,
+  type JobSink,
   type JobSpec,
   planJob,
+  sinksOf,
   storedName,
 } from '../job/index.ts';
 import { isResting, type JobView } from '../leader/index.ts';
@@ -25,10 +27,10 @@ import {
   collectPackage,
   type NodeAddresses,
   publishedName,
+  publishedWarnings,
   type ReachedNode,
   type ResultWriter,
   reachNode,
-  readOutputWarnings,
   type Service,
   type Submitted,
   storePackage,
@@ -69,6 +71,7 @@ export interface ClusterRun {
 export async function runInCluster(run: ClusterRun): Promise<ExitCode> {
   const { target, io, flags } = run;
   const spec = clusterSpec(run.spec);
+  printedSink({ id: '', spec }, flags); // refuses before the job starts
   const reached = await reachNode(target);
   const { service, close } = reached;
   let submitted: Submitted;
@@ -269,9 +272,10 @@ async function followOnce(
     following = new Following({ service, spec, io, quiet, startedAt, commandFor });
     const first = await service.job(job);
     const plan = planJob(first.job, spec);
-    const isPrinted = isPipe(spec.sink.file);
+    const output = printedSink(plan, flags);
+    const isPrinted = output !== undefined && isPipe(output.sink.file);
     const fs = clusterFiles(service, io.clock);
-    printing = flags.print || isPrinted ? printResults({ fs, plan, io, printed }) : null;
+    printing = output === undefined ? null : printResults({ fs, output, io, printed });
     const broken = Promise.withResolvers<never>();
     broken.promise.catch(() => undefined); // raced below; finish() throws later failures
     printing?.start(broken.reject);
@@ -289,9 +293,11 @@ async function followOnce(
       await following.say(`job ${view.name} keeps running; follow it with \`${again}\``);
       return 0;
     }
-    if (hasEnded && publishedName(plan) !== null) {
-      await whenPublished(service, plan, io);
-      const warnings = await readOutputWarnings(fs, plan.id);
+    const published = sinksOf(plan).filter((each) => publishedName(each) !== null);
+    if (hasEnded && published.length > 0) {
+      for (const each of published) await whenPublished(service, each, io);
+      const ofStdout = isPrinted ? (printing?.warnings() ?? []) : [];
+      const warnings = [...ofStdout, ...(await publishedWarnings(fs, plan))];
       following.outputWarnings = () => warnings;
     }
     await following.conclude(view, first);
@@ -309,16 +315,26 @@ async function followOnce(
   }
 }
 
+/** The sink whose results go to stdout, if any. @throws USAGE */
+function printedSink(job: Pick<JobPlan, 'id' | 'spec'>, { print }: Flags): JobSink | undefined {
+  const sinks = sinksOf(job);
+  const piped = sinks.find(({ sink }) => isPipe(sink.file));
+  if (piped !== undefined || !print) return piped;
+  if (sinks.length === 1) return sinks[0];
+  const problem = `--print cannot choose among the ${sinks.length} sinks of ${job.spec.name}; set \`file: '-'\` in the sink to print`;
+  throw fault('USAGE', { problem });
+}
+
 /** Waits for results that are written to their HyDFS file after the job has ended. */
-async function whenPublished(service: Service, plan: JobPlan, { clock }: Io): Promise<void> {
+async function whenPublished(service: Service, output: JobSink, { clock }: Io): Promise<void> {
   for (;;) {
     try {
-      await service.stat(exportedFileName(plan.id));
+      await service.stat(exportedFileName(output));
       return;
     } catch (error) {
       if (!isFault(error, 'FILE_MISSING')) throw error;
     }
-    await service.job(plan.id); // JOB_UNKNOWN when it was forgotten meanwhile
+    await service.job(output.id); // JOB_UNKNOWN when it was forgotten meanwhile
     await sleep(clock, PUBLISHED_MS);
   }
 }

@@ -1,17 +1,18 @@
 /** Shows a job while it runs and when it has ended: progress, a summary, the first lines. */
 import { relative } from 'node:path';
-import { locate, type OutputWarning } from '../connectors/index.ts';
+import { locateSink, type OutputWarning } from '../connectors/index.ts';
 import { fault } from '../core/index.ts';
 import {
   causeLines,
   causeOf,
   type DeadLetterLine,
   inputOf,
+  type JobSink,
   type JobSpec,
-  planJob,
   readWarnings,
+  sinksOf,
 } from '../job/index.ts';
-import { isResting, type JobView, limitOf } from '../leader/index.ts';
+import { isResting, type JobView, limitOf, resultCount } from '../leader/index.ts';
 import { firstDeadLetter, type Service } from '../node/index.ts';
 import {
   FIRST_LINES_MAX,
@@ -196,7 +197,7 @@ export class Following {
         view.stages.filter(({ kind }) => kind !== 'aggregate'),
         'filtered',
       ),
-      tuplesOut: view.stages.at(-1)?.counts.out ?? 0,
+      tuplesOut: resultCount(view.stages) ?? 0,
       duplicatesDropped: sum('duplicates'),
       resent: sum('resent'),
       restarts: sum('restarts'),
@@ -213,23 +214,35 @@ export class Following {
       deadLettersCommand: commandFor(['dlq', 'ls', view.job.slice(0, 8)]),
       elapsedMs,
       rate: elapsedMs === 0 ? 0 : ((sourceIn - before) * 1000) / elapsedMs,
-      output: this.#outputName(),
-      firstLines: await this.#firstLines(view),
+      ...(await this.#outputs(view)),
     };
   }
 
-  #outputName(): string {
-    const { spec, io } = this.#options;
-    const destination = locate(spec, spec.sink.file);
+  async #outputs({ job, stages }: JobView): Promise<Pick<JobSummary, 'output' | 'firstLines'>> {
+    // The stored job has the stages that the view numbers.
+    const sinks = sinksOf({ id: job, spec: await this.#options.service.spec(job) });
+    if (sinks.length === 1) {
+      return { output: this.#outputName(sinks[0]), firstLines: await this.#firstLines(sinks[0]) };
+    }
+    const output = sinks.map((sink) => {
+      const records = stages.at(sink.stage)?.counts.out ?? 0;
+      return { name: sink.name ?? '', file: this.#outputName(sink), records };
+    });
+    return { output, firstLines: [] };
+  }
+
+  #outputName(output: JobSink): string {
+    const { io } = this.#options;
+    const destination = locateSink(output);
     if (destination.kind === 'pipe') return 'stdout';
     if (destination.kind === 'hydfs') return `hydfs:${destination.name}`;
     const path = relative(io.cwd, destination.path);
     return path.startsWith('..') ? destination.path : path;
   }
 
-  async #firstLines(view: JobView): Promise<string[]> {
-    const { service, spec } = this.#options;
-    const excerpt = await resultExcerpt(service, planJob(view.job, spec), EXCERPT_BYTES);
+  async #firstLines(output: JobSink): Promise<string[]> {
+    const { service } = this.#options;
+    const excerpt = await resultExcerpt(service, output, EXCERPT_BYTES);
     const text = excerpt.toString('utf8');
     return text
       .split('\n')

@@ -8,9 +8,9 @@
  *     run goes on: in its own process, or in that of the next owner.
  */
 
-import { destinationFileName, forgetPiped, locate, PipedInput } from '../connectors/index.ts';
+import { destinationFileName, forgetPiped, locateSink, PipedInput } from '../connectors/index.ts';
 import { isFault, randomId, reasonOf, sleep, systemRandom } from '../core/index.ts';
-import { isPipe, type JobSpec, planJob } from '../job/index.ts';
+import { isPipe, type JobSpec, planJob, readsNewFiles, sinkSpecs, sinksOf } from '../job/index.ts';
 import { openResults, type ResultWriter, type RunService, type Submitted } from '../node/index.ts';
 import type { ExitCode } from './command.ts';
 import { Following } from './following.ts';
@@ -80,8 +80,8 @@ export class LocalRun {
     const results = await this.#openResults(service, job);
     const broken = Promise.withResolvers<never>();
     broken.promise.catch(() => undefined); // raced below; finish() throws later failures
-    results?.start(broken.reject);
-    place.following.outputWarnings = () => results?.warnings() ?? [];
+    results.start(broken.reject);
+    place.following.outputWarnings = () => results.warnings();
     const left = new AbortController();
     const feeding = AbortSignal.any([left.signal, this.#interrupted.signal]);
     const fed = submitted.kind === 'ended' ? null : this.#feed(service, job, feeding);
@@ -93,14 +93,14 @@ export class LocalRun {
       off();
       left.abort();
       await Promise.allSettled([fed]); // told above
-      await results?.close();
+      await results.close();
     }
   }
 
   /** True when this run has completed an older one, and a new one is to read what has come since. */
   get leavesNewFiles(): boolean {
     const isCompleted = this.#wasUnfinished && this.#isFinished;
-    return isCompleted && this.#piped === -1 && this.#spec.sink.again === 'new-files';
+    return isCompleted && this.#piped === -1 && readsNewFiles(this.#spec);
   }
 
   /** True when the job can go on elsewhere after `error`, because the process that ran it has exited. */
@@ -126,13 +126,13 @@ export class LocalRun {
   async #whileRunning(
     place: Place,
     job: string,
-    { results, broken }: { results: ResultWriter | null; broken: Promise<never> },
+    { results, broken }: { results: ResultWriter; broken: Promise<never> },
   ): Promise<ExitCode> {
     const { service, following } = place;
     const first = await service.job(job);
     const view = await Promise.race([following.watch(job), broken, this.#readerLeft()]);
     if (view === null) return this.#giveUp(service, job);
-    await results?.finish(view.state === 'finished' || view.state === 'stopped');
+    await results.finish(view.state === 'finished' || view.state === 'stopped');
     await following.conclude(view, first);
     this.#isFinished = view.state === 'finished';
     if (view.state === 'suspended') return this.#rest();
@@ -238,25 +238,28 @@ export class LocalRun {
     }
   }
 
-  async #openResults(service: RunService, job: string): Promise<ResultWriter | null> {
+  async #openResults(service: RunService, job: string): Promise<ResultWriter> {
     const { fs } = service;
-    const { sink } = await service.spec(job); // with the columns that were found out
-    const { kind } = locate(this.#spec, sink.file);
-    const plan = planJob(job, { ...this.#spec, sink });
-    if (kind === 'hydfs') return openResults(fs, plan, this.#io.clock);
-    // The last stage creates the file when it starts; it is followed from here on.
-    await fs.create(destinationFileName(plan), job).catch((error: unknown) => {
-      if (!isFault(error, 'FILE_EXISTS')) throw error;
-    });
-    if (kind === 'pipe') return printResults({ fs, plan, io: this.#io, printed: this.#printed });
-    return openResults(fs, plan, this.#io.clock);
+    const plan = planJob(job, await service.spec(job)); // with the columns that were found out
+    let printer: ResultWriter | null = null;
+    for (const output of sinksOf(plan)) {
+      const { kind } = locateSink(output);
+      if (kind === 'hydfs') continue;
+      // The writing stage creates the file when it starts; it is followed from here on.
+      await fs.create(destinationFileName(output), job).catch((error: unknown) => {
+        if (!isFault(error, 'FILE_EXISTS')) throw error;
+      });
+      if (kind === 'pipe')
+        printer = printResults({ fs, output, io: this.#io, printed: this.#printed });
+    }
+    return openResults(fs, plan, this.#io.clock, printer);
   }
 
   /** Resolves when the reader of stdout has exited (L2). */
   #readerLeft(): Promise<null> {
     const { closed } = this.#io;
     return new Promise((resolve) => {
-      if (!isPipe(this.#spec.sink.file)) return;
+      if (!sinkSpecs(this.#spec).some(({ file }) => isPipe(file))) return;
       if (closed.aborted) resolve(null);
       closed.addEventListener('abort', () => resolve(null), { once: true });
     });

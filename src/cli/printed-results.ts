@@ -20,7 +20,7 @@ import {
 } from '../connectors/index.ts';
 import { fault, sleep } from '../core/index.ts';
 import type { WritableFiles } from '../hydfs/index.ts';
-import { isPipe, type JobPlan } from '../job/index.ts';
+import { isPipe, type JobSink } from '../job/index.ts';
 import { OutputReader, type ResultWriter } from '../node/index.ts';
 import { type Io, write } from './io.ts';
 
@@ -38,14 +38,14 @@ export class Printed {
 
 export interface PrintedOptions {
   readonly fs: Pick<WritableFiles, 'stat' | 'read' | 'tail'>;
-  readonly plan: JobPlan;
+  readonly output: JobSink;
   readonly io: Pick<Io, 'stdout' | 'clock'>;
   readonly printed: Printed;
 }
 
-/** Prints the results of `plan`. */
+/** Prints the results of `output`. */
 export function printResults(options: PrintedOptions): ResultWriter {
-  const isTable = options.plan.spec.sink.keep === 'last';
+  const isTable = options.output.sink.keep === 'last';
   return isTable ? new PrintedTable(options) : new PrintedRows(options);
 }
 
@@ -56,18 +56,18 @@ class PrintedRows implements ResultWriter {
   #starting: Promise<void> = Promise.resolve();
 
   constructor(options: PrintedOptions) {
-    const { fs, plan, printed } = options;
+    const { fs, output, printed } = options;
     this.#options = options;
     const take = (bytes: Uint8Array): Promise<void> => this.#print(bytes);
-    const name = destinationFileName(plan);
+    const name = destinationFileName(output);
     this.#reader = new OutputReader({ fs, name, from: printed.bytes, take });
   }
 
   start(broken: (error: unknown) => void): void {
-    const { sink, sources } = this.#options.plan.spec;
+    const { sink, spec } = this.#options.output;
     if (sink.header?.newFields !== 'add' || this.#options.printed.encoder !== null) {
       this.#reader.start(broken);
-    } else if (sources.some(({ file, follow }) => follow || isPipe(file))) {
+    } else if (spec.sources.some(({ file, follow }) => follow || isPipe(file))) {
       this.#starting = this.#startAfterDelay(broken);
       this.#starting.catch(broken);
     }
@@ -92,19 +92,19 @@ class PrintedRows implements ResultWriter {
 
   /** P5. */
   async #startAfterDelay(broken: (error: unknown) => void): Promise<void> {
-    const { fs, plan, io } = this.#options;
+    const { fs, output, io } = this.#options;
     const { signal } = this.#stop;
-    for await (const _ of fs.tail(destinationFileName(plan), { from: 0, signal })) break;
+    for await (const _ of fs.tail(destinationFileName(output), { from: 0, signal })) break;
     await sleep(io.clock, HEADER_DELAY_MS, signal);
     if (!signal.aborted) this.#reader.start(broken);
   }
 
   /** Prints it once, with the columns of all results so far. */
   async #printHeader(): Promise<ResultEncoder> {
-    const { fs, plan, io, printed } = this.#options;
+    const { fs, output, io, printed } = this.#options;
     if (printed.encoder !== null) return printed.encoder;
-    const encoder = resultEncoder(plan.spec.sink);
-    await encoder.scan(() => outputLog(fs, plan));
+    const encoder = resultEncoder(output.sink);
+    await encoder.scan(() => outputLog(fs, output));
     if (encoder.width > 0) await write(io.stdout, encoder.header());
     printed.encoder = encoder;
     return encoder;
@@ -138,10 +138,10 @@ class PrintedTable implements ResultWriter {
 
   async finish(complete: boolean): Promise<void> {
     if (!complete) return;
-    const { fs, plan, io, printed } = this.#options;
-    const encoder = resultEncoder(plan.spec.sink);
+    const { fs, output, io, printed } = this.#options;
+    const encoder = resultEncoder(output.sink);
     let at = 0;
-    for await (const piece of resultsOf(fs, plan, { kind: 'none' }, encoder)) {
+    for await (const piece of resultsOf(fs, output, { kind: 'none' }, encoder)) {
       const fresh = piece.subarray(Math.max(0, printed.bytes - at));
       at += piece.length;
       if (fresh.length === 0) continue;

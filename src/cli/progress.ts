@@ -3,11 +3,20 @@
  *
  * Progress is what has taken effect in every stage, not what has been read: a whole file may be waiting for a
  * slow operator. Each stage has processed the share `in / sent to it` of what passed the stages before, so
- * the product of these shares is the part of the source that has passed all stages. This is exact for tuples,
+ * the product of these shares is the part of the source that has passed all stages (in a graph, along its slowest
+ * path). This is exact for tuples,
  * and for bytes as far as lines have equal lengths. Only a finished job is at 100 %, because outputs may
  * follow the last input.
  */
-import { isResting, type JobView, type Limit, limitOf, type StageView } from '../leader/index.ts';
+import {
+  inputStages,
+  isResting,
+  type JobView,
+  type Limit,
+  limitOf,
+  queuedFor,
+  type StageView,
+} from '../leader/index.ts';
 import type { ProgressSnapshot, StageProgress } from './format/index.ts';
 
 /** Bytes of all sources; null if one has no end. */
@@ -22,12 +31,15 @@ export function progressOf(view: JobView, sizes: SourceSizes, elapsedMs: number)
   const resting = isResting(view.state);
   const limit = resting ? null : limitOf(view.stages);
   const shown = stages.map((stage, i) => ({
-    ...progressOfStage(stage, view.stages[i]),
+    ...progressOfStage(stage, queuedFor(view.stages, i + 1)),
     ...(limit?.stage === i + 1 ? progressOfLimit(stage, limit) : {}),
   }));
-  const passed = shown.reduce((part, { in: taken, lag }) => {
-    return lag === 0 ? part : part * (taken / (taken + lag));
-  }, 1);
+  const parts = [1];
+  for (const { in: taken, lag } of shown) {
+    const arrived = Math.min(...inputStages(view.stages, parts.length).map((from) => parts[from]));
+    parts.push(lag === 0 ? arrived : arrived * (taken / (taken + lag)));
+  }
+  const passed = Math.min(...parts);
   const read = source?.counts.bytes ?? 0;
   const finished = view.state === 'finished';
   return {
@@ -52,11 +64,10 @@ function doneBytes(bytes: number, total: number | null, finished: boolean): numb
   return finished ? whole : Math.min(bytes, whole * 0.999);
 }
 
-function progressOfStage(stage: StageView, before: StageView): StageProgress {
+function progressOfStage(stage: StageView, lag: number): StageProgress {
   const { name, kind, counts, busy = 0, sharing } = stage;
   const { in: taken = 0, out = 0, dead = 0, restarts = 0, marks = 0 } = counts;
   const filtered = kind === 'aggregate' ? 0 : (counts.filtered ?? 0); // what it has counted is not lost
-  const lag = Math.max(0, (before.counts.out ?? 0) - taken);
   const tasks = sharing === undefined ? {} : { tasks: sharing };
   // rows without text, and lines that told the newest time, are no inputs
   return { name, in: taken - marks, out, filtered, lag, dead, restarts, busy, ...tasks };

@@ -1,21 +1,21 @@
 import { open } from 'node:fs/promises';
-import { destinationFileName, locate } from '../connectors/index.ts';
+import { destinationFileName, locateSink } from '../connectors/index.ts';
 import { isFault } from '../core/index.ts';
-import type { JobPlan } from '../job/index.ts';
+import type { JobSink } from '../job/index.ts';
 import type { Service } from '../node/index.ts';
 
 /** The beginning of a job's results at its destination; empty if they were printed. */
 export async function resultExcerpt(
   service: Service,
-  plan: JobPlan,
+  output: JobSink,
   most: number,
 ): Promise<Buffer> {
-  const { sink } = plan.spec;
-  const location = locate(plan.spec, sink.file);
+  const { sink } = output;
+  const location = locateSink(output);
   if (location.kind === 'pipe') return Buffer.alloc(0);
   const differsFromLog = sink.keep === 'last' || sink.format === 'csv';
   if (location.kind === 'local' && differsFromLog) return beginningOf(location.path, most);
-  const name = location.kind === 'hydfs' ? location.name : destinationFileName(plan);
+  const name = location.kind === 'hydfs' ? location.name : destinationFileName(output);
   const pieces: Uint8Array[] = [];
   for await (const piece of readDestination(service, name, { most })) pieces.push(piece);
   return Buffer.concat(pieces);

@@ -5,6 +5,7 @@ import {
   readDeadLetters,
   readRetries,
   retriesFileName,
+  sourceReaders,
 } from '../job/index.ts';
 import type { OpenLetters, RetryRequest, Service, Submitted } from '../node/index.ts';
 import type { ExitCode } from './command.ts';
@@ -121,7 +122,7 @@ async function printOutcome(
     const says = `${name} ran ${run} with the job's original \`args\`; to apply the new ones in the job file, use \`rainstorm run\` with --restart`;
     await write(io.stderr, `${says}\n`);
   }
-  if (stages[0].protocol === 'batch') {
+  if (sourceReaders(stages).some((stage) => stages[stage - 1].protocol === 'batch')) {
     const says =
       'a retry does not apply changes to source options such as `decimal=`; to apply them, use `rainstorm run` with --restart';
     await write(io.stderr, `${says}\n`);

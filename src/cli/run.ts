@@ -9,6 +9,7 @@ import {
   type JobSpec,
   parseJobFile,
   parsePositional,
+  sinkSpecs,
   suggest,
   withName,
 } from '../job/index.ts';
@@ -149,13 +150,15 @@ function programOf({ positional, words, flags }: CommandLine): string | undefine
   return flags.bin ?? (positional ? words[0] : undefined);
 }
 
-async function readSpec(line: CommandLine, io: Io): Promise<JobSpec> {
+/** The job that `line` names. */
+export async function readSpec(line: CommandLine, io: Io): Promise<JobSpec> {
   if (line.positional) {
     const isBundled = (run: string): boolean => !existsSync(resolve(io.cwd, run));
     const { spec } = parsePositional(line.words, io.cwd, isBundled);
-    const kind = foreignFormat(spec.sink.file); // this form has no way to choose a format
+    const [{ file }] = sinkSpecs(spec);
+    const kind = foreignFormat(file); // this form has no way to choose a format
     if (kind !== null) {
-      await write(io.stderr, `warning: ${spec.sink.file} will contain plain text, not ${kind}\n`);
+      await write(io.stderr, `warning: ${file} will contain plain text, not ${kind}\n`);
     }
     return spec;
   }

@@ -10,6 +10,7 @@ import {
   nameFrom,
   parseLocation,
   refuseForeignName,
+  sinkSpecs,
   TASKS_MAX,
 } from '../job/index.ts';
 
@@ -73,7 +74,8 @@ function formatOf({ format, columns, spreadsheet, to = '-' }: StreamJobOptions):
 }
 
 /** For a job without --format: a warning if its output name suggests another text format. */
-export function outputNameWarning({ sink }: JobSpec): string | null {
+export function outputNameWarning(spec: JobSpec): string | null {
+  const [sink] = sinkSpecs(spec);
   const isJson = sink.format !== 'csv';
   if (isJson && /\.csv$/i.test(sink.file)) {
     return `warning: ${sink.file} will contain JSON Lines; pass --format csv to write CSV`;

@@ -13,7 +13,13 @@
 export { openLocalInput } from './files/local-input.ts';
 export { logFileAt } from './files/log-folder.ts';
 export { HydfsSink } from './hydfs/hydfs-sink.ts';
-export { destinationFileName, isFollowedLog, locate, sourceLocation } from './locations.ts';
+export {
+  destinationFileName,
+  isFollowedLog,
+  locate,
+  locateSink,
+  sourceLocation,
+} from './locations.ts';
 export { openInput } from './open-input.ts';
 export { openSink, type SinkOptions } from './open-sink.ts';
 export { openSource, reopenSource } from './open-source.ts';

@@ -3,6 +3,7 @@ import { assert } from '../core/index.ts';
 import {
   type FileLocation,
   type JobPlan,
+  type JobSink,
   type JobSpec,
   type Location,
   outputFileName,
@@ -12,15 +13,20 @@ import {
 } from '../job/index.ts';
 
 /**
- * The HyDFS file that a job's last stage appends to. It is the destination where that is a file of HyDFS that
+ * The HyDFS file that the writing stage of a sink appends to. It is the destination where that is a file of HyDFS that
  * only this run writes; everything else is made from it.
  */
-export function destinationFileName(plan: Pick<JobPlan, 'id' | 'spec'>): string {
-  const location = locate(plan.spec, plan.spec.sink.file);
-  const { keep, again, columns, header, spreadsheet } = plan.spec.sink;
+export function destinationFileName(output: JobSink): string {
+  const location = locateSink(output);
+  const { keep, again, columns, header, spreadsheet } = output.sink;
   const isPlain = keep !== 'last' && columns.length === 0 && header === undefined && !spreadsheet;
   const isDirect = location.kind === 'hydfs' && isPlain && again === 'fail';
-  return isDirect ? location.name : outputFileName(plan.id);
+  return isDirect ? location.name : outputFileName(output);
+}
+
+/** Where the file of a sink is. */
+export function locateSink({ spec, sink }: Pick<JobSink, 'spec' | 'sink'>): Location {
+  return locate(spec, sink.file);
 }
 
 /** Where source number `source` is read: what comes through a pipe was stored before. */

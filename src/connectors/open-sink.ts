@@ -1,5 +1,5 @@
 import type { FileSystem } from '../hydfs/index.ts';
-import { type Attempt, type JobPlan, taskWriterName } from '../job/index.ts';
+import { type Attempt, type JobPlan, sinkAt, taskWriterName } from '../job/index.ts';
 import { HydfsSink } from './hydfs/hydfs-sink.ts';
 import { destinationFileName } from './locations.ts';
 import type { Sink } from './sink.ts';
@@ -17,6 +17,6 @@ export interface SinkOptions {
  */
 export async function openSink({ plan, attempt, fs }: SinkOptions): Promise<Sink> {
   const options = { create: true, creation: attempt.job };
-  const name = destinationFileName(plan);
+  const name = destinationFileName(sinkAt(plan, attempt.stage));
   return new HydfsSink(await fs.openWriter(name, taskWriterName(attempt), attempt.epoch, options));
 }

@@ -2,6 +2,11 @@
 import type { FaultRow } from './fault-row.ts';
 
 export const stageFaults = {
+  GRAPH_UNSUPPORTED: {
+    domain: 'user',
+    exit: 2,
+    says: 'cannot run the job {name}: {problem}',
+  },
   STAGE_UNKNOWN: {
     domain: 'user',
     exit: 2,

@@ -8,6 +8,7 @@
  * K3. Keys of tuples begin with the text as it was written: both kinds of run give the same tuples.
  */
 import { fault } from '../core/index.ts';
+import { sinkSpecs } from './job-sinks.ts';
 import type { JobSpec } from './job-spec.ts';
 import { storedName, validateFileName } from './location.ts';
 
@@ -22,7 +23,7 @@ export function clusterSpec(spec: JobSpec): JobSpec {
     if (seen.has(name)) throw fault('SOURCE_REPEATED', { name });
     seen.add(name);
   }
-  nameOf(spec.sink.file);
+  for (const { file } of sinkSpecs(spec)) nameOf(file);
   return { ...spec, names: 'hydfs' };
 }
 

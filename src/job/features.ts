@@ -26,6 +26,8 @@ export const PYTHON_API = 2;
 /** Features that the schema does not show (F2), each with the jobs that use it. */
 const BEHAVIOURS: Readonly<Record<string, (spec: JobSpec) => boolean>> = {
   [TASK_LOG_FEATURE]: () => true,
+  // Earlier releases decode `from`, but resolve, trace and display every job as a chain.
+  'job-graph': ({ stages }) => stages.some(({ from }) => from.length > 0),
 };
 
 let supported: ReadonlySet<string> | null = null;

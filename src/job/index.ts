@@ -42,7 +42,7 @@ export {
   parseJobFile,
   withName,
 } from './job-file.ts';
-export { isReadAlone, SOURCE_STAGE } from './job-graph.ts';
+export { inputsOf, isReadAlone, SOURCE_STAGE, sourceReaders, upstreamOf } from './job-graph.ts';
 export {
   type Attempt,
   attemptName,
@@ -102,6 +102,15 @@ export {
   STAGES_MAX,
   TASKS_MAX,
 } from './job-schema.ts';
+export {
+  type JobSink,
+  readsNewFiles,
+  type SinkRef,
+  sinkAt,
+  sinkSpecs,
+  sinksOf,
+  withSinks,
+} from './job-sinks.ts';
 export {
   type AutoscaleSpec,
   type CsvOptions,

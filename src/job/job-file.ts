@@ -12,16 +12,22 @@ import { basename, dirname } from 'node:path';
 import { stringify } from 'yaml';
 import { crc32, fault, present } from '../core/index.ts';
 import { formatDuration, parseDuration } from './duration.ts';
+import { sinkPaths } from './graph-rules.ts';
+import { inputsOf, SOURCE_STAGE } from './job-graph.ts';
 import { type Problem, schemaProblems, valueAt } from './job-problems.ts';
 import { ruleProblems } from './job-rules.ts';
 import { type JobFile, jobFileSchema, NAME_FORM, NAME_RULE } from './job-schema.ts';
+import { sinksOf } from './job-sinks.ts';
 import type { JobSpec, StageSpec } from './job-spec.ts';
 import { refuseForeignName } from './output-name.ts';
+import { storedGraph } from './written-graph.ts';
 import { openYaml, type YamlText } from './yaml-text.ts';
 
 /** Largest job file, in bytes of UTF-8 (F3). */
 export const JOB_FILE_BYTES_MAX = 1024 * 1024;
 const PROBLEMS_SHOWN = 30;
+/** The name of a sink that the job file does not name. */
+const ONLY_SINK = 'output';
 
 interface PlacedProblem {
   readonly line: number;
@@ -51,8 +57,9 @@ export function parseJobFile(text: string, path: string, baseDir = dirname(path)
   const placed = [...yaml.mistakes, ...problems.map((problem) => place(yaml, problem))];
   if (placed.length > 0) throw invalid(path, placed);
   const job = present(checked.data, 'a job without problems was parsed');
-  if (valueAt(yaml.value, ['sink', 'format']) === undefined) {
-    refuseForeignName(job.sink.file, 'set `format:` in the sink');
+  for (const sink of sinkPaths(job)) {
+    if (valueAt(yaml.value, [...sink, 'format']) !== undefined) continue;
+    refuseForeignName(String(valueAt(job, [...sink, 'file'])), 'set `format:` in the sink');
   }
   return normalise(job, path, baseDir);
 }
@@ -90,24 +97,25 @@ export function listed(problems: readonly string[]): string {
 
 /** What no job file says of a stage. */
 const UNDECIDED = {
-  from: [],
   logsState: false,
   movesState: false,
   times: 'own',
   anyOrder: false,
 } as const satisfies Partial<StageSpec>;
 
-function normalise({ retention, ...job }: JobFile, path: string, baseDir: string): JobSpec {
+function normalise(file: JobFile, path: string, baseDir: string): JobSpec {
+  const { retention, sink, sinks, ...job } = file;
+  const stages = job.stages.map(({ deadline, from = [], ...stage }) => {
+    const deadlineMs = present(parseDuration(deadline), 'a checked deadline');
+    return { ...stage, from, deadlineMs, ...UNDECIDED };
+  });
   return {
     ...job,
     retentionMs: present(parseDuration(retention), 'a checked retention'),
     name: job.name ?? nameFrom(path),
     baseDir,
     names: 'local',
-    stages: job.stages.map(({ deadline, ...stage }) => {
-      const deadlineMs = present(parseDuration(deadline), 'a checked deadline');
-      return { ...stage, deadlineMs, ...UNDECIDED };
-    }),
+    ...storedGraph(stages, sinks ?? [{ ...present(sink, 'a checked sink'), name: ONLY_SINK }]),
   };
 }
 
@@ -143,14 +151,31 @@ const FOUND_OUT: ReadonlySet<string> = new Set([
 
 /** The job file (YAML) that `parseJobFile` reads as `spec`, given the same `baseDir`. */
 export function formatJobFile(spec: JobSpec): string {
-  const { baseDir: _, names: __, retentionMs, ...job } = spec;
+  const { baseDir: _, names: __, retentionMs, sink: ___, ...job } = spec;
   const sources = spec.sources.map((source) => {
     return Object.fromEntries(Object.entries(source).filter(([key]) => !FOUND_OUT.has(key)));
   });
-  const stages = spec.stages.map(({ deadlineMs, ...stage }) => {
-    const written = Object.entries(stage).filter(([key]) => !(key in UNDECIDED));
-    return { ...Object.fromEntries(written), deadline: formatDuration(deadlineMs) };
+  const stages = spec.stages
+    .filter(({ protocol }) => protocol !== 'none')
+    .map(({ deadlineMs, from, ...stage }) => {
+      const written = Object.entries(stage).filter(([key]) => !(key in UNDECIDED));
+      const inputs = from.length === 0 ? {} : { from };
+      return { ...Object.fromEntries(written), ...inputs, deadline: formatDuration(deadlineMs) };
+    });
+  const retention = formatDuration(retentionMs);
+  return stringify({ ...job, sources, stages, ...writtenSinks(spec), retention });
+}
+
+function writtenSinks(spec: JobSpec): object {
+  const { sink, stages } = spec;
+  const isDirect = (stage: number): boolean => stages[stage - 1].protocol !== 'none';
+  if (sink !== undefined && isDirect(stages.length))
+    return { sink: { ...sink, header: undefined } };
+  const sinks = sinksOf({ id: '', spec }).map(({ name, sink, stage }) => {
+    const inputs = isDirect(stage) ? [stage] : inputsOf(stages, stage);
+    const from = inputs.map((input) => (input === 0 ? SOURCE_STAGE : stages[input - 1].name));
+    const named = name ?? stages[stage - 1].name.replace(/-sink\d*$/, '');
+    return { name: named, from, ...sink, header: undefined, stage: undefined };
   });
-  const sink = { ...spec.sink, header: undefined };
-  return stringify({ ...job, sources, stages, sink, retention: formatDuration(retentionMs) });
+  return { sinks };
 }

@@ -1,13 +1,12 @@
 /**
  * Which stage gets whose outputs. Stages have the numbers of a plan: 0 is the sources, `stages[i]` is i + 1.
  *
- * Every job file describes a chain. A stored job may be any graph in which edges go from lower to higher
- * numbers and the last stage alone writes the results:
+ * Edges go from lower to higher numbers, and each stage without consumers writes one sink:
  *
  *   source -> parse -> clicks --> join       parse has two consumers, join two producers
  *                  `-> views  -´
  */
-import type { StageSpec } from './job-spec.ts';
+import type { NamedSink, StageSpec } from './job-spec.ts';
 
 /** The name that stage 0 goes by. */
 export const SOURCE_STAGE = 'source';
@@ -42,8 +41,28 @@ export function isReadAlone(stages: Stages): boolean {
   return stages.every((_, i) => i === 0 || !inputsOf(stages, i + 1).includes(0));
 }
 
+/** The stages that read the sources. */
+export function sourceReaders(stages: Stages): number[] {
+  return stages.map((_, i) => i + 1).filter((stage) => inputsOf(stages, stage).includes(0));
+}
+
+/** The stages whose output reaches stage `stage`, in ascending order, without the sources. */
+export function upstreamOf(stages: Stages, stage: number): number[] {
+  const found = new Set(inputsOf(stages, stage));
+  for (const each of found) {
+    if (each > 0) for (const input of inputsOf(stages, each)) found.add(input);
+  }
+  return [...found].filter((each) => each > 0).sort((a, b) => a - b);
+}
+
 /** True for a graph as described above. */
-export function isGraph(stages: Stages): boolean {
+export function isGraph({
+  stages,
+  sinks,
+}: {
+  readonly stages: Stages;
+  readonly sinks?: readonly Pick<NamedSink, 'stage'>[] | undefined;
+}): boolean {
   const read = new Set<number>();
   for (const [i] of stages.entries()) {
     const inputs = inputsOf(stages, i + 1);
@@ -51,5 +70,8 @@ export function isGraph(stages: Stages): boolean {
     if (inputs.some((input) => input < 0 || input > i)) return false;
     for (const input of inputs) read.add(input);
   }
-  return read.size === stages.length;
+  const ends = stages.filter((_, i) => !read.has(i + 1));
+  if (sinks === undefined) return ends.length === 1;
+  const hasSink = ({ name }: Stages[number]): boolean => sinks.some(({ stage }) => stage === name);
+  return ends.length === sinks.length && ends.every(hasSink);
 }

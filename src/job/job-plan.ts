@@ -5,13 +5,14 @@
  *     is `spec.stages[s - 1]`.
  * G2. Edges go from lower to higher stage numbers, so the graph has no cycle (see `job-graph.ts`). A stage
  *     may have several consumers, each of which gets all of its outputs, and several producers.
- * G3. The last stage alone has no consumer: it appends to the destination. There is no sink stage.
+ * G3. A stage without consumers appends to a sink, and each sink has one such stage (`job-sinks.ts`).
  * G4. A plan is a pure function of (id, spec): every node and every later attempt makes the same.
  * G5. Names of a job's own files depend on its id alone, never on its name: two jobs of one name
  *     share nothing.
  */
 import { assert, present } from '../core/index.ts';
 import { inputsOf, isGraph, SOURCE_STAGE } from './job-graph.ts';
+import type { SinkRef } from './job-sinks.ts';
 import {
   AUTOSCALE_TASKS_MAX,
   type AutoscaleSpec,
@@ -65,7 +66,7 @@ export function planJob(id: string, spec: JobSpec): JobPlan {
     sourceStage(spec.sources.length),
     ...spec.stages.map((stage, i) => plannedStage(stage, i + 1, spec.autoscale)),
   ];
-  assert(isGraph(spec.stages), 'the stages of a job that was accepted make a graph');
+  assert(isGraph(spec), 'the stages of a job that was accepted make a graph');
   const edges = stages
     .slice(1)
     .flatMap(({ index: to }) => inputsOf(spec.stages, to).map((from) => ({ from, to })));
@@ -130,7 +131,7 @@ export function producersOf(plan: JobPlan, stage: number): number[] {
   return plan.edges.filter((edge) => edge.to === stage).map((edge) => edge.from);
 }
 
-/** True when the stage's tuples end in the destination file (G3). */
+/** True when the stage writes a sink (G3). */
 export function isLastStage(plan: JobPlan, stage: number): boolean {
   return consumersOf(plan, stage).length === 0;
 }
@@ -224,14 +225,18 @@ export function retriesFileName(job: string): string {
   return `jobs/${job}/retries`;
 }
 
+function sinkFolder({ id, name }: SinkRef): string {
+  return name === null ? `jobs/${id}` : `jobs/${id}/sinks/${name}`;
+}
+
 /** The HyDFS name that a job writes to when its destination is a local path (G5). */
-export function outputFileName(job: string): string {
-  return `jobs/${job}/output`;
+export function outputFileName(sink: SinkRef): string {
+  return `${sinkFolder(sink)}/output`;
 }
 
 /** The HyDFS name of the warnings about an output file that was written after the job ended (G5). */
-export function outputWarningsFileName(job: string): string {
-  return `jobs/${job}/output-warnings`;
+export function outputWarningsFileName(sink: SinkRef): string {
+  return `${sinkFolder(sink)}/output-warnings`;
 }
 
 /** The HyDFS name of what a job has read from a pipe as its source number `source` (G5). */
@@ -260,8 +265,8 @@ export function pipedEndFileName(job: string, source: number): string {
 }
 
 /** The HyDFS name of an empty file that says that a local destination is complete (G5). */
-export function exportedFileName(job: string): string {
-  return `jobs/${job}/exported`;
+export function exportedFileName(sink: SinkRef): string {
+  return `${sinkFolder(sink)}/exported`;
 }
 
 /** The HyDFS name of an empty file that says that the logs of an ended job were removed (G5). */
@@ -270,8 +275,8 @@ export function cleanedFileName(job: string): string {
 }
 
 /** The HyDFS name of what a job found at its destination when it was accepted (G5). */
-export function earlierFileName(job: string): string {
-  return `jobs/${job}/earlier`;
+export function earlierFileName(sink: SinkRef): string {
+  return `${sinkFolder(sink)}/earlier`;
 }
 
 /** The HyDFS name of the list of what the runs of a job have left at its destinations (G5). */
@@ -280,13 +285,13 @@ export function leftFileName(job: string): string {
 }
 
 /** The HyDFS name of the table that a job with `keep: last` goes on with, a line per key (G5). */
-export function earlierTableFileName(job: string): string {
-  return `jobs/${job}/earlier-table`;
+export function earlierTableFileName(sink: SinkRef): string {
+  return `${sinkFolder(sink)}/earlier-table`;
 }
 
 /** The HyDFS name of an empty file that says that a job has put its results in place of earlier ones (G5). */
-export function replacedFileName(job: string): string {
-  return `jobs/${job}/replaced`;
+export function replacedFileName(sink: SinkRef): string {
+  return `${sinkFolder(sink)}/replaced`;
 }
 
 /** The name by which a task appends to files that it shares with others. */

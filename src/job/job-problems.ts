@@ -66,6 +66,9 @@ function invalidKey(path: KeyPath): Problem {
 
 function unknownKeySays(path: KeyPath, key: string): string {
   if (key === '<<') return 'merge keys (<<) are not supported; write the keys out';
+  if (key === 'from' && path[0] === 'sink') {
+    return 'sink.from is not a known key, because `sink` reads the last stage; use `sinks`, such as sinks: [{ name: out, from: STAGE, file: FILE }]';
+  }
   const schema = schemaAt(path);
   const known = schema instanceof z.ZodObject ? Object.keys(schema.shape) : [];
   const meant = suggest(key, known);
@@ -165,4 +168,10 @@ export function valueAt(value: unknown, path: KeyPath): unknown {
     at = Reflect.get(at, part);
   }
   return at;
+}
+
+/** The list at `key` of `job`; empty if something else is there. */
+export function listAt(job: unknown, key: string): readonly unknown[] {
+  const list = valueAt(job, [key]);
+  return Array.isArray(list) ? list : [];
 }

@@ -3,14 +3,17 @@
  * together with the schema and all mistakes appear at once; a value of a wrong type is the schema's
  * to report and passes here.
  */
-import { formatKeyPath, type Problem, valueAt } from './job-problems.ts';
-import { RESERVED_STAGE_NAMES } from './job-schema.ts';
+
+import { graphProblems, sinkPaths } from './graph-rules.ts';
+import { formatKeyPath, type KeyPath, listAt, type Problem, valueAt } from './job-problems.ts';
+import { RESERVED_STAGE_NAMES, SINK_RULE } from './job-schema.ts';
 import { isPipe, locationKey } from './location.ts';
 
 /** The broken rules between fields of `job`. */
 export function ruleProblems(job: unknown): Problem[] {
   const sources = listAt(job, 'sources');
   const stages = listAt(job, 'stages');
+  const sinks = listAt(job, 'sinks');
   return [
     ...repeated(
       sources,
@@ -18,9 +21,21 @@ export function ruleProblems(job: unknown): Problem[] {
       'file',
       'list each file only once, because record IDs are derived from the file name',
     ),
-    ...sinkIsSource(job, sources),
-    ...followsNewFiles(job, sources),
-    ...spreadsheetWithoutCsv(job),
+    ...sinkOrSinks(job),
+    ...sinkPaths(job).flatMap((sink) => [
+      ...sinkIsSource(job, sink, sources),
+      ...followsNewFiles(job, sink, sources),
+      ...spreadsheetWithoutCsv(job, sink),
+    ]),
+    ...repeated(sinks, 'sinks', 'name', 'give each sink a unique name'),
+    ...repeated(
+      sinks,
+      'sinks',
+      'file',
+      'only one sink can write to a file or to stdout; to merge stages into it, list them in its `from`',
+    ),
+    ...someNewFiles(sinks),
+    ...graphProblems(job),
     ...reservedNames(stages),
     ...repeated(stages, 'stages', 'name', 'give each stage a unique name'),
     ...aggregateProcesses(stages),
@@ -28,11 +43,6 @@ export function ruleProblems(job: unknown): Problem[] {
     ...fewerThanTasks(stages),
     ...protoVariables(stages),
   ];
-}
-
-function listAt(job: unknown, key: string): readonly unknown[] {
-  const list = valueAt(job, [key]);
-  return Array.isArray(list) ? list : [];
 }
 
 /** The one name that a JavaScript object swallows: refused, since it would be dropped silently. */
@@ -65,8 +75,29 @@ function repeated(list: readonly unknown[], key: string, field: string, remedy: 
   return problems;
 }
 
-function sinkIsSource(job: unknown, sources: readonly unknown[]): Problem[] {
-  const path = ['sink', 'file'];
+function sinkOrSinks(job: unknown): Problem[] {
+  if (typeof job !== 'object' || job === null || Array.isArray(job)) return [];
+  const given = ['sink', 'sinks'].filter((key) => valueAt(job, [key]) !== undefined);
+  if (given.length === 1) return [];
+  if (given.length === 0)
+    return [{ path: ['sink'], says: `sink is missing; it must be ${SINK_RULE}` }];
+  const says = 'sink and sinks cannot be combined; move the sink into the list, with a name';
+  return [{ path: [], says, unknownKey: 'sink' }];
+}
+
+/** The sinks share their input, so a sink that starts over would lose the results of earlier files. */
+function someNewFiles(sinks: readonly unknown[]): Problem[] {
+  const at = sinks.findIndex((sink) => valueAt(sink, ['again']) === 'new-files');
+  return sinks.flatMap((sink, i) => {
+    if (at < 0 || valueAt(sink, ['again']) === 'new-files') return [];
+    const path = ['sinks', i, 'again'];
+    const says = `${formatKeyPath(path)} must be new-files like sinks[${at}].again, because all sinks get the same input files`;
+    return [{ path, says }];
+  });
+}
+
+function sinkIsSource(job: unknown, sink: KeyPath, sources: readonly unknown[]): Problem[] {
+  const path = [...sink, 'file'];
   const file = valueAt(job, path);
   if (typeof file !== 'string' || isPipe(file)) return [];
   const at = sources.findIndex((source) => {
@@ -75,24 +106,25 @@ function sinkIsSource(job: unknown, sources: readonly unknown[]): Problem[] {
   });
   if (at < 0) return [];
   const source = formatKeyPath(['sources', at, 'file']);
-  const says = `sink.file is the same file as ${source}, '${file}'; choose a different output file`;
+  const says = `${formatKeyPath(path)} is the same file as ${source}, '${file}'; choose a different output file`;
   return [{ path, says }];
 }
 
 /** A job that follows its sources has no next run that could go on with them. */
-function followsNewFiles(job: unknown, sources: readonly unknown[]): Problem[] {
-  const path = ['sink', 'again'];
+function followsNewFiles(job: unknown, sink: KeyPath, sources: readonly unknown[]): Problem[] {
+  const path = [...sink, 'again'];
   const at = sources.findIndex((source) => valueAt(source, ['follow']) === true);
   if (valueAt(job, path) !== 'new-files' || at < 0) return [];
   const follow = formatKeyPath(['sources', at, 'follow']);
-  const says = `sink.again cannot be new-files with ${follow}; remove it, because a job that follows its sources already reads new files`;
+  const says = `${formatKeyPath(path)} cannot be new-files with ${follow}; remove it, because a job that follows its sources already reads new files`;
   return [{ path, says }];
 }
 
-function spreadsheetWithoutCsv(job: unknown): Problem[] {
-  const path = ['sink', 'spreadsheet'];
-  if (valueAt(job, path) !== true || valueAt(job, ['sink', 'format']) === 'csv') return [];
-  return [{ path, says: 'sink.spreadsheet applies only to CSV; add `format: csv`, or remove it' }];
+function spreadsheetWithoutCsv(job: unknown, sink: KeyPath): Problem[] {
+  const path = [...sink, 'spreadsheet'];
+  if (valueAt(job, path) !== true || valueAt(job, [...sink, 'format']) === 'csv') return [];
+  const says = `${formatKeyPath(path)} applies only to CSV; add \`format: csv\`, or remove it`;
+  return [{ path, says }];
 }
 
 function reservedNames(stages: readonly unknown[]): Problem[] {

@@ -17,6 +17,9 @@ import { locationProblem } from './location.ts';
 
 export const JOB_SOURCES_MAX = 64;
 export const STAGES_MAX = 16;
+const SINKS_MAX = 16;
+/** `times-stage.ts` may add a stage for each one that is written, and `written-graph.ts` one for each sink. */
+const STORED_STAGES_MAX = 2 * STAGES_MAX + SINKS_MAX;
 /** Tasks of one stage: far above any machine, far below the 1024 slots. */
 export const TASKS_MAX = 64;
 export const PROCESSES_MAX = 16;
@@ -118,6 +121,20 @@ const fieldRef = field(
 const keyBy = z
   .union([fieldRef.transform((one) => [one]), z.array(fieldRef).max(KEY_FIELDS_MAX)])
   .default([]);
+
+/** One name stands for a list of one. */
+function from(title: string, otherwise: string) {
+  const input = field(z.string(), 'An input', "the name of a stage, or 'source'");
+  const list = z
+    .array(input)
+    .min(1)
+    .max(STAGES_MAX + 1);
+  return field(
+    z.union([input.transform((one) => [one]), list]).optional(),
+    title,
+    `the name of a stage, 'source', or a list of them (default: ${otherwise})`,
+  );
+}
 
 const stageFields = {
   name: field(name, 'Stage name', `${NAME_RULE}, and neither 'source' nor 'sink'`),
@@ -266,6 +283,9 @@ function sourceList<T extends z.core.$ZodLooseShape>(
   );
 }
 
+const SINK_TITLE = 'The sink: where the results are written';
+export const SINK_RULE = 'a map such as { file: counts.txt, format: kv }';
+
 const sink = field(
   z.strictObject({
     file: field(
@@ -304,8 +324,18 @@ const sink = field(
       'true or false (default false)',
     ),
   }),
-  'The sink: where the results are written',
-  'a map such as { file: counts.txt, format: kv }',
+  SINK_TITLE,
+  SINK_RULE,
+);
+
+const namedSink = field(
+  z.strictObject({
+    name: field(name, 'Sink name', NAME_RULE),
+    from: from('The stages whose output the sink receives', 'the last stage'),
+    ...sink.shape,
+  }),
+  'One sink',
+  'a map such as { name: errors, from: pick, file: errors.txt }',
 );
 
 const jobFields = {
@@ -324,7 +354,6 @@ const jobFields = {
     'a pip requirements file, such as requirements.txt',
   ),
   rate,
-  sink,
   exactlyOnce: flag(true, 'Exactly-once processing (false: at least once)'),
   logOutputs: field(
     z.enum(OUTPUT_LOGGING).default('sample'),
@@ -370,7 +399,17 @@ export const jobFileSchema = field(
   z.strictObject({
     name: field(name.optional(), 'Job name', `${NAME_RULE} (default: the name of the job file)`),
     sources: sourceList(WRITTEN.source, {}),
-    stages: stageList({ ...stageFields, deadline }),
+    stages: stageList({
+      ...stageFields,
+      from: from('The stages whose output this stage reads', 'the previous stage'),
+      deadline,
+    }),
+    sink: field(sink.optional(), SINK_TITLE, SINK_RULE),
+    sinks: field(
+      z.array(namedSink).min(1).max(SINKS_MAX).optional(),
+      'Several sinks, instead of `sink`',
+      `a list of 1 to ${SINKS_MAX} sinks, such as [{ name: errors, from: pick, file: errors.txt }]`,
+    ),
     ...jobFields,
     retention,
   }),
@@ -395,8 +434,17 @@ const csvOptionsOf = z.strictObject({
     .nullable(),
 });
 
-/** A job as the control log keeps it: everything decided, durations in milliseconds. */
-export const jobSpecSchema = z.strictObject({
+const storedSink = sink.extend({
+  header: z
+    .strictObject({
+      columns: z.array(z.string()),
+      newFields: z.enum(['add', 'ignore', 'fail']),
+      inputHeaders: z.array(z.array(z.string()).min(1)).optional(),
+    })
+    .optional(),
+});
+
+const storedJob = z.strictObject({
   name,
   baseDir: z.string().min(1).max(4096).refine(nulFree),
   names: z.enum(['local', 'hydfs']).default('local'),
@@ -412,36 +460,50 @@ export const jobSpecSchema = z.strictObject({
   }),
   ...jobFields,
   pythonApi: z.literal(2).optional(),
-  sink: sink.extend({
-    header: z
-      .strictObject({
-        columns: z.array(z.string()),
-        newFields: z.enum(['add', 'ignore', 'fail']),
-        inputHeaders: z.array(z.array(z.string()).min(1)).optional(),
-      })
-      .optional(),
-  }),
+  sink: storedSink.optional(),
+  sinks: z
+    .array(storedSink.extend({ name, stage: name }))
+    .min(2)
+    .max(SINKS_MAX)
+    .optional(),
   retentionMs: z.number().int().min(0).max(RETENTION_MS_MAX).default(STORED.job.retentionMs),
   stages: stageList(
     {
       ...stageFields,
       deadlineMs: z.number().int().min(1).max(DEADLINE_MS_MAX),
-      from: z.array(z.string()).max(STAGES_MAX).default([]),
+      protocol: z.enum(['lines', 'text', 'batch', 'none']).default('lines'),
+      from: z
+        .array(z.string())
+        .max(STAGES_MAX + 1)
+        .default([]),
       logsState: z.boolean().default(STORED.stage.logsState),
       movesState: z.boolean().default(STORED.stage.movesState),
       times: z.enum(['own', 'given', 'taken']).default(STORED.stage.times),
       anyOrder: z.boolean().default(STORED.stage.anyOrder),
     },
-    STAGES_MAX + 1, // `times-stage.ts` adds one
-  ).refine(
-    isGraph,
-    'each stage must read from earlier stages, and every stage but the last must feed another',
+    STORED_STAGES_MAX,
   ),
 });
 
+/** A job as the control log keeps it: everything decided, durations in milliseconds. */
+export const jobSpecSchema = storedJob
+  .refine(({ sink, sinks }) => (sink === undefined) !== (sinks === undefined), {
+    path: ['sink'],
+    error: 'a job must have either sink or sinks',
+  })
+  .refine(({ sinks = [] }) => new Set(sinks.map(({ name }) => name)).size === sinks.length, {
+    path: ['sinks'],
+    error: 'each sink must have a unique name',
+  })
+  .refine(isGraph, {
+    path: ['stages'],
+    error: 'each stage must read from earlier stages, and feed other stages or one sink',
+  });
+
 /** The JSON Schema of a job file, for editors. */
 export function jobSpecJsonSchema(): Record<string, unknown> {
-  return z.toJSONSchema(jobFileSchema, { io: 'input', target: 'draft-7' });
+  const schema = z.toJSONSchema(jobFileSchema, { io: 'input', target: 'draft-7' });
+  return { ...schema, oneOf: [{ required: ['sink'] }, { required: ['sinks'] }] };
 }
 
 /**

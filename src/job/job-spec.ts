@@ -15,9 +15,10 @@ export type StageType = 'filter' | 'transform' | 'aggregate';
 
 /**
  * How an operator is spoken to. `lines`: tuples, answered one by one. `text`: values as the lines of a Unix
- * filter. `batch`: records for a Python file that uses the package `rainstorm`.
+ * filter. `batch`: records for a Python file that uses the package `rainstorm`. `none`: there is no operator; the
+ * stage passes its input to a sink (`written-graph.ts`).
  */
-export type StageProtocol = 'lines' | 'text' | 'batch';
+export type StageProtocol = 'lines' | 'text' | 'batch' | 'none';
 
 /**
  * How a stage knows the times by which windows close. `own`: it gets all records. Where several tasks share the keys,
@@ -124,10 +125,7 @@ export interface StageSpec {
   readonly env: Readonly<Record<string, string>>;
   /** Files and folders beside the script that it needs, relative to `baseDir`. */
   readonly files: readonly string[];
-  /**
-   * The stages whose outputs this one gets, by name, or `source`; none: the one before it. No job file can say
-   * it yet.
-   */
+  /** The stages whose outputs this one gets, by name, or `source`; none: the one before it. */
   readonly from: readonly string[];
   /**
    * Whether the log of an aggregate has the changes of its state, instead of the inputs that a fresh process would
@@ -148,7 +146,7 @@ export interface StageSpec {
   readonly anyOrder: boolean;
 }
 
-/** Where the last stage's tuples go. */
+/** Where the records of a stage without consumers go. */
 export interface SinkSpec {
   /** A local path or `hydfs:NAME`, see `parseLocation`. */
   readonly file: string;
@@ -163,6 +161,13 @@ export interface SinkSpec {
   readonly spreadsheet?: boolean | undefined;
   /** Set when a job is accepted whose `csv` sink follows a Python stream. */
   readonly header?: SinkHeader | undefined;
+}
+
+/** One of several sinks. */
+export interface NamedSink extends SinkSpec {
+  readonly name: string;
+  /** The stage that writes it, which has no consumer and no other sink. */
+  readonly stage: string;
 }
 
 /** How the columns of a CSV sink are derived from the results, which are logged as JSON. */
@@ -213,7 +218,10 @@ export interface JobSpec {
   /** Tuples a second over all sources together; 0 = as fast as the job takes them. */
   readonly rate: number;
   readonly stages: readonly StageSpec[];
-  readonly sink: SinkSpec;
+  /** The only sink, which the last stage writes. A job has this or `sinks`; read both with `sinksOf`. */
+  readonly sink?: SinkSpec | undefined;
+  /** Two or more sinks. */
+  readonly sinks?: readonly NamedSink[] | undefined;
   readonly exactlyOnce: boolean;
   readonly logOutputs: OutputLogging;
   /** How long the logs of the ended job are kept. */
@@ -302,7 +310,8 @@ function withoutDefaults(spec: JobSpec, defaults: Defaults): Record<string, unkn
     ...without(spec, defaults.job),
     sources: spec.sources.map((source) => without(source, defaults.source)),
     stages: spec.stages.map((stage) => without(stage, defaults.stage)),
-    sink: without(spec.sink, defaults.sink),
+    ...(spec.sink && { sink: without(spec.sink, defaults.sink) }),
+    ...(spec.sinks && { sinks: spec.sinks.map((sink) => without(sink, defaults.sink)) }),
   };
 }
 

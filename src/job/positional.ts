@@ -14,6 +14,7 @@
 import { fault, present } from '../core/index.ts';
 import { nameFrom } from './job-file.ts';
 import { DEADLINE_MS_DEFAULT, RESERVED_STAGE_NAMES, STAGE_TYPES } from './job-schema.ts';
+import { sinkSpecs } from './job-sinks.ts';
 import {
   AUTOSCALE_TASKS_MAX,
   type AutoscaleSpec,
@@ -188,7 +189,7 @@ function argumentsOf(spec: JobSpec, workerBinPath: string): string[] {
     String(spec.sources.length),
     ...spec.sources.map((source) => source.file),
     ...marksIn(spec, String(spec.rate)),
-    ...[spec.sink.file, String(spec.exactlyOnce)],
+    ...[sinkSpecs(spec)[0].file, String(spec.exactlyOnce)],
   ];
 }
 

@@ -26,7 +26,7 @@ export function withTimesStages(stages: readonly StageSpec[]): readonly StageSpe
   return stages.flatMap((stage) => {
     if (stage.times !== 'taken') return [stage];
     const alone = { tasks: 1, tasksMax: 0, movesState: false };
-    const name = freeName(stage.name, stages);
+    const name = freeStageName(stage.name, SUFFIX, stages);
     return [
       { ...stage, ...alone, name, times: 'given' },
       { ...stage, from: [], processes: 1, keyBy: [0] },
@@ -56,9 +56,10 @@ function textOf(json: string): string {
   return json.startsWith('"') ? (JSON.parse(json) as string) : json;
 }
 
-function freeName(name: string, stages: readonly StageSpec[]): string {
+/** `name` with `suffix`, and with a number if one of `stages` has that name. */
+export function freeStageName(name: string, suffix: string, stages: readonly StageSpec[]): string {
   for (let number = 1; ; number++) {
-    const end = number === 1 ? SUFFIX : `${SUFFIX}${number}`;
+    const end = number === 1 ? suffix : `${suffix}${number}`;
     const free = `${name.slice(0, NAME_MAX - end.length)}${end}`;
     if (stages.every((stage) => stage.name !== free)) return free;
   }

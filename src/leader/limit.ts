@@ -2,6 +2,8 @@
  * The stage that a job waits for: the last one that works nearly all the time while more waits in front of it
  * than it does in a moment, or its producer is held back.
  */
+
+import { inputStages, queuedFor } from './stage-graph.ts';
 import type { StageView } from './views.ts';
 
 /** A stage that works so much of the time does what it can. */
@@ -53,9 +55,10 @@ function hasBusyTask(
 }
 
 function hasBacklog(stages: readonly StageView[], stage: number): boolean {
-  const [before, { counts, rate }] = [stages[stage - 1], stages[stage]];
-  const waiting = (before.counts.out ?? 0) - (counts.in ?? 0);
-  return (before.time?.heldBack ?? 0) >= HELD_BACK_MIN || waiting > Math.max(1, rate * WAITING_S);
+  const isHeldBack = inputStages(stages, stage).some(
+    (input) => (stages[input].time?.heldBack ?? 0) >= HELD_BACK_MIN,
+  );
+  return isHeldBack || queuedFor(stages, stage) > Math.max(1, stages[stage].rate * WAITING_S);
 }
 
 /** What a tuple costs times how many come: those of the source, and what the stages between make of them. */
@@ -78,10 +81,14 @@ export function costOf({ time, speed = 0, sharing, tasks }: StageView): number |
  * read and still waits between them must not count, else a long queue would look like a filter.
  */
 export function tuplesOfOne(stages: readonly StageView[], stage: number): number {
-  return stages.slice(1, stage).reduce((tuples, { counts }) => {
-    const taken = counts.in ?? 0;
-    return taken === 0 ? tuples : (tuples * (counts.out ?? 0)) / taken;
-  }, 1);
+  const sent = [1];
+  const arriving = (to: number): number =>
+    inputStages(stages, to).reduce((sum, input) => sum + sent[input], 0);
+  for (const { counts } of stages.slice(1, stage)) {
+    const [tuples, taken] = [arriving(sent.length), counts.in ?? 0];
+    sent.push(taken === 0 ? tuples : (tuples * (counts.out ?? 0)) / taken);
+  }
+  return stage === 0 ? 1 : arriving(stage);
 }
 
 /** `match is the bottleneck; it needs 5 tasks to keep up and has 4`; null without a limit. */

@@ -10,10 +10,10 @@ import { truncate } from '../core/index.ts';
 import {
   consumersOf,
   type FieldRef,
-  isLastStage,
   type JobPlan,
   NO_FIELD,
   producersOf,
+  sinksOf,
   stageSpecOf,
   type TaskRef,
   tasksOf,
@@ -27,8 +27,10 @@ type Job = Pick<JobTurn, 'plan' | 'taskRecord'>;
 const SAMPLE_CHARS_MAX = 80;
 
 export interface MissingField {
-  /** null: the sink */
+  /** null: a sink */
   readonly stage: number | null;
+  /** the name of that sink, if the job has several */
+  readonly sink?: string;
   readonly field: FieldRef;
   /** how many inputs of the stage, or results, lack the field */
   readonly tuples: number;
@@ -44,12 +46,12 @@ export function wrongField(job: Job): MissingField | null {
 /** Why the job has failed (2); `sample`: one of the inputs, if one could be read. */
 export function wrongFieldReason(
   { spec }: JobPlan,
-  { stage, field, of }: MissingField,
+  { stage, sink, field, of }: MissingField,
   sample: string | null,
 ): string {
   if (stage === null) {
     const all = of === 1 ? 'the only result lacks' : `all ${of} results lack`;
-    return `the sink keys results by ${nameOf(field)}, which ${all}; correct \`keyBy:\` in the sink`;
+    return `the sink${sink === undefined ? '' : ` ${sink}`} keys results by ${nameOf(field)}, which ${all}; correct \`keyBy:\` in the sink`;
   }
   const all = of === 1 ? 'its only input' : `all ${of} of its inputs`;
   const such = sample === null ? '' : ` (for example ${truncate(sample, SAMPLE_CHARS_MAX)})`;
@@ -64,22 +66,34 @@ export function wrongFieldReason(
 
 /** A sentence for each field that some inputs lack (1). */
 export function missingFieldRemarks(job: Job): string[] {
-  return missingFields(job).map(({ stage, field, tuples, of }) => {
-    const what = stage === null ? 'results' : `inputs of ${job.plan.spec.stages[stage - 1].name}`;
+  return missingFields(job).map(({ stage, sink, field, tuples, of }) => {
+    const results = sink === undefined ? 'results' : `results of the sink ${sink}`;
+    const what = stage === null ? results : `inputs of ${job.plan.spec.stages[stage - 1].name}`;
     return `${tuples} of ${of} ${what} lack ${nameOf(field)} and share the empty key`;
   });
 }
 
 function missingFields(job: Job): MissingField[] {
-  const { stages, sink } = job.plan.spec;
-  const lacking = stages.flatMap(({ keyBy }, i) => lackedBy(job, i + 1, keyBy));
-  const bySink = sink.keep === 'last' && sink.keyBy[0] !== NO_FIELD;
-  return bySink ? [...lacking, ...lackedBy(job, null, sink.keyBy)] : lacking;
+  const { plan } = job;
+  const ofStages = plan.spec.stages.flatMap(({ keyBy }, i) => {
+    return lackedBy(job, i + 1, producersOf(plan, i + 1), keyBy);
+  });
+  const ofSinks = sinksOf(plan).flatMap(({ name, sink, stage }) => {
+    if (sink.keep !== 'last' || sink.keyBy[0] === NO_FIELD) return [];
+    const lacking = lackedBy(job, null, [stage], sink.keyBy);
+    return name === null ? lacking : lacking.map((each) => ({ ...each, sink: name }));
+  });
+  return [...ofStages, ...ofSinks];
 }
 
-function lackedBy(job: Job, stage: number | null, keyBy: readonly FieldRef[]): MissingField[] {
+function lackedBy(
+  job: Job,
+  stage: number | null,
+  from: readonly number[],
+  keyBy: readonly FieldRef[],
+): MissingField[] {
   if (keyBy.length === 0) return [];
-  const senders = sendersTo(job.plan, stage);
+  const senders = from.flatMap((index) => tasksOf(job.plan, index));
   if (forgets(job, senders)) return [];
   const of = sumOf(job, senders, () => 'out');
   return keyBy
@@ -106,13 +120,6 @@ function missingCount({ plan }: Job, producer: number, stage: number | null, n: 
 function forgets(job: Job, senders: readonly TaskRef[]): boolean {
   if (job.plan.spec.exactlyOnce) return false;
   return senders.some((task) => task.stage > 0 && job.taskRecord(task)?.epoch !== 1);
-}
-
-function sendersTo(plan: JobPlan, stage: number | null): TaskRef[] {
-  const all = plan.stages.map(({ index }) => index);
-  const from =
-    stage === null ? all.filter((index) => isLastStage(plan, index)) : producersOf(plan, stage);
-  return from.flatMap((index) => tasksOf(plan, index));
 }
 
 function nameOf(field: FieldRef): string {

@@ -13,19 +13,27 @@
  *    job that only rested would go on behind the inputs that failed, and lack them for ever.
  * 6. A job that is done has failed, too, when it has no result and a stream of the Python package has dead letters.
  *    So does the file without an engine: a typo behind an aggregate costs each result, and no input.
+ *    With several sinks, those count that the stream's output reaches.
+ * 7. Starting over discards the results of all sinks. So a stage that records can bypass counts only when the job
+ *    is done and its sources can be read again.
  */
 import { type Counts, taskKey } from '../control/index.ts';
 import {
   causeOf,
+  consumersOf,
   type DeadLetterLine,
   inputOf,
   isLastStage,
   isOfEnd,
+  type JobPlan,
   type PlannedStage,
+  sinksOf,
+  stageOf,
   stageSpecOf,
   type TaskRef,
   tasksOf,
   traceLines,
+  upstreamOf,
 } from '../job/index.ts';
 import { taskCounts } from './counts.ts';
 import type { JobTurn } from './job-turn.ts';
@@ -58,7 +66,20 @@ export function failureReason(job: JobTurn, fault: string): string {
 }
 
 function barrierOf(job: JobTurn): PlannedStage | undefined {
-  return job.plan.stages.find((stage) => deadInputs(job, stage) > 0);
+  const { plan } = job;
+  const canStartOver = job.isAllDone && !plan.spec.sources.some(({ follow }) => follow);
+  return plan.stages.find(
+    (stage) => deadInputs(job, stage) > 0 && (canStartOver || !isBypassed(plan, stage.index)),
+  );
+}
+
+/** True when records can reach a sink without passing stage `stage` (7). */
+function isBypassed(plan: JobPlan, stage: number): boolean {
+  const reached = new Set(stage === 0 ? [] : [0]);
+  for (const from of reached) {
+    for (const to of consumersOf(plan, from)) if (to !== stage) reached.add(to);
+  }
+  return [...reached].some((each) => isLastStage(plan, each));
 }
 
 /** How many inputs of `stage` there were if all of them became dead letters, otherwise 0. */
@@ -75,10 +96,17 @@ function deadInputs(job: JobTurn, stage: PlannedStage): number {
 /** The first stream with dead letters, when the job is done and has no result (6). */
 function resultlessStream(job: JobTurn): PlannedStage | undefined {
   const { plan } = job;
-  const last = plan.stages.find(({ index }) => isLastStage(plan, index));
-  const reported = job.isAllDone && last !== undefined ? countsOf(job, last) : null;
-  if (reported === null || sumOf(reported, 'out') > 0) return undefined;
-  return plan.stages.find((stage) => isStream(job, stage) && deadOf(job, stage) > 0);
+  if (!job.isAllDone) return undefined;
+  const isFollowed = plan.spec.sources.some(({ follow }) => follow);
+  return plan.stages.find((stream) => {
+    if (!isStream(job, stream) || deadOf(job, stream) === 0) return false;
+    if (isFollowed && isBypassed(plan, stream.index)) return false;
+    return sinksOf(plan).every(({ stage }) => {
+      if (![stage, ...upstreamOf(plan.spec.stages, stage)].includes(stream.index)) return true;
+      const reported = countsOf(job, stageOf(plan, stage));
+      return reported !== null && sumOf(reported, 'out') === 0;
+    });
+  });
 }
 
 function isStream({ plan }: JobTurn, { index }: PlannedStage): boolean {
@@ -114,7 +142,8 @@ function whatFailed(job: JobTurn, stage: PlannedStage, letter: DeadLetterLine | 
   const count = deadInputs(job, stage);
   if (count === 0 || (letter !== null && isOfEnd(letter))) {
     const dead = deadOf(job, stage);
-    return `the job produced no results, and ${dead} ${dead === 1 ? 'record' : 'records'} failed in ${name}`;
+    const what = isBypassed(job.plan, stage.index) ? 'a branch of the job' : 'the job';
+    return `${what} produced no results, and ${dead} ${dead === 1 ? 'record' : 'records'} failed in ${name}`;
   }
   return `${count === 1 ? 'the only input' : `all ${count} inputs`} of ${name} failed`;
 }

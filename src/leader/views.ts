@@ -1,7 +1,15 @@
 /** What people see of jobs and tasks: plain values, made from the leader's state. */
 import { type Counts, isLive, type JobRecord, type JobState, taskKey } from '../control/index.ts';
 import { truncate } from '../core/index.ts';
-import { isElastic, stageOf, stageSpecOf, type TaskRef, taskName, tasksOf } from '../job/index.ts';
+import {
+  isElastic,
+  producersOf,
+  stageOf,
+  stageSpecOf,
+  type TaskRef,
+  taskName,
+  tasksOf,
+} from '../job/index.ts';
 import { taskStateToWire } from '../wire/index.ts';
 import { sumCounts, taskCounts } from './counts.ts';
 import { type Gauge, meanShares, type TimeShares } from './gauge.ts';
@@ -19,6 +27,8 @@ export interface StageView {
   readonly stage: number;
   readonly name: string;
   readonly kind: string;
+  /** The numbers of the stages that it reads; absent when that is just the previous one. */
+  readonly from?: readonly number[];
   readonly tasks: number;
   /** Tasks that are recorded as done. */
   readonly done: number;
@@ -151,9 +161,14 @@ function viewStages(state: LeaderState, record: JobRecord, run: JobRun): StageVi
     return {
       ...{ stage, name, kind, tasks, done, counts, rate, ...load, ...shares },
       ...(time === null ? {} : { time, ...viewSpeed(gauges) }),
-      ...(stage === 0 ? viewWanted(run, counts) : {}),
+      ...(stage === 0 ? viewWanted(run, counts) : viewInputs(run, stage)),
     };
   });
+}
+
+function viewInputs({ plan }: JobRun, stage: number): Pick<StageView, 'from'> {
+  const from = producersOf(plan, stage);
+  return from.length === 1 && from[0] === stage - 1 ? {} : { from };
 }
 
 /** What a followed source gets counts until the pace of the job is reached. */

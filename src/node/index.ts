@@ -65,7 +65,6 @@ export {
   reachService,
 } from './reach.ts';
 export type { ResultWriter } from './results/export.ts';
-export { openResults } from './results/open-results.ts';
+export { openResults, publishedWarnings } from './results/open-results.ts';
 export { OutputReader } from './results/output-reader.ts';
-export { readOutputWarnings } from './results/output-warnings.ts';
 export { publishedName } from './results/publish.ts';

@@ -1,5 +1,6 @@
 import { batchProtocol } from './batch/batch-protocol.ts';
 import { lineProtocol } from './lines/line-protocol.ts';
+import { PassThrough } from './pass-through.ts';
 import { OperatorPool } from './pool.ts';
 import { TextOperator } from './text/text-operator.ts';
 import type { Operator, OperatorPoolOptions } from './types.ts';
@@ -13,5 +14,7 @@ export function openOperator(options: OperatorPoolOptions): Operator {
       return new OperatorPool(options, batchProtocol);
     case 'text':
       return new TextOperator(options);
+    case 'none':
+      return new PassThrough(options.followsStreams === true ? 'records' : 'pairs');
   }
 }

@@ -185,6 +185,8 @@ export interface OperatorPoolOptions {
   readonly command: OperatorCommand;
   /** How the records of a `batch` operator are written. Default: lines. */
   readonly records?: RecordsFormat;
+  /** Whether all its inputs are the results of Python streams. */
+  readonly followsStreams?: boolean;
   /** Which part of a stream the operator does; default: all of it. */
   readonly times?: StageTimes;
   /** Whether windows wait for the end of the input, where nothing is said about late records. */

@@ -1,5 +1,5 @@
 /** How far behind a job is, and how long it will take, from what its stages count. */
-import { type StageView, tuplesOfOne } from '../leader/index.ts';
+import { inputStages, queuedFor, type StageView, tuplesOfOne } from '../leader/index.ts';
 import type { JobFacts } from './facts.ts';
 
 /** A job that is less behind keeps up. */
@@ -22,7 +22,7 @@ export function backlogOf({ view, spec }: JobFacts): Backlog {
   const isFollowed = spec?.sources.some(({ follow }) => follow) ?? false;
   const { in: read = 0, bytes = 0, unread = 0 } = source?.counts ?? {};
   const queues = queuesOf(stages, bytes === 0 ? 0 : (unread * read) / bytes);
-  const tuples = queues.at(-1)?.tuples ?? 0;
+  const tuples = Math.max(0, ...queues.map((queue) => queue.tuples));
   const speed = Math.min(...queues.map((queue) => queue.speed), Number.MAX_SAFE_INTEGER);
   const { wanted = 0 } = source ?? {};
   const behindMs = isFollowed && tuples > 0 ? (tuples * 1000) / Math.max(wanted, speed, 1) : 0;
@@ -45,10 +45,12 @@ interface Queue {
 }
 
 function queuesOf(stages: readonly StageView[], unread: number): Queue[] {
-  let tuples = unread;
-  return stages.slice(1).map(({ counts, speed = 0 }, i) => {
+  const waiting = [unread];
+  return stages.slice(1).map(({ speed = 0 }, i) => {
     const ofOne = tuplesOfOne(stages, i + 1) || 1;
-    tuples += Math.max(0, (stages[i].counts.out ?? 0) - (counts.in ?? 0)) / ofOne;
+    const upstream = Math.max(...inputStages(stages, i + 1).map((input) => waiting[input]));
+    const tuples = upstream + queuedFor(stages, i + 1) / ofOne;
+    waiting.push(tuples);
     return { tuples, speed: speed / ofOne };
   });
 }

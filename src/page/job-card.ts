@@ -7,12 +7,16 @@ import {
   roughDuration,
   shortCount,
 } from '../core/index.ts';
+import { sinksOf } from '../job/index.ts';
 import {
   costOf,
   describeLimit,
+  inputStages,
   isResting,
   type JobView,
   limitOf,
+  queuedFor,
+  resultCount,
   type StageView,
   type TaskView,
 } from '../leader/index.ts';
@@ -30,6 +34,7 @@ export function jobCard(facts: JobFacts, at: number): JobCard {
   const isLive = !isResting(view.state);
   const backlog = backlogOf(facts);
   const dead = deadOf(facts);
+  const [flow = [], ...branches] = view.stages.length === 0 ? [] : rowsOf(facts, backlog, isLive);
   return {
     job: view.job,
     name: view.name,
@@ -38,7 +43,8 @@ export function jobCard(facts: JobFacts, at: number): JobCard {
     warning: warningOf(view, backlog, dead),
     says: sentences(isLive ? liveTexts(facts, backlog) : endedTexts(view)),
     dead,
-    flow: view.stages.length === 0 ? [] : flowOf(facts, backlog, isLive),
+    flow,
+    ...(branches.length > 0 && { branches }),
     tasks: tasks.map(taskRow),
   };
 }
@@ -79,7 +85,7 @@ function leftTexts({ leftMs }: Backlog, pace: string): string[] {
 }
 
 function endedTexts({ stages }: JobView): string[] {
-  const [taken, given] = [stages.at(0)?.counts.in, stages.at(-1)?.counts.out];
+  const [taken, given] = [stages.at(0)?.counts.in, resultCount(stages)];
   if (taken === undefined || given === undefined) return [];
   return [
     `${humanCount(taken)} ${taken === 1 ? 'record' : 'records'} in, ${humanCount(given)} out`,
@@ -90,27 +96,53 @@ function sentences(texts: readonly string[]): string {
   return texts.map((text) => `${text.replace(/\.$/, '')}.`).join(' ');
 }
 
-function flowOf(facts: JobFacts, backlog: Backlog, isLive: boolean): FlowPart[] {
+/** Paths that together have each edge once. A stage is drawn in the first row that reaches it. */
+function rowsOf(facts: JobFacts, backlog: Backlog, isLive: boolean): FlowPart[][] {
   const { view, spec } = facts;
   const { stages } = view;
   const hasDead = deadOf(facts) > 0;
   const limit = isLive ? limitOf(stages) : null;
-  const parts: FlowPart[] = [sourceEnd(stages[0], { spec, backlog, isLive })];
-  stages.forEach((stage, i) => {
-    if (i === 0) return;
-    const isLimit = limit?.stage === i;
-    parts.push(
-      pipe(stages[i - 1], stage, { isLimit, isLive }),
-      cellOf(hasDead ? stage : withoutDead(stage), isLimit, isLive),
-    );
-  });
-  const last = stages[stages.length - 1];
-  const out = last.counts.out ?? 0;
-  const rate = isLive && last.speed !== undefined ? outRate(last) : '';
-  parts.push({ kind: 'pipe', rate, waiting: '', isFull: false });
-  const name = spec?.sink.file ?? 'results';
+  const sinks = spec ? sinksOf({ id: view.job, spec }) : [];
+  const rows: FlowPart[][] = [[sourceEnd(stages[0], { spec, backlog, isLive })]];
+  const drawn = new Set<number>();
+  const extend = (row: FlowPart[], from: number): void => {
+    const consumers = [...stages.keys()].filter((to) => inputStages(stages, to).includes(from));
+    if (consumers.length === 0) {
+      const file = sinks.find(({ stage }) => stage === from)?.sink.file ?? 'results';
+      row.push(...sinkEnd(stages[from], file, isLive));
+    }
+    for (const [i, to] of consumers.entries()) {
+      const own: FlowPart[] = i === 0 ? row : [{ kind: 'link', name: stages[from].name }];
+      if (i > 0) rows.push(own);
+      const [stage, isLimit] = [stages[to], limit?.stage === to];
+      if (drawn.has(to)) {
+        // A stage counts its inputs together, so its figures are on the pipe in front of its box.
+        own.push(
+          { kind: 'pipe', rate: '', waiting: '', isFull: false },
+          { kind: 'link', name: stage.name },
+        );
+        continue;
+      }
+      drawn.add(to);
+      own.push(
+        pipe(stages, from, to, { isLimit, isLive }),
+        cellOf(hasDead ? stage : withoutDead(stage), isLimit, isLive),
+      );
+      extend(own, to);
+    }
+  };
+  extend(rows[0], 0);
+  return rows;
+}
+
+function sinkEnd(writer: StageView, file: string, isLive: boolean): FlowPart[] {
+  const out = writer.counts.out ?? 0;
+  const rate = isLive && writer.speed !== undefined ? outRate(writer) : '';
   const lines = [`${humanCount(out)} ${out === 1 ? 'result' : 'results'}`];
-  return [...parts, { kind: 'end', name: endName(name), lines, isBad: false }];
+  return [
+    { kind: 'pipe', rate, waiting: '', isFull: false },
+    { kind: 'end', name: endName(file), lines, isBad: false },
+  ];
 }
 
 /** All of them were taken in again. */
@@ -154,14 +186,15 @@ function endName(file: string): string {
 }
 
 function pipe(
-  from: StageView,
-  to: StageView,
+  stages: readonly StageView[],
+  from: number,
+  to: number,
   { isLimit, isLive }: { readonly isLimit: boolean; readonly isLive: boolean },
 ): FlowPart {
-  const waiting = Math.max(0, (from.counts.out ?? 0) - (to.counts.in ?? 0));
-  const speed = to.speed ?? 0;
+  const waiting = queuedFor(stages, to);
+  const speed = stages[to].speed ?? 0;
   const isWorth = waiting > Math.max(1, speed * PIPE_S);
-  const isFull = isLive && isWorth && (isLimit || (from.time?.heldBack ?? 0) > FULL);
+  const isFull = isLive && isWorth && (isLimit || (stages[from].time?.heldBack ?? 0) > FULL);
   return {
     kind: 'pipe',
     rate: isLive ? humanRate(speed) : '',

@@ -48,10 +48,14 @@ export interface JobCard {
   readonly says: string;
   readonly dead: number;
   readonly flow: readonly FlowPart[];
+  /** Further rows for the edges of a graph that `flow` does not have; absent for a chain. */
+  readonly branches?: readonly (readonly FlowPart[])[];
   readonly tasks: readonly TaskRow[];
 }
 
 export type FlowPart =
+  /** Stands for the source or a stage that another row shows. */
+  | { readonly kind: 'link'; readonly name: string }
   | {
       readonly kind: 'end';
       readonly name: string;

@@ -9,7 +9,13 @@
  * 3. Memory is bounded: only the first `GROUPS_MAX` groups are tracked, and a note says so.
  */
 
-import { type JobSpec, type SinkFormat, type StageGroups, stageGroups } from '../job/index.ts';
+import {
+  type JobSpec,
+  type SinkFormat,
+  type StageGroups,
+  sinksOf,
+  stageGroups,
+} from '../job/index.ts';
 import { bytesOf, KeyFields, type WalRecord } from '../kernels/index.ts';
 import { decodeBlock } from '../tuples/index.ts';
 import type { Findings } from './findings.ts';
@@ -29,7 +35,8 @@ export class Groups {
   readonly #findings: Findings;
   readonly #spec: JobSpec;
   readonly #stage: string;
-  readonly #isLast: boolean;
+  /** The format of the sink that the stage writes; null if it feeds other stages. */
+  readonly #format: SinkFormat | null;
   readonly #declared: StageGroups;
   readonly #fields: KeyFields | null;
   /** The first task that each group was seen in, by the inputs and by the results. */
@@ -42,7 +49,8 @@ export class Groups {
     this.#findings = findings;
     this.#spec = spec;
     this.#stage = spec.stages[stage - 1].name;
-    this.#isLast = stage === spec.stages.length;
+    this.#format =
+      sinksOf({ id: '', spec }).find((each) => each.stage === stage)?.sink.format ?? null;
     this.#declared = stageGroups(spec.stages)[stage - 1];
     const { keyBy } = this.#declared;
     this.#fields = keyBy.length === 0 ? null : new KeyFields(keyBy);
@@ -74,15 +82,15 @@ export class Groups {
 
   /** 2. */
   #takeResults(task: number, outputs: WalRecord['outputs']): void {
-    const sinkKeys = SINK_KEYS[this.#spec.sink.format];
-    if (this.#isLast && sinkKeys === null) {
+    const sinkKeys = this.#format === null ? null : SINK_KEYS[this.#format];
+    if (this.#format !== null && sinkKeys === null) {
       if (this.#unkeyedTasks.size > 1) this.#refute();
       return;
     }
     const note = `no stage before ${this.#stage} set a key, so the keys of its results were taken as its groups`;
     this.#findings.note('groups', note);
     for (const { block } of outputs) {
-      const keys = this.#isLast && sinkKeys ? keysInLines(block, sinkKeys) : groupsIn(block, null);
+      const keys = sinkKeys ? keysInLines(block, sinkKeys) : groupsIn(block, null);
       for (const key of keys) this.#seen(this.#taskOfResult, task, key);
     }
   }

@@ -7,18 +7,19 @@ import {
   encodeAll,
   keptLength,
   leftBy,
+  locateSink,
   resultEncoder,
   resultsOf,
 } from '../connectors/index.ts';
 import type { FileSystem } from '../hydfs/index.ts';
-import type { JobPlan } from '../job/index.ts';
+import { exportedFileName, type JobSink } from '../job/index.ts';
 import { cutFile } from './cut.ts';
 import type { Findings } from './findings.ts';
 
-export interface LocalCopyOptions {
+interface LocalCopyOptions {
   readonly findings: Findings;
   readonly fs: FileSystem;
-  readonly plan: JobPlan;
+  readonly output: JobSink;
   readonly path: string;
   /** the copy was completed; otherwise it may be a beginning */
   readonly exported: boolean;
@@ -30,40 +31,61 @@ interface Expected {
   readonly chunks: Chunks;
 }
 
+/** Checks the local file of each sink; `copy` is skipped only when none of them can be compared. */
+export async function checkLocalCopies(
+  findings: Findings,
+  fs: FileSystem,
+  sinks: readonly JobSink[],
+): Promise<void> {
+  const skipped: string[] = [];
+  for (const output of sinks) {
+    const location = locateSink(output);
+    let reason: string | null = `the sink is ${location.kind === 'pipe' ? 'stdout' : 'in HyDFS'}`;
+    if (location.kind === 'local') {
+      const exported = (await cutFile(fs, exportedFileName(output))) !== null;
+      reason = await checkLocalCopy({ findings, fs, output, path: location.path, exported });
+    }
+    if (reason !== null) skipped.push(output.name === null ? reason : `${output.name}: ${reason}`);
+  }
+  if (skipped.length === sinks.length) findings.skip('copy', skipped.join('; '));
+  else for (const reason of skipped) findings.note('copy', reason);
+}
+
 /**
  * Refutes `copy` where the local file is not (the beginning of) the HyDFS file, behind results of earlier
  * runs that stayed, or not the table of the last results.
+ * @returns why the file cannot be compared; null if it was
  */
-export async function checkLocalCopy(options: LocalCopyOptions): Promise<void> {
-  const { findings, fs, path, exported, plan } = options;
-  if (plan.spec.sink.keep === 'last' && !exported) {
-    return findings.skip('copy', 'the latest results are rewritten until the job ends');
+async function checkLocalCopy(options: LocalCopyOptions): Promise<string | null> {
+  const { findings, fs, path, exported, output } = options;
+  if (output.sink.keep === 'last' && !exported) {
+    return 'the latest results are rewritten until the job ends';
   }
-  if (plan.spec.sink.header?.newFields === 'add' && !exported) {
-    return findings.skip('copy', 'the CSV file may gain columns until the job has ended');
+  if (output.sink.header?.newFields === 'add' && !exported) {
+    return 'the CSV file may gain columns until the job has ended';
   }
-  if ((await leftBy(fs, plan.id)).kind === 'replace') {
-    return findings.skip('copy', 'the output file still has the results of an earlier run');
+  if ((await leftBy(fs, output)).kind === 'replace') {
+    return 'the output file still has the results of an earlier run';
   }
   const handle = await open(path, 'r').catch((error: NodeJS.ErrnoException) => error);
   if (handle instanceof Error) {
-    if (handle.code === 'ENOENT' && !exported)
-      return findings.skip('copy', 'the output file has not been written yet');
+    if (handle.code === 'ENOENT' && !exported) return 'the output file has not been written yet';
     findings.expect('copy', false, () => `${path} cannot be read (${handle.message})`);
-    return;
+    return null;
   }
   try {
     await compare(options, handle, await expectedOf(options));
+    return null;
   } finally {
     await handle.close();
   }
 }
 
-async function expectedOf({ fs, plan }: LocalCopyOptions): Promise<Expected> {
-  const { sink } = plan.spec;
-  const earlier = await currentEarlier(fs, plan);
-  if (sink.keep === 'last') return { base: 0, chunks: resultsOf(fs, plan, earlier) };
-  const name = destinationFileName(plan);
+async function expectedOf({ fs, output }: LocalCopyOptions): Promise<Expected> {
+  const { sink } = output;
+  const earlier = await currentEarlier(fs, output);
+  if (sink.keep === 'last') return { base: 0, chunks: resultsOf(fs, output, earlier) };
+  const name = destinationFileName(output);
   const to = (await cutFile(fs, name))?.length ?? 0;
   const log = (): Chunks => (to > 0 ? fs.read(name, { from: 0, to }) : []);
   const base = keptLength(earlier);

@@ -20,6 +20,7 @@ import {
   type JobPlan,
   planJob,
   producersOf,
+  sinkAt,
   stageOf,
   stageSpecOf,
   type TaskRef,
@@ -78,7 +79,7 @@ class Trace {
       this.#say(file, 'the job is at-least-once, so its stages do not log records');
       return this.#steps;
     }
-    let arrivals = await sourceArrivals(this.#plan, this.#fs, this.#wanted);
+    const arrivals = await sourceArrivals(this.#plan, this.#fs, this.#wanted);
     const unit = spec.sources[source].format === 'lines' ? 'line' : 'record';
     const what = `${unit} ${humanCount(line + 1)}`;
     if (arrivals?.length !== 0) this.#say(file, `${what} went to ${this.#namesOf(arrivals)}`);
@@ -86,10 +87,14 @@ class Trace {
       const mayCome = this.#isLive && isPipe(spec.sources[source].file);
       this.#say(file, mayCome ? `${what} has not arrived yet` : `has no ${what}`);
     }
+    // By stage, where its outputs went; null: that is not known.
+    const sent = [arrivals];
     for (const { index: stage } of stages.slice(1)) {
-      if (arrivals?.length === 0) break;
-      arrivals = await this.#through(stage, arrivals);
-      if (this.#isStream(stage)) break; // 4.
+      const inputs = producersOf(this.#plan, stage).map((from) => sent[from]);
+      const known = inputs.flatMap((each) => each ?? []).filter(({ to }) => to.stage === stage);
+      const own = known.length === 0 && inputs.includes(null) ? null : known;
+      const went = await this.#through(stage, own);
+      sent.push(this.#isStream(stage) ? [] : went); // 4.
     }
     return this.#steps;
   }
@@ -136,7 +141,6 @@ class Trace {
   /** Reads the log of a task of which the outputs are logged. */
   async #taken(task: TaskRef, own: readonly Arrival[] | null): Promise<readonly Arrival[] | null> {
     const consumers = consumerTasks(this.#plan, task.stage);
-    const producer = this.#placeAmongProducers(task);
     const dead: DeadLetter[] = [];
     const went: Arrival[] = [];
     let [batch, isOlder]: [WalRecord | null, boolean] = [null, false];
@@ -145,13 +149,13 @@ class Trace {
       const record = decodeRecord(entry.data);
       dead.push(...this.#deathsIn(record.dead));
       if (!isLastStage(this.#plan, task.stage) && !this.#isStream(task.stage)) {
-        went.push(...arrivalsIn(record.outputs, consumers, { wanted: this.#wanted, producer }));
+        went.push(...arrivalsIn(record.outputs, consumers, { wanted: this.#wanted, from: task }));
       }
       const { full } = recordState(record);
-      const isBefore = batch === null && full !== null && hasTaken(full.committedSeqs, own);
+      const isBefore = batch === null && full !== null && this.#hasTaken(full.committedSeqs, own);
       if (isBefore && record.inputs.length === 0) isOlder = true;
       if (batch !== null) linesSince += linesOf(record);
-      if (batch === null && hasTaken(committedSeqsOf(record), own)) batch = record;
+      if (batch === null && this.#hasTaken(committedSeqsOf(record), own)) batch = record;
     }
     const name = this.#nameOf(task);
     for (const { reason } of dead) this.#say(name, `dead letter: its operator ${reason}`);
@@ -164,7 +168,7 @@ class Trace {
       return null;
     } else if (batch === null) this.#say(name, 'has not processed it yet');
     else if (isLastStage(this.#plan, task.stage)) {
-      this.#aggregated(name, linesOf(batch), linesSince);
+      this.#aggregated(task, linesOf(batch), linesSince);
     } else if (this.#isStream(task.stage)) {
       this.#say(name, 'processed it; a Python stream does not link results to input records');
     } else if (isStateful(this.#plan, task.stage)) {
@@ -174,7 +178,8 @@ class Trace {
   }
 
   /** An aggregate at the end gives the results of an input with its batch, or later. */
-  #aggregated(name: string, lines: number, since: number): void {
+  #aggregated(task: TaskRef, lines: number, since: number): void {
+    const name = this.#nameOf(task);
     if (lines + since === 0) {
       return this.#say(name, 'aggregated it and has not emitted a result yet');
     }
@@ -183,24 +188,24 @@ class Trace {
       lines > 0
         ? `${linesText(lines)} for its batch`
         : `${linesText(since)} since then, because an aggregate emits its results later`;
-    this.#say(this.#plan.spec.sink.file, `got ${got}`);
+    this.#say(sinkAt(this.#plan, task.stage).sink.file, `got ${got}`);
   }
 
   /** The last stage has no log of its own when its appends say what it took. */
   async #delivered(task: TaskRef, own: readonly Arrival[] | null): Promise<void> {
     const writer = taskWriterName(task);
     const name = this.#nameOf(task);
-    for await (const entry of this.#entries(destinationFileName(this.#plan))) {
+    for await (const entry of this.#entries(destinationFileName(sinkAt(this.#plan, task.stage)))) {
       if (entry.writer !== writer) continue;
       const { committedSeqs, deaths } = decodeSinkMeta(entry.meta);
       const [death] = this.#deathsIn(deaths);
       if (death !== undefined) return this.#say(name, `dead letter: its operator ${death.reason}`);
-      if (!hasTaken(committedSeqs, own)) continue;
+      if (!this.#hasTaken(committedSeqs, own)) continue;
       this.#say(name, 'processed it');
       const lines = countLines(entry.data);
       const place = `${linesText(lines)} for its batch, starting at byte ${humanCount(entry.offset)}`;
       return this.#say(
-        this.#plan.spec.sink.file,
+        sinkAt(this.#plan, task.stage).sink.file,
         lines === 0 ? 'got nothing for its batch' : `got ${place}`,
       );
     }
@@ -212,14 +217,14 @@ class Trace {
     return dead.filter((letter) => letter.id === id || letter.id.startsWith(`${id}-`));
   }
 
-  /** Producers are counted over all stages in front of the next one. */
-  #placeAmongProducers({ stage, index }: TaskRef): number {
-    const [next] = consumerTasks(this.#plan, stage);
-    if (next === undefined) return 0;
-    const producers = producersOf(this.#plan, next.stage).flatMap((from) =>
-      tasksOf(this.#plan, from),
-    );
-    return producers.findIndex((each) => each.stage === stage && each.index === index);
+  /** @param committedSeqs by producer, counted over all stages that feed the task */
+  #hasTaken(committedSeqs: readonly number[], own: readonly Arrival[] | null): boolean {
+    return (own ?? []).some(({ from, to, seq }) => {
+      const producer = producersOf(this.#plan, to.stage)
+        .flatMap((stage) => tasksOf(this.#plan, stage))
+        .findIndex(({ stage, index }) => stage === from.stage && index === from.index);
+      return (committedSeqs[producer] ?? 0) >= seq;
+    });
   }
 
   async *#entries(name: string): AsyncGenerator<FileEntry> {
@@ -239,10 +244,6 @@ function committedSeqsOf({ inputs }: WalRecord): readonly number[] {
   const committedSeqs: number[] = [];
   for (const { producer, seq } of inputs) committedSeqs[Number(producer)] = seq;
   return committedSeqs;
-}
-
-function hasTaken(committedSeqs: readonly number[], own: readonly Arrival[] | null): boolean {
-  return own?.some(({ producer, seq }) => (committedSeqs[producer] ?? 0) >= seq) ?? false;
 }
 
 /** Lines that a task of the last stage gave in one commit. */

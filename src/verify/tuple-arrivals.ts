@@ -21,8 +21,7 @@ export interface WantedTuple {
 /** A tuple on its way to a task: its number among those of one producer. */
 export interface Arrival {
   readonly to: TaskRef;
-  /** its place among the producers of that task */
-  readonly producer: number;
+  readonly from: TaskRef;
   readonly seq: number;
 }
 
@@ -57,11 +56,11 @@ export async function wantedTuple(
 export function arrivalsIn(
   outputs: readonly WalOutput[],
   consumers: readonly TaskRef[],
-  { wanted, producer }: { readonly wanted: WantedTuple; readonly producer: number },
+  { wanted, from }: { readonly wanted: WantedTuple; readonly from: TaskRef },
 ): Arrival[] {
   return outputs.flatMap(({ consumer, firstSeq, block }) =>
     placesIn(decodeBlock(block), wanted).map((i) => {
-      return { to: consumers[consumer], producer, seq: firstSeq + i };
+      return { to: consumers[consumer], from, seq: firstSeq + i };
     }),
   );
 }
@@ -86,7 +85,7 @@ export async function sourceArrivals(
     if (entry.kind === 'open') continue;
     const record = decodeRecord(entry.data);
     state = record.state as SourceState;
-    const place = { wanted, producer: wanted.source };
+    const place = { wanted, from: task };
     logged.push(...arrivalsIn(record.outputs, consumers, place));
   }
   if (logged.length > 0) return logged;
@@ -107,6 +106,7 @@ async function readAgain({ plan, fs, wanted, state }: Again): Promise<readonly A
   const kernels = new KernelPool({ threads: 0, log: silentLog });
   const consumers = consumerTasks(plan, 0);
   const routes = new SourceRoutes(plan, 0, []);
+  const from = { job: plan.id, stage: 0, index: wanted.source };
   const placed = consumers.map(() => 0);
   try {
     const source = await reopenSource({
@@ -122,7 +122,7 @@ async function readAgain({ plan, fs, wanted, state }: Again): Promise<readonly A
           placed[consumer] += count;
           return { consumer, firstSeq: placed[consumer] - count + 1, count, block: bytes };
         });
-        const found = arrivalsIn(outputs, consumers, { wanted, producer: wanted.source });
+        const found = arrivalsIn(outputs, consumers, { wanted, from });
         if (found.length > 0) return found;
         lines += step.count;
       }

@@ -9,7 +9,7 @@
  * 4. A job at work is looked at as it was at one moment (see `cut.ts`).
  */
 
-import { destinationFileName, locate } from '../connectors/index.ts';
+import { destinationFileName } from '../connectors/index.ts';
 import { isLive, type JobRecord, taskKey } from '../control/index.ts';
 import { isFault } from '../core/index.ts';
 import type { FileSystem } from '../hydfs/index.ts';
@@ -18,15 +18,16 @@ import {
   consumerTasks,
   deadLettersFileName,
   decodeJobSpec,
-  exportedFileName,
   isLastStage,
   isStateful,
   type JobPlan,
+  type JobSink,
   planJob,
   producersOf,
   type RetryEntry,
   readRetries,
   retriesFileName,
+  sinksOf,
   stageOf,
   type TaskRef,
   TaskRetries,
@@ -40,7 +41,7 @@ import { DeadLetterCheck } from './dead-letter-check.ts';
 import { Destination, type LastCommit } from './destination.ts';
 import { Findings } from './findings.ts';
 import { Groups } from './groups.ts';
-import { checkLocalCopy } from './local-copy.ts';
+import { checkLocalCopies } from './local-copy.ts';
 import { PartitionCheck } from './partition-check.ts';
 import { sourceLines } from './source-lines.ts';
 import { SourceLog } from './source-log.ts';
@@ -93,6 +94,8 @@ class Verification {
   readonly #sources: SourceSide[] = [];
   /** By stage, of aggregates with several tasks. */
   readonly #groups = new Map<number, Groups>();
+  /** By the stage that writes the sink. */
+  readonly #destinations = new Map<number, Destination>();
   #retries: readonly RetryEntry[] = [];
 
   constructor({ record, fs }: VerifyOptions) {
@@ -108,19 +111,25 @@ class Verification {
     const plan = this.#plan;
     const findings = this.#findings;
     const deadLetters = new DeadLetterCheck(findings, deadLettersFileName(plan.id), this.#newestOf);
-    const destination = this.#destination(deadLetters);
     const lettersFile = await cutFile(this.#fs, deadLettersFileName(plan.id));
-    const destinationFile = await cutFile(this.#fs, destinationFileName(plan));
+    const sinks = sinksOf(plan);
+    const files = await Promise.all(
+      sinks.map((sink) => cutFile(this.#fs, destinationFileName(sink))),
+    );
     const logs = await this.#cutLogs();
     this.#retries = await this.#readRetries();
     if (lettersFile !== null) await deadLetters.read(this.#fs, lettersFile);
-    if (destinationFile === null) this.#noDestination();
-    else await destination.read(this.#fs, destinationFile);
-    const unseen = await this.#readLogs(logs, deadLetters, destination);
+    for (const [i, sink] of sinks.entries()) {
+      const [destination, file] = [this.#destination(sink, deadLetters), files[i]];
+      this.#destinations.set(sink.stage, destination);
+      if (file === null) this.#noDestination(sink);
+      else await destination.read(this.#fs, file);
+    }
+    const unseen = await this.#readLogs(logs, deadLetters);
     if (findings.isRefuted('intact')) this.#skipAfterDamage();
     else {
-      if (this.#exactlyOnce) this.#compare(deadLetters, destination, unseen);
-      await this.#copy();
+      if (this.#exactlyOnce) this.#compare(deadLetters, unseen);
+      await checkLocalCopies(findings, this.#fs, sinks);
     }
     if (!this.#exactlyOnce) this.#skipAtLeastOnce();
     return this.#verdict();
@@ -141,21 +150,17 @@ class Verification {
     return this.#record.tasks.get(taskKey(stage, index))?.epoch ?? 0;
   }
 
-  get #lastStage(): number {
-    return this.#plan.stages.length - 1;
-  }
-
-  get #lastCommit(): LastCommit {
+  #lastCommit(stage: number): LastCommit {
     if (!this.#exactlyOnce) return 'relay';
-    return isStateful(this.#plan, this.#lastStage) ? 'log' : 'append';
+    return isStateful(this.#plan, stage) ? 'log' : 'append';
   }
 
-  #destination(deadLetters: DeadLetterCheck): Destination {
-    const tasks = tasksOf(this.#plan, this.#lastStage);
+  #destination(sink: JobSink, deadLetters: DeadLetterCheck): Destination {
+    const tasks = tasksOf(this.#plan, sink.stage);
     return new Destination({
       findings: this.#findings,
-      name: destinationFileName(this.#plan),
-      commit: this.#lastCommit,
+      name: destinationFileName(sink),
+      commit: this.#lastCommit(sink.stage),
       newest: (writer) => this.#newestAmong(writer, tasks),
       committed: (writer, batch) => {
         const task = tasks.find((each) => taskWriterName(each) === writer);
@@ -221,7 +226,7 @@ class Verification {
   #hasLog({ stage }: TaskRef): boolean {
     if (stage === 0) return true;
     if (!this.#exactlyOnce) return false;
-    return !isLastStage(this.#plan, stage) || this.#lastCommit === 'log';
+    return !isLastStage(this.#plan, stage) || this.#lastCommit(stage) === 'log';
   }
 
   #missingLog(task: TaskRef): void {
@@ -230,8 +235,8 @@ class Verification {
     if (!this.#complete) this.#findings.note('intact', `${name} has not been created yet`);
   }
 
-  #noDestination(): void {
-    const name = destinationFileName(this.#plan);
+  #noDestination(sink: JobSink): void {
+    const name = destinationFileName(sink);
     this.#findings.expect('intact', !this.#complete, () => `the sink ${name} is missing`);
   }
 
@@ -239,25 +244,19 @@ class Verification {
   async #readLogs(
     logs: readonly { task: TaskRef; file: CutFile }[],
     deadLetters: DeadLetterCheck,
-    destination: Destination,
   ): Promise<Set<string>> {
     const unseen = new Set<string>();
     for (const { task, file } of logs) {
       if (task.stage === 0) await this.#readSource(task, file);
-      else if (await this.#readTask(task, file, deadLetters, destination))
-        unseen.add(taskWriterName(task));
+      else if (await this.#readTask(task, file, deadLetters)) unseen.add(taskWriterName(task));
     }
     return unseen;
   }
 
-  async #readTask(
-    task: TaskRef,
-    file: CutFile,
-    deadLetters: DeadLetterCheck,
-    destination: Destination,
-  ): Promise<boolean> {
+  async #readTask(task: TaskRef, file: CutFile, deadLetters: DeadLetterCheck): Promise<boolean> {
     const writer = taskWriterName(task);
-    const toFile = isLastStage(this.#plan, task.stage);
+    const destination = this.#destinations.get(task.stage);
+    const toFile = destination !== undefined;
     const partitioning = toFile ? null : new PartitionCheck(this.#findings, this.#plan, task);
     const log = new TaskLog({
       findings: this.#findings,
@@ -326,12 +325,10 @@ class Verification {
   }
 
   /** What only shows when several logs are seen together. */
-  #compare(
-    deadLetters: DeadLetterCheck,
-    destination: Destination,
-    unseen: ReadonlySet<string>,
-  ): void {
-    if (!this.#atWork && this.#lastCommit === 'log') destination.conclude(unseen);
+  #compare(deadLetters: DeadLetterCheck, unseen: ReadonlySet<string>): void {
+    for (const [stage, destination] of this.#destinations) {
+      if (!this.#atWork && this.#lastCommit(stage) === 'log') destination.conclude(unseen);
+    }
     if (!this.#atWork) deadLetters.conclude(unseen);
     for (const task of this.#plan.tasks) {
       if (task.stage === 0) continue;
@@ -339,7 +336,8 @@ class Verification {
       this.#channelsInto(task, rules);
       this.#lettersInto(task, rules);
       this.#final(task, rules, deadLetters);
-      if (isLastStage(this.#plan, task.stage)) this.#delivered(task, rules, destination);
+      const destination = this.#destinations.get(task.stage);
+      if (destination !== undefined) this.#delivered(task, rules, destination);
     }
   }
 
@@ -410,27 +408,10 @@ class Verification {
         return `${this.#nameOf(task)} counted ${counts?.out} outputs, but the sink has ${lines} lines from it`;
       },
     );
-    if (this.#lastCommit !== 'log') return;
+    if (this.#lastCommit(task.stage) !== 'log') return;
     const [acked] = rules.acked;
     this.#findings.expect('sink', this.#atWork || acked <= destination.lastSeq(writer), () => {
       return `${this.#nameOf(task)} had ${acked} appends acknowledged, but the sink has ${destination.lastSeq(writer)}`;
-    });
-  }
-
-  async #copy(): Promise<void> {
-    const { spec } = this.#plan;
-    const location = locate(spec, spec.sink.file);
-    if (location.kind !== 'local') {
-      const where = location.kind === 'pipe' ? 'stdout' : 'in HyDFS';
-      this.#findings.skip('copy', `the sink is ${where}`);
-      return;
-    }
-    await checkLocalCopy({
-      findings: this.#findings,
-      fs: this.#fs,
-      plan: this.#plan,
-      path: location.path,
-      exported: (await cutFile(this.#fs, exportedFileName(this.#plan.id))) !== null,
     });
   }
 

@@ -1,6 +1,6 @@
 /** `rainstorm jobs`. */
-import { sleep } from '../../core/index.ts';
-import { isResting, type JobView } from '../../leader/index.ts';
+import { humanCount, sleep } from '../../core/index.ts';
+import { isResting, type JobView, resultCount } from '../../leader/index.ts';
 import type { Service } from '../../node/index.ts';
 import type { Command, ExitCode } from '../command.ts';
 import type { CommandLine } from '../command-line.ts';
@@ -22,7 +22,7 @@ const jobColumns: readonly Shown<ListedJob>[] = [
   { title: 'SUBMITTED', cell: ({ submittedAt }) => momentText(submittedAt) },
   { title: 'ENDED', cell: ({ endedAt }) => momentText(endedAt) },
   { title: 'IN', align: 'right', cell: (job) => countOf(job.stages.at(0), 'in') },
-  { title: 'OUT', align: 'right', cell: (job) => countOf(job.stages.at(-1), 'out') },
+  { title: 'OUT', align: 'right', cell: (job) => resultsOf(job) },
   { title: 'RATE', align: 'right', cell: rateOf },
   {
     title: 'DISK',
@@ -65,3 +65,8 @@ export const jobsCommand: Command = {
   words: [0, 0],
   run: jobs,
 };
+
+function resultsOf({ stages }: JobView): string | null {
+  const count = resultCount(stages);
+  return count === undefined ? null : humanCount(count);
+}

@@ -1,5 +1,5 @@
 /** `rainstorm stop`. */
-import { isResting, type JobView, type StopMode } from '../../leader/index.ts';
+import { isResting, type JobView, resultCount, type StopMode } from '../../leader/index.ts';
 import { isLocal, type Service } from '../../node/index.ts';
 import type { Command, ExitCode } from '../command.ts';
 import type { CommandLine } from '../command-line.ts';
@@ -14,7 +14,7 @@ async function stop(line: CommandLine, io: Io): Promise<ExitCode> {
     runs: true,
   });
   const { name, state, reason, stages } = view;
-  const [read, written] = [stages.at(0)?.counts.in, stages.at(-1)?.counts.out];
+  const [read, written] = [stages.at(0)?.counts.in, resultCount(stages)];
   // unknown for a job that was cancelled after its node had ended
   const counted =
     read === undefined ? '' : `: ${humanCount(read)} records in, ${humanCount(written ?? 0)} out`;

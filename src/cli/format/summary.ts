@@ -30,8 +30,10 @@ export interface JobSummary {
   readonly elapsedMs: number;
   /** Tuples a second over this run. */
   readonly rate: number;
-  /** The path or name of the output. */
-  readonly output: string;
+  /** The path or name of the output, or each of several sinks. */
+  readonly output:
+    | string
+    | readonly { readonly name: string; readonly file: string; readonly records: number }[];
   /** The first lines of the output; those beyond `FIRST_LINES_MAX` are left out. */
   readonly firstLines: readonly string[];
 }
@@ -109,6 +111,14 @@ function factsOf(summary: JobSummary): [label: string, value: string][] {
     ...texts.map(([label, text]): [string, string] => [label, text.padStart(width)]),
     ['elapsed', humanDuration(summary.elapsedMs)],
     ...(summary.rate > 0 ? [['rate', humanRate(summary.rate)] as [string, string]] : []),
-    ['output', summary.output],
+    ...outputFacts(summary),
   ];
+}
+
+function outputFacts({ output }: JobSummary): [label: string, value: string][] {
+  if (typeof output === 'string') return [['output', output]];
+  return output.map(({ name, file, records }) => [
+    `sink ${name}`,
+    `${file} (${humanCount(records)} ${records === 1 ? 'record' : 'records'})`,
+  ]);
 }

@@ -7,9 +7,9 @@
  */
 import { createReadStream, existsSync } from 'node:fs';
 import type { WritableFiles } from '../../hydfs/index.ts';
-import type { JobPlan } from '../../job/index.ts';
+import type { JobSink } from '../../job/index.ts';
 import { csvCells, isFormula } from '../../kernels/index.ts';
-import { locate } from '../locations.ts';
+import { locateSink } from '../locations.ts';
 import { type EarlierResults, readEarlier } from './earlier-results.ts';
 import { csvHeader } from './result-encoder.ts';
 import type { Chunks } from './whole-lines.ts';
@@ -89,13 +89,10 @@ export async function* widenRows(
 }
 
 /** What a job found at its sink, as it is now: with the columns that the job has added to it. */
-export async function currentEarlier(
-  fs: WritableFiles,
-  { id, spec }: Pick<JobPlan, 'id' | 'spec'>,
-): Promise<EarlierResults> {
-  const earlier = await readEarlier(fs, id);
-  const { header, keep, spreadsheet } = spec.sink;
-  const location = locate(spec, spec.sink.file);
+export async function currentEarlier(fs: WritableFiles, output: JobSink): Promise<EarlierResults> {
+  const earlier = await readEarlier(fs, output);
+  const { header, keep, spreadsheet } = output.sink;
+  const location = locateSink(output);
   const canWiden = header?.newFields === 'add' && keep === 'all' && location.kind === 'local';
   if (!canWiden || earlier.kind !== 'append' || earlier.length === 0) return earlier;
   if (!existsSync(location.path)) return earlier;

@@ -11,7 +11,12 @@
  */
 import { isFault, present } from '../../core/index.ts';
 import type { WritableFiles } from '../../hydfs/index.ts';
-import { earlierFileName, replacedFileName, type SinkAgain } from '../../job/index.ts';
+import {
+  earlierFileName,
+  replacedFileName,
+  type SinkAgain,
+  type SinkRef,
+} from '../../job/index.ts';
 
 /** What is at a destination already. */
 export interface FoundFile {
@@ -59,36 +64,36 @@ export function decideEarlier(
 /** E1. A repeat for the same job changes nothing. */
 export async function storeEarlier(
   fs: WritableFiles,
-  job: string,
+  sink: SinkRef,
   earlier: EarlierResults,
 ): Promise<void> {
   if (earlier.kind === 'none') return;
-  const writer = await fs.openWriter(earlierFileName(job), 'submit', 1, { create: true });
+  const writer = await fs.openWriter(earlierFileName(sink), 'submit', 1, { create: true });
   await writer.append({ seq: 1, parts: [Buffer.from(`${JSON.stringify(earlier)}\n`)] });
 }
 
-/** What `storeEarlier` stored for `job`. */
-export async function readEarlier(fs: WritableFiles, job: string): Promise<EarlierResults> {
+/** What `storeEarlier` stored for `sink`. */
+export async function readEarlier(fs: WritableFiles, sink: SinkRef): Promise<EarlierResults> {
   const pieces: Uint8Array[] = [];
   try {
-    for await (const piece of fs.read(earlierFileName(job))) pieces.push(piece);
+    for await (const piece of fs.read(earlierFileName(sink))) pieces.push(piece);
   } catch (error) {
     if (isFault(error, 'FILE_MISSING')) return NONE;
     throw error;
   }
   const [line] = Buffer.concat(pieces).toString().split('\n');
-  return JSON.parse(present(line, `${earlierFileName(job)} has a line`)) as EarlierResults;
+  return JSON.parse(present(line, `${earlierFileName(sink)} has a line`)) as EarlierResults;
 }
 
 /** E2. */
-export async function claimDestination(fs: WritableFiles, job: string): Promise<void> {
-  await fs.create(replacedFileName(job), job);
+export async function claimDestination(fs: WritableFiles, sink: SinkRef): Promise<void> {
+  await fs.create(replacedFileName(sink), sink.id);
 }
 
 /** What is at the destination of an unfinished run beside its own work (E2). */
-export async function leftBy(fs: WritableFiles, job: string): Promise<EarlierResults> {
-  const earlier = await readEarlier(fs, job);
+export async function leftBy(fs: WritableFiles, sink: SinkRef): Promise<EarlierResults> {
+  const earlier = await readEarlier(fs, sink);
   if (earlier.kind !== 'replace') return earlier;
-  const isClaimed = (await fs.list(replacedFileName(job))).includes(replacedFileName(job));
+  const isClaimed = (await fs.list(replacedFileName(sink))).includes(replacedFileName(sink));
   return isClaimed ? NONE : earlier;
 }

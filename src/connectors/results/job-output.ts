@@ -1,7 +1,7 @@
 /** What a job contributes to its output file, derived from its output log. */
 import { isFault } from '../../core/index.ts';
 import type { WritableFiles } from '../../hydfs/index.ts';
-import type { JobPlan } from '../../job/index.ts';
+import type { JobSink } from '../../job/index.ts';
 import { destinationFileName } from '../locations.ts';
 import { type EarlierResults, keptLength } from './earlier-results.ts';
 import { encodeAll, type ResultEncoder, resultEncoder } from './result-encoder.ts';
@@ -12,11 +12,11 @@ type Files = Pick<WritableFiles, 'read'>;
 /** The job's output log, or a range of it; empty if the last stage never started. */
 export async function* outputLog(
   fs: Files,
-  plan: JobPlan,
+  output: JobSink,
   range?: { readonly from: number; readonly to?: number },
 ): AsyncGenerator<Uint8Array> {
   try {
-    yield* fs.read(destinationFileName(plan), range);
+    yield* fs.read(destinationFileName(output), range);
   } catch (error) {
     if (!isFault(error, 'FILE_MISSING')) throw error;
   }
@@ -28,13 +28,13 @@ export async function* outputLog(
  */
 export async function* resultsOf(
   fs: Files,
-  plan: JobPlan,
+  output: JobSink,
   earlier: EarlierResults,
-  encoder: ResultEncoder = resultEncoder(plan.spec.sink, earlier),
+  encoder: ResultEncoder = resultEncoder(output.sink, earlier),
 ): AsyncGenerator<Uint8Array> {
-  if (plan.spec.sink.keep === 'last') {
-    const table = await tableOf(fs, plan);
+  if (output.sink.keep === 'last') {
+    const table = await tableOf(fs, output);
     return yield* encodeAll(encoder, () => table.pieces());
   }
-  yield* encodeAll(encoder, () => outputLog(fs, plan), { header: keptLength(earlier) === 0 });
+  yield* encodeAll(encoder, () => outputLog(fs, output), { header: keptLength(earlier) === 0 });
 }

@@ -1,29 +1,29 @@
 /** The table of a job with `keep: last`, made from its log of changes. */
 import { isFault } from '../../core/index.ts';
 import type { WritableFiles } from '../../hydfs/index.ts';
-import { earlierTableFileName, type JobPlan } from '../../job/index.ts';
+import { earlierTableFileName, type JobSink, type SinkRef } from '../../job/index.ts';
 import { LatestLines } from '../../kernels/index.ts';
 import { destinationFileName } from '../locations.ts';
 
 type Files = Pick<WritableFiles, 'read'>;
 
 /** The table that a job goes on with; an empty one when there is none. */
-export async function earlierTable(fs: Files, job: string): Promise<LatestLines> {
+export async function earlierTable(fs: Files, sink: SinkRef): Promise<LatestLines> {
   const lines = new LatestLines();
-  await addAll(lines, fs, earlierTableFileName(job));
+  await addAll(lines, fs, earlierTableFileName(sink));
   return lines;
 }
 
 /** The whole table of a job: what it went on with, and all changes since. */
-export async function tableOf(fs: Files, plan: JobPlan): Promise<LatestLines> {
-  const lines = await earlierTable(fs, plan.id);
-  if (await addAll(lines, fs, destinationFileName(plan))) {
+export async function tableOf(fs: Files, output: JobSink): Promise<LatestLines> {
+  const lines = await earlierTable(fs, output);
+  if (await addAll(lines, fs, destinationFileName(output))) {
     // whoever leads a cluster makes this table, and has to answer meanwhile
     await lines.sort(() => new Promise((resolve) => setImmediate(resolve)));
     return lines;
   }
   // Of an ended job the table is all that is kept, and it was made before the changes were removed.
-  return earlierTable(fs, plan.id);
+  return earlierTable(fs, output);
 }
 
 /** False when the file is missing, or is removed meanwhile. */

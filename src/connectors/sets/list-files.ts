@@ -2,15 +2,21 @@ import { readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fault } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
-import { formatLocation, type JobSpec, type SourceSpec, storedName } from '../../job/index.ts';
+import {
+  formatLocation,
+  type JobSpec,
+  type SourceSpec,
+  sinkSpecs,
+  storedName,
+} from '../../job/index.ts';
 import { locate } from '../locations.ts';
 import { fixedFolder, isPattern, matcherOf } from './file-pattern.ts';
 
-type Job = Pick<JobSpec, 'baseDir' | 'names' | 'sink'>;
+type Job = Pick<JobSpec, 'baseDir' | 'names' | 'sink' | 'sinks'>;
 
 /**
  * The files that a source stands for, named as the source is, in the order of their names; null when it is
- * one file. The destination of the job is never among them.
+ * one file. The output files of the job are never among them.
  * @throws SOURCE_NO_MATCH, SOURCE_FOLDER_EMPTY
  */
 export async function listFiles(
@@ -20,9 +26,9 @@ export async function listFiles(
 ): Promise<readonly string[] | null> {
   const location = locate(job, file);
   if (pattern === false || location.kind === 'pipe') return null;
-  const destination = formatLocation(locate(job, job.sink.file));
+  const outputs = sinkSpecs(job).map((sink) => formatLocation(locate(job, sink.file)));
   const inputs = (names: readonly string[]): readonly string[] =>
-    names.filter((name) => formatLocation(locate(job, name)) !== destination);
+    names.filter((name) => !outputs.includes(formatLocation(locate(job, name))));
   if (location.kind === 'hydfs') {
     const { name } = location;
     const isName = (await fs.list(name)).includes(name);

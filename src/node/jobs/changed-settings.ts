@@ -4,6 +4,7 @@
  */
 import { canonicalJson, isPipe, type JobPlan, type JobSpec } from '../../job/index.ts';
 import { describeStream } from '../../operator/index.ts';
+import { streamReader } from './graph-streams.ts';
 import { type ResolveJobOptions, resolveJob } from './resolve-job.ts';
 
 export interface ChangedSetting {
@@ -24,7 +25,7 @@ export async function changedSetting(
   written: JobSpec,
   options: ResolveJobOptions,
 ): Promise<ChangedSetting | null> {
-  const isStream = stored.stages[0].protocol === 'batch';
+  const isStream = streamReader(stored) !== undefined;
   // what is found out about a log that grows may be another thing tomorrow
   if (!isStream || stored.sources.some(({ follow }) => follow)) return null;
   // Data format 2 detected headers by another rule. Its decision holds unless the user overrides it.

@@ -5,15 +5,16 @@
  * 1. A name that the sources cannot have is refused. A table has the columns of its header. Lines have names
  *    only if they are JSON: when none of the first ones is, none is expected later.
  * 2. A field that none of the first records has is pointed out: later ones may have it.
- * 3. Only stages that get the values of the sources unchanged can be judged: the first one, and those behind
- *    filters. At the others, missing fields show when the job ends.
+ * 3. Only stages that get the values of the sources unchanged can be judged: those with nothing
+ *    but filters upstream. At the others, missing fields show when the job ends.
  * 4. One source that may have the field is enough.
  * 5. What a Python file needs of a table, each source has to have: without it no record gets through.
  */
 import { fault, truncate } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
-import type { FieldRef, JobSpec, StageSpec } from '../../job/index.ts';
+import { type FieldRef, type JobSpec, type StageSpec, upstreamOf } from '../../job/index.ts';
 import { whyNoColumn } from '../../records/index.ts';
+import { streamReader } from './graph-streams.ts';
 import { type FirstRecords, SourceSample } from './source-sample.ts';
 
 /** Characters of a line, or of the names of columns, that are shown. */
@@ -37,10 +38,11 @@ export async function checkFields(
   columns: readonly string[] = [],
 ): Promise<readonly string[]> {
   const { stages } = job.spec;
-  for (const column of columns) await checkColumn(job, stages[0].name, column);
-  const changing = stages.findIndex(({ type }) => type !== 'filter');
+  const reader = streamReader(job.spec) ?? stages[0];
+  for (const column of columns) await checkColumn(job, reader.name, column);
   const notes: string[] = [];
-  for (const [i, stage] of stages.slice(0, changing + 1 || stages.length).entries()) {
+  for (const [i, stage] of stages.entries()) {
+    if (upstreamOf(stages, i + 1).some((input) => stages[input - 1].type !== 'filter')) continue;
     const fields = fieldsOf(stage, bundled[i]);
     for (const field of fields) {
       if (typeof field === 'string') await checkName(job, stage.name, field);

@@ -1,17 +1,24 @@
 /** What must hold before a job is accepted, so that a mistake leaves nothing behind. */
 import { access, constants, lstat, open, realpath, stat, unlink } from 'node:fs/promises';
-import { basename } from 'node:path';
-import { type FoundFile, listFiles, locate } from '../../connectors/index.ts';
+import { basename, dirname } from 'node:path';
+import { type FoundFile, listFiles, locate, locateSink } from '../../connectors/index.ts';
 import { fault, isFault, randomId, reasonOf, systemRandom } from '../../core/index.ts';
 import { type FileSystem, lengthOf } from '../../hydfs/index.ts';
-import { formatLocation, type JobSpec, type Location } from '../../job/index.ts';
+import {
+  formatLocation,
+  type JobSink,
+  type JobSpec,
+  type Location,
+  sinkSpecs,
+} from '../../job/index.ts';
 import { destinationFault } from '../results/destination-fault.ts';
 
 const NEWLINE = 10;
 
 /** @throws SOURCE_MISSING, SOURCE_NO_MATCH, SOURCE_UNREADABLE, DESTINATION_IS_SOURCE */
 export async function checkSources(spec: JobSpec, fs: FileSystem): Promise<void> {
-  const destination = locate(spec, spec.sink.file);
+  const destinations = sinkSpecs(spec).map(({ file }) => locate(spec, file));
+  await checkDistinct(spec, destinations);
   for (const source of spec.sources) {
     if (source.file.includes('\n')) {
       const reason = 'its name contains a newline, which is not allowed in record keys';
@@ -21,8 +28,21 @@ export async function checkSources(spec: JobSpec, fs: FileSystem): Promise<void>
     if (location.kind === 'pipe' || (await listFiles(spec, source, fs)) !== null) continue;
     if (location.kind === 'hydfs') await checkStored(location.name, fs);
     else await checkReadable(location.path);
-    if (await isSameFile(location, destination)) {
+    for (const destination of destinations) {
+      if (!(await isSameFile(location, destination))) continue;
       throw fault('DESTINATION_IS_SOURCE', { file: source.file });
+    }
+  }
+}
+
+/** The job file shows only the repeats that are spelled alike. */
+async function checkDistinct(spec: JobSpec, destinations: readonly Location[]): Promise<void> {
+  const { sinks = [] } = spec;
+  for (const [i, sink] of sinks.entries()) {
+    for (const [j, other] of sinks.slice(0, i).entries()) {
+      if (!(await isSameFile(destinations[i], destinations[j]))) continue;
+      const problem = `the sinks ${other.name} and ${sink.name} write to the same file, ${sink.file}`;
+      throw fault('JOB_SETTING_INVALID', { name: spec.name, problem });
     }
   }
 }
@@ -37,7 +57,9 @@ async function checkStored(name: string, fs: FileSystem): Promise<void> {
 /** Also true for one file under two names: replacing the destination would destroy the source. */
 async function isSameFile(a: Location, b: Location): Promise<boolean> {
   if (a.kind !== 'local' || b.kind !== 'local') return formatLocation(a) === formatLocation(b);
-  if (a.path === b.path) return true;
+  const folders = [a, b].map(({ path }) => realpath(dirname(path)).catch(() => dirname(path)));
+  const [here, there] = await Promise.all(folders);
+  if (here === there && basename(a.path) === basename(b.path)) return true;
   const [one, other] = await Promise.all([a, b].map(({ path }) => stat(path).catch(() => null)));
   return one !== null && other !== null && one.ino === other.ino && one.dev === other.dev;
 }
@@ -56,17 +78,17 @@ async function checkReadable(path: string): Promise<void> {
   });
 }
 
-type Destination = Pick<JobSpec, 'baseDir' | 'names' | 'sink'>;
+type Destination = Pick<JobSink, 'spec' | 'sink'>;
 
 /**
  * What is at the destination; null when there is nothing, and a file can be made.
  * @throws DESTINATION_UNWRITABLE
  */
 export async function findDestination(
-  spec: Destination,
+  output: Destination,
   fs: Pick<FileSystem, 'stat' | 'read'>,
 ): Promise<FoundFile | null> {
-  const location = locate(spec, spec.sink.file);
+  const location = locateSink(output);
   if (location.kind === 'pipe') return null;
   return location.kind === 'hydfs' ? findStored(location.name, fs) : findLocal(location.path);
 }
@@ -108,11 +130,11 @@ async function findLocal(path: string): Promise<FoundFile | null> {
  * A destination that exists can be written.
  * @throws DESTINATION_UNWRITABLE
  */
-export async function checkWritable(spec: Destination): Promise<void> {
-  const location = locate(spec, spec.sink.file);
+export async function checkWritable(output: Destination): Promise<void> {
+  const location = locateSink(output);
   if (location.kind !== 'local') return;
   const { path } = location;
-  if (spec.sink.keep === 'last') return tryToMake(await realpath(path)); // a table is made beside it
+  if (output.sink.keep === 'last') return tryToMake(await realpath(path)); // a table is made beside it
   await access(path, constants.W_OK).catch((error: unknown) => {
     throw destinationFault(path, error);
   });

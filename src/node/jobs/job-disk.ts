@@ -32,10 +32,12 @@ import {
   movedStatesFileName,
   outputFileName,
   planJob,
+  readsNewFiles,
   replacedFileName,
   replayFileName,
   retriesFileName,
   seenFileName,
+  sinksOf,
   statesFileName,
   WRITTEN,
   walFileName,
@@ -162,13 +164,16 @@ export class JobDisk {
     const { fs } = this.#options;
     const plan = planOf(record);
     await createFile(fs, cleanedFileName(plan.id));
-    const hasOutput = (await lengthOf(fs, outputFileName(plan.id))) !== null;
-    if (plan.spec.sink.keep !== 'last' || record.state === 'cancelled' || !hasOutput) return;
-    const table = await tableOf(fs, plan);
-    const name = earlierTableFileName(plan.id);
-    await createFile(fs, name);
-    // Behind what is there: whoever dies here leaves a log of changes that means the same.
-    for (const piece of table.pieces({ keyed: true })) await fs.append(name, piece);
+    if (record.state === 'cancelled') return;
+    for (const output of sinksOf(plan)) {
+      const hasOutput = (await lengthOf(fs, outputFileName(output))) !== null;
+      if (output.sink.keep !== 'last' || !hasOutput) continue;
+      const table = await tableOf(fs, output);
+      const name = earlierTableFileName(output);
+      await createFile(fs, name);
+      // Behind what is there: whoever dies here leaves a log of changes that means the same.
+      for (const piece of table.pieces({ keyed: true })) await fs.append(name, piece);
+    }
   }
 }
 
@@ -181,8 +186,9 @@ function problemOf(record: JobRecord, files: readonly FileInfo[]): Error | null 
   if (plan === null) return fault('JOB_NOT_EXPORTED', { name, job }); // a newer program can tell
   const isComplete =
     state === 'cancelled' ||
-    !isMadeFromOutput(plan) ||
-    files.some((file) => file.name === exportedFileName(record.job));
+    sinksOf(plan)
+      .filter(isMadeFromOutput)
+      .every((output) => files.some((file) => file.name === exportedFileName(output)));
   return isComplete ? null : fault('JOB_NOT_EXPORTED', { name, job });
 }
 
@@ -192,17 +198,17 @@ function neededFiles(plan: JobPlan): ReadonlySet<string> {
   const names = [
     cleanedFileName(id),
     deadLettersFileName(id),
-    earlierFileName(id),
-    earlierTableFileName(id),
-    exportedFileName(id),
-    replacedFileName(id),
     leftFileName(id),
     retriesFileName(id),
     jobLogName(id),
   ];
-  if (spec.sink.again === 'new-files') names.push(seenFileName(id), ...filesOfSources(plan));
-  const isElsewhere = isMadeFromOutput(plan) || spec.names === 'local';
-  return new Set(isElsewhere ? names : [...names, outputFileName(id)]);
+  if (readsNewFiles(spec)) names.push(seenFileName(id), ...filesOfSources(plan));
+  for (const output of sinksOf(plan)) {
+    const kept = [earlierFileName, earlierTableFileName, exportedFileName, replacedFileName];
+    names.push(...kept.map((nameOf) => nameOf(output)));
+    if (!isMadeFromOutput(output) && spec.names !== 'local') names.push(outputFileName(output));
+  }
+  return new Set(names);
 }
 
 /** Which inputs were read, and how far. */

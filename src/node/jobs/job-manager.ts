@@ -20,7 +20,7 @@ import {
 } from '../../connectors/index.ts';
 import type { ControlLog, ControlState, JobRecord } from '../../control/index.ts';
 import { isLive, type JobState } from '../../control/index.ts';
-import { type Clock, Fault, fault, type Random, randomId } from '../../core/index.ts';
+import { type Clock, closingAfter, Fault, fault, type Random, randomId } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
 import {
   checkControlLog,
@@ -29,6 +29,8 @@ import {
   type JobSpec,
   notesOnOldNodes,
   planJob,
+  readsNewFiles,
+  sinksOf,
   specFingerprint,
   withPythonApi,
 } from '../../job/index.ts';
@@ -50,16 +52,10 @@ import type {
   SubmitRequest,
   Submitted,
 } from '../api/index.ts';
-import {
-  type AcceptedDestination,
-  acceptDestination,
-  prepareDestination,
-} from '../results/accept-destination.ts';
-import { fitToEarlierCsv } from '../results/append-to-csv.ts';
-import { isExported, outputLength } from '../results/export.ts';
-import { isAsLeft, readLeft } from '../results/left-results.ts';
-import { openResults } from '../results/open-results.ts';
+import { hasResults } from '../results/export.ts';
+import { incompleteSinks, openResults } from '../results/open-results.ts';
 import { removeTemporaryOutput } from '../results/replace-file.ts';
+import { type AcceptedSinks, acceptSinks, fitSinks, prepareSinks } from './accept-sinks.ts';
 import { changedSetting } from './changed-settings.ts';
 import { checkMended, checkOperators } from './check-operators.ts';
 import { checkSpec } from './check-spec.ts';
@@ -81,7 +77,7 @@ import { forgetUnreadable } from './unreadable-jobs.ts';
 
 interface Checked {
   readonly resolved: ResolvedJob;
-  readonly destination: AcceptedDestination;
+  readonly destinations: AcceptedSinks;
 }
 
 /** States of jobs at work for which no process waits any more. */
@@ -153,20 +149,20 @@ export class JobManager implements JobService {
     }
     const rivals = this.#known.rivals(spec);
     this.#spare(rivals, 'JOB_AT_WORK');
-    if (rivals.length > 0 && !overwrite) throw destinationTaken(spec, rivals[0]);
+    if (rivals.length > 0 && !overwrite) throw destinationTaken(rivals[0]);
     if (before === null && !fromScratch) {
       const ended = await this.#known.endedButNotExported(spec);
       if (ended !== null) return { kind: 'ended', job: ended };
     }
     const id = request.id ?? randomId(this.#options.random);
-    const { resolved, destination } = await this.#check(id, request);
+    const { resolved, destinations } = await this.#check(id, request);
     for (const rival of rivals) {
       await this.#giveUp(rival);
       await this.#forget(rival);
     }
     if (before !== null) await this.#giveUp(before);
     await this.#certain();
-    await prepareDestination(this.#options.fs, id, destination);
+    await prepareSinks(this.#options.fs, { id, spec }, destinations);
     const accepted = withPythonApi(resolved.spec);
     await this.#options.leader.submit(accepted, { id, fingerprint: specFingerprint(spec) });
     for (const view of this.#known.named(spec.name)) {
@@ -294,9 +290,12 @@ export class JobManager implements JobService {
     const record = control.state.jobs.get(this.#known.find(job).job);
     if (record?.state !== 'finished' && record?.state !== 'stopped') return;
     const plan = planJob(record.job, decodeJobSpec(record.spec));
-    if (await isExported(fs, plan)) return;
+    if ((await incompleteSinks(fs, plan)).length === 0) return;
     const results = await openResults(fs, plan, clock);
-    await results?.finish(true);
+    await closingAfter(
+      () => results.close(),
+      () => results.finish(true),
+    );
   }
 
   /**
@@ -313,7 +312,7 @@ export class JobManager implements JobService {
       ? await changedSetting(plan, request.spec, this.#options)
       : null;
     if (changed === null) return false;
-    if (await outputLength(fs, plan)) {
+    if (await hasResults(fs, plan)) {
       throw fault('SOURCE_SETTING_CHANGED', { name, job: job.slice(0, 8), ...changed });
     }
     const { id, manifest } = request;
@@ -349,7 +348,7 @@ export class JobManager implements JobService {
     const { job, state } = this.#known.find(name);
     const plan = this.#known.planOf(job);
     const rivals = isResting(state) ? this.#known.rivals(plan.spec) : [];
-    if (rivals.length > 0) throw destinationTaken(plan.spec, rivals[0]);
+    if (rivals.length > 0) throw destinationTaken(rivals[0]);
     const prepare = async (): Promise<void> => {
       await this.#adopt(job, request);
       await checkMended(this.#options.operators, { id: job, spec: plan.spec });
@@ -370,7 +369,7 @@ export class JobManager implements JobService {
     const { name } = view;
     const id = request.id ?? randomId(random);
     await checkSources(plan.spec, fs);
-    const destination = await acceptRerun({ fs, view, plan });
+    const destinations = await acceptRerun({ fs, view, plan });
     return this.#unlessRefused(id, async () => {
       await copyInputs(fs, plan, id);
       await this.#adopt(id, request);
@@ -378,7 +377,7 @@ export class JobManager implements JobService {
       await storeScripts(fs, id, { spec: plan.spec, manifest: request.manifest });
       await this.#giveUp(view);
       await this.#certain();
-      await prepareDestination(fs, id, destination);
+      await prepareSinks(fs, { id, spec: plan.spec }, destinations);
       await leader.submit(plan.spec, { id, fingerprint: view.fingerprint });
       await this.#forget(view);
       return {
@@ -405,12 +404,13 @@ export class JobManager implements JobService {
   /** Removes what an ended job has kept, and its record; its destination stays. */
   async #forget({ job }: JobView): Promise<void> {
     const { control, fs } = this.#options;
-    await removeTemporaryOutput(this.#known.planOf(job));
-    const marker = exportedFileName(job);
+    const outputs = sinksOf(this.#known.planOf(job));
+    for (const output of outputs) await removeTemporaryOutput(output);
+    const markers = outputs.map(exportedFileName);
     const files = await fs.list(`jobs/${job}/`);
-    // The marker goes last: a job without it, but with an output, would be taken for unexported.
-    for (const file of files) if (file !== marker) await removeFile(fs, file);
-    if (files.includes(marker)) await removeFile(fs, marker);
+    // The markers go last: a sink without one, but with an output, would be taken for unexported.
+    for (const file of files) if (!markers.includes(file)) await removeFile(fs, file);
+    for (const file of files) if (markers.includes(file)) await removeFile(fs, file);
     await control.propose({ kind: 'job-forget', term: control.term, job, at: 0 });
   }
 
@@ -430,18 +430,22 @@ export class JobManager implements JobService {
       await this.#adopt(id, request);
       await checkOperators(this.#options.operators, { id, spec });
       await storeScripts(fs, id, request);
-      const accepted = await this.#acceptDestination(request);
+      const accepted = await acceptSinks(fs, this.#known, id, request);
       await makePipedFiles(fs, id, spec);
       const seen = await this.#seenBefore(request);
       if (seen !== null) await storeSeen(fs, id, seen);
       const listed = await resolveInputLists(fs, id, spec, seen && new SeenFiles(seen));
       const resolved = await resolveJob(id, listed.spec, this.#options);
       checkClient(request.client, resolved.spec);
-      const { spec: fitted, destination } = await fitToEarlierCsv(fs, resolved.spec, accepted);
+      const { spec: fitted, destinations } = await fitSinks(
+        fs,
+        { id, spec: resolved.spec },
+        accepted,
+      );
       checkSpec(fitted, this.#options.specBytesMax);
       return {
         resolved: { spec: fitted, notes: [...listed.notes, ...resolved.notes] },
-        destination,
+        destinations,
       };
     });
   }
@@ -464,30 +468,9 @@ export class JobManager implements JobService {
     }
   }
 
-  async #acceptDestination({
-    spec,
-    overwrite,
-    restart,
-    ownOnly = false,
-  }: SubmitRequest): Promise<AcceptedDestination> {
-    const { fs } = this.#options;
-    const newest = this.#known.named(spec.name).at(0);
-    const before = newest === undefined ? null : this.#known.planOf(newest.job);
-    const kept = before === null ? null : await readLeft(fs, before.id);
-    const left = ownOnly ? (kept ?? []) : kept;
-    const isOthers = ownOnly && !(await isAsLeft(fs, spec, left ?? []));
-    const again = overwrite ? 'replace' : isOthers ? 'fail' : spec.sink.again;
-    const isComplete =
-      newest !== undefined && before !== null && (await this.#known.isComplete(newest, before));
-    const isGivenUp = !isComplete && (restart || again !== 'fail');
-    const dropped = isGivenUp ? before : await this.#known.vain(spec);
-    const finished = isComplete ? before : null;
-    return acceptDestination({ fs, spec, again, dropped, finished, left });
-  }
-
   /** What earlier runs have read, when this one is to read only other inputs; null: it reads all. */
   async #seenBefore({ spec, overwrite }: SubmitRequest): Promise<readonly SeenFile[] | null> {
-    if (spec.sink.again !== 'new-files') return null;
+    if (!readsNewFiles(spec)) return null;
     const newest = this.#known.named(spec.name).at(0);
     if (newest === undefined || overwrite) return [];
     const plan = this.#known.planOf(newest.job);

@@ -1,26 +1,32 @@
-/** Which jobs are remembered, and what they have left: a new one may continue, replace or disturb them. */
-import { locate } from '../../connectors/index.ts';
 import { type ControlLog, isLive, type JobRecord } from '../../control/index.ts';
 import { fault } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
 import {
   decodeJobSpec,
-  formatLocation,
   formerPositionals,
+  isPipe,
   type JobPlan,
+  type JobSink,
   type JobSpec,
   planJob,
+  sinksOf,
   specFingerprint,
 } from '../../job/index.ts';
 import { hadOnlyFailed, type JobView, type Leader } from '../../leader/index.ts';
-import { isExported, outputLength } from '../results/export.ts';
-import { isMadeFromOutput } from '../results/open-results.ts';
+import { sinkWithFileOf } from '../results/accept-destination.ts';
+import { hasResults, outputLength } from '../results/export.ts';
+import { incompleteSinks } from '../results/open-results.ts';
 import { hasOnlyOwnOutput } from '../results/own-output.ts';
 
 export interface KnownJobsOptions {
   readonly leader: Leader;
   readonly control: ControlLog;
   readonly fs: FileSystem;
+}
+
+/** A job that writes to `destination`, a file that another job wants. */
+export interface Rival extends JobView {
+  readonly destination: string;
 }
 
 export class KnownJobs {
@@ -66,34 +72,33 @@ export class KnownJobs {
   }
 
   /** Unfinished jobs of other names that write where `spec` is to write. */
-  rivals(spec: JobSpec): JobView[] {
+  rivals(spec: JobSpec): Rival[] {
     const { leader, control } = this.#options;
-    const destination = locate(spec, spec.sink.file);
-    if (destination.kind === 'pipe') return [];
-    const wanted = formatLocation(destination);
-    return leader.jobs().filter((view) => {
+    const files = sinksOf({ id: '', spec }).filter(({ sink }) => !isPipe(sink.file));
+    if (files.length === 0) return [];
+    return leader.jobs().flatMap((view) => {
       const record = control.state.jobs.get(view.job);
-      if (view.name === spec.name || record === undefined || !isResumable(view)) return false;
-      const other = decodeJobSpec(record.spec);
-      return formatLocation(locate(other, other.sink.file)) === wanted;
+      if (view.name === spec.name || record === undefined || !isResumable(view)) return [];
+      const other = { id: view.job, spec: decodeJobSpec(record.spec) };
+      const shared = files.find((output) => sinkWithFileOf(other, output) !== null);
+      return shared === undefined ? [] : [{ ...view, destination: shared.sink.file }];
     });
   }
 
   /** A failed job without results, as after a slip in its script or its settings; a new run may replace it. */
   async leftNothing(view: JobView): Promise<boolean> {
     if (view.state !== 'failed') return false;
-    return hadOnlyFailed(view) || !(await outputLength(this.#options.fs, this.planOf(view.job)));
+    return hadOnlyFailed(view) || !(await hasResults(this.#options.fs, this.planOf(view.job)));
   }
 
-  /** A job in vain that wrote where `spec` is to write, and whose output nobody has changed since. */
-  async vain(spec: JobSpec): Promise<JobPlan | null> {
+  /** A job in vain that wrote to the file of `output`, and whose output nobody has changed since. */
+  async vain(output: JobSink): Promise<JobPlan | null> {
     const { leader, fs } = this.#options;
-    const wanted = formatLocation(locate(spec, spec.sink.file));
     for (const view of leader.jobs()) {
       if (!(await this.leftNothing(view))) continue;
       const plan = this.planOf(view.job);
-      if (formatLocation(locate(plan.spec, plan.spec.sink.file)) !== wanted) continue;
-      if (await hasOnlyOwnOutput(fs, plan)) return plan;
+      const own = sinkWithFileOf(plan, output);
+      if (own !== null && (await hasOnlyOwnOutput(fs, own))) return plan;
     }
     return null;
   }
@@ -111,15 +116,17 @@ export class KnownJobs {
       .sort((a, b) => b.submittedAt - a.submittedAt)
       .at(0);
     if (ended === undefined) return null;
-    const plan = this.planOf(ended.job);
-    if (!isMadeFromOutput(plan) || (await isExported(this.#options.fs, plan))) return null;
-    return (await outputLength(this.#options.fs, plan)) === null ? null : ended.job;
+    const { fs } = this.#options;
+    for (const output of await incompleteSinks(fs, this.planOf(ended.job))) {
+      if ((await outputLength(fs, output)) !== null) return ended.job;
+    }
+    return null;
   }
 
   /** The job has ended, and its results are where they are wanted. */
   async isComplete({ state }: JobView, plan: JobPlan): Promise<boolean> {
     if (state !== 'finished' && state !== 'stopped') return false;
-    return !isMadeFromOutput(plan) || (await isExported(this.#options.fs, plan));
+    return (await incompleteSinks(this.#options.fs, plan)).length === 0;
   }
 
   planOf(job: string): JobPlan {
@@ -132,8 +139,8 @@ function isResumable(view: JobView): boolean {
   return isLive(view.state) || (view.state === 'failed' && !hadOnlyFailed(view));
 }
 
-export function destinationTaken(spec: JobSpec, { name, job }: JobView): Error {
-  return fault('DESTINATION_TAKEN', { destination: spec.sink.file, name, job: job.slice(0, 8) });
+export function destinationTaken({ name, job, destination }: Rival): Error {
+  return fault('DESTINATION_TAKEN', { destination, name, job: job.slice(0, 8) });
 }
 
 /** True when `spec` is what `view` was made of, by this version or by format 1. */

@@ -34,11 +34,11 @@ import {
   readDeadLetters,
   readRetries,
   retriesFileName,
+  sinksOf,
 } from '../../job/index.ts';
 import { isResting, type Leader } from '../../leader/index.ts';
 import type { OpenLetters } from '../api/index.ts';
-import { isExported } from '../results/export.ts';
-import { hasOnlyOwnOutput } from '../results/own-output.ts';
+import { modifiedOutput } from '../results/own-output.ts';
 import { hasEnded, removeFile } from './job-disk.ts';
 import { hasWholeStream, reasonToRerun } from './rerun.ts';
 
@@ -152,9 +152,8 @@ export class LetterRetry {
   /** N5. */
   async #checkDestination(record: JobRecord, plan: JobPlan): Promise<void> {
     const { fs } = this.#options;
-    const isOver = hasEnded(record) && (await isExported(fs, plan));
-    if (!isOver || (await hasOnlyOwnOutput(fs, plan))) return;
-    const reason = `its output ${plan.spec.sink.file} has been modified since the job ended`;
+    const reason = hasEnded(record) ? await modifiedOutput(fs, plan) : null;
+    if (reason === null) return;
     throw fault('RETRY_REFUSED', { name: record.name, job: record.job.slice(0, 8), reason });
   }
 
@@ -209,7 +208,9 @@ export class LetterRetry {
 
   async #reopen(job: string, retry: number, { letters, stages }: RetryEntry): Promise<void> {
     const { control, fs } = this.#options;
-    await removeFile(fs, exportedFileName(job));
+    for (const output of sinksOf(planOf(this.#record(job)))) {
+      await removeFile(fs, exportedFileName(output));
+    }
     const count = letters.reduce((sum, [first, last]) => sum + last - first + 1, 0);
     const { term } = control;
     const outcome = await control.propose({

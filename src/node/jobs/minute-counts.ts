@@ -7,7 +7,7 @@
  */
 import { type Clock, isFault, type Logger, reasonOf, type Timer } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
-import { isResting, type JobView } from '../../leader/index.ts';
+import { isResting, type JobView, resultCount } from '../../leader/index.ts';
 
 const MINUTE_MS = 60_000;
 const DAY_MS = 86_400_000;
@@ -101,5 +101,5 @@ export class MinuteCounts {
 function lineOf({ stages }: JobView, at: number): MinuteLine {
   const { in: taken = 0, bytes = 0, unread = 0 } = stages.at(0)?.counts ?? {};
   const dead = stages.reduce((sum, { counts }) => sum + (counts.dead ?? 0), 0);
-  return { at, in: taken, out: stages.at(-1)?.counts.out ?? 0, dead, bytes, unread };
+  return { at, in: taken, out: resultCount(stages) ?? 0, dead, bytes, unread };
 }

@@ -18,6 +18,8 @@ import {
   pipedEndFileName,
   pipedInputFileName,
   seenFileName,
+  sinkAt,
+  sinksOf,
   stageOf,
   stageSpecOf,
   type TaskRef,
@@ -30,9 +32,8 @@ import type { JobView } from '../../leader/index.ts';
 import { sourceLines } from '../../verify/index.ts';
 import { decodeSinkMeta, recordState, replaysSource } from '../../worker/index.ts';
 import { type AcceptedDestination, acceptDestination } from '../results/accept-destination.ts';
-import { isExported } from '../results/export.ts';
 import { readLeft } from '../results/left-results.ts';
-import { hasOnlyOwnOutput } from '../results/own-output.ts';
+import { modifiedOutput } from '../results/own-output.ts';
 import { lastState } from './resume-points.ts';
 
 /** Of the destination, so much is looked at first for the last appends of the tasks; then more. */
@@ -101,7 +102,7 @@ async function hasAnsweredEnd(fs: FileSystem, plan: JobPlan, stage: number): Pro
 
 /** The same of a last stage whose appends to the destination are its log. */
 async function hasAppendedLast(fs: FileSystem, plan: JobPlan, stage: number): Promise<boolean> {
-  const name = destinationFileName(plan);
+  const name = destinationFileName(sinkAt(plan, stage));
   const length = (await lengthOf(fs, name)) ?? 0;
   for (let tail = TAIL_BYTES; ; tail *= 16) {
     const missing = new Set(tasksOf(plan, stage).map(taskWriterName));
@@ -123,22 +124,27 @@ export interface RerunQuestion {
 }
 
 /**
- * What becomes of the results of a job when another run over the same inputs takes its place.
+ * What becomes of the results of each sink of a job when another run over the same inputs takes its place.
  * @throws RETRY_REFUSED when that would not give the same results, or would take those of others
  */
-export async function acceptRerun({ fs, view, plan }: RerunQuestion): Promise<AcceptedDestination> {
-  const { sink } = plan.spec;
+export async function acceptRerun({
+  fs,
+  view,
+  plan,
+}: RerunQuestion): Promise<AcceptedDestination[]> {
   const about = { name: view.name, job: view.job.slice(0, 8) };
-  const changed = await whatChanged(fs, plan);
+  const changed = (await whatChanged(fs, plan)) ?? (await modifiedOutput(fs, plan));
   if (changed !== null) throw fault('RETRY_REFUSED', { ...about, reason: changed });
-  if ((await isExported(fs, plan)) && !(await hasOnlyOwnOutput(fs, plan))) {
-    const reason = `its output ${sink.file} has been modified since the job ended`;
-    throw fault('RETRY_REFUSED', { ...about, reason });
-  }
-  // what the job has appended to stays
-  const again = (await readEarlier(fs, plan.id)).kind === 'append' ? 'append' : 'replace';
   const left = await readLeft(fs, plan.id);
-  return acceptDestination({ fs, spec: plan.spec, again, dropped: plan, finished: null, left });
+  const accepted: AcceptedDestination[] = [];
+  for (const output of sinksOf(plan)) {
+    // what the job has appended to stays
+    const again = (await readEarlier(fs, output)).kind === 'append' ? 'append' : 'replace';
+    accepted.push(
+      await acceptDestination({ fs, output, again, dropped: plan, finished: null, left }),
+    );
+  }
+  return accepted;
 }
 
 /** False when the job reads a stream that has not ended. */

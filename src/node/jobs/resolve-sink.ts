@@ -1,14 +1,25 @@
-/** Completes the sink of a job whose last stage is a Python stream: its header and its key. */
+/** Completes each sink that gets the results of Python streams: its header and its key. */
 import { fault } from '../../core/index.ts';
 import {
+  canonicalJson,
+  inputsOf,
+  isElastic,
   isPipe,
+  type JobSink,
   type JobSpec,
   NO_FIELD,
+  planJob,
   type SinkHeader,
   type SinkSpec,
+  SOURCE_STAGE,
+  sinksOf,
   suggest,
+  upstreamOf,
+  withSinks,
+  writtenStage,
 } from '../../job/index.ts';
 import type { StreamDescription } from '../../operator/index.ts';
+import { type Streams, unsupported } from './graph-streams.ts';
 
 /** Column names of input files that the stored job may hold; they only order the output columns. */
 const INPUT_NAMES_MAX = 1000;
@@ -16,29 +27,125 @@ const INPUT_NAMES_MAX = 1000;
 type Headers = readonly (readonly string[])[];
 type Stream = Pick<StreamDescription, 'steps'>;
 
+/** A stage whose results go to a sink, directly or through its pass-through stage. */
+interface Maker {
+  readonly stage: number;
+  readonly name: string;
+  readonly stream: Stream | null;
+}
+
 /**
- * The sink for the results of a stream.
- * @param read the distinct headers of the CSV files that the stream reads, if they are known
- * @throws RESULTS_WITHOUT_COLUMNS, COLUMN_UNKNOWN, COLUMNS_WITHOUT_RECORDS, RESULTS_WITHOUT_KEY
+ * `spec`, whose streams are resolved, with complete sinks.
+ * @param read the distinct headers of the CSV files that the job reads, if they are known
+ * @throws RESULTS_WITHOUT_COLUMNS, COLUMN_UNKNOWN, COLUMNS_WITHOUT_RECORDS, RESULTS_WITHOUT_KEY, GRAPH_UNSUPPORTED
  */
-export function sinkOf(spec: JobSpec, last: Stream, read: Headers | null): SinkSpec {
-  const { sink } = spec;
-  if (sink.format !== 'csv') withoutColumns(sink);
-  if (sink.format === 'tsv') throw fault('RESULTS_WITHOUT_COLUMNS', { stage: lastStage(spec) });
-  const header = sink.format === 'csv' ? { header: headerOf(spec, last, read) } : {};
-  return { ...sink, ...header, keyBy: keyOfResults(spec, last) };
+export function resolveSinks(spec: JobSpec, streams: Streams, read: Headers | null): JobSpec {
+  const sinks = sinksOf({ id: '', spec }).map((output) => {
+    const makers = makersOf(output, streams);
+    checkOrder(output, makers);
+    const each = makers.map((maker) => {
+      return sinkFor(
+        output.sink,
+        maker,
+        hasColumnsOfSources(output, maker) ? read : null,
+        makers.length > 1,
+      );
+    });
+    return each.length === 1 ? each[0] : merged(output, makers, each);
+  });
+  return withSinks(spec, sinks);
+}
+
+/** Whether the columns of the input files may be columns of a CSV output. */
+export function needsColumnsOfSources(spec: JobSpec, streams: Streams): boolean {
+  return sinksOf({ id: '', spec }).some((output) =>
+    makersOf(output, streams).some((maker) => hasColumnsOfSources(output, maker)),
+  );
+}
+
+function makersOf({ spec: { stages }, stage: writer }: JobSink, streams: Streams): Maker[] {
+  const makers = stages[writer - 1].protocol === 'none' ? inputsOf(stages, writer) : [writer];
+  return makers.map((stage) => {
+    if (stage === 0) return { stage, name: SOURCE_STAGE, stream: null };
+    return {
+      stage,
+      name: stages[stage - 1].name,
+      stream: streams[writtenStage(stages, stage) - 1],
+    };
+  });
+}
+
+/** When a key moves to another task, its new results could overtake those that still wait for a pass-through stage. */
+function checkOrder({ spec, sink, stage: writer }: JobSink, makers: readonly Maker[]): void {
+  if (sink.keep !== 'last' || spec.stages[writer - 1].protocol !== 'none') return;
+  const plan = planJob('unsubmitted', spec);
+  const elastic = makers.find(({ stage }) => isElastic(plan, stage));
+  if (elastic === undefined) return;
+  throw unsupported(
+    spec,
+    `${sink.file} has \`keep: last\` and needs the results of ${elastic.name} in order, which rescaling keeps only if that stage is the sink's only input and has no other reader; remove \`tasksMax\` and \`autoscale\`, or give the sink a stage of its own`,
+  );
+}
+
+/** @param isShared other stages add their results, which may have other fields */
+function sinkFor(
+  sink: SinkSpec,
+  { name, stream }: Maker,
+  read: Headers | null,
+  isShared: boolean,
+): SinkSpec {
+  if (sink.columns.length > 0 && (stream === null || sink.format !== 'csv')) {
+    throw fault('COLUMNS_WITHOUT_RECORDS', {});
+  }
+  if (stream === null) return sink;
+  if (sink.format === 'tsv') throw fault('RESULTS_WITHOUT_COLUMNS', { stage: name });
+  const header =
+    sink.format === 'csv' ? { header: headerOf(sink, name, stream, read, isShared) } : {};
+  return { ...sink, ...header, keyBy: keyOfResults(sink, name, stream) };
+}
+
+/** One sink for several stages, from the sink that `each` of them would have by itself. */
+function merged(
+  { spec, sink }: JobSink,
+  makers: readonly Maker[],
+  each: readonly SinkSpec[],
+): SinkSpec {
+  const stream = makers.find((maker) => maker.stream !== null);
+  const other = makers.find((maker) => maker.stream === null);
+  if (stream !== undefined && other !== undefined && sink.format !== 'value') {
+    throw unsupported(
+      spec,
+      `${sink.file} merges the records of the Python stream ${stream.name} with the keys and values of ${other.name}; set \`format: value\`, or give each its own sink`,
+    );
+  }
+  const [{ keyBy, header }] = each;
+  if (each.some((one) => canonicalJson(one.keyBy) !== canonicalJson(keyBy))) {
+    const names = makers.map(({ name }) => name).join(' and ');
+    throw unsupported(
+      spec,
+      `${sink.file} has \`keep: last\`, but ${names} have different keys; set \`keyBy\` in the sink`,
+    );
+  }
+  if (header === undefined || header.newFields === 'ignore') return each[0];
+  const columns = [...new Set(each.flatMap((one) => one.header?.columns ?? []))];
+  return { ...each[0], header: { columns, newFields: 'add' } };
 }
 
 /** Only aggregates and rows that pass through filters have columns before the first result. */
-function headerOf(spec: JobSpec, { steps }: Stream, read: Headers | null): SinkHeader {
-  const { sink } = spec;
+function headerOf(
+  sink: SinkSpec,
+  stage: string,
+  { steps }: Stream,
+  read: Headers | null,
+  isShared: boolean,
+): SinkHeader {
   const maker = steps.findLast(({ kind }) => kind !== 'filter');
   const ofAggregate = maker?.kind === 'aggregate' ? [...maker.names, maker.name] : null;
   const known = [...new Set(maker === undefined ? read?.flat() : ofAggregate)];
   const endsWithAggregate = steps.at(-1)?.kind === 'aggregate';
   if (sink.columns.length > 0) {
     // A filter after an aggregate may add fields to its results; rows are immutable.
-    if (maker === undefined || endsWithAggregate) checkSelection(spec, known);
+    if (!isShared && (maker === undefined || endsWithAggregate)) checkSelection(sink, stage, known);
     return { columns: sink.columns, newFields: 'ignore' };
   }
   if (endsWithAggregate && isPipe(sink.file)) return { columns: known, newFields: 'fail' };
@@ -48,45 +155,33 @@ function headerOf(spec: JobSpec, { steps }: Stream, read: Headers | null): SinkH
 }
 
 /** @throws COLUMN_UNKNOWN */
-function checkSelection(spec: JobSpec, known: readonly string[]): void {
+function checkSelection(sink: SinkSpec, stage: string, known: readonly string[]): void {
   const isPath = (name: string): boolean => known.some((field) => name.startsWith(`${field}.`));
   // The extra cells of a row that is too long are named by their position.
   const isExtra = (name: string): boolean => /^\d+_*$/.test(name);
-  const column = spec.sink.columns.find(
+  const column = sink.columns.find(
     (name) => !known.includes(name) && !isPath(name) && !isExtra(name),
   );
   if (known.length === 0 || column === undefined) return;
   const meant = suggest(column, known);
   const guess = meant === null ? '' : `; did you mean '${meant}'?`;
   throw fault('COLUMN_UNKNOWN', {
-    stage: lastStage(spec),
+    stage,
     column,
     columns: known.join(', '),
     guess,
   });
 }
 
-/** Whether the columns of the input files may be columns of the CSV output. */
-export function hasColumnsOfSources({ sink, stages }: JobSpec, { steps }: Stream): boolean {
-  const hasAggregate = steps.some(({ kind }) => kind === 'aggregate');
-  return sink.format === 'csv' && stages.length === 1 && !hasAggregate;
-}
-
-/** @throws COLUMNS_WITHOUT_RECORDS */
-export function withoutColumns(sink: SinkSpec): SinkSpec {
-  if (sink.columns.length > 0) throw fault('COLUMNS_WITHOUT_RECORDS', {});
-  return sink;
+function hasColumnsOfSources({ spec, sink }: JobSink, { stage, stream }: Maker): boolean {
+  if (stream === null || stream.steps.some(({ kind }) => kind === 'aggregate')) return false;
+  return sink.format === 'csv' && upstreamOf(spec.stages, stage).length === 0;
 }
 
 /** The fields by which `keep: last` identifies a result; an aggregate declares them. */
-function keyOfResults(spec: JobSpec, { steps }: Stream): SinkSpec['keyBy'] {
-  const { sink } = spec;
+function keyOfResults(sink: SinkSpec, stage: string, { steps }: Stream): SinkSpec['keyBy'] {
   if (sink.keep === 'all' || sink.keyBy.length > 0) return sink.keyBy;
   const last = steps.at(-1);
-  if (last?.kind !== 'aggregate') throw fault('RESULTS_WITHOUT_KEY', { stage: lastStage(spec) });
+  if (last?.kind !== 'aggregate') throw fault('RESULTS_WITHOUT_KEY', { stage });
   return last.names.length > 0 ? last.names : [NO_FIELD];
-}
-
-function lastStage({ stages }: JobSpec): string {
-  return stages[stages.length - 1].name;
 }

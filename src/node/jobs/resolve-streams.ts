@@ -11,8 +11,8 @@ import {
   sharedSteps,
 } from '../../operator/index.ts';
 import type { StreamTable } from '../../records/index.ts';
+import { readingStreams, type Streams, windowsAfter } from './graph-streams.ts';
 import { movingStates } from './moving-states.ts';
-import { withoutColumns } from './resolve-sink.ts';
 
 type InspectedStream = Awaited<ReturnType<typeof describeStream>>;
 
@@ -20,15 +20,15 @@ export interface ResolvedStreams {
   readonly spec: JobSpec;
   /** What was decided for the user, a sentence each. */
   readonly notes: readonly string[];
-  /** what the first stage says about the tables that it reads, if it does */
+  /** what the streams that read the sources say about their tables, if they do */
   readonly table: StreamTable | null;
-  /** whether the first stage reads JSON */
+  /** whether they read JSON */
   readonly readsJson: boolean;
-  /** what makes the results, if that is a stream */
-  readonly last: StreamDescription | null;
+  /** by stage of the job file */
+  readonly streams: Streams;
 }
 
-/** @throws OPERATOR_START_FAILED for a file that cannot say what it does, and COLUMNS_WITHOUT_RECORDS */
+/** @throws OPERATOR_START_FAILED for a file that cannot say what it does, and GRAPH_UNSUPPORTED */
 export async function resolveStreams(
   spec: JobSpec,
   commands: readonly OperatorCommand[],
@@ -42,35 +42,32 @@ export async function resolveStreams(
     ),
   );
   const notes: string[] = [];
-  const windows = streams.findLastIndex(
-    (stream) => stream?.steps.some(({ window }) => window) === true,
-  );
   const stages = spec.stages.map((stage, i) => {
     const stream = streams[i];
-    const one = i < windows ? inOrder(stage, spec, windows, notes) : stage;
+    const windows = windowsAfter(spec, streams, i + 1);
+    const one = windows === null ? stage : inOrder(stage, spec, windows, notes);
     if (stream === null) return withFixedTasks(one, notes);
     const state = ownStateOf(stream);
     if (state !== null) return stageOf(inOneProcess(one, spec, state, notes), stream, null, notes);
     // upstream of windows there is one task anyway
-    const moving = i < windows ? null : movingStates(spec, i, stream.steps);
+    const moving = windows !== null ? null : movingStates(spec, i, stream.steps);
     return stageOf(one, stream, moving, notes);
   });
-  const [first] = streams;
+  const reading = readingStreams(spec, streams);
+  const first = reading.at(0) ?? null;
   const sources =
     first === null ? spec.sources : spec.sources.map((source) => readAs(source, first.source));
-  const last = streams[streams.length - 1];
-  if (last === null) withoutColumns(spec.sink);
   const table =
     first?.source.format === 'csv'
       ? {
-          columns: columnsOf(first),
+          columns: [...new Set(reading.flatMap(columnsOf))],
           saysDecimal: typeof first.source.decimal === 'string',
         }
       : null;
   const readsJson = first?.source.format.startsWith('json') === true;
   const exactlyOnce = spec.exactlyOnce || streams.some((stream) => stream && ownStateOf(stream));
   const resolved = { ...spec, stages: withTimesStages(stages), sources, exactlyOnce };
-  return { spec: resolved, notes, table, readsJson, last };
+  return { spec: resolved, notes, table, readsJson, streams };
 }
 
 /**
@@ -120,15 +117,15 @@ function withFixedTasks(stage: StageSpec, notes: string[]): StageSpec {
 /** Several tasks would give their records on in another order each time, and windows would leave some out. */
 function inOrder(
   stage: StageSpec,
-  { stages, autoscale }: JobSpec,
-  windows: number,
+  { autoscale }: JobSpec,
+  windows: string,
   notes: string[],
 ): StageSpec {
   const tasksMax = autoscale === false ? 0 : 1;
   const most = Math.max(stage.tasks, stage.tasksMax);
   if (most <= 1) return { ...stage, tasksMax };
   notes.push(
-    `${stage.name} runs as one task instead of ${most}, because the windows of ${stages[windows].name} need its records in order`,
+    `${stage.name} runs as one task instead of ${most}, because the windows of ${windows} need its records in order`,
   );
   return { ...stage, tasks: 1, tasksMax, processes: Math.max(stage.processes, stage.tasks) };
 }

@@ -18,12 +18,13 @@ import {
   type JobSpec,
   jsonLines,
   scriptsFileName,
+  sinkSpecs,
   walFileName,
   writtenStage,
 } from '../../job/index.ts';
 import { importedModules, namedEntries } from '../../operator/index.ts';
 import type { PackageManifest } from '../api/index.ts';
-import { outputLength } from '../results/export.ts';
+import { hasResults } from '../results/export.ts';
 import { removeFile } from './job-disk.ts';
 import { scriptOf } from './package-files.ts';
 
@@ -99,7 +100,7 @@ async function filesIn({ spec, manifest }: Brought): Promise<Version> {
     const others = manifest.files.filter(({ path }) => !scripts.has(path));
     return Object.fromEntries(others.map(({ path, sha256 }) => [path, sha256]));
   }
-  const data = [...spec.sources, spec.sink].map(({ file }) => resolve(spec.baseDir, file));
+  const data = [...spec.sources, ...sinkSpecs(spec)].map(({ file }) => resolve(spec.baseDir, file));
   const version: Record<string, string> = {};
   for (const { run, args } of spec.names === 'local' ? spec.stages : []) {
     const script = await scriptOf(spec, run);
@@ -140,7 +141,7 @@ async function digestOfFile(path: string): Promise<string> {
 
 /** No stage has results or a state. */
 async function hasMadeNothing(fs: FileSystem, plan: JobPlan): Promise<boolean> {
-  if (await outputLength(fs, plan)) return false;
+  if (await hasResults(fs, plan)) return false;
   for (const task of plan.tasks) {
     if (task.stage > 0 && (await lengthOf(fs, walFileName(task)))) return false;
   }

@@ -6,7 +6,8 @@ import { isPipe, type JobPlan, taskName, walFileName } from '../../job/index.ts'
 import { KernelPool } from '../../kernels/index.ts';
 import type { JobView } from '../../leader/index.ts';
 import { SourceRoutes, type SourceState } from '../../worker/index.ts';
-import { outputLength } from '../results/export.ts';
+import { hasResults } from '../results/export.ts';
+import { streamReader } from './graph-streams.ts';
 import { lastState } from './resume-points.ts';
 
 /** Says which files have grown: a job reads what they had when it began. */
@@ -38,10 +39,10 @@ export async function hasLostSource(
   { state, reason }: Pick<JobView, 'state' | 'reason'>,
   plan: JobPlan,
 ): Promise<boolean> {
-  const isStream = plan.spec.stages[0].protocol === 'batch';
+  const isStream = streamReader(plan.spec) !== undefined;
   const hasFailedAt = (index: number): boolean =>
     isStream || (reason?.startsWith(`${taskName(plan, { stage: 0, index })}: `) ?? false);
-  if (state !== 'failed' || (await outputLength(fs, plan))) return false;
+  if (state !== 'failed' || (await hasResults(fs, plan))) return false;
   const kernels = new KernelPool({ threads: 0, log: silentLog });
   try {
     for await (const { index, state: begun } of filesOf(fs, plan)) {

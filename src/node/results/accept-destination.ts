@@ -9,7 +9,7 @@ import {
   type EarlierResults,
   earlierTable,
   leftBy,
-  locate,
+  locateSink,
   readEarlier,
   storeEarlier,
   tableOf,
@@ -20,9 +20,11 @@ import {
   earlierTableFileName,
   formatLocation,
   type JobPlan,
-  type JobSpec,
+  type JobSink,
   type SinkAgain,
+  type SinkRef,
   type SinkSpec,
+  sinksOf,
 } from '../../job/index.ts';
 import type { LatestLines } from '../../kernels/index.ts';
 import { checkWritable, findDestination } from '../jobs/checks.ts';
@@ -30,7 +32,7 @@ import { type LeftResults, storeLeft } from './left-results.ts';
 
 export interface DestinationQuestion {
   readonly fs: FileSystem;
-  readonly spec: JobSpec;
+  readonly output: JobSink;
   /** What is to become of results of a finished run. */
   readonly again: SinkAgain;
   /** An unfinished run whose work is given up; null when there is none. */
@@ -56,21 +58,20 @@ export interface AcceptedDestination {
 export async function acceptDestination(
   question: DestinationQuestion,
 ): Promise<AcceptedDestination> {
-  const { fs, spec, again } = question;
-  const found = await findDestination(spec, fs);
+  const { fs, output, again } = question;
+  const found = await findDestination(output, fs);
   const dropped = found === null ? null : await leftAtDestination(question);
   const earlier = decideEarlier(found, again, dropped);
-  const location = locate(spec, spec.sink.file);
+  const location = locateSink(output);
   if (earlier === null) {
-    const destination = location.kind === 'local' ? location.path : spec.sink.file;
+    const destination = location.kind === 'local' ? location.path : output.sink.file;
     throw fault('DESTINATION_EXISTS', { destination });
   }
   if (found === null) return { earlier, table: null, remove: null, left: question.left };
-  await checkWritable(spec);
+  await checkWritable(output);
   const continued =
     earlier.kind === 'append' ? await tableToContinue(question, dropped !== null) : null;
-  const isMadeByTasks =
-    location.kind === 'hydfs' && destinationFileName({ id: '', spec }) === location.name;
+  const isMadeByTasks = location.kind === 'hydfs' && destinationFileName(output) === location.name;
   return {
     earlier,
     table: null,
@@ -80,13 +81,13 @@ export async function acceptDestination(
   };
 }
 
-/** Carries out what was decided for the job `id`, which is about to be submitted. */
+/** Carries out what was decided for a sink of a job that is about to be submitted. */
 export async function prepareDestination(
   fs: FileSystem,
-  id: string,
+  output: SinkRef,
   { earlier, table, remove, left }: AcceptedDestination,
 ): Promise<void> {
-  if (left !== null) await storeLeft(fs, id, left);
+  if (left !== null) await storeLeft(fs, output.id, left);
   if (remove !== null) {
     await fs.remove(remove).catch((error: unknown) => {
       if (!isFault(error, 'FILE_MISSING')) throw error;
@@ -94,30 +95,31 @@ export async function prepareDestination(
     return;
   }
   if (table !== null) {
-    const writer = await fs.openWriter(earlierTableFileName(id), 'submit', 1, { create: true });
+    const writer = await fs.openWriter(earlierTableFileName(output), 'submit', 1, { create: true });
     let seq = 0;
     for (const piece of table.pieces({ keyed: true })) {
       seq += 1;
       await writer.append({ seq, parts: [piece] });
     }
   }
-  await storeEarlier(fs, id, earlier);
+  await storeEarlier(fs, output, earlier);
 }
 
 /** What the run that is given up leaves at the destination; null when nothing there is known to it. */
 async function leftAtDestination({
   fs,
-  spec,
-  dropped,
+  output,
+  dropped: job,
 }: DestinationQuestion): Promise<EarlierResults | null> {
-  if (dropped === null || !isSameDestination(spec, dropped.spec)) return null;
-  const location = locate(dropped.spec, dropped.spec.sink.file);
+  const dropped = sinkWithFileOf(job, output);
+  if (dropped === null) return null;
+  const location = locateSink(dropped);
   if (location.kind !== 'hydfs') {
-    const left = await leftBy(fs, dropped.id);
+    const left = await leftBy(fs, dropped);
     return left.kind === 'append' ? currentEarlier(fs, dropped) : left;
   }
   if (await isMadeBy(fs, location.name, dropped.id)) return { kind: 'none' };
-  const earlier = await readEarlier(fs, dropped.id);
+  const earlier = await readEarlier(fs, dropped);
   return earlier.kind === 'none' ? null : earlier;
 }
 
@@ -134,22 +136,29 @@ async function isMadeBy(fs: FileSystem, name: string, job: string): Promise<bool
 
 /** @throws DESTINATION_UNKNOWN */
 async function tableToContinue(
-  { fs, spec, dropped, finished }: DestinationQuestion,
+  question: DestinationQuestion,
   isLeft: boolean,
 ): Promise<Pick<AcceptedDestination, 'table' | 'tableSink'> | null> {
-  if (spec.sink.keep !== 'last') return null;
+  const { fs, output } = question;
+  if (output.sink.keep !== 'last') return null;
+  const dropped = sinkWithFileOf(question.dropped, output);
+  const finished = sinkWithFileOf(question.finished, output);
   if (dropped !== null && isLeft) {
-    return { table: await earlierTable(fs, dropped.id), tableSink: dropped.spec.sink };
+    return { table: await earlierTable(fs, dropped), tableSink: dropped.sink };
   }
   const known =
     finished !== null &&
-    finished.spec.sink.keep === 'last' &&
-    finished.spec.sink.format === spec.sink.format &&
-    isSameDestination(spec, finished.spec);
-  if (!known) throw fault('DESTINATION_UNKNOWN', { destination: spec.sink.file });
-  return { table: await tableOf(fs, finished), tableSink: finished.spec.sink };
+    finished.sink.keep === 'last' &&
+    finished.sink.format === output.sink.format;
+  if (!known) throw fault('DESTINATION_UNKNOWN', { destination: output.sink.file });
+  return { table: await tableOf(fs, finished), tableSink: finished.sink };
 }
 
-function isSameDestination(a: JobSpec, b: JobSpec): boolean {
-  return formatLocation(locate(a, a.sink.file)) === formatLocation(locate(b, b.sink.file));
+/** The sink of `job` that writes to the file of `output`, whatever its name. */
+export function sinkWithFileOf(
+  job: Pick<JobPlan, 'id' | 'spec'> | null,
+  output: JobSink,
+): JobSink | null {
+  const file = formatLocation(locateSink(output));
+  return (job && sinksOf(job).find((each) => formatLocation(locateSink(each)) === file)) ?? null;
 }

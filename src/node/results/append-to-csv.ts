@@ -1,9 +1,9 @@
 /** Fits the sink of a new job to the CSV file that it appends to. */
 import { createReadStream } from 'node:fs';
-import { type Chunks, locate, readCsvHeader } from '../../connectors/index.ts';
+import { type Chunks, locateSink, readCsvHeader } from '../../connectors/index.ts';
 import { fault } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
-import type { JobSpec, SinkHeader, SinkSpec } from '../../job/index.ts';
+import type { JobSink, SinkHeader, SinkSpec } from '../../job/index.ts';
 import { csvCells, LatestLines } from '../../kernels/index.ts';
 import type { AcceptedDestination } from './accept-destination.ts';
 
@@ -14,7 +14,7 @@ const HEADER_BYTES_MAX = 4 * 1024 * 1024;
 const HEADER_CHARS_SHOWN = 200;
 
 export interface FittedSink {
-  readonly spec: JobSpec;
+  readonly sink: SinkSpec;
   readonly destination: AcceptedDestination;
 }
 
@@ -24,18 +24,18 @@ export interface FittedSink {
  */
 export async function fitToEarlierCsv(
   fs: FileSystem,
-  spec: JobSpec,
+  output: JobSink,
   accepted: AcceptedDestination,
 ): Promise<FittedSink> {
-  const { sink } = spec;
+  const { sink } = output;
   const { earlier } = accepted;
   const destination = { ...accepted, table: tableFor(sink, accepted) };
   if (sink.header === undefined || earlier.kind !== 'append' || earlier.length === 0) {
-    return { spec, destination };
+    return { sink, destination };
   }
-  const start = startOf(fs, spec, Math.min(earlier.length, HEADER_BYTES_MAX));
+  const start = startOf(fs, output, Math.min(earlier.length, HEADER_BYTES_MAX));
   const { line, columns } = await readCsvHeader(start, sink.spreadsheet);
-  const canGrow = locate(spec, sink.file).kind === 'local' || sink.keep === 'last';
+  const canGrow = locateSink(output).kind === 'local' || sink.keep === 'last';
   if (columns === null || !fits(sink.header, columns)) {
     const wanted = sink.header.columns.join(',') || 'a header that RainStorm wrote';
     const found = line.slice(0, HEADER_CHARS_SHOWN);
@@ -43,7 +43,7 @@ export async function fitToEarlierCsv(
   }
   const newFields = sink.header.newFields === 'add' && !canGrow ? 'fail' : sink.header.newFields;
   const header = { ...sink.header, columns, newFields };
-  return { spec: { ...spec, sink: { ...sink, header } }, destination };
+  return { sink: { ...sink, header }, destination };
 }
 
 /** The file may have further columns, which earlier runs added, unless the user selected them. */
@@ -52,8 +52,8 @@ function fits({ columns, newFields }: SinkHeader, found: readonly string[]): boo
   return columns.every((name, place) => name === found[place]);
 }
 
-function startOf(fs: FileSystem, spec: JobSpec, length: number): Chunks {
-  const location = locate(spec, spec.sink.file);
+function startOf(fs: FileSystem, output: JobSink, length: number): Chunks {
+  const location = locateSink(output);
   if (location.kind === 'pipe') return [];
   return location.kind === 'hydfs'
     ? fs.read(location.name, { from: 0, to: length })

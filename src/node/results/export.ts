@@ -30,7 +30,7 @@ import {
 } from '../../connectors/index.ts';
 import { failpoint, fault } from '../../core/index.ts';
 import { lengthOf, type WritableFiles } from '../../hydfs/index.ts';
-import { exportedFileName, type JobPlan } from '../../job/index.ts';
+import { exportedFileName, type JobPlan, type JobSink, sinksOf } from '../../job/index.ts';
 import { type Disk, nodeDisk } from '../../storage/index.ts';
 import { destinationFault, writeFault } from './destination-fault.ts';
 import { noteLeft } from './left-results.ts';
@@ -53,26 +53,32 @@ export interface ResultWriter {
 }
 
 /** True when the local destination of a job was completed. */
-export async function isExported(fs: WritableFiles, plan: JobPlan): Promise<boolean> {
-  return (await lengthOf(fs, exportedFileName(plan.id))) !== null;
+export async function isExported(fs: WritableFiles, output: JobSink): Promise<boolean> {
+  return (await lengthOf(fs, exportedFileName(output))) !== null;
 }
 
 /** Says that the destination of a job is complete. */
-export async function markExported(fs: WritableFiles, plan: JobPlan): Promise<void> {
+export async function markExported(fs: WritableFiles, output: JobSink): Promise<void> {
   failpoint('export.before-marker');
-  if (await isExported(fs, plan)) return;
-  await noteLeft(fs, plan);
-  await fs.create(exportedFileName(plan.id));
+  if (await isExported(fs, output)) return;
+  await noteLeft(fs, output);
+  await fs.create(exportedFileName(output));
 }
 
-/** Length of the job's output in HyDFS; null when there is none. */
-export function outputLength(fs: WritableFiles, plan: JobPlan): Promise<number | null> {
-  return lengthOf(fs, destinationFileName(plan));
+/** True when any sink of the job has a result. */
+export async function hasResults(fs: WritableFiles, plan: JobPlan): Promise<boolean> {
+  const lengths = await Promise.all(sinksOf(plan).map((output) => outputLength(fs, output)));
+  return lengths.some((length) => length !== null && length > 0);
+}
+
+/** Length of a sink's output in HyDFS; null when there is none. */
+export function outputLength(fs: WritableFiles, output: JobSink): Promise<number | null> {
+  return lengthOf(fs, destinationFileName(output));
 }
 
 interface ExporterOptions {
   readonly fs: WritableFiles;
-  readonly plan: JobPlan;
+  readonly output: JobSink;
   readonly path: string;
   readonly disk: Pick<Disk, 'syncDir'>;
   readonly handle: FileHandle;
@@ -97,15 +103,15 @@ export class Exporter implements ResultWriter {
   #end: number | null = null;
 
   private constructor(options: ExporterOptions) {
-    const { fs, plan, handle, earlier, logged } = options;
+    const { fs, output, handle, earlier, logged } = options;
     this.#options = options;
     this.#handle = handle;
     this.#earlier = earlier;
     this.#logged = logged;
-    this.#encoder = resultEncoder(plan.spec.sink, earlier);
+    this.#encoder = resultEncoder(output.sink, earlier);
     this.#width = this.#encoder.width;
     const take = (bytes: Uint8Array): Promise<void> => this.#take(bytes);
-    this.#reader = new OutputReader({ fs, name: destinationFileName(plan), from: logged, take });
+    this.#reader = new OutputReader({ fs, name: destinationFileName(output), from: logged, take });
   }
 
   /**
@@ -115,17 +121,17 @@ export class Exporter implements ResultWriter {
    */
   static async open(
     fs: WritableFiles,
-    plan: JobPlan,
+    output: JobSink,
     path: string,
     disk: Pick<Disk, 'syncDir'> = nodeDisk,
   ): Promise<Exporter> {
-    const earlier = await currentEarlier(fs, plan);
-    const logged = (await outputLength(fs, plan)) ?? 0;
+    const earlier = await currentEarlier(fs, output);
+    const logged = (await outputLength(fs, output)) ?? 0;
     await makeFile(path, disk).catch((error: unknown) => {
       throw destinationFault(path, error);
     });
     const handle = await open(path, 'r+');
-    const exporter = new Exporter({ fs, plan, path, disk, handle, earlier, logged });
+    const exporter = new Exporter({ fs, output, path, disk, handle, earlier, logged });
     try {
       await checkKept(earlier, path, handle);
       if (logged > 0) await exporter.#reconcile();
@@ -148,7 +154,7 @@ export class Exporter implements ResultWriter {
     } finally {
       await this.close();
     }
-    if (complete) await markExported(this.#options.fs, this.#options.plan); // X3
+    if (complete) await markExported(this.#options.fs, this.#options.output); // X3
   }
 
   warnings(): readonly OutputWarning[] {
@@ -174,9 +180,9 @@ export class Exporter implements ResultWriter {
 
   /** Makes the file match the log, writing only from the first difference on (X2, X4). */
   async #reconcile(): Promise<void> {
-    const { fs, plan } = this.#options;
+    const { fs, output } = this.#options;
     // The whole log is scanned, so that many late fields cost one rewrite.
-    await this.#encoder.scan(() => outputLog(fs, plan));
+    await this.#encoder.scan(() => outputLog(fs, output));
     await this.#prepareEarlier();
     let at = keptLength(this.#earlier);
     let isSame = true;
@@ -194,17 +200,17 @@ export class Exporter implements ResultWriter {
   }
 
   async *#content(): AsyncGenerator<Uint8Array> {
-    const { fs, plan } = this.#options;
+    const { fs, output } = this.#options;
     if (keptLength(this.#earlier) === 0) yield this.#encoder.header();
     if (this.#logged === 0) return;
-    const log = outputLog(fs, plan, { from: 0, to: this.#logged });
+    const log = outputLog(fs, output, { from: 0, to: this.#logged });
     for await (const lines of wholeLines(log)) yield this.#encoder.encode(lines);
   }
 
   async #prepareEarlier(): Promise<void> {
-    const { fs, plan } = this.#options;
+    const { fs, output } = this.#options;
     const earlier = this.#earlier;
-    if (earlier.kind === 'replace' && this.#end === null) await claimDestination(fs, plan.id);
+    if (earlier.kind === 'replace' && this.#end === null) await claimDestination(fs, output);
     if (earlier.kind !== 'append' || earlier.length === 0) return;
     if (this.#encoder.width > this.#width) await this.#widenEarlier(earlier.length);
     else if (!earlier.endsLine) await this.#put(Buffer.from('\n'), earlier.length);
@@ -212,14 +218,14 @@ export class Exporter implements ResultWriter {
 
   /** The earlier rows exist nowhere else, so they are never rewritten in place (X4). */
   async #widenEarlier(length: number): Promise<void> {
-    const { plan, disk } = this.#options;
+    const { output, disk } = this.#options;
     const encoder = this.#encoder;
-    checkRelated(plan, encoder, this.#width);
+    checkRelated(output, encoder, this.#width);
     const path = await realpath(this.#options.path);
     const rows = createReadStream(path, { end: length - 1 });
     const content = widenRows(rows, encoder.header(), encoder.width - this.#width);
     const beforeRename = (): void => failpoint('export.before-widen');
-    await replaceFile({ path, job: plan.id, content, disk, beforeRename });
+    await replaceFile({ path, output, content, disk, beforeRename });
     await this.#handle.close();
     this.#handle = await open(path, 'r+');
     const { size } = await this.#handle.stat();
@@ -254,11 +260,11 @@ export class Exporter implements ResultWriter {
  * Refuses to add columns to a file that has none of the results' fields: it holds something else.
  * @throws DESTINATION_COLUMNS
  */
-function checkRelated({ spec }: JobPlan, { columns, fields }: ResultEncoder, width: number): void {
+function checkRelated({ sink }: JobSink, { columns, fields }: ResultEncoder, width: number): void {
   const found = columns.slice(0, width);
   if (found.some((name) => fields.includes(name))) return;
   const names = { found: found.join(','), columns: fields.join(',') };
-  throw fault('DESTINATION_COLUMNS', { destination: spec.sink.file, ...names });
+  throw fault('DESTINATION_COLUMNS', { destination: sink.file, ...names });
 }
 
 /** Makes the file at `path` unless it is there, with a name that a power cut does not take away. */

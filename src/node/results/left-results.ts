@@ -4,10 +4,10 @@
  * with a line of JSON for each, the newest last; every run takes over that of the run before.
  */
 import { stat } from 'node:fs/promises';
-import { locate } from '../../connectors/index.ts';
+import { locateSink } from '../../connectors/index.ts';
 import { isFault } from '../../core/index.ts';
 import { lengthOf, type WritableFiles } from '../../hydfs/index.ts';
-import { formatLocation, type JobPlan, type JobSpec, leftFileName } from '../../job/index.ts';
+import { formatLocation, type JobSink, leftFileName } from '../../job/index.ts';
 
 /** Of so many destinations a job knows what it has left there. */
 const DESTINATIONS_MAX = 1000;
@@ -43,29 +43,30 @@ export async function storeLeft(
   await writer.append({ seq: 1, parts: [linesOf(kept)] });
 }
 
-/** Notes how the destination of `plan` is, which is complete; does nothing for a job without a list. */
-export async function noteLeft(fs: WritableFiles, { id, spec }: JobPlan): Promise<void> {
+/** Notes how the destination of `output` is, which is complete; does nothing for a job without a list. */
+export async function noteLeft(fs: WritableFiles, output: JobSink): Promise<void> {
+  const { id } = output;
   if ((await lengthOf(fs, leftFileName(id))) === null) return;
-  const now = await atDestination(fs, spec);
+  const now = await atDestination(fs, output);
   if (now === null) return;
   const writer = await fs.openWriter(leftFileName(id), 'results', 1);
   await writer.append({ seq: writer.position.seq + 1, parts: [linesOf([now])] });
 }
 
-/** Whether what is at the destination of `spec` is what a run has left there, unchanged. */
+/** Whether what is at the destination of `output` is what a run has left there, unchanged. */
 export async function isAsLeft(
   fs: WritableFiles,
-  spec: JobSpec,
+  output: JobSink,
   left: readonly LeftResults[],
 ): Promise<boolean> {
-  const now = await atDestination(fs, spec);
+  const now = await atDestination(fs, output);
   if (now === null) return false;
   return left.findLast((each) => each.destination === now.destination)?.state === now.state;
 }
 
 /** Null when nothing is there. */
-async function atDestination(fs: WritableFiles, spec: JobSpec): Promise<LeftResults | null> {
-  const location = locate(spec, spec.sink.file);
+async function atDestination(fs: WritableFiles, output: JobSink): Promise<LeftResults | null> {
+  const location = locateSink(output);
   const destination = formatLocation(location);
   if (location.kind === 'pipe') return null;
   try {

@@ -2,15 +2,15 @@
 import type { OutputWarning } from '../../connectors/index.ts';
 import { isFault } from '../../core/index.ts';
 import { lengthOf, type WritableFiles } from '../../hydfs/index.ts';
-import { outputWarningsFileName } from '../../job/index.ts';
+import { outputWarningsFileName, type SinkRef } from '../../job/index.ts';
 
-/** Replaces the warnings of `job`: each call appends a line of JSON, and the last one counts. */
+/** Replaces the warnings of `sink`: each call appends a line of JSON, and the last one counts. */
 export async function storeOutputWarnings(
   fs: WritableFiles,
-  job: string,
+  sink: SinkRef,
   warnings: readonly OutputWarning[],
 ): Promise<void> {
-  const name = outputWarningsFileName(job);
+  const name = outputWarningsFileName(sink);
   if (warnings.length === 0 && (await lengthOf(fs, name)) === null) return;
   const writer = await fs.openWriter(name, 'results', 1, { create: true });
   const line = Buffer.from(`${JSON.stringify(warnings)}\n`);
@@ -19,11 +19,11 @@ export async function storeOutputWarnings(
 
 export async function readOutputWarnings(
   fs: Pick<WritableFiles, 'read'>,
-  job: string,
+  sink: SinkRef,
 ): Promise<readonly OutputWarning[]> {
   const chunks: Uint8Array[] = [];
   try {
-    for await (const chunk of fs.read(outputWarningsFileName(job))) chunks.push(chunk);
+    for await (const chunk of fs.read(outputWarningsFileName(sink))) chunks.push(chunk);
   } catch (error) {
     if (!isFault(error, 'FILE_MISSING')) throw error;
   }

@@ -1,25 +1,26 @@
 /** Whether anything but the job has written to its destination. */
 import { open, stat } from 'node:fs/promises';
-import { currentEarlier, keptLength, locate, resultsOf } from '../../connectors/index.ts';
+import { currentEarlier, keptLength, locateSink, resultsOf } from '../../connectors/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
-import type { JobPlan } from '../../job/index.ts';
+import { type JobPlan, type JobSink, sinksOf } from '../../job/index.ts';
+import { isExported } from './export.ts';
 
 /**
- * True when the local destination of `plan` has what the job has written, behind what stays of earlier runs,
+ * True when the local destination of `output` has what the job has written, behind what stays of earlier runs,
  * and nothing else: then the job can write there again without being told so. A file that somebody has changed or
  * made since stays. Other destinations know by themselves who made them.
  */
-export async function hasOnlyOwnOutput(fs: FileSystem, plan: JobPlan): Promise<boolean> {
-  const destination = locate(plan.spec, plan.spec.sink.file);
+export async function hasOnlyOwnOutput(fs: FileSystem, output: JobSink): Promise<boolean> {
+  const destination = locateSink(output);
   if (destination.kind !== 'local') return true;
   const found = await stat(destination.path).catch(() => null); // checked again, with a sentence, by who writes it
   if (found === null || found.size === 0) return true;
   const handle = await open(destination.path, 'r');
   try {
-    const earlier = await currentEarlier(fs, plan);
-    const isTable = plan.spec.sink.keep === 'last';
+    const earlier = await currentEarlier(fs, output);
+    const isTable = output.sink.keep === 'last';
     let at = isTable ? 0 : keptLength(earlier);
-    for await (const expected of resultsOf(fs, plan, earlier)) {
+    for await (const expected of resultsOf(fs, output, earlier)) {
       const here = Buffer.alloc(expected.length);
       await handle.read(here, 0, here.length, at);
       if (!here.equals(expected)) return false;
@@ -29,4 +30,13 @@ export async function hasOnlyOwnOutput(fs: FileSystem, plan: JobPlan): Promise<b
   } finally {
     await handle.close();
   }
+}
+
+/** Why a retry must not write to the job's files, as the end of a sentence; null when it may. */
+export async function modifiedOutput(fs: FileSystem, plan: JobPlan): Promise<string | null> {
+  for (const output of sinksOf(plan)) {
+    if (!(await isExported(fs, output)) || (await hasOnlyOwnOutput(fs, output))) continue;
+    return `its output ${output.sink.file} has been modified since the job ended`;
+  }
+  return null;
 }

@@ -14,7 +14,7 @@ import {
   destinationFileName,
   type EarlierResults,
   keptLength,
-  locate,
+  locateSink,
   outputLog,
   type ResultEncoder,
   readEarlier,
@@ -24,22 +24,22 @@ import {
 } from '../../connectors/index.ts';
 import { failpoint, fault, isFault } from '../../core/index.ts';
 import { type FileWriter, lengthOf, type WritableFiles } from '../../hydfs/index.ts';
-import { type JobPlan, retriesFileName } from '../../job/index.ts';
+import { type JobPlan, type JobSink, retriesFileName, sinksOf } from '../../job/index.ts';
 import { isExported, markExported } from './export.ts';
 import { storeOutputWarnings } from './output-warnings.ts';
 
 /** So much becomes visible at once: most tables do as a whole. */
 const APPEND_BYTES = 4 * 1024 * 1024;
 
-/** The HyDFS file that is to get the results of `plan` when the job has ended; null when there is none. */
-export function publishedName(plan: JobPlan): string | null {
-  const location = locate(plan.spec, plan.spec.sink.file);
-  if (location.kind !== 'hydfs' || destinationFileName(plan) === location.name) return null;
+/** The HyDFS file that is to get the results of `output` when the job has ended; null when there is none. */
+export function publishedName(output: JobSink): string | null {
+  const location = locateSink(output);
+  if (location.kind !== 'hydfs' || destinationFileName(output) === location.name) return null;
   return location.name;
 }
 
 /**
- * Completes the HyDFS file of a job that has ended; does nothing when that was done.
+ * Completes the HyDFS files of a job that has ended; does nothing for those that are complete.
  * @param epoch of whoever does it: a later one ends the work of those before
  * @throws FENCED, RESULT_FIELD_NOT_IN_FILE, RESULT_COLUMNS_TOO_MANY
  */
@@ -48,41 +48,59 @@ export async function publishResults(
   plan: JobPlan,
   epoch: number,
 ): Promise<void> {
-  const name = publishedName(plan);
-  if (name === null || (await isExported(fs, plan))) return;
-  const earlier = await readEarlier(fs, plan.id);
-  const { sink } = plan.spec;
+  const due: Publication[] = [];
+  for (const output of sinksOf(plan)) {
+    const name = publishedName(output);
+    if (name === null || (await isExported(fs, output))) continue;
+    const encoder = resultEncoder(output.sink);
+    await checkColumns(fs, output, encoder);
+    due.push({ output, name, encoder });
+  }
+  for (const publication of due) await publish(fs, publication, epoch);
+}
+
+interface Publication {
+  readonly output: JobSink;
+  readonly name: string;
+  readonly encoder: ResultEncoder;
+}
+
+async function publish(
+  fs: WritableFiles,
+  { output, name, encoder }: Publication,
+  epoch: number,
+): Promise<void> {
+  const earlier = await readEarlier(fs, output);
+  const { sink } = output;
   // A retry of dead letters may still change a CSV header, so an empty file is replaced.
   const follows = sink.header === undefined ? earlier.kind === 'append' : keptLength(earlier) > 0;
   const isAppended = follows && sink.keep === 'all';
-  const encoder = resultEncoder(sink);
-  await checkColumns(fs, plan, encoder);
   const writer = isAppended
-    ? await fs.openWriter(name, writerOf(plan), epoch, { create: true })
-    : await openOwn(fs, name, plan, epoch);
+    ? await fs.openWriter(name, writerOf(output), epoch, { create: true })
+    : await openOwn(fs, name, output, epoch);
   const kept: EarlierResults = isAppended ? earlier : { kind: 'none' };
-  await writeResults(writer, resultsOf(fs, plan, kept, encoder), kept);
-  await storeOutputWarnings(fs, plan.id, encoder.warnings());
-  await markExported(fs, plan);
+  await writeResults(writer, resultsOf(fs, output, kept, encoder), kept);
+  await storeOutputWarnings(fs, output, encoder.warnings());
+  await markExported(fs, output);
 }
 
-/** Fails before the file is touched. @throws RESULT_FIELD_NOT_IN_FILE, RESULT_COLUMNS_TOO_MANY */
+/** Fails before any file of the job is touched. @throws RESULT_FIELD_NOT_IN_FILE, RESULT_COLUMNS_TOO_MANY */
 async function checkColumns(
   fs: WritableFiles,
-  plan: JobPlan,
+  output: JobSink,
   encoder: ResultEncoder,
 ): Promise<void> {
-  const { header, keep, file } = plan.spec.sink;
+  const { header, keep, file } = output.sink;
   if (header === undefined) return;
-  const table = keep === 'last' ? await tableOf(fs, plan) : null;
-  await encoder.scan(() => table?.pieces() ?? outputLog(fs, plan));
+  const table = keep === 'last' ? await tableOf(fs, output) : null;
+  await encoder.scan(() => table?.pieces() ?? outputLog(fs, output));
   const field = encoder.columns.at(header.columns.length);
   if (header.newFields !== 'fail' || field === undefined) return;
   const columns = header.columns.join(',');
   throw fault('RESULT_FIELD_NOT_IN_FILE', { destination: file, field, columns });
 }
 
-function writerOf({ id }: JobPlan): string {
+function writerOf({ id }: JobSink): string {
   return `${id}/results`;
 }
 
@@ -93,13 +111,13 @@ function writerOf({ id }: JobPlan): string {
 async function openOwn(
   fs: WritableFiles,
   name: string,
-  plan: JobPlan,
+  output: JobSink,
   epoch: number,
 ): Promise<FileWriter> {
-  const retried = await lengthOf(fs, retriesFileName(plan.id));
-  const creation = retried === null ? plan.id : `${plan.id}/${retried}`;
+  const retried = await lengthOf(fs, retriesFileName(output.id));
+  const creation = retried === null ? output.id : `${output.id}/${retried}`;
   const open = (): Promise<FileWriter> =>
-    fs.openWriter(name, writerOf(plan), epoch, { create: true, creation });
+    fs.openWriter(name, writerOf(output), epoch, { create: true, creation });
   try {
     return await open();
   } catch (error) {

@@ -4,9 +4,9 @@
  */
 import { type FileHandle, open, realpath, rename, rm, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { type Chunks, locate } from '../../connectors/index.ts';
+import { type Chunks, locateSink } from '../../connectors/index.ts';
 import { isFault } from '../../core/index.ts';
-import type { JobPlan } from '../../job/index.ts';
+import type { JobSink, SinkRef } from '../../job/index.ts';
 import type { Disk } from '../../storage/index.ts';
 import { destinationFault, writeFault } from './destination-fault.ts';
 
@@ -15,7 +15,7 @@ const MODE_BITS = 0o7777;
 export interface Replacement {
   /** With all links resolved. */
   readonly path: string;
-  readonly job: string;
+  readonly output: SinkRef;
   readonly content: Chunks;
   readonly disk: Pick<Disk, 'syncDir'>;
   /** Called when the new file is durable, before it replaces the old one. */
@@ -24,8 +24,8 @@ export interface Replacement {
 
 /** @throws DESTINATION_UNWRITABLE, DISK_FULL, DISK_FAILED */
 export async function replaceFile(replacement: Replacement): Promise<void> {
-  const { path, job, content, disk, beforeRename } = replacement;
-  const temporary = temporaryName(path, job);
+  const { path, output, content, disk, beforeRename } = replacement;
+  const temporary = temporaryName(path, output);
   try {
     const handle = await open(temporary, 'w');
     try {
@@ -45,17 +45,17 @@ export async function replaceFile(replacement: Replacement): Promise<void> {
 }
 
 /** Removes the temporary file that a crash left beside the output of an abandoned job. */
-export async function removeTemporaryOutput({ id, spec }: JobPlan): Promise<void> {
-  const location = locate(spec, spec.sink.file);
-  const mayReplace = spec.sink.keep === 'last' || spec.sink.header !== undefined;
+export async function removeTemporaryOutput(output: JobSink): Promise<void> {
+  const location = locateSink(output);
+  const mayReplace = output.sink.keep === 'last' || output.sink.header !== undefined;
   if (location.kind !== 'local' || !mayReplace) return;
   const path = await realpath(location.path).catch(() => location.path); // it may not be there yet
-  await rm(temporaryName(path, id), { force: true });
+  await rm(temporaryName(path, output), { force: true });
 }
 
-/** One name per job, so a crash leaves at most one file. */
-function temporaryName(path: string, job: string): string {
-  return join(dirname(path), `.rainstorm-${job}`);
+/** One name per sink, so a crash leaves at most one file for each. */
+function temporaryName(path: string, { id, name }: SinkRef): string {
+  return join(dirname(path), name === null ? `.rainstorm-${id}` : `.rainstorm-${id}-${name}`);
 }
 
 async function copyOwnerAndMode(handle: FileHandle, path: string): Promise<void> {

@@ -5,7 +5,7 @@
 import type { ControlLog } from '../../control/index.ts';
 import { type Clock, fault, isFault, type Logger, reasonOf, sleep } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
-import type { JobPlan } from '../../job/index.ts';
+import { type JobPlan, sinksOf } from '../../job/index.ts';
 import { readablePlan } from '../jobs/job-disk.ts';
 import { publishedName, publishResults } from './publish.ts';
 
@@ -63,7 +63,7 @@ export class ResultPublisher {
       this.#seen.add(record.job);
       this.#failures.delete(record.job);
       const plan = readablePlan(record);
-      if (plan === null || publishedName(plan) === null) continue;
+      if (plan === null || sinksOf(plan).every((sink) => publishedName(sink) === null)) continue;
       const published = this.#publish(plan).finally(() => this.#pending.delete(record.job));
       published.catch(() => undefined); // the next leader looks at the job again
       this.#pending.set(record.job, published);

@@ -22,7 +22,7 @@ import {
 } from '../../connectors/index.ts';
 import { type Clock, failpoint, type Timer } from '../../core/index.ts';
 import type { WritableFiles } from '../../hydfs/index.ts';
-import type { JobPlan } from '../../job/index.ts';
+import type { JobSink } from '../../job/index.ts';
 import type { LatestLines } from '../../kernels/index.ts';
 import { type Disk, nodeDisk } from '../../storage/index.ts';
 import { destinationFault } from './destination-fault.ts';
@@ -37,7 +37,7 @@ const REST = 9;
 
 export interface TableExportOptions {
   readonly fs: WritableFiles;
-  readonly plan: JobPlan;
+  readonly output: JobSink;
   readonly path: string;
   readonly clock: Clock;
   readonly disk?: Pick<Disk, 'syncDir'>;
@@ -61,15 +61,15 @@ export class TableExport implements ResultWriter {
     this.#options = options;
     this.#path = path;
     this.#lines = lines;
-    const { fs, plan } = options;
+    const { fs, output } = options;
     const take = (bytes: Uint8Array): Promise<void> => this.#take(bytes);
-    this.#reader = new OutputReader({ fs, name: destinationFileName(plan), from: 0, take });
+    this.#reader = new OutputReader({ fs, name: destinationFileName(output), from: 0, take });
   }
 
   /** @throws DESTINATION_UNWRITABLE */
   static async open(options: TableExportOptions): Promise<TableExport> {
-    const { fs, plan, path } = options;
-    const lines = await earlierTable(fs, plan.id);
+    const { fs, output, path } = options;
+    const lines = await earlierTable(fs, output);
     const real = await realpath(path).catch((error: NodeJS.ErrnoException) => {
       if (error.code === 'ENOENT') return path;
       throw destinationFault(path, error);
@@ -83,7 +83,7 @@ export class TableExport implements ResultWriter {
   }
 
   async finish(complete: boolean): Promise<void> {
-    const { fs, plan } = this.#options;
+    const { fs, output } = this.#options;
     try {
       await this.#reader.drain();
       this.#timer?.cancel();
@@ -92,7 +92,7 @@ export class TableExport implements ResultWriter {
     } finally {
       await this.close();
     }
-    if (complete) await markExported(fs, plan);
+    if (complete) await markExported(fs, output);
   }
 
   warnings(): readonly OutputWarning[] {
@@ -120,16 +120,16 @@ export class TableExport implements ResultWriter {
 
   /** L2, L3. */
   async #write(): Promise<void> {
-    const { clock, fs, plan, disk = nodeDisk } = this.#options;
+    const { clock, fs, output, disk = nodeDisk } = this.#options;
     const startedAt = clock.now();
     this.#isDue = false;
-    const encoder = resultEncoder(plan.spec.sink);
+    const encoder = resultEncoder(output.sink);
     const content = encodeAll(encoder, () => this.#lines.pieces());
     const beforeRename = async (): Promise<void> => {
       failpoint('table.before-rename');
-      if ((await readEarlier(fs, plan.id)).kind === 'replace') await claimDestination(fs, plan.id);
+      if ((await readEarlier(fs, output)).kind === 'replace') await claimDestination(fs, output);
     };
-    await replaceFile({ path: this.#path, job: plan.id, content, disk, beforeRename });
+    await replaceFile({ path: this.#path, output, content, disk, beforeRename });
     this.#warnings = encoder.warnings();
     this.#tookMs = clock.now() - startedAt;
   }

@@ -15,6 +15,7 @@ import { accessSync, constants, type Stats, statSync } from 'node:fs';
 import { basename, delimiter, dirname, isAbsolute, join, resolve } from 'node:path';
 import { fault, present } from '../../core/index.ts';
 import type { StageProtocol, StageType } from '../../job/index.ts';
+import { PASS_THROUGH } from '../pass-through.ts';
 import { neededArgs, takesOnlyText, textEnvironment } from '../text/programs.ts';
 import type { OperatorCommand } from '../types.ts';
 import { execArgv } from './awk.ts';
@@ -60,6 +61,7 @@ export interface ResolveOptions {
  *   PYTHON_TOO_OLD
  */
 export async function resolveOperator(options: ResolveOptions): Promise<OperatorCommand> {
+  if (options.protocol === 'none') return PASS_THROUGH;
   const path = locate(options);
   const isPython = path.endsWith('.py');
   if (isPython) requireReadable(path);

@@ -7,9 +7,9 @@ interface JobProps {
   readonly show: Show;
 }
 
-/** A job as a chain: what comes, what each stage does with it, what goes. */
+/** A job as rows of sources, stages and sinks; a chain has one row. */
 export function JobSection({ card, show }: JobProps): ComponentChild {
-  const { job, name, state, warning, says, flow, isLive } = card;
+  const { job, name, state, warning, says, flow, branches = [], isLive } = card;
   return h(
     'section',
     { class: isLive ? 'job' : 'job ended' },
@@ -25,20 +25,19 @@ export function JobSection({ card, show }: JobProps): ComponentChild {
         says,
       ),
     ),
-    flow.length === 0
-      ? null
-      : h(
-          'ol',
-          { class: 'flow' },
-          flow.map((part, i) =>
-            h('li', { key: i, class: part.kind }, h(Part, { part, card, show })),
-          ),
-        ),
+    (flow.length === 0 ? [] : [flow, ...branches]).map((row, number) =>
+      h(
+        'ol',
+        { key: number, class: 'flow' },
+        row.map((part, i) => h('li', { key: i, class: part.kind }, h(Part, { part, card, show }))),
+      ),
+    ),
   );
 }
 
 function Part({ part, card, show }: JobProps & { readonly part: FlowPart }): ComponentChild {
   if (part.kind === 'pipe') return h(Pipe, part);
+  if (part.kind === 'link') return h('b', { title: `${part.name}, shown above` }, part.name);
   if (part.kind === 'end') return h(End, part);
   const { name, tasks, working, heldBack, says, cost, dead, isLimit } = part;
   const deadText = dead > 0 ? `${dead.toLocaleString('en')} failed` : '';

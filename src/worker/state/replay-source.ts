@@ -12,12 +12,14 @@ import {
   deadLettersFileName,
   hasGoneOn,
   hasReachedState,
+  isReadAlone,
   isStateful,
   type JobPlan,
   readDeadLetters,
   stageOf,
   stageSpecOf,
 } from '../../job/index.ts';
+
 import type { InputBatch } from '../../operator/index.ts';
 import { evenSlots, type TextForm } from '../../tuples/index.ts';
 import { beginningOf } from '../sources/source-state.ts';
@@ -26,6 +28,7 @@ import type { TaskContext } from '../tasks/task-context.ts';
 /** Whether the state of `stage` is rebuilt from the source of the job (S1), and not from its log. */
 export function replaysSource(plan: JobPlan, stage: number): boolean {
   if (stage !== 1 || !isStateful(plan, stage) || isFollowedLog(plan, 0)) return false;
+  if (!isReadAlone(plan.spec.stages)) return false;
   if (plan.spec.sources[0].pattern === true) return false; // numbers of records begin anew in each file
   const isStream = stageSpecOf(plan, stage).protocol === 'batch';
   return isStream && plan.spec.sources.length === 1 && stageOf(plan, stage).tasks === 1;

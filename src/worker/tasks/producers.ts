@@ -1,4 +1,11 @@
-import { isElastic, isPipe, type JobPlan, producersOf, stageOf } from '../../job/index.ts';
+import {
+  isElastic,
+  isPipe,
+  type JobPlan,
+  producersOf,
+  stageOf,
+  upstreamOf,
+} from '../../job/index.ts';
 import type { TaskContext } from './task-context.ts';
 
 type Whose = Pick<TaskContext, 'plan' | 'attempt'>;
@@ -29,7 +36,11 @@ export function producerCount({ plan, attempt }: Whose): number {
  */
 export function takesInOrder(plan: JobPlan, stage: number): boolean {
   const { sources, stages } = plan.spec;
-  if (stage !== 1 || sources.length === 1 || isElastic(plan, stage)) return false;
+  const readsOnlySources = producersOf(plan, stage).every((from) => from === 0);
+  if (!readsOnlySources || sources.length === 1 || isElastic(plan, stage)) return false;
   if (sources.some(({ file, follow }) => follow || isPipe(file))) return false;
-  return stages.some(({ protocol, type }) => protocol === 'batch' && type === 'aggregate');
+  return stages.some(({ protocol, type }, i) => {
+    const isReached = i + 1 === stage || upstreamOf(stages, i + 1).includes(stage);
+    return isReached && protocol === 'batch' && type === 'aggregate';
+  });
 }

@@ -1,5 +1,5 @@
 /** Makes the operator of a stage task: its processes start with `start`. */
-import { stageOf, stageSpecOf } from '../../job/index.ts';
+import { producersOf, stageOf, stageSpecOf } from '../../job/index.ts';
 import { tableForStream } from '../../kernels/index.ts';
 import {
   type Operator,
@@ -31,9 +31,12 @@ function makeOperator(context: TaskContext, { command, memory }: StageOperatorOp
   const { plan, attempt, services, journal, log, changed } = context;
   const { processes, deadlineMs, times, anyOrder } = stageSpecOf(plan, attempt.stage);
   const { groupsFile, clock, random } = services;
+  const followsStreams = producersOf(plan, attempt.stage).every(
+    (from) => from > 0 && stageSpecOf(plan, from).protocol === 'batch',
+  );
   return (services.openOperator ?? openOperator)({
     ...{ command, records: recordsFormat(context), processes, deadlineMs, times, anyOrder },
-    ...{ log: journal, groupsFile, clock, random, logger: log },
+    ...{ followsStreams, log: journal, groupsFile, clock, random, logger: log },
     onEvent: (event) => {
       journal.operator(event);
       changed();

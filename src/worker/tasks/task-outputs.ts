@@ -12,6 +12,7 @@ import {
   isLastStage,
   isStateful,
   replayFileName,
+  sinkAt,
   stageOf,
   type TaskRetries,
   taskWriterName,
@@ -310,9 +311,9 @@ function makeOutputs(
   };
 }
 
-function outputShape({ plan }: TaskContext, slots: OutputSlots | null): OutputShape {
+function outputShape({ plan, attempt }: TaskContext, slots: OutputSlots | null): OutputShape {
   if (slots !== null) return { kind: 'partition', routes: slots.routes };
-  const { format, columns, header, keep, keyBy } = plan.spec.sink;
+  const { format, columns, header, keep, keyBy } = sinkAt(plan, attempt.stage).sink;
   const lines = { kind: 'lines', keyed: keep === 'last', keyBy } as const;
   if (header === undefined) return { ...lines, format, columns };
   return { ...lines, format: 'value', columns: [], objectsOnly: true };

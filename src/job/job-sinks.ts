@@ -1,0 +1,61 @@
+/** The sinks of a job, one at a time: code that reads or writes results is given a `JobSink`. */
+import { present } from '../core/index.ts';
+import type { JobSpec, SinkSpec } from './job-spec.ts';
+
+/** What the names of a sink's files in HyDFS are made of. */
+export interface SinkRef {
+  /** Of the job. */
+  readonly id: string;
+  /** Null for the only sink of a job. */
+  readonly name: string | null;
+}
+
+/** One sink of a job. */
+export interface JobSink extends SinkRef {
+  readonly spec: JobSpec;
+  readonly sink: SinkSpec;
+  /** The number of the stage that writes it. */
+  readonly stage: number;
+}
+
+interface Job {
+  readonly id: string;
+  readonly spec: JobSpec;
+}
+
+/** The settings of each sink, in the order of the job file. */
+export function sinkSpecs({ sink, sinks }: Pick<JobSpec, 'sink' | 'sinks'>): readonly SinkSpec[] {
+  return sinks ?? [present(sink, 'a job has a sink')];
+}
+
+/** The sinks of a job, in the order of the job file. */
+export function sinksOf({ id, spec }: Job): JobSink[] {
+  const { sinks, stages } = spec;
+  if (sinks === undefined) {
+    return sinkSpecs(spec).map((sink) => ({ id, spec, sink, name: null, stage: stages.length }));
+  }
+  return sinks.map((sink) => {
+    const stage = stages.findIndex(({ name }) => name === sink.stage) + 1;
+    return { id, spec, sink, name: sink.name, stage };
+  });
+}
+
+/** The sink that stage `stage` writes; it has no consumers. */
+export function sinkAt(job: Job, stage: number): JobSink {
+  const sink = sinksOf(job).find((each) => each.stage === stage);
+  return present(sink, `stage ${stage} of job ${job.id} writes a sink`);
+}
+
+/** `spec` with other settings for its sinks, in the order of `sinksOf`. */
+export function withSinks(spec: JobSpec, sinks: readonly SinkSpec[]): JobSpec {
+  if (spec.sinks === undefined) return { ...spec, sink: sinks[0] };
+  return {
+    ...spec,
+    sinks: spec.sinks.map(({ name, stage }, i) => ({ ...sinks[i], name, stage })),
+  };
+}
+
+/** True when a run reads only the files that no earlier run has read; all sinks agree on that. */
+export function readsNewFiles(spec: Pick<JobSpec, 'sink' | 'sinks'>): boolean {
+  return sinkSpecs(spec).some(({ again }) => again === 'new-files');
+}

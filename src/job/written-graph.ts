@@ -1,0 +1,72 @@
+/**
+ * Turns the stages and sinks of a job file into the graph that is stored (`job-graph.ts`).
+ *
+ * 1. Stages are sorted so that each comes after its inputs; otherwise they keep their order.
+ * 2. Each sink gets a writing stage of its own. That is the stage which it names, if it names only
+ *    one and nothing else reads that one. Otherwise a pass-through stage is added, with one task and
+ *    no operator. So a task commits either to its consumers or to one sink, never to both.
+ * 3. A job with one sink is stored as `sink`, and `from` is left out where it names the previous
+ *    stage. So a chain has one fingerprint, however it is written.
+ */
+import { SOURCE_STAGE } from './job-graph.ts';
+import { DEADLINE_MS_DEFAULT } from './job-schema.ts';
+import { type JobSpec, type SinkSpec, STORED, type StageSpec } from './job-spec.ts';
+import { freeStageName } from './times-stage.ts';
+
+export interface WrittenSink extends SinkSpec {
+  readonly name: string;
+  /** Absent: the last stage. */
+  readonly from?: readonly string[] | undefined;
+}
+
+/** The graph of a job file in which `graph-rules.ts` has found no mistake. */
+export function storedGraph(
+  written: readonly StageSpec[],
+  writtenSinks: readonly WrittenSink[],
+): Pick<JobSpec, 'stages' | 'sink' | 'sinks'> {
+  const previous = (stages: readonly StageSpec[], i: number): string =>
+    i === 0 ? SOURCE_STAGE : stages[i - 1].name;
+  const stages = sorted(
+    written.map((stage, i) => {
+      return stage.from.length > 0 ? stage : { ...stage, from: [previous(written, i)] };
+    }),
+  );
+  const last = [previous(written, written.length)];
+  const inputs = [...stages, ...writtenSinks].flatMap(({ from = last }) => from);
+  const sinks = writtenSinks.map(({ from = last, ...sink }) => {
+    const [first] = from;
+    const isAlone = inputs.indexOf(first) === inputs.lastIndexOf(first);
+    if (from.length === 1 && first !== SOURCE_STAGE && isAlone) return { ...sink, stage: first };
+    const stage = freeStageName(sink.name, '-sink', stages);
+    stages.push(passThrough(stage, from));
+    return { ...sink, stage };
+  });
+  const short = stages.map((stage, i) => {
+    const isNext = stage.from.length === 1 && stage.from[0] === previous(stages, i);
+    return isNext ? { ...stage, from: [] } : stage;
+  });
+  if (sinks.length > 1) return { stages: short, sinks };
+  const [{ name: _, stage: __, ...sink }] = sinks;
+  return { stages: short, sink };
+}
+
+/** 1. */
+function sorted(stages: readonly StageSpec[]): StageSpec[] {
+  const done = new Set<StageSpec>();
+  const visit = (stage: StageSpec): void => {
+    if (done.has(stage)) return;
+    for (const input of stages) if (stage.from.includes(input.name)) visit(input);
+    done.add(stage);
+  };
+  for (const stage of stages) visit(stage);
+  return [...done];
+}
+
+function passThrough(name: string, from: readonly string[]): StageSpec {
+  return {
+    ...STORED.stage,
+    ...{ name, from, type: 'filter', protocol: 'none', run: '(pass-through)', args: [] },
+    ...{ tasks: 1, tasksMax: 1, processes: 1, deadlineMs: DEADLINE_MS_DEFAULT },
+    ...{ shim: false, env: {}, files: [] },
+  };
+}

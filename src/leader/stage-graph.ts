@@ -1,0 +1,27 @@
+/** The edges between the stages of a `JobView`. */
+import type { StageView } from './views.ts';
+
+type Stages = readonly Pick<StageView, 'from' | 'counts'>[];
+
+/** The numbers of the stages that stage `stage` reads. */
+export function inputStages(stages: Stages, stage: number): readonly number[] {
+  return stages[stage].from ?? (stage === 0 ? [] : [stage - 1]);
+}
+
+/** The stages that write a sink. */
+export function writingStages<T extends Stages[number]>(stages: readonly T[]): T[] {
+  const read = new Set(stages.flatMap((_, stage) => inputStages(stages, stage)));
+  return stages.filter((_, stage) => !read.has(stage));
+}
+
+/** How many records all sinks have been given; undefined while that is not known. */
+export function resultCount(stages: Stages): number | undefined {
+  const known = writingStages(stages).flatMap(({ counts }) => counts.out ?? []);
+  return known.length === 0 ? undefined : known.reduce((sum, count) => sum + count);
+}
+
+/** How many records have been sent to stage `stage` and not processed yet. */
+export function queuedFor(stages: Stages, stage: number): number {
+  const sent = inputStages(stages, stage).map((input) => stages[input].counts.out ?? 0);
+  return Math.max(0, sent.reduce((sum, count) => sum + count, 0) - (stages[stage].counts.in ?? 0));
+}
