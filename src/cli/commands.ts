@@ -15,6 +15,7 @@ import { nodeCommand } from './commands/node.ts';
 import { opCheckCommand } from './commands/op-check.ts';
 import { opNewCommand } from './commands/op-new.ts';
 import { opPackageCommand } from './commands/op-package.ts';
+import { planCommand } from './commands/plan.ts';
 import { downCommand, upCommand } from './commands/provision.ts';
 import { REACH_FLAGS } from './commands/reach.ts';
 import { scaleCommand } from './commands/scale.ts';
@@ -82,6 +83,7 @@ output for this run only; --restart discards the progress of an unfinished run.`
     words: [1, Number.POSITIVE_INFINITY],
     run: withPage(run),
   },
+  plan: planCommand,
   attach: attachCommand,
   jobs: jobsCommand,
   tasks: tasksCommand,

@@ -219,11 +219,13 @@ export class Following {
   }
 
   async #outputs({ job, stages }: JobView): Promise<Pick<JobSummary, 'output' | 'firstLines'>> {
-    // The stored job has the stages that the view numbers.
-    const sinks = sinksOf({ id: job, spec: await this.#options.service.spec(job) });
-    if (sinks.length === 1) {
-      return { output: this.#outputName(sinks[0]), firstLines: await this.#firstLines(sinks[0]) };
+    const { service, spec } = this.#options;
+    if (spec.sinks === undefined) {
+      const [only] = sinksOf({ id: job, spec });
+      return { output: this.#outputName(only), firstLines: await this.#firstLines(only) };
     }
+    // The stored job may have more stages than the written one, and the view numbers those.
+    const sinks = sinksOf({ id: job, spec: await service.spec(job) });
     const output = sinks.map((sink) => {
       const records = stages.at(sink.stage)?.counts.out ?? 0;
       return { name: sink.name ?? '', file: this.#outputName(sink), records };

@@ -9,6 +9,7 @@ import {
   outputFileName,
   parseLocation,
   pipedInputFileName,
+  type SinkSpec,
   storedName,
 } from '../job/index.ts';
 
@@ -25,7 +26,13 @@ export function destinationFileName(output: JobSink): string {
 }
 
 /** Where the file of a sink is. */
-export function locateSink({ spec, sink }: Pick<JobSink, 'spec' | 'sink'>): Location {
+export function locateSink({
+  spec,
+  sink,
+}: {
+  readonly spec: Pick<JobSpec, 'baseDir' | 'names'>;
+  readonly sink: SinkSpec;
+}): Location {
   return locate(spec, sink.file);
 }
 

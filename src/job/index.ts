@@ -26,6 +26,12 @@ export {
 } from './dead-letter.ts';
 export { formatDuration, parseDuration } from './duration.ts';
 export {
+  type ExplainedPlan,
+  type ExplainedSink,
+  type ExplainedStage,
+  explainPlan,
+} from './explain-plan.ts';
+export {
   CONTROL_LOG_FEATURE,
   missingFeatures,
   PYTHON_API,

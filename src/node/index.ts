@@ -51,6 +51,7 @@ export { jobLogName } from './jobs/job-log.ts';
 export { storePackage, unstorePackage } from './jobs/job-package.ts';
 export { type MinuteLine, minutesName } from './jobs/minute-counts.ts';
 export { collectPackage } from './jobs/package-files.ts';
+export { previewJob } from './jobs/preview-job.ts';
 export { isLocal, type LocalService, type RunService } from './local-service.ts';
 export { Node, type NodeOptions, serviceHere } from './node.ts';
 export {

@@ -34,12 +34,13 @@ test('the work of an unfinished run goes, and what it had found there does not',
 test('what was found is stored once, and a destination that was claimed is the work of its job', async (t) => {
   const fs = await openFiles(simDisk().mount());
   t.teardown(() => fs.close());
-  t.deepEqual(await readEarlier(fs, 'a'), none);
-  await storeEarlier(fs, 'a', replace);
-  await storeEarlier(fs, 'a', append);
-  t.deepEqual(await readEarlier(fs, 'a'), replace);
-  t.deepEqual(await leftBy(fs, 'a'), replace);
-  await claimDestination(fs, 'a');
-  await claimDestination(fs, 'a');
-  t.deepEqual(await leftBy(fs, 'a'), none);
+  const sink = { id: 'a', name: null };
+  t.deepEqual(await readEarlier(fs, sink), none);
+  await storeEarlier(fs, sink, replace);
+  await storeEarlier(fs, sink, append);
+  t.deepEqual(await readEarlier(fs, sink), replace);
+  t.deepEqual(await leftBy(fs, sink), replace);
+  await claimDestination(fs, sink);
+  await claimDestination(fs, sink);
+  t.deepEqual(await leftBy(fs, sink), none);
 });

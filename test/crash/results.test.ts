@@ -194,7 +194,7 @@ const plants: Readonly<Record<string, Patch>> = {
   },
   'what was found is stored before the job begins': {
     file: 'node/results/accept-destination.ts',
-    from: 'await storeEarlier(fs, id, earlier);',
+    from: 'await storeEarlier(fs, output, earlier);',
     to: 'void storeEarlier;',
   },
 };

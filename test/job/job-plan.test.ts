@@ -75,8 +75,12 @@ test('tasks, attempts and files have the names of the design', (t) => {
   t.is(attemptName(plan, attempt), 'signs/pick[2]#5');
   t.is(walFileName(attempt), 'jobs/0af3/wal/1-2');
   t.is(deadLettersFileName('0af3'), 'jobs/0af3/dead-letters');
-  t.is(outputFileName('0af3'), 'jobs/0af3/output');
-  for (const name of [walFileName(attempt), deadLettersFileName('a'), outputFileName('a')]) {
+  t.is(outputFileName({ id: '0af3', name: null }), 'jobs/0af3/output');
+  for (const name of [
+    walFileName(attempt),
+    deadLettersFileName('a'),
+    outputFileName({ id: 'a', name: null }),
+  ]) {
     t.is(validateFileName(name), null);
   }
 });

@@ -4,13 +4,7 @@ import { basename, dirname } from 'node:path';
 import { type FoundFile, listFiles, locate, locateSink } from '../../connectors/index.ts';
 import { fault, isFault, randomId, reasonOf, systemRandom } from '../../core/index.ts';
 import { type FileSystem, lengthOf } from '../../hydfs/index.ts';
-import {
-  formatLocation,
-  type JobSink,
-  type JobSpec,
-  type Location,
-  sinkSpecs,
-} from '../../job/index.ts';
+import { formatLocation, type JobSpec, type Location, sinkSpecs } from '../../job/index.ts';
 import { destinationFault } from '../results/destination-fault.ts';
 
 const NEWLINE = 10;
@@ -78,7 +72,7 @@ async function checkReadable(path: string): Promise<void> {
   });
 }
 
-type Destination = Pick<JobSink, 'spec' | 'sink'>;
+type Destination = Parameters<typeof locateSink>[0];
 
 /**
  * What is at the destination; null when there is nothing, and a file can be made.

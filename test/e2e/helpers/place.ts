@@ -100,7 +100,8 @@ export class Place {
       return typeof source === 'string' ? { file: source } : source;
     });
     const sink = typeof job.sink === 'string' ? { file: job.sink } : job.sink;
-    this.write(file, JSON.stringify({ ...job, sources, sink: sink ?? { file: 'out.txt' } }));
+    const only = job.sinks === undefined ? { sink: sink ?? { file: 'out.txt' } } : {};
+    this.write(file, JSON.stringify({ ...job, sources, ...only }));
     return ['run', file];
   }
 

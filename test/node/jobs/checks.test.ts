@@ -26,7 +26,7 @@ test('a destination that is only checked never appears, so nobody can open it to
     throw new Error('a local file is no stored one');
   };
   const nobody = { stat: unasked, read: unasked };
-  t.is(await findDestination({ sink, baseDir: dir, names: 'local' }, nobody), null);
+  t.is(await findDestination({ sink, spec: { baseDir: dir, names: 'local' } }, nobody), null);
   writeFileSync(join(dir, 'marker'), ''); // what happens in a folder is told in order
   await last.promise;
 

@@ -6,6 +6,7 @@ import { isFault, seededRandom, silentLog } from '../../../src/core/index.ts';
 import type { LocalFileSystem } from '../../../src/hydfs/index.ts';
 import { type JobSpec, planJob, storedSpec } from '../../../src/job/index.ts';
 import { JobDisk } from '../../../src/node/jobs/job-disk.ts';
+import { sinkOf } from '../../helpers/only-sink.ts';
 import { openFiles, simDisk } from '../../hydfs/helpers.ts';
 import { ManualClock } from '../../leader/helpers/manual-clock.ts';
 import { specOf } from '../../leader/helpers/specs.ts';
@@ -139,7 +140,7 @@ test('the table of a job with `keep: last` outlives its changes, also when clean
   await fs.create(`jobs/${JOB}/exported`);
   await fs.append(`jobs/${JOB}/output`, Buffer.from('b\tb: 1\nk\tk: 2\nb\tb: 3\n'));
   const table = async (): Promise<string> =>
-    Buffer.concat([...(await tableOf(fs, planJob(JOB, last))).pieces()]).toString();
+    Buffer.concat([...(await tableOf(fs, sinkOf(planJob(JOB, last)))).pieces()]).toString();
   t.is(await table(), 'b: 3\nk: 2\n');
   const remove = fs.remove.bind(fs);
   fs.remove = () => Promise.reject(new Error('the power is cut'));

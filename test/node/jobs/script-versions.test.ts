@@ -33,8 +33,8 @@ test('a script that has changed since results were made is named, also when it i
   const { fs, plan, write, note } = await begin(t);
   write('old');
   await storeScripts(fs, id, plan);
-  await fs.create(outputFileName(id));
-  await fs.append(outputFileName(id), Buffer.from('1\n'));
+  await fs.create(outputFileName({ id, name: null }));
+  await fs.append(outputFileName({ id, name: null }), Buffer.from('1\n'));
   t.is(await note(), null);
   write('new');
   const said =
@@ -55,8 +55,8 @@ for (const [what, file, script] of [
     write(script);
     writeFileSync(path, 'old');
     await storeScripts(fs, id, plan);
-    await fs.create(outputFileName(id));
-    await fs.append(outputFileName(id), Buffer.from('1\n'));
+    await fs.create(outputFileName({ id, name: null }));
+    await fs.append(outputFileName({ id, name: null }), Buffer.from('1\n'));
     t.is(await note(), null);
     writeFileSync(path, 'new');
     t.true((await note())?.startsWith(`${file} has changed since this job started`));
@@ -77,8 +77,8 @@ test('a script that was mended before it made anything is the first one', async 
   await storeScripts(fs, id, plan);
   write('new');
   t.is(await note(), null);
-  await fs.create(outputFileName(id));
-  await fs.append(outputFileName(id), Buffer.from('1\n'));
+  await fs.create(outputFileName({ id, name: null }));
+  await fs.append(outputFileName({ id, name: null }), Buffer.from('1\n'));
   t.is(await note(), null);
   write('newer');
   t.truthy(await note());
@@ -87,7 +87,7 @@ test('a script that was mended before it made anything is the first one', async 
 test('nothing is said of the scripts of a job that an older program has begun', async (t) => {
   const { fs, write, note } = await begin(t);
   write('new');
-  await fs.create(outputFileName(id));
-  await fs.append(outputFileName(id), Buffer.from('1\n'));
+  await fs.create(outputFileName({ id, name: null }));
+  await fs.append(outputFileName({ id, name: null }), Buffer.from('1\n'));
   t.is(await note(), null);
 });

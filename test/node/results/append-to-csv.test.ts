@@ -4,6 +4,7 @@ import test from 'ava';
 import { encodeAll, resultEncoder } from '../../../src/connectors/index.ts';
 import { LatestLines } from '../../../src/kernels/index.ts';
 import { fitToEarlierCsv } from '../../../src/node/results/append-to-csv.ts';
+import { sinkOf } from '../../helpers/only-sink.ts';
 import { tmpDir } from '../../helpers/tmp-dir.ts';
 import { openFiles, simDisk } from '../../hydfs/helpers.ts';
 import { specOf } from '../../leader/helpers/specs.ts';
@@ -18,9 +19,12 @@ test('a `keep: last` table of data format 2 is continued with the same rows', as
   table.add(Buffer.from('a\t"a, ""b""",1.50\nö\tö,\n'));
   const base = specOf(1, [1]);
   const sink = { ...base.sink, file, format: 'csv', keep: 'last' } as const;
-  const { spec, destination } = await fitToEarlierCsv(
+  const { sink: fitted, destination } = await fitToEarlierCsv(
     fs,
-    { ...base, sink: { ...sink, header: { columns: [], newFields: 'add' } } },
+    sinkOf({
+      id: 'a',
+      spec: { ...base, sink: { ...sink, header: { columns: [], newFields: 'add' } } },
+    }),
     {
       earlier: { kind: 'append', length: Buffer.byteLength(csv), endsLine: true },
       table,
@@ -29,6 +33,6 @@ test('a `keep: last` table of data format 2 is continued with the same rows', as
       left: null,
     },
   );
-  const rows = encodeAll(resultEncoder(spec.sink), () => destination.table?.pieces() ?? []);
+  const rows = encodeAll(resultEncoder(fitted), () => destination.table?.pieces() ?? []);
   t.is(Buffer.concat(await Array.fromAsync(rows)).toString(), csv);
 });

@@ -14,6 +14,7 @@ import { leftBy, storeEarlier } from '../../../src/connectors/index.ts';
 import type { LocalFileSystem } from '../../../src/hydfs/index.ts';
 import { outputFileName, planJob } from '../../../src/job/index.ts';
 import { Exporter, isExported } from '../../../src/node/results/export.ts';
+import { sinkOf } from '../../helpers/only-sink.ts';
 import { tmpDir } from '../../helpers/tmp-dir.ts';
 import { openFiles, simDisk } from '../../hydfs/helpers.ts';
 import { specOf } from '../../leader/helpers/specs.ts';
@@ -23,8 +24,8 @@ const plan = planJob('0af3', specOf(1, [1]));
 async function filesWithOutput(t: ExecutionContext): Promise<LocalFileSystem> {
   const files = await openFiles(simDisk().mount());
   t.teardown(() => files.close());
-  await files.create(outputFileName(plan.id));
-  await files.append(outputFileName(plan.id), Buffer.from('k: v\n'));
+  await files.create(outputFileName(sinkOf(plan)));
+  await files.append(outputFileName(sinkOf(plan)), Buffer.from('k: v\n'));
   return files;
 }
 
@@ -36,22 +37,22 @@ test('the folder of a local destination is synced, with the file in it, before t
   const synced: string[] = [];
   const syncDir = async (path: string): Promise<void> => {
     t.is(readFileSync(join(path, 'out'), 'utf8'), '', 'the file is there already');
-    t.false(await isExported(files, plan));
+    t.false(await isExported(files, sinkOf(plan)));
     synced.push(path);
   };
-  const exporter = await Exporter.open(files, plan, join(dir, 'link'), { syncDir });
+  const exporter = await Exporter.open(files, sinkOf(plan), join(dir, 'link'), { syncDir });
   t.deepEqual(synced, [join(dir, 'real')]);
   await exporter.finish(true);
-  t.true(await isExported(files, plan));
+  t.true(await isExported(files, sinkOf(plan)));
   t.is(readFileSync(join(dir, 'link'), 'utf8'), 'k: v\n');
 });
 
 test('a local destination whose folder cannot be synced is refused, and nothing is marked', async (t) => {
   const files = await filesWithOutput(t);
   const syncDir = (): Promise<void> => Promise.reject(new Error('EIO'));
-  const opening = Exporter.open(files, plan, join(tmpDir(t), 'out'), { syncDir });
+  const opening = Exporter.open(files, sinkOf(plan), join(tmpDir(t), 'out'), { syncDir });
   await t.throwsAsync(opening, { code: 'DESTINATION_UNWRITABLE' });
-  t.false(await isExported(files, plan));
+  t.false(await isExported(files, sinkOf(plan)));
 });
 
 const edits: Readonly<Record<string, (path: string) => void>> = {
@@ -65,11 +66,11 @@ for (const [how, edit] of Object.entries(edits)) {
   test(`a local destination that was ${how} before it was marked comes out right`, async (t) => {
     const files = await filesWithOutput(t);
     const out = join(tmpDir(t), 'out');
-    await (await Exporter.open(files, plan, out)).finish(false);
+    await (await Exporter.open(files, sinkOf(plan), out)).finish(false);
     t.is(readFileSync(out, 'utf8'), 'k: v\n');
     edit(out);
-    await files.append(outputFileName(plan.id), Buffer.from('l: w\n'));
-    await (await Exporter.open(files, plan, out)).finish(true);
+    await files.append(outputFileName(sinkOf(plan)), Buffer.from('l: w\n'));
+    await (await Exporter.open(files, sinkOf(plan), out)).finish(true);
     t.is(readFileSync(out, 'utf8'), 'k: v\nl: w\n');
   });
 }
@@ -79,15 +80,15 @@ test('results that are to be replaced stay until there is something in their pla
   t.teardown(() => files.close());
   const out = join(tmpDir(t), 'out');
   writeFileSync(out, 'yesterday, in more bytes than today\n');
-  await storeEarlier(files, plan.id, { kind: 'replace' });
-  await files.create(outputFileName(plan.id));
-  await (await Exporter.open(files, plan, out)).finish(false);
+  await storeEarlier(files, sinkOf(plan), { kind: 'replace' });
+  await files.create(outputFileName(sinkOf(plan)));
+  await (await Exporter.open(files, sinkOf(plan), out)).finish(false);
   t.is(readFileSync(out, 'utf8'), 'yesterday, in more bytes than today\n');
-  t.deepEqual(await leftBy(files, plan.id), { kind: 'replace' });
-  await files.append(outputFileName(plan.id), Buffer.from('today\n'));
-  await (await Exporter.open(files, plan, out)).finish(false);
+  t.deepEqual(await leftBy(files, sinkOf(plan)), { kind: 'replace' });
+  await files.append(outputFileName(sinkOf(plan)), Buffer.from('today\n'));
+  await (await Exporter.open(files, sinkOf(plan), out)).finish(false);
   t.is(readFileSync(out, 'utf8'), 'today\n');
-  t.deepEqual(await leftBy(files, plan.id), { kind: 'none' });
+  t.deepEqual(await leftBy(files, sinkOf(plan)), { kind: 'none' });
 });
 
 test('a job that ends without results leaves an empty file, not the results before it', async (t) => {
@@ -95,8 +96,8 @@ test('a job that ends without results leaves an empty file, not the results befo
   t.teardown(() => files.close());
   const out = join(tmpDir(t), 'out');
   writeFileSync(out, 'yesterday\n');
-  await files.create(outputFileName(plan.id));
-  await (await Exporter.open(files, plan, out)).finish(true);
+  await files.create(outputFileName(sinkOf(plan)));
+  await (await Exporter.open(files, sinkOf(plan), out)).finish(true);
   t.is(readFileSync(out, 'utf8'), '');
 });
 
@@ -107,12 +108,12 @@ test('a table has one header, whatever a crash has left, and none behind earlier
   const out = join(tmpDir(t), 'out');
   for (const torn of ['', 'k,', 'k,"a ""b"""\nk: ', 'k: v\n', 'k,"a ""b"""\nk: v\nmore']) {
     writeFileSync(out, torn);
-    await (await Exporter.open(files, table, out)).finish(false);
+    await (await Exporter.open(files, sinkOf(table), out)).finish(false);
     t.is(readFileSync(out, 'utf8'), 'k,"a ""b"""\nk: v\n', JSON.stringify(torn));
   }
   const { length } = readFileSync(out);
-  await storeEarlier(files, plan.id, { kind: 'append', length, endsLine: true });
-  await (await Exporter.open(files, table, out)).finish(true);
+  await storeEarlier(files, sinkOf(plan), { kind: 'append', length, endsLine: true });
+  await (await Exporter.open(files, sinkOf(table), out)).finish(true);
   t.is(readFileSync(out, 'utf8'), 'k,"a ""b"""\nk: v\nk: v\n');
 });
 
@@ -125,15 +126,15 @@ test('an append begins at the same byte always, whatever a crash has left behind
   ] as const) {
     const { id } = plan;
     const other = planJob(`${id}-${endsLine}`, plan.spec);
-    await files.create(outputFileName(other.id));
-    await files.append(outputFileName(other.id), Buffer.from('k: v\nk: w\n'));
-    await storeEarlier(files, other.id, { kind: 'append', length: before.length, endsLine });
+    await files.create(outputFileName(sinkOf(other)));
+    await files.append(outputFileName(sinkOf(other)), Buffer.from('k: v\nk: w\n'));
+    await storeEarlier(files, sinkOf(other), { kind: 'append', length: before.length, endsLine });
     for (const torn of ['', '\n', 'k: v', 'k: v\nk\0\0\0', '\nk: v\nk: w\nmore than there is']) {
       writeFileSync(out, before + torn);
-      await (await Exporter.open(files, other, out)).finish(true);
+      await (await Exporter.open(files, sinkOf(other), out)).finish(true);
       t.is(readFileSync(out, 'utf8'), 'one\nk: v\nk: w\n', JSON.stringify(torn));
     }
     writeFileSync(out, 'o');
-    await t.throwsAsync(Exporter.open(files, other, out), { code: 'DESTINATION_CUT' });
+    await t.throwsAsync(Exporter.open(files, sinkOf(other), out), { code: 'DESTINATION_CUT' });
   }
 });

@@ -5,6 +5,7 @@ import type { FileSystem } from '../../../src/hydfs/index.ts';
 import { type JobPlan, outputFileName, planJob, type SinkSpec } from '../../../src/job/index.ts';
 import { isExported } from '../../../src/node/results/export.ts';
 import { publishResults } from '../../../src/node/results/publish.ts';
+import { sinkOf } from '../../helpers/only-sink.ts';
 import { openFiles, simDisk } from '../../hydfs/helpers.ts';
 import { specOf } from '../../leader/helpers/specs.ts';
 
@@ -68,19 +69,19 @@ for (const [again, before, expected] of [
     const random = seededRandom(before.length);
     const fs = await open(t, before);
     const plan = planOf({ again });
-    await fs.create(outputFileName(plan.id));
+    await fs.create(outputFileName(sinkOf(plan)));
     for (let at = 0; at < large.length; at += 1_000_000) {
-      await fs.append(outputFileName(plan.id), Buffer.from(large.slice(at, at + 1_000_000)));
+      await fs.append(outputFileName(sinkOf(plan)), Buffer.from(large.slice(at, at + 1_000_000)));
     }
-    await fs.append(outputFileName(plan.id), Buffer.from('\n'));
+    await fs.append(outputFileName(sinkOf(plan)), Buffer.from('\n'));
     const found = { length: before.length, endsLine: before.endsWith('\n') };
     await storeEarlier(
       fs,
-      plan.id,
+      sinkOf(plan),
       again === 'append' ? { kind: again, ...found } : { kind: again },
     );
     let deaths = 0;
-    for (let epoch = 1; !(await isExported(fs, plan)); epoch++) {
+    for (let epoch = 1; !(await isExported(fs, sinkOf(plan))); epoch++) {
       await publishResults(dying(fs, random), plan, epoch).catch(() => {
         deaths += 1;
       });
@@ -95,9 +96,9 @@ for (const [again, before, expected] of [
 test('a table takes the place of the one before it when its job has ended', async (t) => {
   const fs = await open(t, 'b: 1\n');
   const plan = planOf({ keep: 'last', again: 'replace' });
-  await storeEarlier(fs, plan.id, { kind: 'replace' });
-  await fs.create(outputFileName(plan.id));
-  await fs.append(outputFileName(plan.id), Buffer.from('c\tc: 1\na\ta: 1\nc\tc: 2\n'));
+  await storeEarlier(fs, sinkOf(plan), { kind: 'replace' });
+  await fs.create(outputFileName(sinkOf(plan)));
+  await fs.append(outputFileName(sinkOf(plan)), Buffer.from('c\tc: 1\na\ta: 1\nc\tc: 2\n'));
   t.is(await text(fs), 'b: 1\n');
   await publishResults(fs, plan, 1);
   t.is(await text(fs), 'a: 1\nc: 2\n');

@@ -15,6 +15,7 @@ import type { FileSystem } from '../../../src/hydfs/index.ts';
 import { type JobPlan, outputFileName, planJob } from '../../../src/job/index.ts';
 import { isExported } from '../../../src/node/results/export.ts';
 import { TableExport } from '../../../src/node/results/table-export.ts';
+import { sinkOf } from '../../helpers/only-sink.ts';
 import { until } from '../../helpers/poll.ts';
 import { tmpDir } from '../../helpers/tmp-dir.ts';
 import { openFiles, simDisk } from '../../hydfs/helpers.ts';
@@ -40,9 +41,9 @@ async function open(t: ExecutionContext): Promise<Exported> {
   const plan = planJob('0af3', { ...spec, names: 'local', sink });
   const fs = await openFiles(simDisk().mount());
   t.teardown(() => fs.close());
-  await fs.create(outputFileName(plan.id));
+  await fs.create(outputFileName(sinkOf(plan)));
   const append = (changes: string): Promise<unknown> =>
-    fs.append(outputFileName(plan.id), Buffer.from(changes));
+    fs.append(outputFileName(sinkOf(plan)), Buffer.from(changes));
   return { fs, plan, clock: new ManualClock(), dir, path, append };
 }
 
@@ -75,7 +76,7 @@ test('a table is renewed as a whole while its job runs, and complete at its end'
   await table.finish(true);
   t.is(readFileSync(path, 'utf8'), 'a: 2\nb: 2, which is longer\nc: 1\n');
   t.deepEqual(readdirSync(dir), ['table']);
-  t.true(await isExported(fs, plan));
+  t.true(await isExported(fs, sinkOf(plan)));
 });
 
 test('another process makes the same table from the log, whatever the one before it has left', async (t) => {

@@ -1,0 +1,71 @@
+/** `rainstorm plan`. */
+import {
+  type ExplainedPlan,
+  type ExplainedSink,
+  type ExplainedStage,
+  explainPlan,
+} from '../../job/index.ts';
+import { previewJob } from '../../node/index.ts';
+import type { Command, ExitCode } from '../command.ts';
+import type { CommandLine } from '../command-line.ts';
+import { visibleLines } from '../format/index.ts';
+import type { Io } from '../io.ts';
+import { readSpec } from '../run.ts';
+import { printResult } from './print.ts';
+
+async function plan(line: CommandLine, io: Io): Promise<ExitCode> {
+  const { spec, notes } = await previewJob(await readSpec(line, io), io.clock);
+  const explained = explainPlan(spec);
+  const text = visibleLines(
+    [...planLines(explained), ...notes.map((note) => `note: ${note}`)].join('\n'),
+  );
+  await printResult(line, io, { text, json: { ...explained, notes } });
+  return 0;
+}
+
+function planLines({ name, exactlyOnce, sources, stages, sinks }: ExplainedPlan): string[] {
+  return [
+    `job ${name} (${exactlyOnce ? 'exactly-once' : 'at-least-once'})`,
+    ...sources.map(({ file, follow }) => {
+      return `source: ${file === '-' ? 'stdin' : file}${follow ? ', followed' : ''}`;
+    }),
+    ...stages.flatMap(stageLines),
+    ...sinks.flatMap(sinkLines),
+  ];
+}
+
+function stageLines(stage: ExplainedStage): string[] {
+  const { name, kind, run, from, tasks, tasksMax, routing, keyBy, reason } = stage;
+  const key = keyBy.map((field) => (typeof field === 'number' ? `column ${field}` : field));
+  return [
+    `stage ${name}: ${kind}${run === null ? '' : `, runs ${run}`}`,
+    `  from      ${from.join(', ')}`,
+    `  tasks     ${tasks}${tasksMax > tasks ? `, up to ${tasksMax}` : ''}`,
+    `  routing   ${routing === 'single' ? 'all records to one task' : `hash of ${key.join(', ') || 'the record key'}`}`,
+    `  boundary  ${reason}`,
+  ];
+}
+
+function sinkLines({ name, stage, file, format, keep, again }: ExplainedSink): string[] {
+  return [
+    `sink${name === null ? '' : ` ${name}`}: ${file === '-' ? 'stdout' : file}`,
+    `  from      ${stage}`,
+    `  options   format: ${format}, keep: ${keep}, again: ${again}`,
+  ];
+}
+
+export const planCommand: Command = {
+  usage: 'plan JOB.yaml',
+  summary: 'show the stages and sinks of a job without running it',
+  help: `Prints each stage with its inputs, its tasks, how records are routed to them, and why it is a stage
+of its own. No source is read and no output is touched. Python files are imported so that they can
+describe their steps. A Python file takes the same arguments as with \`rainstorm run\`:
+
+  rainstorm plan revenue.py orders.csv --to revenue.jsonl`,
+  flags: ['to', 'format', 'columns', 'tasks', 'spreadsheet', 'json'],
+  optionTexts: {
+    to: { form: '--to FILE', says: 'the output file of a Python file, instead of stdout' },
+  },
+  words: [1, Number.POSITIVE_INFINITY],
+  run: plan,
+};

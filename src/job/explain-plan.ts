@@ -1,0 +1,92 @@
+/** A resolved job as `rainstorm plan` shows it. The fields are those of its JSON output. */
+import { type JobPlan, planJob, producersOf, stageOf, stageSpecOf } from './job-plan.ts';
+import { sinksOf } from './job-sinks.ts';
+import type { FieldRef, JobSpec } from './job-spec.ts';
+
+export interface ExplainedStage {
+  readonly name: string;
+  readonly kind: string;
+  /** Null for a pass-through stage. */
+  readonly run: string | null;
+  readonly from: readonly string[];
+  readonly tasks: number;
+  readonly tasksMax: number;
+  /** `single`: one task gets every record. `hash`: the key chooses the task. */
+  readonly routing: 'single' | 'hash';
+  /** The fields that become the key; none: records keep their key. */
+  readonly keyBy: readonly FieldRef[];
+  /** Why this is a stage of its own, and not part of its inputs. */
+  readonly reason: string;
+}
+
+export interface ExplainedSink {
+  /** Null for the only sink of a job. */
+  readonly name: string | null;
+  readonly stage: string;
+  readonly file: string;
+  readonly format: string;
+  readonly keep: string;
+  readonly again: string;
+}
+
+export interface ExplainedPlan {
+  readonly name: string;
+  readonly exactlyOnce: boolean;
+  readonly sources: readonly { readonly file: string; readonly follow: boolean }[];
+  readonly stages: readonly ExplainedStage[];
+  readonly sinks: readonly ExplainedSink[];
+}
+
+export function explainPlan(spec: JobSpec): ExplainedPlan {
+  const plan = planJob('unsubmitted', spec);
+  return {
+    name: spec.name,
+    exactlyOnce: spec.exactlyOnce,
+    sources: spec.sources.map(({ file, follow }) => ({ file, follow })),
+    stages: plan.stages.slice(1).map(({ index }) => explainStage(plan, index)),
+    sinks: sinksOf(plan).map(({ name, stage, sink: { file, format, keep, again } }) => {
+      return { name, stage: stageOf(plan, stage).name, file, format, keep, again };
+    }),
+  };
+}
+
+function explainStage(plan: JobPlan, stage: number): ExplainedStage {
+  const { name, kind, tasks, tasksAtFirst } = stageOf(plan, stage);
+  const { run, protocol, keyBy, times } = stageSpecOf(plan, stage);
+  const from = producersOf(plan, stage).map((input) => stageOf(plan, input).name);
+  return {
+    name,
+    kind: protocol === 'none' ? 'pass-through' : kind,
+    run: protocol === 'none' ? null : run,
+    from,
+    tasks: tasksAtFirst,
+    tasksMax: tasks,
+    routing: tasks === 1 ? 'single' : 'hash',
+    // Its `keyBy` refers to the lines of the stage in front, which users never see.
+    keyBy: times === 'taken' ? [] : keyBy,
+    reason: reasonFor(plan, stage, from),
+  };
+}
+
+function reasonFor(plan: JobPlan, stage: number, from: readonly string[]): string {
+  const { protocol, times, type } = stageSpecOf(plan, stage);
+  const inputs = from.join(' and ');
+  const readsSources = producersOf(plan, stage).includes(0);
+  if (protocol === 'none') {
+    if (from.length > 1) return `a sink has one writer, so this stage merges ${inputs} for it`;
+    if (readsSources) return 'sources do not write to sinks themselves';
+    return `${inputs} has other readers, and a task commits either to its readers or to one sink`;
+  }
+  if (times === 'given') {
+    return `one task must see every record to assign the watermarks of ${stageOf(plan, stage + 1).name}`;
+  }
+  if (times === 'taken')
+    return 'its windows are partitioned by key, after the watermarks are assigned';
+  if (from.length > 1) return `it merges ${inputs}`;
+  if (type === 'aggregate' && stageOf(plan, stage).tasks > 1) {
+    return 'all records of a key must reach the task that holds its state';
+  }
+  return readsSources
+    ? 'the engine reads the sources, and operators run in processes of their own'
+    : `it runs a different operator process than ${inputs}`;
+}
