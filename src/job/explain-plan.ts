@@ -1,4 +1,6 @@
 /** A resolved job as `rainstorm plan` shows it. The fields are those of its JSON output. */
+
+import { inputNames } from './job-graph.ts';
 import { type JobPlan, planJob, producersOf, stageOf, stageSpecOf } from './job-plan.ts';
 import { sinksOf } from './job-sinks.ts';
 import type { FieldRef, JobSpec } from './job-spec.ts';
@@ -32,7 +34,11 @@ export interface ExplainedSink {
 export interface ExplainedPlan {
   readonly name: string;
   readonly exactlyOnce: boolean;
-  readonly sources: readonly { readonly file: string; readonly follow: boolean }[];
+  readonly sources: readonly {
+    readonly name: string | null;
+    readonly file: string;
+    readonly follow: boolean;
+  }[];
   readonly stages: readonly ExplainedStage[];
   readonly sinks: readonly ExplainedSink[];
 }
@@ -42,7 +48,7 @@ export function explainPlan(spec: JobSpec): ExplainedPlan {
   return {
     name: spec.name,
     exactlyOnce: spec.exactlyOnce,
-    sources: spec.sources.map(({ file, follow }) => ({ file, follow })),
+    sources: spec.sources.map(({ name = null, file, follow }) => ({ name, file, follow })),
     stages: plan.stages.slice(1).map(({ index }) => explainStage(plan, index)),
     sinks: sinksOf(plan).map(({ name, stage, sink: { file, format, keep, again } }) => {
       return { name, stage: stageOf(plan, stage).name, file, format, keep, again };
@@ -53,7 +59,7 @@ export function explainPlan(spec: JobSpec): ExplainedPlan {
 function explainStage(plan: JobPlan, stage: number): ExplainedStage {
   const { name, kind, tasks, tasksAtFirst } = stageOf(plan, stage);
   const { run, protocol, keyBy, times } = stageSpecOf(plan, stage);
-  const from = producersOf(plan, stage).map((input) => stageOf(plan, input).name);
+  const from = inputNames(plan.spec, stage);
   return {
     name,
     kind: protocol === 'none' ? 'pass-through' : kind,

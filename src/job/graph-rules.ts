@@ -22,15 +22,18 @@ export function sinkPaths(job: unknown): KeyPath[] {
   return [...only, ...listAt(job, 'sinks').map((_, i) => ['sinks', i])];
 }
 
-/** Unknown inputs, or else cycles, or else stages whose output goes nowhere: one causes the next. */
+/** Unknown inputs, or else cycles, or else output that goes nowhere: one causes the next. */
 export function graphProblems(job: unknown): Problem[] {
   const readers = readersOf(job);
   if (readers === null) return [];
-  const checks = [wrongInputs, cycles, deadEnds];
-  return checks.reduce<Problem[]>(
-    (found, check) => (found.length > 0 ? found : check(readers)),
-    [],
-  );
+  const sources = listAt(job, 'sources').map((source) => valueAt(source, ['name']));
+  const found = [
+    takenNames(readers, sources),
+    wrongInputs(readers, sources),
+    cycles(readers),
+    [...unreadSources(readers, sources), ...deadEnds(readers)],
+  ];
+  return found.find((problems) => problems.length > 0) ?? [];
 }
 
 /** Null when other mistakes leave the edges unclear. */
@@ -54,8 +57,21 @@ function readersOf(job: unknown): Reader[] | null {
   return readers.every((each) => each !== null) ? readers : null;
 }
 
-function wrongInputs(readers: readonly Reader[]): Problem[] {
-  const names = [SOURCE_STAGE, ...readers.flatMap(({ stage }) => stage ?? [])];
+/** `from` must tell a source from a stage. */
+function takenNames(readers: readonly Reader[], sources: readonly unknown[]): Problem[] {
+  return sources.flatMap((name, i) => {
+    const isStage = name !== null && readers.some(({ stage }) => stage === name);
+    if (!isStage && name !== SOURCE_STAGE) return [];
+    const path = ['sources', i, 'name'];
+    const why = isStage ? 'is the name of a stage' : 'stands for all sources';
+    const says = `${formatKeyPath(path)} cannot be '${name}', which ${why}; choose a different name`;
+    return [{ path, says }];
+  });
+}
+
+function wrongInputs(readers: readonly Reader[], sources: readonly unknown[]): Problem[] {
+  const named = sources.filter((name) => typeof name === 'string');
+  const names = [SOURCE_STAGE, ...named, ...readers.flatMap(({ stage }) => stage ?? [])];
   return readers.flatMap(({ inputs }) =>
     inputs.flatMap(({ name, path }, i) => {
       const key = formatKeyPath(path);
@@ -65,7 +81,7 @@ function wrongInputs(readers: readonly Reader[]): Problem[] {
       if (names.includes(name)) return [];
       const meant = suggest(name, names);
       const guess = meant === null ? '' : `; did you mean '${meant}'?`;
-      const says = `${key} names '${name}', which is not a stage${guess} (valid names: ${names.join(', ')})`;
+      const says = `${key} names '${name}', which is not a stage or a source${guess} (valid names: ${names.join(', ')})`;
       return [{ path, says }];
     }),
   );
@@ -93,7 +109,17 @@ function cycles(readers: readonly Reader[]): Problem[] {
   return [];
 }
 
-/** Without a cycle some stage reads the sources, so only stages can be dead ends. */
+function unreadSources(readers: readonly Reader[], sources: readonly unknown[]): Problem[] {
+  const read = new Set<unknown>(readers.flatMap(({ inputs }) => inputs.map(({ name }) => name)));
+  return sources.flatMap((name, i) => {
+    if (read.has(SOURCE_STAGE) || read.has(name)) return [];
+    const path = ['sources', i];
+    const remedy = name === undefined ? 'give it a `name` and use that' : `name '${name}'`;
+    const says = `${formatKeyPath(path)} is never read; ${remedy} in the \`from\` of a stage or a sink, or remove it`;
+    return [{ path, says }];
+  });
+}
+
 function deadEnds(readers: readonly Reader[]): Problem[] {
   const read = new Set(readers.flatMap(({ inputs }) => inputs.map(({ name }) => name)));
   return readers.flatMap(({ stage, path }) => {

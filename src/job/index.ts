@@ -48,7 +48,15 @@ export {
   parseJobFile,
   withName,
 } from './job-file.ts';
-export { inputsOf, isReadAlone, SOURCE_STAGE, sourceReaders, upstreamOf } from './job-graph.ts';
+export {
+  inputsOf,
+  isReadAlone,
+  SOURCE_STAGE,
+  sourceReaders,
+  sourcesOfStage,
+  sourcesReaching,
+  upstreamOf,
+} from './job-graph.ts';
 export {
   type Attempt,
   attemptName,
@@ -83,6 +91,7 @@ export {
   retriesFileName,
   scriptsFileName,
   seenFileName,
+  senderTasks,
   stageOf,
   stageSpecOf,
   statesFileName,

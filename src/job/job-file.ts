@@ -13,7 +13,7 @@ import { stringify } from 'yaml';
 import { crc32, fault, present } from '../core/index.ts';
 import { formatDuration, parseDuration } from './duration.ts';
 import { sinkPaths } from './graph-rules.ts';
-import { inputsOf, SOURCE_STAGE } from './job-graph.ts';
+import { inputNames } from './job-graph.ts';
 import { type Problem, schemaProblems, valueAt } from './job-problems.ts';
 import { ruleProblems } from './job-rules.ts';
 import { type JobFile, jobFileSchema, NAME_FORM, NAME_RULE } from './job-schema.ts';
@@ -115,7 +115,11 @@ function normalise(file: JobFile, path: string, baseDir: string): JobSpec {
     name: job.name ?? nameFrom(path),
     baseDir,
     names: 'local',
-    ...storedGraph(stages, sinks ?? [{ ...present(sink, 'a checked sink'), name: ONLY_SINK }]),
+    ...storedGraph(
+      job.sources,
+      stages,
+      sinks ?? [{ ...present(sink, 'a checked sink'), name: ONLY_SINK }],
+    ),
   };
 }
 
@@ -155,13 +159,13 @@ export function formatJobFile(spec: JobSpec): string {
   const sources = spec.sources.map((source) => {
     return Object.fromEntries(Object.entries(source).filter(([key]) => !FOUND_OUT.has(key)));
   });
-  const stages = spec.stages
-    .filter(({ protocol }) => protocol !== 'none')
-    .map(({ deadlineMs, from, ...stage }) => {
-      const written = Object.entries(stage).filter(([key]) => !(key in UNDECIDED));
-      const inputs = from.length === 0 ? {} : { from };
-      return { ...Object.fromEntries(written), ...inputs, deadline: formatDuration(deadlineMs) };
-    });
+  const stages = spec.stages.flatMap(({ deadlineMs, from, sources: selected, ...stage }, i) => {
+    if (stage.protocol === 'none') return [];
+    const written = Object.entries(stage).filter(([key]) => !(key in UNDECIDED));
+    const isNext = from.length === 0 && selected === undefined;
+    const inputs = isNext ? {} : { from: inputNames(spec, i + 1) };
+    return { ...Object.fromEntries(written), ...inputs, deadline: formatDuration(deadlineMs) };
+  });
   const retention = formatDuration(retentionMs);
   return stringify({ ...job, sources, stages, ...writtenSinks(spec), retention });
 }
@@ -172,8 +176,7 @@ function writtenSinks(spec: JobSpec): object {
   if (sink !== undefined && isDirect(stages.length))
     return { sink: { ...sink, header: undefined } };
   const sinks = sinksOf({ id: '', spec }).map(({ name, sink, stage }) => {
-    const inputs = isDirect(stage) ? [stage] : inputsOf(stages, stage);
-    const from = inputs.map((input) => (input === 0 ? SOURCE_STAGE : stages[input - 1].name));
+    const from = isDirect(stage) ? [stages[stage - 1].name] : inputNames(spec, stage);
     const named = name ?? stages[stage - 1].name.replace(/-sink\d*$/, '');
     return { name: named, from, ...sink, header: undefined, stage: undefined };
   });

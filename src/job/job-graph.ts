@@ -5,13 +5,20 @@
  *
  *   source -> parse -> clicks --> join       parse has two consumers, join two producers
  *                  `-> views  -´
+ *
+ * A stage may read only some of the sources. It still has a channel from each, and those of the others stay empty.
  */
-import type { NamedSink, StageSpec } from './job-spec.ts';
+import type { JobSpec, NamedSink, StageSpec } from './job-spec.ts';
 
 /** The name that stage 0 goes by. */
 export const SOURCE_STAGE = 'source';
 
-type Stages = readonly Pick<StageSpec, 'name' | 'from'>[];
+type Stages = readonly Pick<StageSpec, 'name' | 'from' | 'sources'>[];
+
+interface Graph {
+  readonly sources: readonly unknown[];
+  readonly stages: Stages;
+}
 
 /** The stages that stage `stage` receives from, in ascending order; -1 for a name that no stage has. */
 export function inputsOf(stages: Stages, stage: number): readonly number[] {
@@ -41,9 +48,43 @@ export function isReadAlone(stages: Stages): boolean {
   return stages.every((_, i) => i === 0 || !inputsOf(stages, i + 1).includes(0));
 }
 
-/** The stages that read the sources. */
-export function sourceReaders(stages: Stages): number[] {
-  return stages.map((_, i) => i + 1).filter((stage) => inputsOf(stages, stage).includes(0));
+/** The stages that read source number `source`, or any source. */
+export function sourceReaders(stages: Stages, source?: number): number[] {
+  return stages.flatMap(({ sources }, i) => {
+    const isSelected = source === undefined || (sources?.includes(source) ?? true);
+    return isSelected && inputsOf(stages, i + 1).includes(0) ? [i + 1] : [];
+  });
+}
+
+/** The numbers of the sources that stage `stage` reads itself. */
+export function sourcesOfStage({ sources, stages }: Graph, stage: number): number[] {
+  return [...sources.keys()].filter((source) => sourceReaders(stages, source).includes(stage));
+}
+
+/** The numbers of the sources whose records reach stage `stage`. */
+export function sourcesReaching({ sources, stages }: Graph, stage: number): number[] {
+  const way = [...upstreamOf(stages, stage), stage];
+  return [...sources.keys()].filter((source) =>
+    sourceReaders(stages, source).some((reader) => way.includes(reader)),
+  );
+}
+
+/** True when every source has a reader, and no stage selects one that does not exist. */
+export function readsEachSource({ sources, stages }: Graph): boolean {
+  if (stages.some((stage) => stage.sources?.some((source) => source >= sources.length)))
+    return false;
+  return sources.every((_, source) => sourceReaders(stages, source).length > 0);
+}
+
+/** The inputs of stage `stage`, as a job file names them. */
+export function inputNames(
+  { sources, stages }: Pick<JobSpec, 'sources' | 'stages'>,
+  stage: number,
+): string[] {
+  const selected = stages[stage - 1].sources?.map((i) => sources[i].name ?? sources[i].file);
+  return inputsOf(stages, stage).flatMap((input) => {
+    return input === 0 ? (selected ?? SOURCE_STAGE) : stages[input - 1].name;
+  });
 }
 
 /** The stages whose output reaches stage `stage`, in ascending order, without the sources. */

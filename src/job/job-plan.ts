@@ -11,7 +11,7 @@
  *     share nothing.
  */
 import { assert, present } from '../core/index.ts';
-import { inputsOf, isGraph, SOURCE_STAGE } from './job-graph.ts';
+import { inputsOf, isGraph, SOURCE_STAGE, sourcesOfStage } from './job-graph.ts';
 import type { SinkRef } from './job-sinks.ts';
 import {
   AUTOSCALE_TASKS_MAX,
@@ -129,6 +129,14 @@ export function consumerTasks(plan: JobPlan, stage: number): TaskRef[] {
 /** The stages that stage `stage` receives from. */
 export function producersOf(plan: JobPlan, stage: number): number[] {
   return plan.edges.filter((edge) => edge.to === stage).map((edge) => edge.from);
+}
+
+/** The tasks that send records to stage `stage`: those of its producers, without the sources that it does not read. */
+export function senderTasks(plan: JobPlan, stage: number): TaskRef[] {
+  const read = sourcesOfStage(plan.spec, stage);
+  return producersOf(plan, stage)
+    .flatMap((from) => tasksOf(plan, from))
+    .filter((task) => task.stage > 0 || read.includes(task.index));
 }
 
 /** True when the stage writes a sink (G3). */

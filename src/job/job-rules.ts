@@ -21,6 +21,7 @@ export function ruleProblems(job: unknown): Problem[] {
       'file',
       'list each file only once, because record IDs are derived from the file name',
     ),
+    ...repeated(sources, 'sources', 'name', 'give each source a unique name'),
     ...sinkOrSinks(job),
     ...sinkPaths(job).flatMap((sink) => [
       ...sinkIsSource(job, sink, sources),

@@ -11,7 +11,7 @@
 import { z } from 'zod';
 import { fault } from '../core/index.ts';
 import { DURATION_FORM, parseDuration } from './duration.ts';
-import { isGraph } from './job-graph.ts';
+import { isGraph, readsEachSource } from './job-graph.ts';
 import { AUTOSCALE_TASKS_MAX, FOUND_SETTINGS, type JobSpec, STORED, WRITTEN } from './job-spec.ts';
 import { locationProblem } from './location.ts';
 
@@ -124,15 +124,15 @@ const keyBy = z
 
 /** One name stands for a list of one. */
 function from(title: string, otherwise: string) {
-  const input = field(z.string(), 'An input', "the name of a stage, or 'source'");
+  const input = field(z.string(), 'An input', "the name of a stage or a source, or 'source'");
   const list = z
     .array(input)
     .min(1)
-    .max(STAGES_MAX + 1);
+    .max(STAGES_MAX + JOB_SOURCES_MAX);
   return field(
     z.union([input.transform((one) => [one]), list]).optional(),
     title,
-    `the name of a stage, 'source', or a list of them (default: ${otherwise})`,
+    `the name of a stage or a source, 'source' for all sources, or a list of them (default: ${otherwise})`,
   );
 }
 
@@ -220,6 +220,7 @@ function sourceList<T extends z.core.$ZodLooseShape>(
 ) {
   const source = field(
     z.strictObject({
+      name: field(name.optional(), 'Source name, for `from`', NAME_RULE),
       file: field(
         location,
         'The file, folder or glob pattern to read, such as logs/*.gz',
@@ -476,6 +477,7 @@ const storedJob = z.strictObject({
         .array(z.string())
         .max(STAGES_MAX + 1)
         .default([]),
+      sources: z.array(z.number().int().min(0)).min(1).max(JOB_SOURCES_MAX).optional(),
       logsState: z.boolean().default(STORED.stage.logsState),
       movesState: z.boolean().default(STORED.stage.movesState),
       times: z.enum(['own', 'given', 'taken']).default(STORED.stage.times),
@@ -494,6 +496,10 @@ export const jobSpecSchema = storedJob
   .refine(({ sinks = [] }) => new Set(sinks.map(({ name }) => name)).size === sinks.length, {
     path: ['sinks'],
     error: 'each sink must have a unique name',
+  })
+  .refine(readsEachSource, {
+    path: ['stages'],
+    error: 'each source must be read, and stages can only select sources that exist',
   })
   .refine(isGraph, {
     path: ['stages'],

@@ -68,6 +68,8 @@ export interface CsvOptions {
 
 /** One file that tuples are read from. */
 export interface SourceSpec {
+  /** What `from` calls it in the job file. */
+  readonly name?: string | undefined;
   /** A local path or `hydfs:NAME`, see `parseLocation`. */
   readonly file: string;
   /** Whether `file` stands for several files, a folder or a pattern; `auto` until somebody looked. */
@@ -127,6 +129,8 @@ export interface StageSpec {
   readonly files: readonly string[];
   /** The stages whose outputs this one gets, by name, or `source`; none: the one before it. */
   readonly from: readonly string[];
+  /** The numbers of the sources that `source` stands for in `from`; absent: all of them. */
+  readonly sources?: readonly number[] | undefined;
   /**
    * Whether the log of an aggregate has the changes of its state, instead of the inputs that a fresh process would
    * have to take in again. Decided when the job is accepted.

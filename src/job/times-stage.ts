@@ -26,10 +26,11 @@ export function withTimesStages(stages: readonly StageSpec[]): readonly StageSpe
   return stages.flatMap((stage) => {
     if (stage.times !== 'taken') return [stage];
     const alone = { tasks: 1, tasksMax: 0, movesState: false };
+    const { sources: _, ...behind } = stage;
     const name = freeStageName(stage.name, SUFFIX, stages);
     return [
       { ...stage, ...alone, name, times: 'given' },
-      { ...stage, from: [], processes: 1, keyBy: [0] },
+      { ...behind, from: [], processes: 1, keyBy: [0] },
     ];
   });
 }
@@ -57,7 +58,11 @@ function textOf(json: string): string {
 }
 
 /** `name` with `suffix`, and with a number if one of `stages` has that name. */
-export function freeStageName(name: string, suffix: string, stages: readonly StageSpec[]): string {
+export function freeStageName(
+  name: string,
+  suffix: string,
+  stages: readonly { readonly name?: string | undefined }[],
+): string {
   for (let number = 1; ; number++) {
     const end = number === 1 ? suffix : `${suffix}${number}`;
     const free = `${name.slice(0, NAME_MAX - end.length)}${end}`;

@@ -7,10 +7,17 @@
  *    no operator. So a task commits either to its consumers or to one sink, never to both.
  * 3. A job with one sink is stored as `sink`, and `from` is left out where it names the previous
  *    stage. So a chain has one fingerprint, however it is written.
+ * 4. The names of sources become `source` in `from`, with their numbers in `sources`.
  */
 import { SOURCE_STAGE } from './job-graph.ts';
 import { DEADLINE_MS_DEFAULT } from './job-schema.ts';
-import { type JobSpec, type SinkSpec, STORED, type StageSpec } from './job-spec.ts';
+import {
+  type JobSpec,
+  type SinkSpec,
+  type SourceSpec,
+  STORED,
+  type StageSpec,
+} from './job-spec.ts';
 import { freeStageName } from './times-stage.ts';
 
 export interface WrittenSink extends SinkSpec {
@@ -21,6 +28,7 @@ export interface WrittenSink extends SinkSpec {
 
 /** The graph of a job file in which `graph-rules.ts` has found no mistake. */
 export function storedGraph(
+  sources: readonly Pick<SourceSpec, 'name'>[],
   written: readonly StageSpec[],
   writtenSinks: readonly WrittenSink[],
 ): Pick<JobSpec, 'stages' | 'sink' | 'sinks'> {
@@ -36,12 +44,14 @@ export function storedGraph(
   const sinks = writtenSinks.map(({ from = last, ...sink }) => {
     const [first] = from;
     const isAlone = inputs.indexOf(first) === inputs.lastIndexOf(first);
-    if (from.length === 1 && first !== SOURCE_STAGE && isAlone) return { ...sink, stage: first };
-    const stage = freeStageName(sink.name, '-sink', stages);
+    if (from.length === 1 && written.some(({ name }) => name === first) && isAlone)
+      return { ...sink, stage: first };
+    const stage = freeStageName(sink.name, '-sink', [...sources, ...stages]);
     stages.push(passThrough(stage, from));
     return { ...sink, stage };
   });
-  const short = stages.map((stage, i) => {
+  const short = stages.map((each, i) => {
+    const stage = withSourceNumbers(each, sources);
     const isNext = stage.from.length === 1 && stage.from[0] === previous(stages, i);
     return isNext ? { ...stage, from: [] } : stage;
   });
@@ -60,6 +70,21 @@ function sorted(stages: readonly StageSpec[]): StageSpec[] {
   };
   for (const stage of stages) visit(stage);
   return [...done];
+}
+
+/** 4. */
+function withSourceNumbers(
+  stage: StageSpec,
+  sources: readonly Pick<SourceSpec, 'name'>[],
+): StageSpec {
+  const names = sources.map(({ name }) => name);
+  const selected = names.flatMap((name, i) =>
+    name !== undefined && stage.from.includes(name) ? [i] : [],
+  );
+  if (selected.length === 0) return stage;
+  const from = [...new Set(stage.from.map((name) => (names.includes(name) ? SOURCE_STAGE : name)))];
+  const isAll = selected.length === sources.length || stage.from.includes(SOURCE_STAGE);
+  return isAll ? { ...stage, from } : { ...stage, from, sources: selected };
 }
 
 function passThrough(name: string, from: readonly string[]): StageSpec {

@@ -12,6 +12,8 @@ export interface StageRoutes {
   readonly keyBy?: readonly FieldRef[];
   /** `keyBy` finds what Python takes for one key, see `KeyFields` */
   readonly isPython?: boolean;
+  /** the stage does not read this source; its consumers keep their numbers and get nothing */
+  readonly isSkipped?: boolean;
 }
 
 /** Where tuples go: to one stage, or to several, each of which gets all of them. */

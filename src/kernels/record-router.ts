@@ -32,6 +32,7 @@ interface Route {
   /** number of the first consumer of its stage */
   readonly first: number;
   readonly slots: Uint16Array;
+  readonly isSkipped: boolean;
   readonly key: TupleKey;
   readonly missing: readonly number[];
 }
@@ -56,18 +57,19 @@ export class RecordRouter {
     this.line = this.#firstLine = args.firstLine;
     this.#sourceIndex = args.sourceIndex;
     let consumers = 0;
-    this.#routes = stages.map(({ consumers: own, slots, keyBy, isPython }) => {
+    this.#routes = stages.map(({ consumers: own, slots, keyBy, isPython, isSkipped = false }) => {
       const fields = keyBy?.length ? new KeyFields(keyBy, undefined, isPython) : null;
       const key = fields ?? new LineKey(args.keyPrefix, args.firstLine);
       consumers += own;
-      return { first: consumers - own, slots, key, missing: fields?.missing ?? [] };
+      return { first: consumers - own, slots, isSkipped, key, missing: fields?.missing ?? [] };
     });
   }
 
   /** The next record is `value.bytes[at, end)`. */
   add(value: Bytes, at: number, end: number): void {
     const idHi = this.#idHi ?? idHiOf(this.#sourceIndex, this.line);
-    for (const { first, slots, key } of this.#routes) {
+    for (const { first, slots, isSkipped, key } of this.#routes) {
+      if (isSkipped) continue;
       key.take(value, at, end);
       const writer = partitioner.writer(first + slots[key.slot()], key.end - key.at + end - at);
       writer.addKey(key.from, key.at, key.end);

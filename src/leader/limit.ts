@@ -82,8 +82,14 @@ export function costOf({ time, speed = 0, sharing, tasks }: StageView): number |
  */
 export function tuplesOfOne(stages: readonly StageView[], stage: number): number {
   const sent = [1];
+  const read = stages[0].counts.out ?? 0;
+  const share = ({ sourceRecords = read }: StageView): number =>
+    read === 0 ? 1 : sourceRecords / read;
   const arriving = (to: number): number =>
-    inputStages(stages, to).reduce((sum, input) => sum + sent[input], 0);
+    inputStages(stages, to).reduce(
+      (sum, input) => sum + (input === 0 ? share(stages[to]) : sent[input]),
+      0,
+    );
   for (const { counts } of stages.slice(1, stage)) {
     const [tuples, taken] = [arriving(sent.length), counts.in ?? 0];
     sent.push(taken === 0 ? tuples : (tuples * (counts.out ?? 0)) / taken);

@@ -12,8 +12,9 @@ import {
   type FieldRef,
   type JobPlan,
   NO_FIELD,
-  producersOf,
+  senderTasks,
   sinksOf,
+  sourcesReaching,
   stageSpecOf,
   type TaskRef,
   tasksOf,
@@ -58,7 +59,7 @@ export function wrongFieldReason(
   const remedy =
     typeof field === 'number'
       ? 'columns are numbered from 0'
-      : spec.sources[0].format === 'lines'
+      : spec.sources[sourcesReaching(spec, stage)[0]].format === 'lines'
         ? 'to refer to the columns of a CSV file by name, set `format: csv` on its source'
         : 'use a column name from the header or a key of the JSON object';
   return `${spec.stages[stage - 1].name} groups by ${nameOf(field)}, which ${all} lack${such}; ${remedy}`;
@@ -76,11 +77,11 @@ export function missingFieldRemarks(job: Job): string[] {
 function missingFields(job: Job): MissingField[] {
   const { plan } = job;
   const ofStages = plan.spec.stages.flatMap(({ keyBy }, i) => {
-    return lackedBy(job, i + 1, producersOf(plan, i + 1), keyBy);
+    return lackedBy(job, i + 1, senderTasks(plan, i + 1), keyBy);
   });
   const ofSinks = sinksOf(plan).flatMap(({ name, sink, stage }) => {
     if (sink.keep !== 'last' || sink.keyBy[0] === NO_FIELD) return [];
-    const lacking = lackedBy(job, null, [stage], sink.keyBy);
+    const lacking = lackedBy(job, null, tasksOf(plan, stage), sink.keyBy);
     return name === null ? lacking : lacking.map((each) => ({ ...each, sink: name }));
   });
   return [...ofStages, ...ofSinks];
@@ -89,11 +90,10 @@ function missingFields(job: Job): MissingField[] {
 function lackedBy(
   job: Job,
   stage: number | null,
-  from: readonly number[],
+  senders: readonly TaskRef[],
   keyBy: readonly FieldRef[],
 ): MissingField[] {
   if (keyBy.length === 0) return [];
-  const senders = from.flatMap((index) => tasksOf(job.plan, index));
   if (forgets(job, senders)) return [];
   const of = sumOf(job, senders, () => 'out');
   return keyBy

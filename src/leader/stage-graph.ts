@@ -1,7 +1,7 @@
 /** The edges between the stages of a `JobView`. */
 import type { StageView } from './views.ts';
 
-type Stages = readonly Pick<StageView, 'from' | 'counts'>[];
+type Stages = readonly Pick<StageView, 'from' | 'sourceRecords' | 'counts'>[];
 
 /** The numbers of the stages that stage `stage` reads. */
 export function inputStages(stages: Stages, stage: number): readonly number[] {
@@ -22,6 +22,8 @@ export function resultCount(stages: Stages): number | undefined {
 
 /** How many records have been sent to stage `stage` and not processed yet. */
 export function queuedFor(stages: Stages, stage: number): number {
-  const sent = inputStages(stages, stage).map((input) => stages[input].counts.out ?? 0);
+  const sent = inputStages(stages, stage).map((input) => {
+    return (input === 0 ? stages[stage].sourceRecords : undefined) ?? stages[input].counts.out ?? 0;
+  });
   return Math.max(0, sent.reduce((sum, count) => sum + count, 0) - (stages[stage].counts.in ?? 0));
 }

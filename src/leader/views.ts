@@ -4,6 +4,7 @@ import { truncate } from '../core/index.ts';
 import {
   isElastic,
   producersOf,
+  senderTasks,
   stageOf,
   stageSpecOf,
   type TaskRef,
@@ -29,6 +30,8 @@ export interface StageView {
   readonly kind: string;
   /** The numbers of the stages that it reads; absent when that is just the previous one. */
   readonly from?: readonly number[];
+  /** How many records its sources have read, if it reads only some of them. */
+  readonly sourceRecords?: number;
   readonly tasks: number;
   /** Tasks that are recorded as done. */
   readonly done: number;
@@ -161,14 +164,23 @@ function viewStages(state: LeaderState, record: JobRecord, run: JobRun): StageVi
     return {
       ...{ stage, name, kind, tasks, done, counts, rate, ...load, ...shares },
       ...(time === null ? {} : { time, ...viewSpeed(gauges) }),
-      ...(stage === 0 ? viewWanted(run, counts) : viewInputs(run, stage)),
+      ...(stage === 0 ? viewWanted(run, counts) : viewInputs(state, record, run, stage)),
     };
   });
 }
 
-function viewInputs({ plan }: JobRun, stage: number): Pick<StageView, 'from'> {
-  const from = producersOf(plan, stage);
-  return from.length === 1 && from[0] === stage - 1 ? {} : { from };
+function viewInputs(
+  state: LeaderState,
+  record: JobRecord,
+  run: JobRun,
+  stage: number,
+): Pick<StageView, 'from' | 'sourceRecords'> {
+  const from = producersOf(run.plan, stage);
+  const inputs = from.length === 1 && from[0] === stage - 1 ? {} : { from };
+  if (stageSpecOf(run.plan, stage).sources === undefined) return inputs;
+  const sources = senderTasks(run.plan, stage).filter((task) => task.stage === 0);
+  const counts = sumCounts(sources.map((task) => viewTask(state, { record, run, task }).counts));
+  return { ...inputs, sourceRecords: counts.out ?? 0 };
 }
 
 /** What a followed source gets counts until the pace of the job is reached. */

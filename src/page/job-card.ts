@@ -112,8 +112,10 @@ function rowsOf(facts: JobFacts, backlog: Backlog, isLive: boolean): FlowPart[][
       row.push(...sinkEnd(stages[from], file, isLive));
     }
     for (const [i, to] of consumers.entries()) {
-      const own: FlowPart[] = i === 0 ? row : [{ kind: 'link', name: stages[from].name }];
-      if (i > 0) rows.push(own);
+      const selected = from === 0 ? selectedSources(spec, to) : null;
+      const link: FlowPart = { kind: 'link', name: selected ?? stages[from].name };
+      const own = i === 0 && selected === null ? row : [link];
+      if (own !== row) rows.push(own);
       const [stage, isLimit] = [stages[to], limit?.stage === to];
       if (drawn.has(to)) {
         // A stage counts its inputs together, so its figures are on the pipe in front of its box.
@@ -133,6 +135,13 @@ function rowsOf(facts: JobFacts, backlog: Backlog, isLive: boolean): FlowPart[][
   };
   extend(rows[0], 0);
   return rows;
+}
+
+/** The files that stage `stage` reads; null when it reads all sources. */
+function selectedSources(spec: JobFacts['spec'], stage: number): string | null {
+  if (!spec || spec.sources.length === 1) return null;
+  const selected = spec.stages[stage - 1].sources;
+  return selected?.map((source) => endName(spec.sources[source].file)).join(', ') ?? null;
 }
 
 function sinkEnd(writer: StageView, file: string, isLive: boolean): FlowPart[] {

@@ -57,8 +57,8 @@ class RecordCounter {
   constructor(options: SourceLinesOptions, kernels: KernelPool) {
     this.#options = options;
     this.#kernels = kernels;
-    const { plan, state } = options;
-    this.#routes = new SourceRoutes(plan, 0, state.slots ?? []);
+    const { plan, state, sourceIndex } = options;
+    this.#routes = new SourceRoutes(plan, sourceIndex, state.slots ?? []);
     this.placed = consumerTasks(plan, 0).map(() => 0);
   }
 

@@ -21,6 +21,7 @@ import {
   planJob,
   producersOf,
   sinkAt,
+  sourceReaders,
   stageOf,
   stageSpecOf,
   type TaskRef,
@@ -90,7 +91,10 @@ class Trace {
     // By stage, where its outputs went; null: that is not known.
     const sent = [arrivals];
     for (const { index: stage } of stages.slice(1)) {
-      const inputs = producersOf(this.#plan, stage).map((from) => sent[from]);
+      const isReader = sourceReaders(spec.stages, source).includes(stage);
+      const inputs = producersOf(this.#plan, stage).map((from) =>
+        from > 0 || isReader ? sent[from] : [],
+      );
       const known = inputs.flatMap((each) => each ?? []).filter(({ to }) => to.stage === stage);
       const own = known.length === 0 && inputs.includes(null) ? null : known;
       const went = await this.#through(stage, own);
@@ -160,7 +164,8 @@ class Trace {
     const name = this.#nameOf(task);
     for (const { reason } of dead) this.#say(name, `dead letter: its operator ${reason}`);
     if (went.length > 0) {
-      const count = went.length === 1 ? 'forwarded' : `emitted ${went.length} records`;
+      const { length } = went.filter(({ to }) => to.stage === went[0].to.stage); // each stage gets all
+      const count = length === 1 ? 'forwarded' : `emitted ${length} records`;
       this.#say(name, `${count} to ${this.#namesOf(went)}`);
     } else if (dead.length > 0 || own === null) return dead.length > 0 ? [] : null;
     else if (isOlder) {

@@ -105,7 +105,7 @@ interface Again {
 async function readAgain({ plan, fs, wanted, state }: Again): Promise<readonly Arrival[] | null> {
   const kernels = new KernelPool({ threads: 0, log: silentLog });
   const consumers = consumerTasks(plan, 0);
-  const routes = new SourceRoutes(plan, 0, []);
+  const routes = new SourceRoutes(plan, wanted.source, []);
   const from = { job: plan.id, stage: 0, index: wanted.source };
   const placed = consumers.map(() => 0);
   try {

@@ -28,6 +28,7 @@ import {
   readRetries,
   retriesFileName,
   sinksOf,
+  sourceReaders,
   stageOf,
   type TaskRef,
   TaskRetries,
@@ -294,7 +295,7 @@ class Verification {
       file,
       newest: this.#newest(task),
       isOneFile: !source.follow && source.pattern !== true,
-      consumerStages: consumersOf(this.#plan, task.stage).length,
+      consumerStages: sourceReaders(this.#plan.spec.stages, task.index).length,
     });
     await log.read(this.#fs);
     const name = `source ${source.file}`;

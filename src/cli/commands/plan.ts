@@ -26,8 +26,8 @@ async function plan(line: CommandLine, io: Io): Promise<ExitCode> {
 function planLines({ name, exactlyOnce, sources, stages, sinks }: ExplainedPlan): string[] {
   return [
     `job ${name} (${exactlyOnce ? 'exactly-once' : 'at-least-once'})`,
-    ...sources.map(({ file, follow }) => {
-      return `source: ${file === '-' ? 'stdin' : file}${follow ? ', followed' : ''}`;
+    ...sources.map(({ name: source, file, follow }) => {
+      return `source${source === null ? '' : ` ${source}`}: ${file === '-' ? 'stdin' : file}${follow ? ', followed' : ''}`;
     }),
     ...stages.flatMap(stageLines),
     ...sinks.flatMap(sinkLines),

@@ -12,7 +12,13 @@
  */
 import { fault, truncate } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
-import { type FieldRef, type JobSpec, type StageSpec, upstreamOf } from '../../job/index.ts';
+import {
+  type FieldRef,
+  type JobSpec,
+  type StageSpec,
+  sourcesReaching,
+  upstreamOf,
+} from '../../job/index.ts';
 import { whyNoColumn } from '../../records/index.ts';
 import { streamReader } from './graph-streams.ts';
 import { type FirstRecords, SourceSample } from './source-sample.ts';
@@ -26,28 +32,40 @@ interface Job {
   readonly fs: FileSystem;
 }
 
+/** A stage, and the numbers of the sources whose records reach it. */
+interface Reader {
+  readonly stage: string;
+  readonly sources: readonly number[];
+}
+
 /**
  * Checks the fields of a settled job; gives a sentence for each one that no record has so far (2).
  * @param bundled per stage the name of its bundled operator, null for a script of the user
- * @param columns what the stream in the first stage needs of a table
+ * @param columns by source, what the streams that read it need of a table
  * @throws FIELD_UNKNOWN (1)
  */
 export async function checkFields(
   job: Job,
   bundled: readonly (string | null)[],
-  columns: readonly string[] = [],
+  columns: readonly (readonly string[])[] = [],
 ): Promise<readonly string[]> {
   const { stages } = job.spec;
-  const reader = streamReader(job.spec) ?? stages[0];
-  for (const column of columns) await checkColumn(job, reader.name, column);
+  for (const [source, needed] of columns.entries()) {
+    const stage = (streamReader(job.spec, source) ?? stages[0]).name;
+    for (const field of needed) {
+      const reason = await whyNot(job, source, field); // 5.
+      if (reason !== null) throw fault('FIELD_UNKNOWN', { stage, field, reason });
+    }
+  }
   const notes: string[] = [];
   for (const [i, stage] of stages.entries()) {
     if (upstreamOf(stages, i + 1).some((input) => stages[input - 1].type !== 'filter')) continue;
+    const reader = { stage: stage.name, sources: sourcesReaching(job.spec, i + 1) };
     const fields = fieldsOf(stage, bundled[i]);
     for (const field of fields) {
-      if (typeof field === 'string') await checkName(job, stage.name, field);
+      if (typeof field === 'string') await checkName(job, reader, field);
     }
-    if (fields.length > 0) notes.push(...(await absentFields(job, stage.name, fields)));
+    if (fields.length > 0) notes.push(...(await absentFields(job, reader, fields)));
   }
   return notes;
 }
@@ -62,11 +80,11 @@ function fieldsOf({ keyBy, args }: StageSpec, bundled: string | null): readonly 
 /** 2. */
 async function absentFields(
   job: Job,
-  stage: string,
+  { stage, sources }: Reader,
   fields: readonly FieldRef[],
 ): Promise<string[]> {
   const looked: FirstRecords[] = [];
-  for (let i = 0; i < job.spec.sources.length; i++) {
+  for (const i of sources) {
     const records = await SourceSample.with(job, i, (sample) => sample.records(fields));
     if (records.count > 0) looked.push(records);
   }
@@ -82,17 +100,9 @@ async function absentFields(
   });
 }
 
-/** 5. */
-async function checkColumn(job: Job, stage: string, field: string): Promise<void> {
-  for (let i = 0; i < job.spec.sources.length; i++) {
-    const reason = await whyNot(job, i, field);
-    if (reason !== null) throw fault('FIELD_UNKNOWN', { stage, field, reason });
-  }
-}
-
-async function checkName(job: Job, stage: string, field: string): Promise<void> {
+async function checkName(job: Job, { stage, sources }: Reader, field: string): Promise<void> {
   let first: string | null = null;
-  for (let i = 0; i < job.spec.sources.length; i++) {
+  for (const i of sources) {
     const reason = await whyNot(job, i, field);
     if (reason === null) return;
     first ??= reason;

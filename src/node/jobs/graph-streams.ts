@@ -3,47 +3,57 @@ import { fault } from '../../core/index.ts';
 import {
   canonicalJson,
   inputsOf,
+  isPipe,
   type JobSpec,
   type StageSpec,
   sourceReaders,
+  sourcesReaching,
   upstreamOf,
 } from '../../job/index.ts';
 import type { StreamDescription } from '../../operator/index.ts';
+import { mayNeverEnd } from './moving-states.ts';
 
 /** By stage, counted from 0; null where the operator is no stream. */
 export type Streams = readonly (StreamDescription | null)[];
 
-/** The first Python stream that reads the sources of a resolved job. */
-export function streamReader({ stages }: Pick<JobSpec, 'stages'>): StageSpec | undefined {
-  const readers = sourceReaders(stages).map((stage) => stages[stage - 1]);
+/** The first Python stream that reads source number `source` of a resolved job, or any source. */
+export function streamReader(
+  { stages }: Pick<JobSpec, 'stages'>,
+  source?: number,
+): StageSpec | undefined {
+  const readers = sourceReaders(stages, source).map((stage) => stages[stage - 1]);
   return readers.find(({ protocol }) => protocol === 'batch');
 }
 
 /**
- * The streams that read the sources. A source is parsed once for all stages, so they must agree on how.
+ * The streams that read source number `source`. It is parsed once for all stages, so they must agree on how.
  * @throws GRAPH_UNSUPPORTED
  */
-export function readingStreams(spec: JobSpec, streams: Streams): StreamDescription[] {
-  const readers = sourceReaders(spec.stages).map((stage) => {
+export function readingStreams(
+  spec: JobSpec,
+  streams: Streams,
+  source: number,
+): StreamDescription[] {
+  const readers = sourceReaders(spec.stages, source).map((stage) => {
     return { name: spec.stages[stage - 1].name, stream: streams[stage - 1] };
   });
   const reading = readers.flatMap(({ name, stream }) => (stream === null ? [] : { name, stream }));
   const [first] = reading;
   if (first === undefined) return [];
+  const { file, format } = spec.sources[source];
   const wanted = canonicalJson(first.stream.source);
   const differing = reading.find(({ stream }) => canonicalJson(stream.source) !== wanted);
   if (differing !== undefined) {
     throw unsupported(
       spec,
-      `${first.name} and ${differing.name} both read the source, but their Python files open it differently; use the same call and options in both`,
+      `${first.name} and ${differing.name} both read ${file}, but their Python files open it differently; use the same call and options in both`,
     );
   }
   const other = readers.find(({ stream }) => stream === null);
-  const lines = spec.sources.find(({ format }) => format === 'lines');
-  if (other !== undefined && lines !== undefined && first.stream.source.format === 'csv') {
+  if (other !== undefined && format === 'lines' && first.stream.source.format === 'csv') {
     throw unsupported(
       spec,
-      `${first.name} reads ${lines.file} as CSV, but ${other.name} reads it as lines; set \`format: csv\` on the source, which gives both stages its rows`,
+      `${first.name} reads ${file} as CSV, but ${other.name} reads it as lines; set \`format: csv\` on the source, which gives both stages its rows`,
     );
   }
   return reading.map(({ stream }) => stream);
@@ -68,6 +78,24 @@ export function windowsAfter(spec: JobSpec, streams: Streams, stage: number): st
     );
   }
   return after?.name ?? null;
+}
+
+/**
+ * A stage's input ends when all sources of the job have ended, even those that it does not read.
+ * @throws GRAPH_UNSUPPORTED when that would hold back the final results of an aggregate indefinitely
+ */
+export function checkEnds(spec: JobSpec): void {
+  const endless = spec.sources.find(mayNeverEnd);
+  const waiting = spec.stages.find(({ type }, i) => {
+    const sources = sourcesReaching(spec, i + 1).map((source) => spec.sources[source]);
+    return type === 'aggregate' && !sources.some(mayNeverEnd);
+  });
+  if (endless === undefined || waiting === undefined) return;
+  const source = isPipe(endless.file) ? 'stdin' : endless.file;
+  throw unsupported(
+    spec,
+    `the aggregate ${waiting.name} reads only finite files, but its input would not end before ${source} does; run the two branches as separate jobs`,
+  );
 }
 
 export function unsupported({ name }: JobSpec, problem: string): Error {

@@ -9,7 +9,7 @@
  * 4. Windows close by the newest record of all keys. So another stage, which is one task, does the steps in front of
  *    them and brings the records with their keys and times (`job/times-stage.ts`). Then 1 and 3 ask for nothing.
  */
-import { inputsOf, isPipe, type JobSpec, type StageSpec } from '../../job/index.ts';
+import { isPipe, type JobSpec, type StageSpec, sourcesOfStage } from '../../job/index.ts';
 import type { StreamDescription } from '../../operator/index.ts';
 
 type Steps = StreamDescription['steps'];
@@ -23,8 +23,8 @@ export function movingStates(
 ): Moving | string | null {
   const { tasksMax } = stages[stage];
   if (tasksMax === 0 && autoscale === false) return null;
-  const isInOrder =
-    inputsOf(stages, stage + 1).includes(0) && sources.length > 1 && !sources.some(mayNeverEnd);
+  const read = sourcesOfStage({ stages, sources }, stage + 1);
+  const isInOrder = read.length > 1 && !sources.some(mayNeverEnd);
   const place = steps.findIndex(({ kind }) => kind === 'aggregate');
   if (place < 0) return null;
   const { name, key = null, names, window: isTimed } = steps[place];
@@ -53,6 +53,6 @@ function whyAllIsNeeded(steps: Steps, place: number): string | null {
   return behind === undefined ? null : `${behind.name} needs the results of all keys`;
 }
 
-function mayNeverEnd({ file, follow }: JobSpec['sources'][number]): boolean {
+export function mayNeverEnd({ file, follow }: JobSpec['sources'][number]): boolean {
   return follow || isPipe(file);
 }

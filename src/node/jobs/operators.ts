@@ -1,6 +1,13 @@
 import { isAbsolute, join, resolve } from 'node:path';
 import type { Clock, Logger } from '../../core/index.ts';
-import { isPipe, type JobPlan, type JobSpec, stageSpecOf, writtenStage } from '../../job/index.ts';
+import {
+  isPipe,
+  type JobPlan,
+  type JobSpec,
+  sourcesReaching,
+  stageSpecOf,
+  writtenStage,
+} from '../../job/index.ts';
 import {
   type BundledOperators,
   endAllAhead,
@@ -112,7 +119,7 @@ export class OperatorCommands implements JobOperators {
     return resolveOperator({
       run,
       args,
-      data: filesRead(spec),
+      data: filesRead(spec, stage),
       baseDirs: [spec.baseDir, ...spec.operatorDirs.map(from)],
       bundled: this.#bundled,
       env,
@@ -126,8 +133,10 @@ export class OperatorCommands implements JobOperators {
 }
 
 /** What `python3 FILE.py` would be given to read. */
-export function filesRead({ sources }: Pick<JobSpec, 'sources'>): readonly string[] {
-  return sources.map(({ file }) => file).filter((file) => !isPipe(file));
+export function filesRead(spec: JobSpec, stage: number): readonly string[] {
+  return sourcesReaching(spec, stage)
+    .map((source) => spec.sources[source].file)
+    .filter((file) => !isPipe(file));
 }
 
 /** Python packages of jobs, kept below `dir`; sentences call this machine `vm`. */

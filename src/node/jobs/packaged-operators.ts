@@ -71,7 +71,7 @@ export class PackagedOperators implements JobOperators {
     const command = await resolveOperator({
       run: script === undefined ? run : join(folder, script),
       args,
-      data: filesRead(spec),
+      data: filesRead(spec, stage),
       baseDirs: [folder],
       baseDirsName: 'the folder of the job file',
       bundled,

@@ -9,17 +9,21 @@ const FILES_MAX = 1000;
 
 /**
  * The distinct headers, in the order of the files; null if they are not known yet.
+ * @param optionsOf by the number of a source
  * @param resolved the sources of the job, read as they will be
+ * @param read the numbers of those that are meant
  */
 export async function readColumns(
-  options: ResolveSourceOptions,
+  optionsOf: (source: number) => ResolveSourceOptions,
   resolved: readonly SourceSpec[],
+  read: readonly number[],
 ): Promise<readonly (readonly string[])[] | null> {
   const headers = new Map<string, readonly string[]>();
   const add = (header: readonly string[]): void => {
     if (header.length > 0) headers.set(JSON.stringify(header), header);
   };
-  for (const [i, { header, pattern, follow }] of resolved.entries()) {
+  for (const i of read) {
+    const [options, { header, pattern, follow }] = [optionsOf(i), resolved[i]];
     if (typeof header !== 'object' || (pattern === true && follow)) return null;
     add(header);
     if (pattern !== true) continue;

@@ -6,20 +6,25 @@ import {
   type JobSpec,
   resolveDelivery,
   resolveKeys,
-  type SourceSpec,
   type StageSpec,
   sourceReaders,
+  sourcesOfStage,
+  sourcesReaching,
   writtenStage,
 } from '../../job/index.ts';
 import { noteOnParts, noteOnRecords, type OperatorCommand } from '../../operator/index.ts';
-import type { StreamTable } from '../../records/index.ts';
 import { checkFields } from './check-fields.ts';
 import { refuseCutJson } from './cut-json.ts';
 import type { JobOperators } from './operators.ts';
 import { readColumns } from './read-columns.ts';
 import { resolveOrder } from './resolve-order.ts';
-import { needsColumnsOfSources, resolveSinks } from './resolve-sink.ts';
-import { lookAhead, type ResolvedSource, resolveSource } from './resolve-source.ts';
+import { resolveSinks, stagesPassingColumns } from './resolve-sink.ts';
+import {
+  lookAhead,
+  type ResolvedSource,
+  type ResolveSourceOptions,
+  resolveSource,
+} from './resolve-source.ts';
 import { resolveStates } from './resolve-states.ts';
 import { resolveStreams } from './resolve-streams.ts';
 import { withSharedNames } from './shared-names.ts';
@@ -48,50 +53,51 @@ export async function resolveJob(
   const of = (_: StageSpec, i: number): Promise<OperatorCommand> =>
     operators.of({ id, spec: written }, i + 1);
   const commands = await Promise.all(written.stages.map(of));
-  const isStream = sourceReaders(written.stages).some(
-    (stage) => commands[stage - 1].protocol === 'batch',
-  );
-  const ahead = isStream
-    ? written.sources.map((_, i) => lookAhead({ id, spec: written, fs }, i))
-    : [];
-  const described = await resolveStreams(written, commands, clock);
-  const { spec, notes: streamNotes, table, readsJson, streams } = described;
+  const ahead = written.sources.map((_, i) => {
+    const readers = sourceReaders(written.stages, i).map((stage) => commands[stage - 1]);
+    const isStream = readers.some(({ protocol }) => protocol === 'batch');
+    return isStream ? lookAhead({ id, spec: written, fs }, i) : null;
+  });
+  const {
+    spec,
+    notes: streamNotes,
+    readers,
+    streams,
+  } = await resolveStreams(written, commands, clock);
   checkStorable({ ...written, sources: spec.sources });
   const bundled = bundledOf(spec, commands);
   const keys = resolveKeys(spec, bundled);
-  const usesColumns = keys.stages.some((stage, i) => takesColumns(stage, bundled[i]));
   const { exactlyOnce, notes: deliveryNotes } = resolveDelivery(spec);
-  const options = { id, spec, fs, usesColumns, isStream, readsJson, ahead };
-  const tableOf = ({ decimal }: SourceSpec): StreamTable | null =>
-    table !== null && (decimal === '.' || decimal === ',')
-      ? { ...table, saysDecimal: true }
-      : table;
-  const each = await Promise.all(
-    written.sources.map((source, i) => resolveSource({ ...options, table: tableOf(source) }, i)),
-  );
-  const withoutHeader = (i: number): Promise<ResolvedSource> => {
-    const sources = spec.sources.with(i, { ...spec.sources[i], header: false });
-    return resolveSource(
-      { ...options, spec: { ...spec, sources }, table: tableOf(written.sources[i]) },
-      i,
-    );
+  const optionsOf = (source: number): ResolveSourceOptions => {
+    const usesColumns = keys.stages.some((stage, i) => {
+      return takesColumns(stage, bundled[i]) && sourcesReaching(spec, i + 1).includes(source);
+    });
+    return { id, spec, fs, usesColumns, ahead, ...readers[source] };
   };
-  const sources = table === null ? each : await withSharedNames(spec.sources, each, withoutHeader);
+  const sources = await resolveSources(spec, optionsOf);
   const notes = [
     ...sources.map(({ note }) => note),
     ...sourceReaders(keys.stages).map((stage) =>
-      noteOnRecords(keys.stages[stage - 1], spec.sources),
+      noteOnRecords(
+        keys.stages[stage - 1],
+        sourcesOfStage(spec, stage).map((i) => spec.sources[i]),
+      ),
     ),
     ...keys.stages.map(noteOnParts),
   ];
   const found = { exactlyOnce, sources: sources.map(({ source }) => source), stages: keys.stages };
   await refuseCutJson({ ...spec, ...found }, fs);
   const ordered = await resolveOrder({ ...spec, ...found }, fs);
-  const read = needsColumnsOfSources(spec, streams)
-    ? await readColumns({ ...options, table }, found.sources)
-    : null;
+  const read = new Map<number, Awaited<ReturnType<typeof readColumns>>>();
+  for (const stage of stagesPassingColumns(spec, streams)) {
+    read.set(stage, await readColumns(optionsOf, found.sources, sourcesOfStage(spec, stage)));
+  }
   const resolved = await resolveStates(id, resolveSinks(ordered, streams, read), fs);
-  const fieldNotes = await checkFields({ id, spec: resolved, fs }, bundled, table?.columns);
+  const fieldNotes = await checkFields(
+    { id, spec: resolved, fs },
+    bundled,
+    readers.map(({ table }) => table?.columns ?? []),
+  );
   return {
     spec: resolved,
     notes: [
@@ -104,6 +110,28 @@ export async function resolveJob(
   };
 }
 
+/** Tables that the same stages read may share a header (`shared-names.ts`). */
+async function resolveSources(
+  spec: JobSpec,
+  optionsOf: (source: number) => ResolveSourceOptions,
+): Promise<ResolvedSource[]> {
+  const resolved = await Promise.all(spec.sources.map((_, i) => resolveSource(optionsOf(i), i)));
+  const withoutHeader = (i: number): Promise<ResolvedSource> => {
+    const sources = spec.sources.with(i, { ...spec.sources[i], header: false });
+    return resolveSource({ ...optionsOf(i), spec: { ...spec, sources } }, i);
+  };
+  const tables = [...spec.sources.keys()].filter((i) => optionsOf(i).table);
+  for (const group of Map.groupBy(tables, (i) => sourceReaders(spec.stages, i).join()).values()) {
+    const shared = await withSharedNames(
+      group.map((i) => spec.sources[i]),
+      group.map((i) => resolved[i]),
+      (place) => withoutHeader(group[place]),
+    );
+    for (const [place, i] of group.entries()) resolved[i] = shared[place];
+  }
+  return resolved;
+}
+
 /** The part of `resolveJob` that decides the stages. It reads no input, so what the data decides stays open. */
 export async function resolveStages(
   written: JobSpec,
@@ -114,7 +142,7 @@ export async function resolveStages(
   const { stages, notes: keyNotes } = resolveKeys(spec, bundledOf(spec, commands));
   const { exactlyOnce, notes: deliveryNotes } = resolveDelivery(spec);
   return {
-    spec: resolveSinks({ ...spec, stages, exactlyOnce }, streams, null),
+    spec: resolveSinks({ ...spec, stages, exactlyOnce }, streams, new Map()),
     notes: [...notes, ...keyNotes, ...deliveryNotes],
   };
 }

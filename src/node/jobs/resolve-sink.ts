@@ -36,10 +36,14 @@ interface Maker {
 
 /**
  * `spec`, whose streams are resolved, with complete sinks.
- * @param read the distinct headers of the CSV files that the job reads, if they are known
+ * @param read by stage, the distinct headers of the CSV files that it reads, if they are known
  * @throws RESULTS_WITHOUT_COLUMNS, COLUMN_UNKNOWN, COLUMNS_WITHOUT_RECORDS, RESULTS_WITHOUT_KEY, GRAPH_UNSUPPORTED
  */
-export function resolveSinks(spec: JobSpec, streams: Streams, read: Headers | null): JobSpec {
+export function resolveSinks(
+  spec: JobSpec,
+  streams: Streams,
+  read: ReadonlyMap<number, Headers | null>,
+): JobSpec {
   const sinks = sinksOf({ id: '', spec }).map((output) => {
     const makers = makersOf(output, streams);
     checkOrder(output, makers);
@@ -47,7 +51,7 @@ export function resolveSinks(spec: JobSpec, streams: Streams, read: Headers | nu
       return sinkFor(
         output.sink,
         maker,
-        hasColumnsOfSources(output, maker) ? read : null,
+        hasColumnsOfSources(output, maker) ? (read.get(maker.stage) ?? null) : null,
         makers.length > 1,
       );
     });
@@ -56,11 +60,12 @@ export function resolveSinks(spec: JobSpec, streams: Streams, read: Headers | nu
   return withSinks(spec, sinks);
 }
 
-/** Whether the columns of the input files may be columns of a CSV output. */
-export function needsColumnsOfSources(spec: JobSpec, streams: Streams): boolean {
-  return sinksOf({ id: '', spec }).some((output) =>
-    makersOf(output, streams).some((maker) => hasColumnsOfSources(output, maker)),
+/** The stages whose input columns may be columns of a CSV output. */
+export function stagesPassingColumns(spec: JobSpec, streams: Streams): number[] {
+  const makers = sinksOf({ id: '', spec }).flatMap((output) =>
+    makersOf(output, streams).filter((maker) => hasColumnsOfSources(output, maker)),
   );
+  return [...new Set(makers.map(({ stage }) => stage))];
 }
 
 function makersOf({ spec: { stages }, stage: writer }: JobSink, streams: Streams): Maker[] {

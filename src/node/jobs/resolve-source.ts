@@ -110,7 +110,7 @@ async function beginningOf(
 function csvOptionsOf({ spec, table }: ResolveSourceOptions, index: number): CsvOptions | null {
   const { pattern, follow, format, header, skip, decimal } = spec.sources[index];
   if (pattern !== true || follow || (format !== 'csv' && format !== 'tsv')) return null;
-  const stage = (streamReader(spec) ?? spec.stages[0]).name;
+  const stage = (streamReader(spec, index) ?? spec.stages[0]).name;
   const stream = table ? { stage, columns: table.columns } : null;
   const isFound = typeof header !== 'object';
   return { header: isFound && header, skip, comma: decimal === ',', stream };

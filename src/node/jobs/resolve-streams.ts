@@ -11,19 +11,25 @@ import {
   sharedSteps,
 } from '../../operator/index.ts';
 import type { StreamTable } from '../../records/index.ts';
-import { readingStreams, type Streams, windowsAfter } from './graph-streams.ts';
+import { checkEnds, readingStreams, type Streams, windowsAfter } from './graph-streams.ts';
 import { movingStates } from './moving-states.ts';
 
 type InspectedStream = Awaited<ReturnType<typeof describeStream>>;
+
+/** What the streams that read a source say about it. */
+export interface SourceReader {
+  /** false: no stream reads it */
+  readonly isStream: boolean;
+  readonly table: StreamTable | null;
+  readonly readsJson: boolean;
+}
 
 export interface ResolvedStreams {
   readonly spec: JobSpec;
   /** What was decided for the user, a sentence each. */
   readonly notes: readonly string[];
-  /** what the streams that read the sources say about their tables, if they do */
-  readonly table: StreamTable | null;
-  /** whether they read JSON */
-  readonly readsJson: boolean;
+  /** by source */
+  readonly readers: readonly SourceReader[];
   /** by stage of the job file */
   readonly streams: Streams;
 }
@@ -53,21 +59,26 @@ export async function resolveStreams(
     const moving = windows !== null ? null : movingStates(spec, i, stream.steps);
     return stageOf(one, stream, moving, notes);
   });
-  const reading = readingStreams(spec, streams);
-  const first = reading.at(0) ?? null;
-  const sources =
-    first === null ? spec.sources : spec.sources.map((source) => readAs(source, first.source));
-  const table =
-    first?.source.format === 'csv'
-      ? {
-          columns: [...new Set(reading.flatMap(columnsOf))],
-          saysDecimal: typeof first.source.decimal === 'string',
-        }
-      : null;
-  const readsJson = first?.source.format.startsWith('json') === true;
+  const reading = spec.sources.map((_, i) => readingStreams(spec, streams, i));
+  const sources = spec.sources.map((source, i) => {
+    return reading[i].length === 0 ? source : readAs(source, reading[i][0].source);
+  });
+  const readers = spec.sources.map((source, i) => readerOf(source, reading[i]));
   const exactlyOnce = spec.exactlyOnce || streams.some((stream) => stream && ownStateOf(stream));
   const resolved = { ...spec, stages: withTimesStages(stages), sources, exactlyOnce };
-  return { spec: resolved, notes, table, readsJson, streams };
+  checkEnds(resolved);
+  return { spec: resolved, notes, readers, streams };
+}
+
+function readerOf({ decimal }: SourceSpec, streams: readonly StreamDescription[]): SourceReader {
+  const wanted = streams.at(0)?.source;
+  const saysDecimal = typeof wanted?.decimal === 'string' || decimal === '.' || decimal === ',';
+  const columns = [...new Set(streams.flatMap(columnsOf))];
+  return {
+    isStream: wanted !== undefined,
+    table: wanted?.format === 'csv' ? { columns, saysDecimal } : null,
+    readsJson: wanted?.format.startsWith('json') === true,
+  };
 }
 
 /**

@@ -1,7 +1,7 @@
 import type { ControlLog } from '../../control/index.ts';
 import { isFault } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
-import { decodeJobSpec, planJob, producersOf, tasksOf, walFileName } from '../../job/index.ts';
+import { decodeJobSpec, planJob, senderTasks, walFileName } from '../../job/index.ts';
 import { decodeRecord } from '../../kernels/index.ts';
 import { firstValue } from './first-value.ts';
 import { SourceSample } from './source-sample.ts';
@@ -23,7 +23,7 @@ export async function sampleInput(
   const record = control.state.jobs.get(job);
   if (record === undefined) return null;
   const plan = planJob(job, decodeJobSpec(record.spec));
-  for (const task of producersOf(plan, stage).flatMap((from) => tasksOf(plan, from))) {
+  for (const task of senderTasks(plan, stage)) {
     const sample =
       task.stage === 0
         ? await SourceSample.with({ id: job, spec: plan.spec, fs }, task.index, async (source) => {

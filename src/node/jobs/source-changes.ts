@@ -39,9 +39,9 @@ export async function hasLostSource(
   { state, reason }: Pick<JobView, 'state' | 'reason'>,
   plan: JobPlan,
 ): Promise<boolean> {
-  const isStream = streamReader(plan.spec) !== undefined;
   const hasFailedAt = (index: number): boolean =>
-    isStream || (reason?.startsWith(`${taskName(plan, { stage: 0, index })}: `) ?? false);
+    streamReader(plan.spec, index) !== undefined ||
+    (reason?.startsWith(`${taskName(plan, { stage: 0, index })}: `) ?? false);
   if (state !== 'failed' || (await hasResults(fs, plan))) return false;
   const kernels = new KernelPool({ threads: 0, log: silentLog });
   try {
@@ -51,7 +51,7 @@ export async function hasLostSource(
       try {
         const source = await reopenSource({
           ...{ plan, index, fs, kernels, clock: systemClock, log: silentLog },
-          routes: new SourceRoutes(plan, 0, slots).routes,
+          routes: new SourceRoutes(plan, index, slots).routes,
           from: { ...position, identity },
           until: null,
           arrived: () => undefined,

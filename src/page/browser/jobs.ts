@@ -37,7 +37,7 @@ export function JobSection({ card, show }: JobProps): ComponentChild {
 
 function Part({ part, card, show }: JobProps & { readonly part: FlowPart }): ComponentChild {
   if (part.kind === 'pipe') return h(Pipe, part);
-  if (part.kind === 'link') return h('b', { title: `${part.name}, shown above` }, part.name);
+  if (part.kind === 'link') return h('b', { title: 'Shown in another row' }, part.name);
   if (part.kind === 'end') return h(End, part);
   const { name, tasks, working, heldBack, says, cost, dead, isLimit } = part;
   const deadText = dead > 0 ? `${dead.toLocaleString('en')} failed` : '';

@@ -25,13 +25,28 @@ export interface SlotAssignment {
   readonly line?: number;
 }
 
-/** The routes of stage `stage`, which is not the last one. */
-export function tupleRoutes(plan: JobPlan, stage: number, tables: SlotTables): TupleRoutes {
+/**
+ * The routes of stage `stage`, which has consumers.
+ * @param readers of a source: the stages that read it
+ */
+export function tupleRoutes(
+  plan: JobPlan,
+  stage: number,
+  tables: SlotTables,
+  readers?: readonly number[],
+): TupleRoutes {
   const [first, ...also] = consumersOf(plan, stage).map((consumer) => {
     const { tasks: consumers } = stageOf(plan, consumer);
     const slots = tables.get(consumer) ?? firstSlots(plan, consumer);
     const { keyBy, movesState: isPython } = stageSpecOf(plan, consumer);
-    return { consumers, slots, keyBy, ...(isPython ? { isPython } : {}) };
+    const isSkipped = readers?.includes(consumer) === false;
+    return {
+      consumers,
+      slots,
+      keyBy,
+      ...(isPython && { isPython }),
+      ...(isSkipped && { isSkipped }),
+    };
   });
   return also.length === 0 ? first : { ...first, also };
 }

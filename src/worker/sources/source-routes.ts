@@ -4,23 +4,23 @@
  * An attempt that reads records again deals them as the one before did: up to the record where the newest slot
  * table came into force by the table before it, from there on by that table.
  */
-import type { JobPlan } from '../../job/index.ts';
+import { type JobPlan, sourceReaders } from '../../job/index.ts';
 import type { TupleRoutes } from '../../kernels/index.ts';
 import { type SlotAssignment, tablesAt, tupleRoutes } from '../channels/tuple-routes.ts';
 
 export class SourceRoutes {
   readonly #plan: JobPlan;
-  readonly #stage: number;
+  readonly #readers: readonly number[];
   #assigned: readonly SlotAssignment[];
   #current: TupleRoutes;
   /** The next record that goes by other tables. */
   #until = 0;
 
-  constructor(plan: JobPlan, stage: number, assigned: readonly SlotAssignment[]) {
+  constructor(plan: JobPlan, source: number, assigned: readonly SlotAssignment[]) {
     this.#plan = plan;
-    this.#stage = stage;
+    this.#readers = sourceReaders(plan.spec.stages, source);
     this.#assigned = assigned;
-    this.#current = tupleRoutes(plan, stage, new Map());
+    this.#current = tupleRoutes(plan, 0, new Map(), this.#readers);
   }
 
   /** The routes in force, whenever somebody looks at them: they are copied for each piece that is cut. */
@@ -30,6 +30,7 @@ export class SourceRoutes {
       consumers: current().consumers,
       keyBy: current().keyBy ?? [],
       isPython: current().isPython ?? false,
+      isSkipped: current().isSkipped ?? false,
       get slots() {
         return current().slots;
       },
@@ -48,7 +49,7 @@ export class SourceRoutes {
   seek(line: number): number {
     if (line >= this.#until) {
       const { tables, until } = tablesAt(this.#assigned, line);
-      this.#current = tupleRoutes(this.#plan, this.#stage, tables);
+      this.#current = tupleRoutes(this.#plan, 0, tables, this.#readers);
       this.#until = until;
     }
     return this.#until - line;

@@ -45,7 +45,7 @@ export async function openSourceSide(
   failpoint('source.recovering');
   const from = decodeLogMeta(writer.position.meta);
   const { state: known, outputs } = await readSourceLog(fs, name, from);
-  const routes = new SourceRoutes(plan, attempt.stage, known?.slots ?? []);
+  const routes = new SourceRoutes(plan, attempt.index, known?.slots ?? []);
   const source = await openSourceAt(context, { known, routes, arrived: events.arrived });
   events.own(() => source.close());
   const state = known ?? beginningOf(context, source);

@@ -3,6 +3,7 @@ import {
   isPipe,
   type JobPlan,
   producersOf,
+  sourcesOfStage,
   stageOf,
   upstreamOf,
 } from '../../job/index.ts';
@@ -36,8 +37,9 @@ export function producerCount({ plan, attempt }: Whose): number {
  */
 export function takesInOrder(plan: JobPlan, stage: number): boolean {
   const { sources, stages } = plan.spec;
+  const read = sourcesOfStage(plan.spec, stage);
   const readsOnlySources = producersOf(plan, stage).every((from) => from === 0);
-  if (!readsOnlySources || sources.length === 1 || isElastic(plan, stage)) return false;
+  if (!readsOnlySources || read.length === 1 || isElastic(plan, stage)) return false;
   if (sources.some(({ file, follow }) => follow || isPipe(file))) return false;
   return stages.some(({ protocol, type }, i) => {
     const isReached = i + 1 === stage || upstreamOf(stages, i + 1).includes(stage);

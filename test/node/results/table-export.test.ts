@@ -12,7 +12,7 @@ import {
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import type { FileSystem } from '../../../src/hydfs/index.ts';
-import { type JobPlan, outputFileName, planJob } from '../../../src/job/index.ts';
+import { type JobPlan, type JobSink, outputFileName, planJob } from '../../../src/job/index.ts';
 import { isExported } from '../../../src/node/results/export.ts';
 import { TableExport } from '../../../src/node/results/table-export.ts';
 import { sinkOf } from '../../helpers/only-sink.ts';
@@ -27,6 +27,7 @@ const RENEWED_MS = 3000;
 interface Exported {
   readonly fs: FileSystem;
   readonly plan: JobPlan;
+  readonly output: JobSink;
   readonly clock: ManualClock;
   readonly dir: string;
   readonly path: string;
@@ -44,7 +45,7 @@ async function open(t: ExecutionContext): Promise<Exported> {
   await fs.create(outputFileName(sinkOf(plan)));
   const append = (changes: string): Promise<unknown> =>
     fs.append(outputFileName(sinkOf(plan)), Buffer.from(changes));
-  return { fs, plan, clock: new ManualClock(), dir, path, append };
+  return { fs, plan, output: sinkOf(plan), clock: new ManualClock(), dir, path, append };
 }
 
 test('a table is renewed as a whole while its job runs, and complete at its end', async (t) => {
