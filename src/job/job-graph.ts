@@ -81,10 +81,10 @@ export function inputNames(
   { sources, stages }: Pick<JobSpec, 'sources' | 'stages'>,
   stage: number,
 ): string[] {
-  const selected = stages[stage - 1].sources?.map((i) => sources[i].name ?? sources[i].file);
-  return inputsOf(stages, stage).flatMap((input) => {
-    return input === 0 ? (selected ?? SOURCE_STAGE) : stages[input - 1].name;
-  });
+  const { from, sources: selected } = stages[stage - 1];
+  const named = selected?.map((i) => sources[i].name ?? sources[i].file);
+  const inputs = from.length > 0 ? from : [stage === 1 ? SOURCE_STAGE : stages[stage - 2].name];
+  return inputs.flatMap((name) => (name === SOURCE_STAGE ? (named ?? name) : name));
 }
 
 /** The stages whose output reaches stage `stage`, in ascending order, without the sources. */

@@ -27,7 +27,7 @@ function job(stages: readonly StageView[], view: Partial<JobView> = {}, follow =
     view: { ...about, ...times, fingerprint: '', stages, events: [], ...view },
     tasks: [],
     retaken: 0,
-    spec: spec,
+    spec: { ...spec, stages: stages.slice(1) },
   };
 }
 
