@@ -104,7 +104,6 @@ export {
 } from './job-plan.ts';
 export { describe } from './job-problems.ts';
 export {
-  COLUMNS_MAX,
   decodeJobSpec,
   JOB_SOURCES_MAX,
   jobSpecJsonSchema,
@@ -196,6 +195,7 @@ export {
   stageNamed,
   TaskRetries,
 } from './retries.ts';
+export { COLUMNS_MAX } from './schema-fields.ts';
 export { joinShellWords, type ShellWords, splitShellWords } from './shell-words.ts';
 export { checkStorable } from './storable-spec.ts';
 export { suggest } from './suggest.ts';

@@ -14,6 +14,17 @@ import { DURATION_FORM, parseDuration } from './duration.ts';
 import { isGraph, readsEachSource } from './job-graph.ts';
 import { AUTOSCALE_TASKS_MAX, FOUND_SETTINGS, type JobSpec, STORED, WRITTEN } from './job-spec.ts';
 import { locationProblem } from './location.ts';
+import {
+  COLUMNS_MAX,
+  count,
+  field,
+  fieldName,
+  fieldRef,
+  flag,
+  keyBy,
+  nulFree,
+  oneOf,
+} from './schema-fields.ts';
 
 export const JOB_SOURCES_MAX = 64;
 export const STAGES_MAX = 16;
@@ -34,12 +45,8 @@ const ARG_LENGTH_MAX = 65_536;
 const ENV_MAX = 64;
 const OPERATOR_DIRS_MAX = 16;
 const FILES_MAX = 64;
-const KEY_FIELDS_MAX = 16;
-const FIELD_NAME_LENGTH_MAX = 1024;
 /** Lines in front of the first record of a file. */
 const SKIP_MAX = 1000;
-/** More than any table has; a record with as many fields still fits a line. */
-export const COLUMNS_MAX = 16_384;
 
 export const STAGE_TYPES = ['filter', 'transform', 'aggregate'] as const;
 export const OUTPUT_LOGGING = ['sample', 'all', 'none'] as const;
@@ -52,12 +59,6 @@ export const RESERVED_STAGE_NAMES: readonly string[] = ['source', 'sink'];
 export const NAME_FORM = /^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$/;
 export const NAME_MAX = 64;
 
-/** `schema` with its purpose and what it allows (S1); must be the last step of a field. */
-function field<T extends z.ZodType>(schema: T, title: string, description: string): T {
-  return schema.meta({ title, description });
-}
-
-const nulFree = (text: string): boolean => !text.includes('\0');
 export const NAME_RULE =
   '1 to 64 letters, digits, dots, underscores or hyphens, starting with a letter or digit';
 
@@ -72,19 +73,6 @@ const rate = field(
   'Rate limit in records per second',
   'a number from 0 to 1000000000 (0 = unlimited)',
 );
-
-function flag(otherwise: boolean, title: string): z.ZodDefault<z.ZodBoolean> {
-  return field(z.boolean().default(otherwise), title, `true or false (default ${otherwise})`);
-}
-
-function count(max: number, title: string): z.ZodDefault<z.ZodNumber> {
-  const schema = z.number().int().min(1).max(max).default(1);
-  return field(schema, title, `an integer from 1 to ${max} (default 1)`);
-}
-
-function oneOf<const T extends readonly [string, ...string[]]>(values: T, title: string) {
-  return field(z.enum(values), title, `one of ${values.join(', ')}`);
-}
 
 const text = field(
   z.string().max(ARG_LENGTH_MAX).refine(nulFree),
@@ -106,21 +94,6 @@ function files(title: string) {
     `a list of at most ${FILES_MAX} files or folders, relative to the job file`,
   );
 }
-
-const fieldName = z
-  .string()
-  .min(1)
-  .max(FIELD_NAME_LENGTH_MAX)
-  .refine((name) => nulFree(name) && !name.includes('\n'));
-const fieldRef = field(
-  z.union([z.number().int().min(0).max(COLUMNS_MAX), fieldName]),
-  'A field of the record',
-  'a zero-based column number, or a field name such as country or geo.country',
-);
-/** One field stands for a list of one. */
-const keyBy = z
-  .union([fieldRef.transform((one) => [one]), z.array(fieldRef).max(KEY_FIELDS_MAX)])
-  .default([]);
 
 /** One name stands for a list of one. */
 function from(title: string, otherwise: string) {

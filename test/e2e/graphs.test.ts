@@ -169,7 +169,7 @@ const streams = {
   'events.py': ['jsonl', "rows.transform(lambda event: {'who': event['who']})"],
   'minutes.py': [
     'csv',
-    `@rows.aggregate(key='city', time=lambda row: int(row.t), window=60, late=0)\n${COUNT}`,
+    `@rows.aggregate(key='city', time=lambda row: int(row.t), every='1min', late='0s')\n${COUNT}`,
   ],
 };
 

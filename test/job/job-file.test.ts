@@ -110,7 +110,7 @@ const mistakes: readonly (readonly [title: string, from: string, to: string, say
   ['a missing script', ', run: filter.py', '', [':3:5: stages[0].run is missing', 'script']],
   ['an empty script', 'run: filter.py', 'run:', [':3:', 'stages[0].run', 'got nothing']],
   ['an unknown key', 'run:', 'rum:', [':3:33: stages[0].rum is not a known key', "'run'?"]],
-  ['an unknown top key', 'sink:', 'sinks: 1\nsink:', [':4:1: sinks is not', "'sink'?"]],
+  ['an unknown top key', 'sink:', 'snk: 1\nsink:', [':4:1: snk is not', "'sink'?"]],
   ['a number as a text', 'name: pick', 'name: 7', [':3:13: stages[0].name', "in quotes: '7'"]],
   ['a version', 'run: filter.py', 'run: a, args: [1.10]', ['number 1.10;', "in quotes: '1.10'"]],
   ['a postcode', 'run: filter.py', 'run: a, args: [08]', ['number 08;', "quotes: '08'"]],

@@ -68,6 +68,7 @@ test('every key of a job file is described on the page of its section', (t) => {
   const described: Record<string, readonly string[]> = {
     sources: rowNames('sources'),
     sink: rowNames('sinks'),
+    sinks: rowNames('sinks'),
     autoscale: codeSpans(readPage('operations')),
   };
   const keys = keysOf(jobSpecJsonSchema());
