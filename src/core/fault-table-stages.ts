@@ -22,6 +22,11 @@ export const stageFaults = {
     exit: 2,
     says: 'cannot scale {stage}, because a single task assigns the watermarks; run the command for {behind}, the stage that holds the windows',
   },
+  STAGE_PASSES_THROUGH: {
+    domain: 'user',
+    exit: 2,
+    says: 'cannot scale {stage}, because it only passes records to a sink and always has one task; scale a stage that feeds it instead',
+  },
   STAGE_FULL: {
     domain: 'user',
     exit: 2,

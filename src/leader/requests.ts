@@ -145,6 +145,9 @@ function elasticStage(plan: JobPlan, name: string, tasks: number): number {
     throw fault('STAGE_UNKNOWN', { stage: name, job, stages });
   }
   if (isElastic(plan, stage.index) && tasks <= stage.tasks) return stage.index;
+  if (stageSpecOf(plan, stage.index).protocol === 'none') {
+    throw fault('STAGE_PASSES_THROUGH', { stage: name });
+  }
   if (stageSpecOf(plan, stage.index).times === 'given') {
     throw fault('STAGE_HAS_TIMES', { stage: name, behind: stageOf(plan, stage.index + 1).name });
   }

@@ -60,6 +60,7 @@ test.serial('a graph is scaled, suspended, resumed and stopped', async (t) => {
   await place.untilLines(graphOracle(LINES / 3)['merged.txt'].length, 'merged.txt');
   append(1);
   await place.done(t, ['scale', 'job', 'parse', '3']);
+  t.regex((await place.run(['scale', 'job', 'merged-sink', '2'])).stderr, /always has one task/);
   first.interrupt();
   t.like(await first.ended, { code: 0 });
   append(2);
