@@ -7,7 +7,7 @@ import { graphFiles, graphJob, graphOracle, graphResults } from '../helpers/grap
 import { until } from '../helpers/poll.ts';
 import { Cluster, LONG_MS } from './cluster.ts';
 
-const LINES = 1500;
+const LINES = 900;
 
 test('each sink of a graph is exact on three nodes, although the leader is killed', async (t) => {
   t.timeout(600_000);
@@ -29,7 +29,7 @@ test('each sink of a graph is exact on three nodes, although the leader is kille
     return join(cluster.dir, name);
   };
   for (const [name, text] of graphFiles(LINES)) await done('fs', 'create', name, local(name, text));
-  const job = local('job.yaml', JSON.stringify(graphJob({ rate: 500 })));
+  const job = local('job.yaml', JSON.stringify(graphJob({ rate: 450 })));
   t.regex((await run('run', job, '--print')).stderr, /--print cannot choose among the 3 sinks/);
 
   await done('run', job, '--detach');

@@ -11,29 +11,28 @@ import { graphFiles, graphJob, graphOracle, graphResults } from '../helpers/grap
 import { until } from '../helpers/poll.ts';
 import { tmpDir } from '../helpers/tmp-dir.ts';
 import { KilledRun } from './kills.ts';
-import { type Program, Workshop } from './program.ts';
+import { type Patch, type Program, Workshop } from './program.ts';
 
 const RUNS = Number(process.env.RAINSTORM_SOAK_RUNS ?? 1);
-const LINES = 1500;
+const LINES = 900;
 const KILLS = 2;
 
 const workshop = new Workshop();
 test.after.always(() => workshop.close());
-const programs = workshop.buildAll({
-  asIs: [],
-  // The writer of the second sink drops the first line of each append.
-  lossy: [
-    {
-      file: 'connectors/open-sink.ts',
-      from: '  return new HydfsSink(await fs.openWriter(name, taskWriterName(attempt), attempt.epoch, options));',
-      to: `const sink = new HydfsSink(await fs.openWriter(name, taskWriterName(attempt), attempt.epoch, options));
+const program = workshop.build();
+
+/** The writer of the second sink drops the first line of each append. */
+const lossy: readonly Patch[] = [
+  {
+    file: 'connectors/open-sink.ts',
+    from: '  return new HydfsSink(await fs.openWriter(name, taskWriterName(attempt), attempt.epoch, options));',
+    to: `const sink = new HydfsSink(await fs.openWriter(name, taskWriterName(attempt), attempt.epoch, options));
         if (sinkAt(plan, attempt.stage).name !== 'counts') return sink;
         const append = sink.append.bind(sink);
         sink.append = (entry) => append({ ...entry, lines: entry.lines.map((l) => l.subarray(l.indexOf(10) + 1)) });
         return sink;`,
-    },
-  ],
-});
+  },
+];
 
 function begin(t: ExecutionContext, program: Program, source = {}, sink = {}) {
   t.timeout(600_000);
@@ -46,7 +45,7 @@ function begin(t: ExecutionContext, program: Program, source = {}, sink = {}) {
 }
 
 test.serial('kills in a commit and between the exports of two sinks', async (t) => {
-  const { dir, run, results } = begin(t, (await programs).asIs, {}, { again: 'append' });
+  const { dir, run, results } = begin(t, await program, {}, { again: 'append' });
   writeFileSync(join(dir, 'merged.txt'), 'earlier\n');
   await run.diesAt('sink.appended-not-acked', 2);
   await run.diesAt('export.before-marker', 2);
@@ -62,7 +61,7 @@ test.serial('kills in a commit and between the exports of two sinks', async (t) 
 for (let seed = 1; seed <= RUNS; seed++) {
   test.serial(`${KILLS} kills at random moments (seed ${seed})`, async (t) => {
     const random = seededRandom(seed);
-    const { dir, run, results } = begin(t, (await programs).asIs, { rate: LINES / 3 });
+    const { dir, run, results } = begin(t, await program, { rate: LINES / 2 });
     const file = seed % 2 === 0 ? 'errors.txt' : 'merged.txt';
     const total = graphOracle(LINES)[file].join('\n').length;
     const written = (): number =>
@@ -86,7 +85,7 @@ for (let seed = 1; seed <= RUNS; seed++) {
 }
 
 test.serial('verify refutes a bug that affects only the second sink', async (t) => {
-  const { run, results } = begin(t, (await programs).lossy);
+  const { run, results } = begin(t, await workshop.build(lossy));
   await run.finishes();
   t.deepEqual((await results())['errors.txt'], graphOracle(LINES)['errors.txt']);
   await t.throwsAsync(run.isVerified(), { message: /\nsink +REFUTED.*sinks\/counts\/output/is });

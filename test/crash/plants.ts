@@ -231,11 +231,6 @@ export const plants: readonly Plant[] = [
     patches: [
       patch(
         'worker/tasks/task-outputs.ts',
-        'function outputShape({ plan }: TaskContext',
-        'function outputShape({ plan, attempt }: TaskContext',
-      ),
-      patch(
-        'worker/tasks/task-outputs.ts',
         'routes: slots.routes };',
         `routes: {
         ...slots.routes,

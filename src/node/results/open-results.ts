@@ -20,7 +20,8 @@ export async function openResults(
   clock: Clock,
   printer: ResultWriter | null = null,
 ): Promise<ResultWriter> {
-  const writers = [publisher(fs, plan)];
+  // The printer comes before any marker: a job whose files are all complete is not printed again.
+  const writers = printer === null ? [] : [printer];
   const all: ResultWriter = {
     start: (broken) => {
       for (const writer of writers) writer.start(broken);
@@ -49,8 +50,8 @@ export async function openResults(
     await all.close();
     throw error;
   }
-  // Before any marker: a job whose files are all complete is not printed again.
-  if (printer !== null) writers.unshift(printer);
+  // Last, because an append to a HyDFS file cannot be undone if another sink fails.
+  writers.push(publisher(fs, plan));
   return all;
 }
 
