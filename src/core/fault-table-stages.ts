@@ -25,7 +25,7 @@ export const stageFaults = {
   STAGE_PASSES_THROUGH: {
     domain: 'user',
     exit: 2,
-    says: 'cannot scale {stage}, because it only passes records to a sink and always has one task; scale a stage that feeds it instead',
+    says: 'cannot scale {stage}, because it only passes records to a sink and always has one task; run the command for a stage that feeds it',
   },
   STAGE_FULL: {
     domain: 'user',

@@ -21,28 +21,52 @@ test('each sink of a graph is exact on three nodes, although the leader is kille
   const run = (...words: string[]) => cluster.run([...words, '--cluster', others.join(',')]);
   const done = async (...words: string[]): Promise<string> => {
     const { code, stdout, stderr } = await run(...words);
-    t.is(code, 0, stderr);
+    if (code !== 0) throw new Error(`${words.join(' ')}: ${stderr}`);
     return stdout;
   };
   const local = (name: string, text: string): string => {
     writeFileSync(join(cluster.dir, name), text);
     return join(cluster.dir, name);
   };
-  for (const [name, text] of graphFiles(LINES)) await done('fs', 'create', name, local(name, text));
-  const job = local('job.yaml', JSON.stringify(graphJob({ rate: 450 })));
+  const store = async (verb: string, from: number, to: number): Promise<void> => {
+    for (const [name, text] of graphFiles(to)) {
+      await done(
+        'fs',
+        verb,
+        name,
+        local(
+          name,
+          text
+            .split(/(?<=\n)/)
+            .slice(from)
+            .join(''),
+        ),
+      );
+    }
+  };
+  const whenWritten = (lines: number): Promise<TaskView[]> => {
+    const { length } = graphOracle(lines)['merged.txt'];
+    const look = async (): Promise<TaskView[] | null> => {
+      const tasks: TaskView[] = JSON.parse(await done('tasks', 'job', '--json'));
+      const read = tasks
+        .filter(({ stage }) => stage === 0)
+        .every(({ counts }) => counts.in === lines);
+      const writer = tasks.find(({ stageName }) => stageName === 'merged-sink');
+      return read && writer?.counts.out === length ? tasks : null;
+    };
+    return until(look, { what: `the results of ${lines} lines`, deadlineMs: LONG_MS });
+  };
+  await store('create', 0, LINES / 2);
+  const job = local('job.yaml', JSON.stringify(graphJob({ follow: true })));
   t.regex((await run('run', job, '--print')).stderr, /--print cannot choose among the 3 sinks/);
 
   await done('run', job, '--detach');
-  let tasks: TaskView[] = [];
-  await until(
-    async () => {
-      tasks = JSON.parse(await done('tasks', 'job', '--json'));
-      return tasks.some(({ stageName, counts }) => stageName === 'merged-sink' && counts.out > 0);
-    },
-    { what: 'the first results', deadlineMs: LONG_MS },
-  );
+  const tasks = await whenWritten(LINES / 2);
   t.is(new Set(tasks.map(({ vm }) => vm)).size, 3);
   await leader.kill();
+  await store('append', LINES / 2, LINES);
+  await whenWritten(LINES);
+  await done('stop', 'job');
   await done('attach', 'job', '--quiet');
   t.deepEqual(await graphResults((file) => done('fs', 'cat', file)), graphOracle(LINES));
   t.regex(await done('verify', 'job'), /PROVED/);
