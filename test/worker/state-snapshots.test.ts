@@ -180,3 +180,24 @@ test('a snapshot stays until a durable checkpoint names the next one', async (t)
   t.true(await until(isMade, { what: 'another snapshot' }));
   t.is((await fs.stat(statesFileName(task))).trimmedTo, trimmedTo);
 });
+
+test('a snapshot that is completed after the last batch adds nothing to the log', async (t) => {
+  const fs = await filesOf(t);
+  const attempt = await Attempt.open(fs, 1);
+  attempt.isPlaced = false;
+  for (let i = 0; i < 40; i++) await attempt.commit(i);
+  await until(() => attempt.waiting.length > 0, { what: 'a complete snapshot' });
+  const nothing = { outputs: [], deaths: [], keep: null, tuplesIn: 0, tuplesOut: 0, filtered: 0 };
+  const end = { producer: 0, fromEpoch: 1, lastSeq: 40, tuples: 0, ended: true };
+  await attempt.outputs?.strategy.commit({ ...nothing, inputs: [end] });
+  await attempt.outputs?.strategy.commit({ ...nothing, inputs: [], isLast: true });
+  for (const change of attempt.waiting) change();
+  attempt.isOver = true;
+
+  const next = await Attempt.open(fs, 2);
+  next.isOver = true;
+  t.true(next.outputs?.recovered.isOver);
+  const records = await Array.fromAsync(fs.entries(walFileName(task)));
+  const last = records.findLast(({ kind }) => kind === 'append');
+  t.is(last && decodeRecord(last.data).kind, 'batch');
+});

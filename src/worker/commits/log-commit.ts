@@ -78,6 +78,7 @@ export class LogCommit implements CommitStrategy {
   #recordsSince: number;
   /** Where a successor has to begin (C3). */
   #from: number;
+  #hasLast = false;
   #pendingBytes = 0;
   /** The snapshot that the newest checkpoint names, and the newest that a durable one does. */
   #snapshot: StateSnapshot | null;
@@ -133,7 +134,13 @@ export class LogCommit implements CommitStrategy {
     this.#trim();
   }
 
+  /** The last batch has been given to the log. No record may follow it. */
+  get hasLast(): boolean {
+    return this.#hasLast;
+  }
+
   async commit(batch: StagedBatch): Promise<void> {
+    this.#hasLast = batch.isLast === true;
     const { checkpointRecords } = this.#options;
     const isDue = this.#recordsSince >= checkpointRecords || this.#bytesSince >= CHECKPOINT_BYTES;
     if (isDue) this.#checkpoint().catch(this.#options.broken);

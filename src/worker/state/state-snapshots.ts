@@ -10,6 +10,8 @@
  *   N3  The log is trimmed to the newest snapshot that a durable checkpoint names (`log-commit.ts`), and
  *       the file of the snapshots to the beginning of that one.
  *   N5  One that was begun before states moved to or from other tasks was over does not count (`state-moves.ts`).
+ *   N6  One that is completed after the task's last batch does not count, because that batch must stay the last
+ *       record of the log: `verify` and `dlq retry` rely on it.
  *   N4  One is due when the log behind the last one takes as long to read as it does, so a state is written twice at
  *       most, and not before that is worth a moment.
  */
@@ -130,8 +132,8 @@ export class StateSnapshots {
     const snapshot: StateSnapshot = { ...begun, from, to: this.#length };
     await new Promise<void>((resolve, reject) => {
       between(() => {
-        if (operator.restarts !== restarts || this.#moves !== moves)
-          resolve(); // N2, N5
+        if (operator.restarts !== restarts || this.#moves !== moves || log.hasLast)
+          resolve(); // N2, N5, N6
         else {
           this.#naming = this.#name(snapshot);
           this.#naming.then(resolve, reject);
