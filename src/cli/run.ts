@@ -33,6 +33,9 @@ import { clusterOnHosts, givenHosts } from './provisioning.ts';
 import type { Retry } from './retried.ts';
 import { outputNameWarning, streamJob } from './stream-job.ts';
 
+/** Names that a job file is never given. */
+const DATA_FILE = /\.(?:csv|tsv|jsonl|ndjson|log|gz|zst)$/i;
+
 /** Runs the job of `line`: a job file, a Python file or the positional form. */
 export async function run(line: CommandLine, io: Io): Promise<ExitCode> {
   try {
@@ -178,6 +181,10 @@ export async function readSpec(line: CommandLine, io: Io): Promise<JobSpec> {
     const warning = format === undefined ? outputNameWarning(spec) : null;
     if (warning !== null) await write(io.stderr, `${warning}\n`);
     return spec;
+  }
+  if (DATA_FILE.test(job)) {
+    const problem = `${job} is a data file; name the Python file first: rainstorm run JOB.py ${job}`;
+    throw fault('USAGE', { problem });
   }
   const option = (['to', 'format', 'columns', 'spreadsheet', 'tasks'] as const).find((name) =>
     line.given.includes(name),

@@ -7,6 +7,7 @@ import { command, shell } from './helpers.ts';
 const mistakes: readonly (readonly [words: string, code: number, says: RegExp])[] = [
   ['jobs', 3, /there is no data directory .*; pass the directory that your job used with --data/],
   ['jobs now', 2, /unexpected argument now \(usage: rainstorm jobs\)/],
+  ['run orders.csv', 2, /orders\.csv is a data file; .* rainstorm run JOB\.py orders\.csv/],
   ['tasks --overwrite', 2, /--overwrite is not an option of rainstorm tasks/],
   ['tasks --jsn', 2, /unknown option --jsn \(did you mean --json\?\)/],
   ['verify', 2, /an argument is missing \(usage: rainstorm verify JOB\)/],
