@@ -121,7 +121,9 @@ async function resolveSources(
     return resolveSource({ ...optionsOf(i), spec: { ...spec, sources } }, i);
   };
   const tables = [...spec.sources.keys()].filter((i) => optionsOf(i).table);
-  for (const group of Map.groupBy(tables, (i) => sourceReaders(spec.stages, i).join()).values()) {
+  const readersOf = (i: number): string => sourceReaders(spec.stages, i).join();
+  for (const readers of new Set(tables.map(readersOf))) {
+    const group = tables.filter((i) => readersOf(i) === readers);
     const shared = await withSharedNames(
       group.map((i) => spec.sources[i]),
       group.map((i) => resolved[i]),
