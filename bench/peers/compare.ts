@@ -10,7 +10,14 @@
  * measured: several workers, clusters, other jobs.
  */
 import { execFileSync } from 'node:child_process';
-import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  appendFileSync,
+  existsSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -73,7 +80,7 @@ const words =
   'Lane Hill Stop Yield School Banner Telspar Merge Parking Regulatory Steel Curve'.split(' ');
 
 /** About 100 bytes: number, one of 200 categories, words; each second line is about a street. */
-function makeLine(_: unknown, i: number): string {
+function makeLine(i: number): string {
   const category = String((i * 7919) % 200).padStart(3, '0');
   const rest = words.map((_word, k) => words[(i * 5 + k * k) % words.length]);
   if (i % 2 === 0) rest[i % 11] = 'Street';
@@ -101,7 +108,12 @@ function run(command: readonly string[], dir: string): Measured {
 
 const dir = mkdtempSync(join(tmpdir(), 'rainstorm-bench-'));
 try {
-  writeFileSync(join(dir, 'in.txt'), Array.from({ length: lines }, makeLine).join(''));
+  // In parts, because ten million lines exceed the longest string.
+  for (let first = 0; first < lines; first += 1_000_000) {
+    const length = Math.min(1_000_000, lines - first);
+    const part = Array.from({ length }, (_, i) => makeLine(first + i));
+    appendFileSync(join(dir, 'in.txt'), part.join(''));
+  }
   writeFileSync(join(dir, 'job.json'), JSON.stringify(job));
   print(`${machineLine()}; ${lines} lines, medians of ${rounds} rounds`);
   if (!existsSync(bytewax)) print('without Bytewax: sh bench/peers/install.sh installs it');
