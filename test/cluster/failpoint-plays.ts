@@ -205,14 +205,30 @@ function passing({ where }: Act, tasks: readonly TaskView[]): readonly TaskView[
 
 /** Turns a bit of the file below `dir` that holds `bytes`. */
 function damage(dir: string, bytes: Buffer): void {
-  for (const entry of readdirSync(dir, { recursive: true, withFileTypes: true })) {
-    const path = join(entry.parentPath, entry.name);
-    if (!entry.isFile()) continue;
-    const held = readFileSync(path);
+  for (const [path, held] of filesBelow(dir)) {
     const start = held.indexOf(bytes);
     if (start < 0) continue;
     held[start] ^= 1;
     return writeFileSync(path, held, { flag: 'r+' });
   }
   throw new Error(`nothing below ${dir} holds the file`);
+}
+
+/** Each file with its contents. The node is running, so it may remove a file or folder at any moment. */
+function* filesBelow(dir: string): Generator<readonly [path: string, contents: Buffer]> {
+  for (const entry of unlessRemoved(() => readdirSync(dir, { withFileTypes: true })) ?? []) {
+    const path = join(dir, entry.name);
+    if (entry.isDirectory()) yield* filesBelow(path);
+    const contents = entry.isFile() ? unlessRemoved(() => readFileSync(path)) : null;
+    if (contents !== null) yield [path, contents];
+  }
+}
+
+function unlessRemoved<T>(read: () => T): T | null {
+  try {
+    return read();
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return null;
+    throw error;
+  }
 }

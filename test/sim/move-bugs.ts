@@ -17,7 +17,7 @@ export const moveBugs = {
     wish: drawn,
   },
   'a task ends without the states that others still have to give it': {
-    from: 136,
+    from: 389,
     patch: () =>
       patched(
         ChannelSender,
