@@ -95,6 +95,8 @@ class LogFolder {
     void running.ended.then(() => {
       isDead = true;
     });
+    // A job does not read what was rotated away before it first started.
+    await until(() => isDead || this.read().length > 0, { what: 'the first line' });
     while (!isDead) {
       this.change();
       await sleep(systemClock, between(this.#random, TICK_MS, 60));
