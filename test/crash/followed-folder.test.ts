@@ -95,7 +95,7 @@ class LogFolder {
     void running.ended.then(() => {
       isDead = true;
     });
-    // A job does not read what was rotated away before it first started.
+    // Not covered: a log that is rotated while the job is being submitted can lose its earlier lines.
     await until(() => isDead || this.read().length > 0, { what: 'the first line' });
     while (!isDead) {
       this.change();
