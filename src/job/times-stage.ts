@@ -7,7 +7,6 @@
  *
  * One task sees the records in one order, that of the source. Several would have to agree upon one: whoever takes the
  * least of what they have reached waits for each that has nothing to read, and loses other records as late in each run.
- * When the job waits for the task, other processes do the steps for it (`operator/batch/helpers.ts`).
  */
 import { NAME_MAX } from './job-schema.ts';
 import type { StageSpec } from './job-spec.ts';

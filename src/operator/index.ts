@@ -23,7 +23,6 @@ export {
   endWaiting,
   startAhead,
 } from './batch/describe-stream.ts';
-export { sharedSteps } from './batch/helpers.ts';
 export type { StreamDescription } from './batch/messages.ts';
 export type { RecordsFormat } from './batch/records.ts';
 export { type CheckReport, checkOperator, type SampleTuple } from './check.ts';

@@ -7,7 +7,7 @@
  * 3. A process holds at most `maxInFlightBytes` of unanswered input (or one batch); what is between
  *    dispatch and delivery is at most twice that per process. Everything else waits here: callers
  *    bound what they submit.
- * 4. A stateful pool has one process, which may have helpers (`batch/helpers.ts`). `rebuild` yields every input whose answers were delivered (its
+ * 4. A stateful pool has one process. `rebuild` yields every input whose answers were delivered (its
  *    `submit` resolved), in order, without the dead ones. It is asked for each fresh process, the
  *    first included.
  * 5. Every `PART_MS` the answers that the first batch has so far are delivered as a part: slow answers

@@ -103,7 +103,6 @@ export class ProcessSession<Process extends SessionProcess> {
   /** The process has ended. */
   ended(): void {
     this.#gone.resolve(null);
-    this.protocol.close?.();
   }
 
   /** Something happened that `replay` may wait for. */

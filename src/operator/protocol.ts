@@ -105,8 +105,6 @@ export interface ProtocolSession {
   /** See `Operator.release`. */
   release?(shares: readonly (readonly number[])[]): Promise<ReleasedStates>;
   endInput(): void;
-  /** The process has ended: what else the session has is given up. */
-  close?(): void;
   /** Reads what the process wrote. */
   push(chunk: Buffer): void;
   /** Answers the next `inputs` inputs as dropped, for a process that answers at the end of its input. */

@@ -191,7 +191,7 @@ export interface OperatorPoolOptions {
   readonly times?: StageTimes;
   /** Whether windows wait for the end of the input, where nothing is said about late records. */
   readonly anyOrder?: boolean;
-  /** How many processes. With state one has it, and the others help if its protocol knows how. Default 1. */
+  /** How many processes. An operator with state has one. Default 1. */
   readonly processes?: number;
   /** Longest time without a new complete answer while inputs wait. Default 60 s. */
   readonly deadlineMs?: number;

@@ -8,7 +8,6 @@ import {
   describeStream,
   type OperatorCommand,
   type StreamDescription,
-  sharedSteps,
 } from '../../operator/index.ts';
 import type { StreamTable } from '../../records/index.ts';
 import { checkEnds, readingStreams, type Streams, windowsAfter } from './graph-streams.ts';
@@ -165,15 +164,7 @@ function stageOf(
   const own = { protocol: 'batch', type: 'aggregate' } as const;
   if (moving !== null && typeof moving === 'object') return { ...stage, ...own, ...moving };
   if (moving !== null) notes.push(`${stage.name} runs as one task, because ${moving}`);
-  if (stage.tasks > 1) {
-    notes.push(
-      sharedSteps({ steps }) === null
-        ? `${stage.name} runs in one process, because a batch step comes before the aggregate ${aggregate.name}`
-        : `${stage.name} runs as one task with ${stage.tasks} processes: they share the steps before ${aggregate.name}, which needs all records`,
-    );
-  }
-  const processes = sharedSteps({ steps }) === null ? 1 : Math.max(stage.tasks, stage.processes);
-  const alone = { tasks: 1, processes, keyBy: [] };
+  const alone = { tasks: 1, processes: 1, keyBy: [] };
   return { ...stage, ...alone, ...own };
 }
 

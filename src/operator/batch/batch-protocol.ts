@@ -32,7 +32,6 @@ import type {
 } from '../types.ts';
 import { startStream } from './describe-stream.ts';
 import { FrameReader, frameHead } from './frames.ts';
-import { type HelperOptions, Helpers, sharedSteps } from './helpers.ts';
 import {
   deadInputs,
   type ProcessMessage,
@@ -46,15 +45,12 @@ import { type RecordsFormat, skipRecords } from './records.ts';
 
 /** Failures in a row after which a stream is broken: dirty data has its stretches. */
 const FAILURES_MAX = 1000;
-/** As that of the pool. */
-const DEADLINE_MS = 60_000;
 /** Characters of a record that a sentence shows. */
 const SHOWN_MAX = 200;
 
 export function batchProtocol(options: OperatorPoolOptions): Protocol {
-  const { command, restore, processes = 1, deadlineMs = DEADLINE_MS } = options;
+  const { command, restore } = options;
   const times = options.times === 'own' ? undefined : options.times;
-  let started: HelperOptions['process'] | null = null;
   const format = options.records ?? { format: 'lines' };
   const quote = (record: Buffer): string =>
     `the record ${JSON.stringify(record.toString('utf8').trimEnd().slice(0, SHOWN_MAX))}`;
@@ -69,19 +65,11 @@ export function batchProtocol(options: OperatorPoolOptions): Protocol {
     keyOf: (record) => record.toString('utf8').trimEnd().slice(0, SHOWN_MAX),
     quote,
     answersIn: () => null,
-    start: (process) => {
-      started = process;
-      return startStream(command, process);
-    },
+    start: (process) => startStream(command, process),
     open: (process) => {
       const own = { records: format, times, anyOrder: options.anyOrder || undefined };
       const opening = { ...own, ...(restore === undefined ? {} : { state: true }) };
-      const hasState = (restore ?? options.rebuild) !== undefined;
-      const helpers =
-        hasState && processes > 1 && started !== null && times !== 'taken'
-          ? { ...own, command, process: started, processes, patienceMs: deadlineMs / 2 }
-          : null;
-      return new BatchSession(process, opening, helpers, options.refusesOwnState);
+      return new BatchSession(process, opening, options.refusesOwnState);
     },
   };
 }
@@ -109,8 +97,6 @@ class BatchSession implements ProtocolSession {
   readonly #process: ProcessInput;
   readonly #opening: Opening;
   readonly #refusesOwnState: string | undefined;
-  /** Null unless the job asks for several processes in a stage with an aggregate. */
-  readonly #helpers: Helpers | null;
   readonly #frames = new FrameReader();
   #parts: Part[] = [];
   readonly #snapshots: ((part: Uint8Array) => void)[] = [];
@@ -129,20 +115,10 @@ class BatchSession implements ProtocolSession {
   progress = 0;
   breach: AnswerBreach | null = null;
 
-  constructor(
-    process: ProcessInput,
-    opening: Opening,
-    helpers: HelperOptions | null,
-    refusesOwnState?: string,
-  ) {
+  constructor(process: ProcessInput, opening: Opening, refusesOwnState?: string) {
     this.#refusesOwnState = refusesOwnState;
     this.#process = process;
     this.#opening = opening;
-    this.#helpers =
-      helpers &&
-      new Helpers(helpers, {
-        write: (kind, records, data, marks) => this.#give(kind, records, data, marks),
-      });
   }
 
   get hasOutput(): boolean {
@@ -150,12 +126,7 @@ class BatchSession implements ProtocolSession {
   }
 
   send(text: Buffer, inputs: number, marks?: InputBatch['marks']): void {
-    if (this.#helpers === null) this.#give('batch', inputs, text, marks);
-    else this.#helpers.send(text, inputs, marks);
-  }
-
-  #give(kind: 'batch' | 'dealt', records: number, data: Buffer, marks?: InputBatch['marks']): void {
-    this.#process.write(frameHead({ kind, records, marks }, data.length), data);
+    this.#process.write(frameHead({ kind: 'batch', records: inputs, marks }, text.length), text);
   }
 
   restore(state: Buffer): void {
@@ -172,12 +143,7 @@ class BatchSession implements ProtocolSession {
     return new Promise((resolve) => this.#releases.push(resolve));
   }
 
-  close(): void {
-    this.#helpers?.close();
-  }
-
   endInput(): void {
-    this.close();
     this.#process.write(frameHead({ kind: 'end' }));
     this.#process.endInput();
   }
@@ -236,7 +202,6 @@ class BatchSession implements ProtocolSession {
         this.#process.write(frameHead({ kind: 'open', ...this.#opening }));
         this.hasBegun = true;
         this.#steps = stepNames(message);
-        this.#helpers?.share(sharedSteps(message));
         return;
       case 'alive':
         if (message.records !== this.#alive) this.progress += 1; // B3
@@ -293,9 +258,7 @@ class BatchSession implements ProtocolSession {
     }
     // a copy: the memory of the results may be given back and reused
     const changes = new Uint8Array(data.subarray(lines.length));
-    const helped = this.#helpers?.answered(records) ?? { dead: [], reported: null };
-    const dead = [...helped.dead, ...deadInputs(message)].sort((a, b) => a.index - b.index);
-    if (helped.reported !== null) counted.push(...this.#countsIn(helped.reported));
+    const dead = deadInputs(message);
     this.#parts.push({
       records,
       results: lines,
