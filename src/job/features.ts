@@ -11,8 +11,8 @@
  * F3. Names are exchanged between releases and never change.
  */
 import { z } from 'zod';
-import { jobSpecSchema } from './job-schema.ts';
 import { type JobSpec, storedSpec } from './job-spec.ts';
+import { jobSpecSchema } from './stored-schema.ts';
 
 /** Any task may have to continue a log that a node of data format 2 or later wrote. */
 export const TASK_LOG_FEATURE = 'task-log-format-2';
@@ -21,7 +21,7 @@ export const TASK_LOG_FEATURE = 'task-log-format-2';
 export const CONTROL_LOG_FEATURE = 'control-log-format-2';
 
 /** The version of the Python package that is embedded in this release. */
-export const PYTHON_API = 2;
+export const PYTHON_API = 3;
 
 /** Features that the schema does not show (F2), each with the jobs that use it. */
 const BEHAVIOURS: Readonly<Record<string, (spec: JobSpec) => boolean>> = {
@@ -65,7 +65,8 @@ export function missingFeatures(needed: Iterable<string>, offered: readonly stri
  */
 export function withPythonApi(spec: JobSpec): JobSpec {
   const hasStream = spec.stages.some(({ protocol }) => protocol === 'batch');
-  return hasStream ? { ...spec, pythonApi: PYTHON_API } : spec;
+  const hasParts = spec.stages.some(({ part }) => part !== undefined);
+  return hasStream ? { ...spec, pythonApi: hasParts ? PYTHON_API : 2 } : spec;
 }
 
 function schemaFeatures(schema: z.core.JSONSchema._JSONSchema, path: string): string[] {

@@ -104,7 +104,6 @@ export {
 } from './job-plan.ts';
 export { describe } from './job-problems.ts';
 export {
-  decodeJobSpec,
   JOB_SOURCES_MAX,
   jobSpecJsonSchema,
   RESERVED_STAGE_NAMES,
@@ -197,7 +196,16 @@ export {
 } from './retries.ts';
 export { COLUMNS_MAX } from './schema-fields.ts';
 export { joinShellWords, type ShellWords, splitShellWords } from './shell-words.ts';
+export {
+  PART_MODES,
+  type PartInput,
+  type PartMode,
+  type PartOutput,
+  type PlanRequest,
+  type StagePart,
+} from './stage-part.ts';
 export { checkStorable } from './storable-spec.ts';
+export { decodeJobSpec, STORED_STAGES_MAX } from './stored-schema.ts';
 export { suggest } from './suggest.ts';
 export { withoutTimes, withTimesStages, writtenStage } from './times-stage.ts';
 export { type JobWarning, readWarnings, warningsFileName } from './warnings.ts';

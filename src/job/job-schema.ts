@@ -1,6 +1,6 @@
 /**
  * The schemas of a job: as people write it (`jobFileSchema`, published as JSON Schema for editors)
- * and as the control log keeps it (`jobSpecSchema`). Both are made of the same fields.
+ * and as the control log keeps it (`stored-schema.ts`). Both are made of the same fields.
  *
  * S1. Every field carries `title` (what it is for) and `description` (what is allowed). The error
  *     messages and the published schema are both made of these, so they cannot disagree.
@@ -9,10 +9,8 @@
  * S4. Rules between fields are in `job-rules.ts`; a schema sees one field at a time.
  */
 import { z } from 'zod';
-import { fault } from '../core/index.ts';
 import { DURATION_FORM, parseDuration } from './duration.ts';
-import { isGraph, readsEachSource } from './job-graph.ts';
-import { AUTOSCALE_TASKS_MAX, FOUND_SETTINGS, type JobSpec, STORED, WRITTEN } from './job-spec.ts';
+import { AUTOSCALE_TASKS_MAX, type STORED, WRITTEN } from './job-spec.ts';
 import { locationProblem } from './location.ts';
 import {
   COLUMNS_MAX,
@@ -28,9 +26,7 @@ import {
 
 export const JOB_SOURCES_MAX = 64;
 export const STAGES_MAX = 16;
-const SINKS_MAX = 16;
-/** `times-stage.ts` may add a stage for each one that is written, and `written-graph.ts` one for each sink. */
-const STORED_STAGES_MAX = 2 * STAGES_MAX + SINKS_MAX;
+export const SINKS_MAX = 16;
 /** Tasks of one stage: far above any machine, far below the 1024 slots. */
 export const TASKS_MAX = 64;
 export const PROCESSES_MAX = 16;
@@ -39,14 +35,14 @@ export const RATE_MAX = 1e9;
 export const DEADLINE_MS_DEFAULT = 30_000;
 export const DEADLINE_MS_MAX = 24 * 3_600_000;
 /** Ten years. */
-const RETENTION_MS_MAX = 3650 * 86_400_000;
+export const RETENTION_MS_MAX = 3650 * 86_400_000;
 const ARGS_MAX = 256;
 const ARG_LENGTH_MAX = 65_536;
 const ENV_MAX = 64;
 const OPERATOR_DIRS_MAX = 16;
 const FILES_MAX = 64;
 /** Lines in front of the first record of a file. */
-const SKIP_MAX = 1000;
+export const SKIP_MAX = 1000;
 
 export const STAGE_TYPES = ['filter', 'transform', 'aggregate'] as const;
 export const OUTPUT_LOGGING = ['sample', 'all', 'none'] as const;
@@ -109,7 +105,7 @@ function from(title: string, otherwise: string) {
   );
 }
 
-const stageFields = {
+export const stageFields = {
   name: field(name, 'Stage name', `${NAME_RULE}, and neither 'source' nor 'sink'`),
   type: oneOf(STAGE_TYPES, 'Stage type'),
   run: field(
@@ -187,7 +183,7 @@ function isEncoding(label: string): boolean {
 }
 
 /** Sources; `otherwise` is what the fields mean that are left out, `own` are further ones. */
-function sourceList<T extends z.core.$ZodLooseShape>(
+export function sourceList<T extends z.core.$ZodLooseShape>(
   otherwise: typeof STORED.source | typeof WRITTEN.source,
   own: T,
 ) {
@@ -260,7 +256,7 @@ function sourceList<T extends z.core.$ZodLooseShape>(
 const SINK_TITLE = 'The sink: where the results are written';
 export const SINK_RULE = 'a map such as { file: counts.txt, format: kv }';
 
-const sink = field(
+export const sink = field(
   z.strictObject({
     file: field(
       location,
@@ -312,7 +308,7 @@ const namedSink = field(
   'a map such as { name: errors, from: pick, file: errors.txt }',
 );
 
-const jobFields = {
+export const jobFields = {
   operatorDirs: field(
     z
       .array(field(path, 'A folder', 'a folder'))
@@ -355,7 +351,7 @@ const jobFields = {
 };
 
 /** All stages, each made of `fields`. */
-function stageList<T extends z.core.$ZodLooseShape>(fields: T, most = STAGES_MAX) {
+export function stageList<T extends z.core.$ZodLooseShape>(fields: T, most = STAGES_MAX) {
   const stage = field(
     z.strictObject(fields),
     'One stage',
@@ -394,106 +390,8 @@ export const jobFileSchema = field(
 /** What `jobFileSchema` yields, defaults filled in. */
 export type JobFile = z.output<typeof jobFileSchema>;
 
-const csvOptionsOf = z.strictObject({
-  header: z.union([z.literal('auto'), z.boolean()]),
-  skip: z.union([z.literal('auto'), z.number().int().min(0).max(SKIP_MAX)]),
-  comma: z.boolean(),
-  stream: z
-    .strictObject({
-      stage: name,
-      columns: z.array(z.string()),
-      /** Unused. Jobs stored by earlier releases have it. */
-      floats: z.array(z.string()).optional(),
-    })
-    .nullable(),
-});
-
-const storedSink = sink.extend({
-  header: z
-    .strictObject({
-      columns: z.array(z.string()),
-      newFields: z.enum(['add', 'ignore', 'fail']),
-      inputHeaders: z.array(z.array(z.string()).min(1)).optional(),
-    })
-    .optional(),
-});
-
-const storedJob = z.strictObject({
-  name,
-  baseDir: z.string().min(1).max(4096).refine(nulFree),
-  names: z.enum(['local', 'hydfs']).default('local'),
-  sources: sourceList(STORED.source, {
-    found: z.array(z.enum(FOUND_SETTINGS)).optional(),
-    said: csvOptionsOf.optional(),
-    escapes: z.boolean().optional(),
-    skipsHeaders: z.boolean().optional(),
-    headerRow: z.array(z.string()).optional(),
-    began: z
-      .strictObject({ inode: z.number(), size: z.number(), modifiedMs: z.number() })
-      .optional(),
-  }),
-  ...jobFields,
-  pythonApi: z.literal(2).optional(),
-  sink: storedSink.optional(),
-  sinks: z
-    .array(storedSink.extend({ name, stage: name }))
-    .min(2)
-    .max(SINKS_MAX)
-    .optional(),
-  retentionMs: z.number().int().min(0).max(RETENTION_MS_MAX).default(STORED.job.retentionMs),
-  stages: stageList(
-    {
-      ...stageFields,
-      deadlineMs: z.number().int().min(1).max(DEADLINE_MS_MAX),
-      protocol: z.enum(['lines', 'text', 'batch', 'none']).default('lines'),
-      from: z
-        .array(z.string())
-        .max(STAGES_MAX + 1)
-        .default([]),
-      sources: z.array(z.number().int().min(0)).min(1).max(JOB_SOURCES_MAX).optional(),
-      logsState: z.boolean().default(STORED.stage.logsState),
-      movesState: z.boolean().default(STORED.stage.movesState),
-      times: z.enum(['own', 'given', 'taken']).default(STORED.stage.times),
-      anyOrder: z.boolean().default(STORED.stage.anyOrder),
-    },
-    STORED_STAGES_MAX,
-  ),
-});
-
-/** A job as the control log keeps it: everything decided, durations in milliseconds. */
-export const jobSpecSchema = storedJob
-  .refine(({ sink, sinks }) => (sink === undefined) !== (sinks === undefined), {
-    path: ['sink'],
-    error: 'a job must have either sink or sinks',
-  })
-  .refine(({ sinks = [] }) => new Set(sinks.map(({ name }) => name)).size === sinks.length, {
-    path: ['sinks'],
-    error: 'each sink must have a unique name',
-  })
-  .refine(readsEachSource, {
-    path: ['stages'],
-    error: 'each source must be read, and stages can only select sources that exist',
-  })
-  .refine(isGraph, {
-    path: ['stages'],
-    error: 'each stage must read from earlier stages, and feed other stages or one sink',
-  });
-
 /** The JSON Schema of a job file, for editors. */
 export function jobSpecJsonSchema(): Record<string, unknown> {
   const schema = z.toJSONSchema(jobFileSchema, { io: 'input', target: 'draft-7' });
   return { ...schema, oneOf: [{ required: ['sink'] }, { required: ['sinks'] }] };
-}
-
-/**
- * Reads a job that was stored or sent; nothing from outside this process is believed unchecked.
- * @throws fault JOB_SPEC_INVALID
- */
-export function decodeJobSpec(value: unknown): JobSpec {
-  const result = jobSpecSchema.safeParse(value);
-  if (result.success) return result.data;
-  const problems = result.error.issues.slice(0, 5).map((issue) => {
-    return `${issue.path.join('.') || 'the job'}: ${issue.message}`;
-  });
-  throw fault('JOB_SPEC_INVALID', { problems: problems.join('; ') });
 }

@@ -9,6 +9,7 @@
  */
 import { createHash } from 'node:crypto';
 import { isAbsolute, join } from 'node:path';
+import type { StagePart } from './stage-part.ts';
 
 /** What a stage does to a tuple; only `aggregate` keeps state. */
 export type StageType = 'filter' | 'transform' | 'aggregate';
@@ -102,6 +103,8 @@ export interface SourceSpec {
   readonly skipsHeaders?: boolean | undefined;
   /** The fields of that row, where they are others than the names: blank, twice the same, or with blanks around them. */
   readonly headerRow?: readonly string[] | undefined;
+  /** Set when the source is read for event time: its blocks name their splits. `ticks`: they carry the wall clock too. */
+  readonly splits?: { readonly ticks: boolean } | undefined;
 }
 
 /** One operator and how it is run. */
@@ -148,6 +151,8 @@ export interface StageSpec {
    * accepted.
    */
   readonly anyOrder: boolean;
+  /** The part of a Python file that the stage runs. Absent on a `batch` stage of a format-2 job. */
+  readonly part?: StagePart | undefined;
 }
 
 /** Where the records of a stage without consumers go. */
@@ -232,7 +237,7 @@ export interface JobSpec {
   readonly retentionMs: number;
   readonly autoscale: AutoscaleSpec;
   /** The version of the Python package that its streams need, set on submission; absent: any. */
-  readonly pythonApi?: 2 | undefined;
+  readonly pythonApi?: 2 | 3 | undefined;
 }
 
 /** A place to look for a stage's operator. */

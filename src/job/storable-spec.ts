@@ -4,8 +4,8 @@
  */
 import { fault } from '../core/index.ts';
 import { formatKeyPath, schemaProblems, valueAt } from './job-problems.ts';
-import { jobSpecSchema } from './job-schema.ts';
 import { type JobSpec, storedSpec } from './job-spec.ts';
+import { jobSpecSchema } from './stored-schema.ts';
 
 /** @throws JOB_SETTING_INVALID when `decodeJobSpec` would refuse the stored form of `spec` */
 export function checkStorable(spec: JobSpec): void {

@@ -21,9 +21,16 @@ export {
   describeStream,
   endAllAhead,
   endWaiting,
+  planStream,
   startAhead,
 } from './batch/describe-stream.ts';
-export type { StreamDescription } from './batch/messages.ts';
+export type {
+  DescribedSink,
+  DescribedSource,
+  DescribedStep,
+  PlannedPart,
+  StreamDescription,
+} from './batch/description.ts';
 export type { RecordsFormat } from './batch/records.ts';
 export { type CheckReport, checkOperator, type SampleTuple } from './check.ts';
 export {

@@ -211,6 +211,7 @@ class BatchSession implements ProtocolSession {
         this.#takeResults(message, data);
         return;
       case 'inspected':
+      case 'planned':
         return;
       case 'snapshot':
         this.progress += 1;

@@ -8,14 +8,16 @@
  *       gets it.
  */
 import { type Clock, fault, type Timer } from '../../core/index.ts';
+import type { PlanRequest } from '../../job/index.ts';
 import { operatorName } from '../command/resolve-operator.ts';
 import { becauseOf } from '../command/why-not-started.ts';
 import { type Exit, OperatorProcess, type ProcessOptions } from '../operator-process.ts';
 import { GroupsFile } from '../process-groups.ts';
 import { startTrace } from '../shadowed-module.ts';
 import type { OperatorCommand } from '../types.ts';
+import type { PlannedPart, StreamDescription } from './description.ts';
 import { FrameReader, frameHead } from './frames.ts';
-import { readMessage, type StreamDescription } from './messages.ts';
+import { readMessage } from './messages.ts';
 
 /** Imports of large libraries take their time. */
 const ANSWER_MS = 120_000;
@@ -32,6 +34,8 @@ interface Started {
   readonly description: Promise<StreamDescription>;
   /** Resolves with its answer to an `inspect` frame. */
   readonly inspected: Promise<SuspectedState>;
+  /** Sends a `plan` frame and resolves with the answer. One request at a time. */
+  plan(request: PlanRequest): Promise<readonly PlannedPart[]>;
   /** Ends it when it says nothing, and then when no task wants it. */
   timer: Timer;
 }
@@ -55,10 +59,34 @@ export async function describeStream(
   const description = await started.description;
   if (inspects) started.process.write(frameHead({ kind: 'inspect' }));
   const suspected = inspects ? await started.inspected : [];
+  keepWaiting(command, started, clock);
+  return { ...description, suspected };
+}
+
+/**
+ * The parts that the file of `command` is cut into. Asks the process that described it, if that still waits.
+ * @throws OPERATOR_START_FAILED
+ */
+export async function planStream(
+  command: OperatorCommand,
+  clock: Clock,
+  request: PlanRequest,
+): Promise<readonly PlannedPart[]> {
+  const found = waiting.get(command);
+  waiting.delete(command);
+  found?.timer.cancel();
+  const started = found?.process.isAlive === true ? found : start(command, clock);
+  await started.description;
+  const parts = await started.plan(request);
+  keepWaiting(command, started, clock);
+  return parts;
+}
+
+/** Leaves the process for the job's first task (D1). */
+function keepWaiting(command: OperatorCommand, started: Started, clock: Clock): void {
   endWaiting(command);
   started.timer = clock.timer(WAITING_MS, () => endWaiting(command));
   waiting.set(command, started);
-  return { ...description, suspected };
 }
 
 /**
@@ -106,6 +134,7 @@ function start(command: OperatorCommand, clock: Clock, groupsFile?: string): Sta
   const { promise, resolve, reject } = Promise.withResolvers<StreamDescription>();
   const inspected = Promise.withResolvers<SuspectedState>();
   inspected.promise.catch(() => {}); // most callers never ask
+  let planned: PromiseWithResolvers<readonly PlannedPart[]> | null = null;
   const frames = new FrameReader();
   const said: Buffer[] = [];
   const refuse = ({ code, how }: Pick<Exit, 'code' | 'how'>): void => {
@@ -117,6 +146,7 @@ function start(command: OperatorCommand, clock: Clock, groupsFile?: string): Sta
     const error = fault('OPERATOR_START_FAILED', { operator, how: why, trace });
     reject(error);
     inspected.reject(error);
+    planned?.reject(error);
   };
   const process: OperatorProcess = new OperatorProcess({
     command,
@@ -130,6 +160,7 @@ function start(command: OperatorCommand, clock: Clock, groupsFile?: string): Sta
           const message = readMessage(head);
           if (message.kind === 'stream') resolve(message);
           if (message.kind === 'inspected') inspected.resolve(message.changes);
+          if (message.kind === 'planned') planned?.resolve(message.parts);
         }
       },
       began: () => undefined,
@@ -148,7 +179,12 @@ function start(command: OperatorCommand, clock: Clock, groupsFile?: string): Sta
       process.kill();
     },
   );
-  return { process, said, description: promise, inspected: inspected.promise, timer: late };
+  const plan = (request: PlanRequest): Promise<readonly PlannedPart[]> => {
+    planned = Promise.withResolvers();
+    process.write(frameHead({ kind: 'plan', ...request }));
+    return planned.promise;
+  };
+  return { process, said, description: promise, inspected: inspected.promise, plan, timer: late };
 }
 
 /** The process that has described the stream of `command` (D2), or a new one. */

@@ -2,43 +2,13 @@
 import { z } from 'zod';
 import { madeBeside, madeOfSeveral, withReachedState } from '../../job/index.ts';
 import type { DeadInput } from '../types.ts';
+import { plannedMessage, streamMessage } from './description.ts';
 
 const count = z.number().int().min(0);
 const text = z.string();
 
 /** A dead letter describes further failures only up to this length. */
 const JOINED_TRACE_CHARS_MAX = 64 * 1024;
-
-/** The source and the steps that a file describes. */
-const stream = z.object({
-  kind: z.literal('stream'),
-  version: z.literal(1),
-  source: z.object({
-    format: z.enum(['lines', 'csv', 'json', 'jsonl']),
-    delimiter: text.default('auto'),
-    header: z.union([z.literal('auto'), z.boolean(), z.array(text)]).default('auto'),
-    skip: z.union([z.literal('auto'), count]).default('auto'),
-    encoding: text.default('auto'),
-    /** null: the file says nothing about it */
-    decimal: z
-      .union([text, z.array(text)])
-      .nullable()
-      .default('auto'),
-  }),
-  steps: z.array(
-    z.object({
-      name: text,
-      kind: z.enum(['filter', 'transform', 'batch', 'aggregate']),
-      key: z.array(text).nullable().optional(),
-      names: z.array(text).default([]),
-      columns: z.array(text).default([]),
-      /** Whether an aggregate has windows. */
-      window: z.boolean().default(false),
-      /** The user has declared that the function keeps state of its own. */
-      stateful: z.boolean().default(false),
-    }),
-  ),
-});
 
 const failure = z.object({
   /** Place in the part; null when the record was made from several. */
@@ -112,7 +82,8 @@ const ended = z.object({
 });
 
 const message = z.discriminatedUnion('kind', [
-  stream,
+  streamMessage,
+  plannedMessage,
   results,
   inspected,
   snapshot,
@@ -122,7 +93,7 @@ const message = z.discriminatedUnion('kind', [
   ended,
 ]);
 
-export type StreamDescription = Omit<z.output<typeof stream>, 'kind' | 'version'>;
+export type { StreamDescription } from './description.ts';
 export type ProcessMessage = z.output<typeof message>;
 export type ResultsMessage = z.output<typeof results>;
 export type ReportedCounts = Pick<

@@ -1,0 +1,72 @@
+/**
+ * A Python file is planned as one or more parts, and each part runs as one stage. All of these stages
+ * run the same file; `StagePart` tells each process which steps are its own.
+ */
+import { z } from 'zod';
+
+/**
+ * - `stateless`: any number of tasks and processes; only as the sole part.
+ * - `ordered`: stateless steps in one task, whose processes answer in order.
+ * - `serial`: one task with one process.
+ * - `keyed`: several tasks with one process each; state moves with the key slots.
+ */
+export const PART_MODES = ['stateless', 'ordered', 'serial', 'keyed'] as const;
+export type PartMode = (typeof PART_MODES)[number];
+
+/** What the planner was asked for. The same file and request always give the same parts. */
+export interface PlanRequest {
+  readonly parallel: boolean;
+  /** The Python sources that have several splits, or clock ticks. */
+  readonly splitSources: readonly string[];
+}
+
+/** What feeds one source of the Python file. */
+export interface PartInput {
+  /** Its name in the Python file. */
+  readonly source: string;
+  /** Source numbers of the job. */
+  readonly numbers: readonly number[];
+  /** Upstream stages of a job file; only for the source without a path. */
+  readonly stages: readonly string[];
+}
+
+export interface PartOutput {
+  readonly kind: 'sink' | 'part';
+  /** Its name in the Python file's plan. */
+  readonly name: string;
+  /** The stages that consume it. Empty for a sole sink output that this stage writes itself. */
+  readonly stages: readonly string[];
+}
+
+export interface StagePart {
+  /** The name of the stage as the user wrote it. */
+  readonly of: string;
+  readonly name: string;
+  readonly mode: PartMode;
+  readonly plan: PlanRequest;
+  /** For display only. */
+  readonly steps: readonly string[];
+  readonly inputs: readonly PartInput[];
+  /** In the order of the plan. */
+  readonly outputs: readonly PartOutput[];
+}
+
+const names = z.array(z.string());
+
+export const stagePartSchema = z.strictObject({
+  of: z.string(),
+  name: z.string(),
+  mode: z.enum(PART_MODES),
+  plan: z.strictObject({ parallel: z.boolean(), splitSources: names }),
+  steps: names,
+  inputs: z.array(
+    z.strictObject({
+      source: z.string(),
+      numbers: z.array(z.number().int().min(0)),
+      stages: names,
+    }),
+  ),
+  outputs: z.array(
+    z.strictObject({ kind: z.enum(['sink', 'part']), name: z.string(), stages: names }),
+  ),
+});

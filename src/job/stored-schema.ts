@@ -1,0 +1,122 @@
+/** The schema of a job as the control log keeps it: the fields of `job-schema.ts`, and what submission decides. */
+import { z } from 'zod';
+import { fault } from '../core/index.ts';
+import { isGraph, readsEachSource } from './job-graph.ts';
+import {
+  DEADLINE_MS_MAX,
+  JOB_SOURCES_MAX,
+  jobFields,
+  NAME_FORM,
+  RETENTION_MS_MAX,
+  SINKS_MAX,
+  SKIP_MAX,
+  sink,
+  sourceList,
+  stageFields,
+  stageList,
+} from './job-schema.ts';
+import { FOUND_SETTINGS, type JobSpec, STORED } from './job-spec.ts';
+import { nulFree } from './schema-fields.ts';
+import { stagePartSchema } from './stage-part.ts';
+
+/** A Python file becomes a stage for each of its parts, and a sink may add a pass-through stage. */
+export const STORED_STAGES_MAX = 64;
+
+const name = z.string().regex(NAME_FORM);
+
+const csvOptionsOf = z.strictObject({
+  header: z.union([z.literal('auto'), z.boolean()]),
+  skip: z.union([z.literal('auto'), z.number().int().min(0).max(SKIP_MAX)]),
+  comma: z.boolean(),
+  stream: z
+    .strictObject({
+      stage: name,
+      columns: z.array(z.string()),
+      /** Unused. Jobs stored by earlier releases have it. */
+      floats: z.array(z.string()).optional(),
+    })
+    .nullable(),
+});
+
+const storedSink = sink.extend({
+  header: z
+    .strictObject({
+      columns: z.array(z.string()),
+      newFields: z.enum(['add', 'ignore', 'fail']),
+      inputHeaders: z.array(z.array(z.string()).min(1)).optional(),
+    })
+    .optional(),
+});
+
+const storedJob = z.strictObject({
+  name,
+  baseDir: z.string().min(1).max(4096).refine(nulFree),
+  names: z.enum(['local', 'hydfs']).default('local'),
+  sources: sourceList(STORED.source, {
+    found: z.array(z.enum(FOUND_SETTINGS)).optional(),
+    said: csvOptionsOf.optional(),
+    escapes: z.boolean().optional(),
+    skipsHeaders: z.boolean().optional(),
+    headerRow: z.array(z.string()).optional(),
+    splits: z.strictObject({ ticks: z.boolean() }).optional(),
+    began: z
+      .strictObject({ inode: z.number(), size: z.number(), modifiedMs: z.number() })
+      .optional(),
+  }),
+  ...jobFields,
+  pythonApi: z.literal([2, 3]).optional(),
+  sink: storedSink.optional(),
+  sinks: z
+    .array(storedSink.extend({ name, stage: name }))
+    .min(2)
+    .max(SINKS_MAX)
+    .optional(),
+  retentionMs: z.number().int().min(0).max(RETENTION_MS_MAX).default(STORED.job.retentionMs),
+  stages: stageList(
+    {
+      ...stageFields,
+      deadlineMs: z.number().int().min(1).max(DEADLINE_MS_MAX),
+      protocol: z.enum(['lines', 'text', 'batch', 'none']).default('lines'),
+      from: z.array(z.string()).max(STORED_STAGES_MAX).default([]),
+      sources: z.array(z.number().int().min(0)).min(1).max(JOB_SOURCES_MAX).optional(),
+      logsState: z.boolean().default(STORED.stage.logsState),
+      movesState: z.boolean().default(STORED.stage.movesState),
+      times: z.enum(['own', 'given', 'taken']).default(STORED.stage.times),
+      anyOrder: z.boolean().default(STORED.stage.anyOrder),
+      part: stagePartSchema.optional(),
+    },
+    STORED_STAGES_MAX,
+  ),
+});
+
+/** A job as the control log keeps it: everything decided, durations in milliseconds. */
+export const jobSpecSchema = storedJob
+  .refine(({ sink, sinks }) => (sink === undefined) !== (sinks === undefined), {
+    path: ['sink'],
+    error: 'a job must have either sink or sinks',
+  })
+  .refine(({ sinks = [] }) => new Set(sinks.map(({ name }) => name)).size === sinks.length, {
+    path: ['sinks'],
+    error: 'each sink must have a unique name',
+  })
+  .refine(readsEachSource, {
+    path: ['stages'],
+    error: 'each source must be read, and stages can only select sources that exist',
+  })
+  .refine(isGraph, {
+    path: ['stages'],
+    error: 'each stage must read from earlier stages, and feed other stages or one sink',
+  });
+
+/**
+ * Reads a job that was stored or sent; nothing from outside this process is believed unchecked.
+ * @throws fault JOB_SPEC_INVALID
+ */
+export function decodeJobSpec(value: unknown): JobSpec {
+  const result = jobSpecSchema.safeParse(value);
+  if (result.success) return result.data;
+  const problems = result.error.issues.slice(0, 5).map((issue) => {
+    return `${issue.path.join('.') || 'the job'}: ${issue.message}`;
+  });
+  throw fault('JOB_SPEC_INVALID', { problems: problems.join('; ') });
+}

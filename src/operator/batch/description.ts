@@ -1,0 +1,101 @@
+/** What a Python file says about its graph: the `stream` and `planned` messages. */
+import { z } from 'zod';
+import { PART_MODES, SINK_FORMATS, SINK_KEEP } from '../../job/index.ts';
+
+const count = z.number().int().min(0);
+const text = z.string();
+const texts = z.array(text);
+
+/** How a source is parsed. */
+const sourceOptions = z.object({
+  format: z.enum(['lines', 'csv', 'json', 'jsonl']),
+  delimiter: text.default('auto'),
+  header: z.union([z.literal('auto'), z.boolean(), texts]).default('auto'),
+  skip: z.union([z.literal('auto'), count]).default('auto'),
+  encoding: text.default('auto'),
+  /** null: the file says nothing about it */
+  decimal: z.union([text, texts]).nullable().default('auto'),
+});
+
+const source = z.object({
+  name: text,
+  /** null: the command line's files, stdin, or the stage's inputs in a job file */
+  path: text.nullable(),
+  follow: z.boolean().default(false),
+  options: sourceOptions,
+  /** The CSV columns that the steps require. */
+  columns: texts.default([]),
+  /** Whether it is read for event time; `unless-short`: only if the job is not `anyOrder`. */
+  splits: z.enum(['always', 'unless-short']).nullable().default(null),
+  ticks: z.boolean().default(false),
+});
+
+const sink = z.object({
+  name: text,
+  /** null: stdout, `--to`, or the stage's consumers in a job file */
+  path: text.nullable(),
+  options: z
+    .object({
+      format: z.enum(SINK_FORMATS).nullish(),
+      columns: texts.nullish(),
+      keep: z.enum(SINK_KEEP).nullish(),
+      keyBy: texts.nullish(),
+    })
+    .default({}),
+  /** The indexes of the linear run of steps that ends in the sink. */
+  steps: z.array(count).default([]),
+  /** The source at which that run starts, if it does. */
+  source: text.nullable().default(null),
+});
+
+const step = z.object({
+  name: text,
+  /** `filter`, `transform`, `batch`, `aggregate`, `timed`, `union`, `join`, `process`, `unique`, ... */
+  kind: text,
+  key: texts.nullable().optional(),
+  names: texts.default([]),
+  columns: texts.default([]),
+  /** Whether an aggregate has windows. */
+  window: z.boolean().default(false),
+  /** The user has declared that the function keeps state of its own. */
+  stateful: z.boolean().default(false),
+  /** The names of the steps and sources that it reads. */
+  inputs: texts.optional(),
+  line: count.nullish(),
+  session: z.boolean().optional(),
+  running: z.boolean().optional(),
+  /** The file consumes the step's late records, with `late()` or `on_late`. */
+  handlesLate: z.boolean().optional(),
+});
+
+const part = z.object({
+  name: text,
+  mode: z.enum(PART_MODES),
+  stateful: z.boolean(),
+  /** Why the graph is cut before this part, as a sentence fragment; '' for the first part. */
+  reason: text.default(''),
+  steps: texts,
+  sources: texts,
+  outputs: z.array(z.object({ kind: z.enum(['sink', 'part']), name: text })),
+});
+
+export const streamMessage = z.object({
+  kind: z.literal('stream'),
+  version: z.literal([1, 2]),
+  /** The options of the first source. */
+  source: sourceOptions,
+  steps: z.array(step),
+  sources: z.array(source).default([]),
+  sinks: z.array(sink).default([]),
+  /** The plan without parallelism: a single part. */
+  plan: z.array(part).default([]),
+});
+
+/** The answer to a `plan` frame: the parts in topological order. */
+export const plannedMessage = z.object({ kind: z.literal('planned'), parts: z.array(part).min(1) });
+
+export type StreamDescription = Omit<z.output<typeof streamMessage>, 'kind'>;
+export type DescribedSource = z.output<typeof source>;
+export type DescribedSink = z.output<typeof sink>;
+export type DescribedStep = z.output<typeof step>;
+export type PlannedPart = z.output<typeof part>;
