@@ -55,6 +55,13 @@ export interface Source {
   readonly bytesRead: number;
   /** Bytes that are there and are behind `position`; an estimate, like `bytesRead`. */
   unreadBytes(): Promise<number>;
+  /** The same in records, for a source that knows it. */
+  unreadRecords?(): Promise<number>;
+  /**
+   * For a source that is not replayable: every record before `position` is durable, and no attempt
+   * will open the source before it. Called in order, with values that `position` had after a `take`.
+   */
+  committed?(position: SourcePosition): void;
   /** The next records, at most `most`, numbered from `first`. Not called again before it has answered. */
   take(first: number, most: number): Promise<SourceStep>;
   /** Resolves when all that was given is known to be the content of one source. @throws SOURCE_CHANGED */

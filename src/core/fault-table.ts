@@ -8,6 +8,7 @@
  */
 import type { FaultRow } from './fault-row.ts';
 import { clusterFaults } from './fault-table-cluster.ts';
+import { connectorFaults } from './fault-table-connectors.ts';
 import { fileFaults } from './fault-table-files.ts';
 import { operatorFaults } from './fault-table-operators.ts';
 import { pageFaults } from './fault-table-page.ts';
@@ -18,6 +19,7 @@ import { stageFaults } from './fault-table-stages.ts';
 
 export const faultTable = {
   ...clusterFaults,
+  ...connectorFaults,
   ...fileFaults,
   ...operatorFaults,
   ...pageFaults,

@@ -210,7 +210,10 @@ export class SourceSide {
     };
     const logged = log.record({ outputs, progress, bytes });
     if (logged === null) return this.#deliver(outputs);
-    this.sent = Promise.all([this.sent, logged]).then(() => this.#deliver(outputs));
+    this.sent = Promise.all([this.sent, logged]).then(() => {
+      source.committed?.(progress.position);
+      this.#deliver(outputs);
+    });
     this.sent.catch(this.#broken);
   }
 

@@ -1,0 +1,100 @@
+/**
+ * What a connector folder exports, and `registry.ts` lists: the URLs and options of one external
+ * system, and how to check, open and release its sources and sinks.
+ *
+ * 1. A connector does not retry or reconnect. It throws `unavailable()`; the engine then shows the
+ *    reason, closes the source or destination, backs off and opens it again.
+ * 2. Options and the result of `check` are stored in the control log, so they are JSON and hold
+ *    secrets only by reference (`external/secrets.ts`).
+ * 3. These objects are part of every start. Client libraries are not: see `external/library.ts`.
+ */
+import type { z } from 'zod';
+import type { Clock, Logger } from '../core/index.ts';
+import type { SinkSpec, SourceSpec } from '../job/index.ts';
+import type { BatchLimits, Destination, DestinationOptions } from './destination.ts';
+import type { Source, SourceOptions } from './source.ts';
+import type { SourceInput } from './source-input.ts';
+
+export interface Connector {
+  /** The tag in stored jobs; it never changes. */
+  readonly kind: string;
+  /** Without the colon, such as `postgres` and `postgresql`. */
+  readonly schemes: readonly string[];
+  /** True if query parameters that are not among its options belong to the URL, as in HTTP. */
+  readonly keepsQuery?: boolean;
+  readonly source?: SourceConnector;
+  readonly sink?: SinkConnector;
+}
+
+/** A source or sink as the user wrote it. */
+export interface Endpoint<Options, Spec> {
+  /** Without options. It has no password, so it may be shown. */
+  readonly url: string;
+  readonly options: Options;
+  /** The settings that files have too, such as `follow`, `format`, `keep`, `keyBy` and `columns`. */
+  readonly spec: Spec;
+}
+
+export interface ConnectorContext<Options, Spec> extends Endpoint<Options, Spec> {
+  /**
+   * Names this source or sink of this job in the external system: 32 random hex digits, `_`, and a
+   * few characters of `[a-z0-9]`. It survives crashes and resumption; `--restart` makes a new one.
+   */
+  readonly id: string;
+  readonly jobName: string;
+  /** What relative paths are relative to. */
+  readonly baseDir: string;
+  /** The environment of this node, for conventions such as `PGPASSWORD`. */
+  readonly env: Readonly<Record<string, string | undefined>>;
+  readonly clock: Clock;
+  readonly log: Logger;
+  /** Aborts when time is up or the attempt is over: destroy sockets, and fail pending calls. */
+  readonly signal: AbortSignal;
+}
+
+/** The context after submission, with what `check` returned. */
+export interface CheckedContext<Options, Spec, Checked> extends ConnectorContext<Options, Spec> {
+  readonly checked: Checked;
+}
+
+interface Side<Options, Spec, Checked> {
+  /** A `z.strictObject`. Query parameters become numbers, booleans or lists where it needs them. */
+  readonly options: z.ZodType<Options> & { readonly shape: object };
+  /**
+   * The guarantee that `rainstorm plan` prints, such as `exactly-once for read_committed consumers`.
+   * It is called first and does no I/O, so it also refuses a bad URL or combination of settings.
+   * @throws CONNECTOR_INVALID
+   */
+  guarantee(endpoint: Endpoint<Options, Spec>): string;
+  /**
+   * Connects once at submission, to fail early and to fix what must not change later, such as start
+   * and end offsets. It should leave nothing behind, since the job may still be refused.
+   */
+  check(context: ConnectorContext<Options, Spec>): Promise<Checked>;
+  /**
+   * Removes what the job keeps in the external system for itself, such as a replication slot, once
+   * the job can no longer resume. Never removes results. It may be called more than once.
+   */
+  release?(context: CheckedContext<Options, Spec, Checked>): Promise<void>;
+}
+
+export interface SourceConnector<Options = unknown, Checked = unknown>
+  extends Side<Options, SourceSpec, Checked> {
+  /**
+   * For a source of files: the first one, from which submission detects the encoding, delimiter and
+   * header. Without it, or with null, each record is one line of UTF-8 (`external/route-lines.ts`).
+   */
+  sample?(context: CheckedContext<Options, SourceSpec, Checked>): Promise<SourceInput | null>;
+  open(context: CheckedContext<Options, SourceSpec, Checked>, task: SourceOptions): Promise<Source>;
+}
+
+export interface SinkConnector<Options = unknown, Checked = unknown>
+  extends Side<Options, SinkSpec, Checked> {
+  /** Default: `DEFAULT_BATCH`. */
+  batch?(endpoint: Endpoint<Options, SinkSpec>): BatchLimits;
+  /** Fences every lower epoch, then reads the progress. @throws FENCED if a higher epoch has opened */
+  open(
+    context: CheckedContext<Options, SinkSpec, Checked>,
+    writer: DestinationOptions,
+  ): Promise<Destination>;
+}

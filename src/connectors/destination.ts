@@ -1,0 +1,57 @@
+/**
+ * An external system that receives a job's results. The job appends them to its output log in HyDFS,
+ * and delivery passes that log on, one batch at a time. Progress is a byte offset in the log.
+ *
+ * 1. A batch is logged before it is appended. After any failure, the next append is the same batch
+ *    with the same range and records, unless `delivered` shows that it has arrived.
+ * 2. An append is all or nothing. If it rejects records, it must have written nothing: delivery logs
+ *    them as dead letters and appends the same range again without them.
+ * 3. A destination is not used again after a call has thrown, except to close it.
+ */
+
+export interface Destination {
+  /**
+   * The `to` of this writer's last committed append, read after fencing; 0 if there is none. Null if
+   * the system stores no progress, and relies on repeated batches being identical (1).
+   */
+  readonly delivered: number | null;
+  /**
+   * Commits the records together with `to`, and returns no rejections; or see (2).
+   * @throws FENCED, CONNECTOR_UNAVAILABLE (also if the outcome is unknown), CONNECTOR_FAILED
+   */
+  append(batch: DeliveryBatch): Promise<readonly Rejection[]>;
+  close(): Promise<void>;
+}
+
+export interface DeliveryBatch {
+  /** The `to` of the previous append, or 0. */
+  readonly from: number;
+  readonly to: number;
+  /** Results in the sink's `format`, without line feeds. Empty if all were rejected. */
+  readonly records: readonly Buffer[];
+}
+
+export interface Rejection {
+  /** In `records`. Null if the culprit is unknown: delivery then halves the batch until it is alone. */
+  readonly index: number | null;
+  readonly reason: string;
+}
+
+export interface BatchLimits {
+  /** A larger record is a batch of its own. */
+  readonly bytes: number;
+  readonly records: number;
+  /** How long a batch that is not full waits for more. The last batch of a job does not wait. */
+  readonly waitMs: number;
+}
+
+export const DEFAULT_BATCH: BatchLimits = { bytes: 4 * 1024 * 1024, records: 50_000, waitMs: 0 };
+
+export interface DestinationOptions {
+  /** Higher for each attempt. An attempt opens again with the same epoch after an outage. */
+  readonly epoch: number;
+  /** The last value that any attempt passed to `remember`; null if there is none. */
+  readonly remembered: unknown;
+  /** Durably stores a small JSON value, such as a schema taken from the first batch. @throws FENCED */
+  remember(value: unknown): Promise<void>;
+}

@@ -1,0 +1,44 @@
+/** Turns messages or rows into what `Source.take` returns. */
+import { assert, fault } from '../../core/index.ts';
+import { type RoutedBlock, sourceFormat } from '../../kernels/index.ts';
+import type { SourceOptions, SourceRecords } from '../source.ts';
+
+const LINE_FEED = Buffer.from('\n');
+
+/**
+ * One record for each of `lines`, numbered from `first` and routed to the consumers. Without lines,
+ * the result only advances the source's position.
+ * @param lines UTF-8 without line feeds; a final carriage return is dropped
+ * @throws SOURCE_LINE_TOO_LONG if a line exceeds `LINE_BYTES_MAX`
+ */
+export async function routeLines(
+  { plan, index, kernels, routes }: Pick<SourceOptions, 'plan' | 'index' | 'kernels' | 'routes'>,
+  first: number,
+  lines: readonly Uint8Array[],
+): Promise<SourceRecords> {
+  const { file } = plan.spec.sources[index];
+  const found = sourceFormat(plan.spec, index);
+  // The JSON splitter would let a malformed message swallow the next one.
+  const format = found.kind === 'json' ? ({ kind: 'lines' } as const) : found;
+  const text = Buffer.concat(lines.flatMap((line) => [line, LINE_FEED]));
+  const blocks: RoutedBlock[] = [];
+  let missing: readonly number[] = [];
+  let [count, at] = [0, 0];
+  do {
+    const result = await kernels.run('source', {
+      ...{ format, chunk: text.subarray(at), final: true, sourceIndex: index },
+      ...{ keyPrefix: Buffer.from(`${file}:`), firstLine: first + count },
+      ...{ maxTuples: Math.max(1, lines.length - count), ...routes },
+    });
+    if (result.overlong !== null) {
+      throw fault('SOURCE_LINE_TOO_LONG', { tuple: `${file}:${result.overlong}` });
+    }
+    blocks.push(...result.blocks);
+    missing = result.missing.map((lacking, i) => lacking + (missing[i] ?? 0));
+    count += result.lines;
+    at += result.consumedBytes;
+    assert(result.lines > 0 || lines.length === 0, 'whole lines yield records');
+  } while (count < lines.length);
+  assert(at === text.length, 'a record has no line feed in it');
+  return { kind: 'records', count, bytes: text.length, blocks, missing };
+}
