@@ -86,6 +86,17 @@ export const fixedMessages: ReadonlyArray<readonly [string, Message]> = [
     { kind: 'channel-turn', channel: 1, fromEpoch: 3, toEpoch: 4, version: 2, after: 7 },
   ],
   ['channel-turned', { kind: 'channel-turned', channel: 1, toEpoch: 4, version: 2 }],
+  [
+    'channel-hint',
+    {
+      kind: 'channel-hint',
+      channel: 1,
+      newest: [
+        ['a.log', 1_700_000_000_000_000],
+        ['b.log', -1],
+      ],
+    },
+  ],
   ['channel-refused', { kind: 'channel-refused', channel: 1, reason: 'fenced', newest: 9 }],
   [
     'data',

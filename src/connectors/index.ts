@@ -58,6 +58,7 @@ export type {
   SourceStep,
 } from './source.ts';
 export type { SourceIdentity, SourceInput } from './source-input.ts';
+export { type Piece, Splits } from './splits.ts';
 export { decompressedText } from './text/decompressed-text.ts';
 export { encodingSample, firstLines } from './text/encoding-sample.ts';
 export { checkText } from './text/file-spec.ts';

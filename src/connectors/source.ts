@@ -10,11 +10,14 @@
  *    a consumer can drop what it has taken before.
  * 2. Where that cannot be promised, `isReplayable` is false, and the task logs the records themselves
  *    before it sends them.
+ * 3. For event time, the task logs the records of every source. With `ticks`, it also calls `take` once a second
+ *    after `waiting`, without waiting for `arrived`.
  */
 import type { Clock, Logger } from '../core/index.ts';
 import type { FileSystem } from '../hydfs/index.ts';
 import type { JobPlan } from '../job/index.ts';
 import type { KernelPool, RoutedBlock, TupleRoutes } from '../kernels/index.ts';
+import type { Splits } from './splits.ts';
 
 /**
  * A place in a source, in the words of its connector: plain data that CBOR can carry. Only the
@@ -31,6 +34,8 @@ export interface SourceRecords {
   readonly blocks: readonly RoutedBlock[];
   /** for each field of each `keyBy`, how many records lacked it */
   readonly missing: readonly number[];
+  /** the split that all of them are from, if the source has `splits` */
+  readonly split?: string;
 }
 
 export type SourceStep =
@@ -49,6 +54,13 @@ export interface Source {
   readonly name: string;
   /** Whether an attempt that opens the source at an earlier position gets the same records again. */
   readonly isReplayable: boolean;
+  /**
+   * Only if its spec has `splits`, and it has several: their state, which `open` and `take` keep current. Any other
+   * source is a single split, which is drained while `take` returns `waiting`.
+   */
+  readonly splits?: Splits | undefined;
+  /** False while its server cannot be reached: no split counts as idle then. */
+  readonly isReachable?: boolean;
   /** Behind the last record that was given. */
   readonly position: SourcePosition;
   /** Bytes of the source in front of `position`; an estimate where they are packed. */

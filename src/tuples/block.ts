@@ -20,11 +20,12 @@
  *    value bytes) or BLOCK_TUPLES; a single larger tuple is a block of its own.
  * 5. `decodeBlock` trusts nothing: whatever passes it can be indexed without a further check.
  * 6. Records on their way to an operator that cuts them itself are a block of text (`text-block.ts`), which is
- *    read like any other.
+ *    read like any other. So is a block that carries a split notice (`notice.ts`).
  */
 import { assert, fault, unsetBytes } from '../core/index.ts';
 import type { Block, Fan } from './block-columns.ts';
 import { BlockReader } from './block-reader.ts';
+import { withoutNotice } from './notice.ts';
 import { decodeTextBlock, TEXT_BLOCK_HEAD } from './text-block.ts';
 import { FAN_STEP_BYTES_MAX } from './tuple-id.ts';
 
@@ -73,10 +74,11 @@ export function encodeBlock(block: Block, allocate = unsetBytes): Uint8Array<Arr
 }
 
 /**
- * The block in `bytes`, as views of them where alignment allows.
+ * The block in `encoded`, as views of its bytes where alignment allows.
  * @throws fault BLOCK_INVALID when anything about them is wrong
  */
-export function decodeBlock(bytes: Uint8Array): Block {
+export function decodeBlock(encoded: Uint8Array): Block {
+  const bytes = withoutNotice(encoded);
   if (bytes[0] === TEXT_BLOCK_HEAD) return decodeTextBlock(bytes);
   const reader = new BlockReader(bytes);
   reader.array(FIELDS);

@@ -36,6 +36,15 @@ export type { Block, Fan } from './block-columns.ts';
 export { withDoubledRows } from './escaped-rows.ts';
 export { lastBlock } from './last-block.ts';
 export {
+  hasNotice,
+  isMarker,
+  markerBlock,
+  noticeOf,
+  type SplitNotice,
+  withNotice,
+  withoutNotice,
+} from './notice.ts';
+export {
   decodeSlots,
   encodeSlots,
   evenSlots,

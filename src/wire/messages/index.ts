@@ -6,6 +6,7 @@
 import type { MessageOf } from '../definition.ts';
 import type { Ack } from './ack.ts';
 import { cancel } from './cancel.ts';
+import { channelHint } from './channel-hint.ts';
 import { channelOpen } from './channel-open.ts';
 import { channelReady } from './channel-ready.ts';
 import { channelRefused } from './channel-refused.ts';
@@ -68,6 +69,7 @@ export const definitions = [
   channelTaken,
   channelTurn,
   channelTurned,
+  channelHint,
   end,
   endAck,
   fenced,

@@ -18,6 +18,7 @@ import type { Attempt } from '../../job/index.ts';
 import type { Connection } from '../../transport/index.ts';
 import type {
   Ack,
+  ChannelHint,
   ChannelOpen,
   ChannelReady,
   ChannelRefused,
@@ -34,6 +35,9 @@ import type { InboundLink, Inbox } from './inbox.ts';
 import { OutboundChannel, type Route } from './outbound-channel.ts';
 import type { ChannelPort } from './output-port.ts';
 import type { Peers } from './peers.ts';
+
+/** Splits per `channel-hint`, which keeps it below the frame limit whatever their names. */
+const HINTS_MAX = 60;
 
 /** The consumer that a channel names, as this node knows it. */
 export type Consumer =
@@ -66,6 +70,7 @@ interface Inbound {
 
 /** Messages that belong to channels. */
 export type ChannelMessage =
+  | ChannelHint
   | ChannelOpen
   | ChannelReady
   | ChannelRefused
@@ -80,6 +85,7 @@ export type ChannelMessage =
 
 export function isChannelMessage(message: Message): message is ChannelMessage {
   switch (message.kind) {
+    case 'channel-hint':
     case 'channel-open':
     case 'channel-ready':
     case 'channel-refused':
@@ -200,6 +206,7 @@ export class ChannelHub {
       endAck: () => connection.send({ kind: 'end-ack', channel }),
       turned: (version) =>
         connection.send({ kind: 'channel-turned', channel, toEpoch: epoch, version }),
+      hint: (newest) => sendHints(connection, channel, newest),
       fenced: (newest) => connection.send({ kind: 'fenced', channel, newest }),
       reset: () => {
         this.#inbound.get(connection)?.delete(channel);
@@ -237,6 +244,21 @@ export class ChannelHub {
     } catch (error) {
       inbox.broken(error);
     }
+  }
+}
+
+/** Several messages if need be, with the times limited to what the protocol can carry. */
+function sendHints(
+  connection: Connection,
+  channel: number,
+  times: Readonly<Record<string, number>>,
+): void {
+  const all = Object.entries(times).map(([split, time]): [string, number] => [
+    split,
+    Math.max(Number.MIN_SAFE_INTEGER, Math.min(Number.MAX_SAFE_INTEGER, Math.floor(time))),
+  ]);
+  for (let at = 0; at < all.length; at += HINTS_MAX) {
+    connection.send({ kind: 'channel-hint', channel, newest: all.slice(at, at + HINTS_MAX) });
   }
 }
 

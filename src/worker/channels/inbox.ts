@@ -31,6 +31,8 @@ export interface InboundLink {
   endAck(): void;
   /** All that came by slot tables before `version` has taken effect. */
   turned(version: number): void;
+  /** The newest event time of some splits, in microseconds. Only for a producer that sends split notices. */
+  hint?(newest: Readonly<Record<string, number>>): void;
   fenced(newest: number): void;
   /** The numbers do not continue: the producer must open the channel again. */
   reset(): void;
@@ -265,6 +267,11 @@ export class Inbox {
   sendTurned(version: number): void {
     this.#turnedTo = version;
     for (const { link } of this.#producers) link?.turned(version);
+  }
+
+  /** Passes a read hint to a source. Call it before `committed` for the batch that it came from. */
+  hint(producer: number, newest: Readonly<Record<string, number>>): void {
+    this.#producers[producer].link?.hint?.(newest);
   }
 
   /** The connection under `link` is gone. */

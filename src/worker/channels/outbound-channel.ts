@@ -12,6 +12,7 @@ import type { Attempt } from '../../job/index.ts';
 import type { Connection } from '../../transport/index.ts';
 import type {
   Ack,
+  ChannelHint,
   ChannelReady,
   ChannelRefused,
   ChannelTaken,
@@ -32,6 +33,7 @@ export type Route = { readonly address: string } | 'finished' | null;
 
 /** What a consumer says about a channel. */
 export type FromConsumer =
+  | ChannelHint
   | ChannelTaken
   | ChannelTurned
   | ChannelReady
@@ -129,6 +131,8 @@ export class OutboundChannel {
       case 'channel-turned':
         this.#port.heardTurned(message.version);
         break;
+      case 'channel-hint':
+        return this.#port.hinted(message.newest);
       case 'channel-taken':
         return sender.taken(message.toEpoch, message.seq);
       case 'channel-refused':

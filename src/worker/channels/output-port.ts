@@ -62,6 +62,8 @@ export class ChannelPort implements OutputPort {
   /** Set by the hub: tells the consumer of `turned`. */
   sendTurn: () => void = () => {};
   detach: () => void = () => {};
+  /** Set by a source that has splits: receives the consumer's read hints. */
+  hinted: (newest: readonly (readonly [split: string, time: number])[]) => void = () => {};
 
   /**
    * @param options.deliveredSeq everything up to this number is at the consumer

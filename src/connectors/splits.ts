@@ -1,0 +1,139 @@
+/**
+ * The splits (files or partitions) of a source that is read for event time. The connector reports their state and
+ * asks which one to read; the source task turns the changes into notices and passes in the consumer's hints.
+ *
+ * The consumer buffers records until every split has passed their time, so splits are read in rounds:
+ * 1. A round reads one piece of each split whose last piece began at or before the lowest time of all splits that
+ *    have data. The consumer therefore buffers about two pieces per split. A split without a hint counts as lowest.
+ * 2. The next round starts when the consumer has acknowledged this one, because its hints come before that.
+ * 3. The pieces of a round add up to about `ROUND_BYTES`. A split's piece doubles while it is in every round, so
+ *    files that do not overlap are read in large pieces however many there are.
+ */
+import type { SplitNotice } from '../tuples/index.ts';
+
+const ROUND_BYTES = 4 * 1024 * 1024;
+const PIECE_BYTES_MIN = 4 * 1024;
+const PIECE_BYTES_MAX = 2 * 1024 * 1024;
+const UNKNOWN = Number.NEGATIVE_INFINITY;
+
+/** What to read next: about `bytes` of `split`, and at least one record. */
+export interface Piece {
+  readonly split: string;
+  readonly bytes: number;
+}
+
+interface Split {
+  readonly name: string;
+  newest: number;
+  /** `newest` before the last piece was read */
+  before: number;
+  /** the last round that read it, and how much */
+  round: number;
+  bytes: number;
+}
+
+export class Splits {
+  readonly #all = new Map<string, Split>();
+  /** Splits that are not drained. */
+  readonly #ready = new Set<Split>();
+  readonly #changes = new Map<string, 'drained' | 'ended'>();
+  readonly #opened = new Set<string>();
+  /** The rest of the round, last first. */
+  #queue: Split[] = [];
+  #round = 0;
+  #isAcknowledged = true;
+  #isBlocked = false;
+
+  /** The split exists and may have unread records: it is new, or no longer drained. */
+  open(name: string): void {
+    const split = this.#all.get(name) ?? unread(name);
+    if (this.#ready.has(split)) return;
+    this.#all.set(name, split);
+    this.#ready.add(split);
+    this.#changes.delete(name);
+    this.#opened.add(name);
+  }
+
+  /** The split was read to its current end. Call `open` when it has more, before `take` next returns. */
+  drain(name: string): void {
+    const split = this.#all.get(name);
+    if (split !== undefined && this.#ready.delete(split)) this.#changes.set(name, 'drained');
+  }
+
+  /** The split is finished or deleted. `position` must already say so. */
+  end(name: string): void {
+    const split = this.#all.get(name);
+    if (split === undefined) return;
+    this.#all.delete(name);
+    this.#ready.delete(split);
+    this.#changes.set(name, 'ended');
+  }
+
+  /** Null when nothing may be read now: `take` then returns `waiting`, and the task calls it again in time. */
+  next(): Piece | null {
+    for (;;) {
+      if (this.#queue.length === 0) this.#startRound();
+      const split = this.#queue.pop();
+      if (split === undefined) return null;
+      if (this.#ready.has(split)) return { split: split.name, bytes: split.bytes };
+    }
+  }
+
+  // The rest is for the source task.
+
+  get hasDrained(): boolean {
+    return this.#ready.size < this.#all.size;
+  }
+
+  /** `next` returned null only because it waits for the consumer (2). */
+  get isBlocked(): boolean {
+    return this.#isBlocked;
+  }
+
+  hint(name: string, newest: number): void {
+    const split = this.#all.get(name);
+    if (split !== undefined) split.newest = Math.max(split.newest, newest);
+  }
+
+  /** Records were sent. */
+  sent(): void {
+    this.#isAcknowledged = false;
+  }
+
+  /** The consumers have acknowledged all records that were sent. */
+  acknowledged(): void {
+    this.#isAcknowledged = true;
+    this.#isBlocked = false;
+  }
+
+  /** What has changed since the last call. */
+  takeChanges(): Required<Pick<SplitNotice, 'opened' | 'ended' | 'drained'>> {
+    const changes = { opened: [...this.#opened], ended: [] as string[], drained: [] as string[] };
+    for (const [name, change] of this.#changes) changes[change].push(name);
+    this.#opened.clear();
+    this.#changes.clear();
+    return changes;
+  }
+
+  #startRound(): void {
+    this.#isBlocked = this.#ready.size > 1 && !this.#isAcknowledged;
+    if (this.#isBlocked) return;
+    const ready = [...this.#ready];
+    const lowest = ready.reduce((min, { newest }) => Math.min(min, newest), Infinity);
+    const due = ready.filter(({ before }) => before <= lowest);
+    const share = (splits: number): number =>
+      Math.max(PIECE_BYTES_MIN, Math.min(PIECE_BYTES_MAX, Math.floor(ROUND_BYTES / splits)));
+    for (const split of due) {
+      const grown = split.round === this.#round ? 2 * split.bytes : 0;
+      split.bytes = Math.max(share(ready.length), Math.min(grown, share(due.length)));
+      split.before = split.newest;
+      split.round = this.#round + 1;
+    }
+    this.#round += 1;
+    this.#queue = due.reverse();
+  }
+}
+
+function unread(name: string): Split {
+  return { name, newest: UNKNOWN, before: UNKNOWN, round: 0, bytes: 0 };
+}

@@ -1,0 +1,105 @@
+/**
+ * A split notice: what a source says about its splits (files or partitions), wrapped around a block.
+ *
+ *   noticed-block = [ 3, marker: 0 / 1, notice: bstr, block: bstr ]     ; the notice is JSON
+ *
+ * 1. `decodeBlock` reads the inner block, so only code that wants the notice has to know about it.
+ * 2. The JSON is padded with spaces so that the inner block starts at a multiple of four.
+ * 3. A marker block carries a notice without records. It holds one empty record, which takes a sequence number
+ *    and is not data.
+ * 4. Only markers have `ended` and `drained`, so the notice of any other block is true of every part of it.
+ */
+import { fault, unsetBytes } from '../core/index.ts';
+import { BlockReader } from './block-reader.ts';
+import { encodeTextBlock } from './text-block.ts';
+
+export interface SplitNotice {
+  /** All records of the block are from this split, which stops being drained. */
+  readonly split?: string;
+  /** Splits that exist and are not drained from now on, in the order that breaks ties. */
+  readonly opened?: readonly string[];
+  /** Splits that are finished or deleted. */
+  readonly ended?: readonly string[];
+  /** Splits that were read to their current end. */
+  readonly drained?: readonly string[];
+  /** The wall clock in milliseconds. */
+  readonly now?: number;
+}
+
+const VERSION = 3;
+const FIELDS = 4;
+const HEAD = 0x80 | FIELDS;
+/** A CBOR byte string with a length of four bytes. */
+const BSTR_32 = (2 << 5) | 26;
+const NOTICE_AT = 8;
+const LENGTH_BYTES = 5;
+const SPACE = 32;
+
+/** A copy of the encoded `block` that carries `notice`. */
+export function withNotice(block: Uint8Array, notice: SplitNotice): Uint8Array<ArrayBuffer> {
+  return wrap(block, notice, false);
+}
+
+/** A block that carries only `notice` (3). Its id is that of record `line` of source number `source`. */
+export function markerBlock(
+  notice: SplitNotice,
+  { source, line }: { readonly source: number; readonly line: number },
+): Uint8Array<ArrayBuffer> {
+  const empty = new Uint8Array(0);
+  const block = encodeTextBlock({ count: 1, source, first: line, keyPrefix: empty, text: empty });
+  return wrap(block, notice, true);
+}
+
+/** Looks at one byte. */
+export function hasNotice(bytes: Uint8Array): boolean {
+  return bytes[0] === HEAD;
+}
+
+/** Looks at two bytes. */
+export function isMarker(bytes: Uint8Array): boolean {
+  return hasNotice(bytes) && bytes[2] === 1;
+}
+
+/** The notice of an encoded block; null if it has none. @throws BLOCK_INVALID */
+export function noticeOf(bytes: Uint8Array): SplitNotice | null {
+  if (!hasNotice(bytes)) return null;
+  const { notice } = unwrap(bytes);
+  try {
+    return JSON.parse(new TextDecoder().decode(notice));
+  } catch (error) {
+    throw fault('BLOCK_INVALID', { problem: 'its notice is not JSON' }, error);
+  }
+}
+
+/** The encoded block without its notice, as a view. @throws BLOCK_INVALID */
+export function withoutNotice(bytes: Uint8Array): Uint8Array {
+  return hasNotice(bytes) ? unwrap(bytes).block : bytes;
+}
+
+function wrap(block: Uint8Array, notice: SplitNotice, marker: boolean): Uint8Array<ArrayBuffer> {
+  const json = Buffer.from(JSON.stringify(notice));
+  const blockAt = (NOTICE_AT + json.length + LENGTH_BYTES + 3) & ~3;
+  const noticeEnd = blockAt - LENGTH_BYTES;
+  const out = unsetBytes(blockAt + block.length);
+  const view = new DataView(out.buffer, out.byteOffset);
+  out.set([HEAD, VERSION, Number(marker), BSTR_32]);
+  view.setUint32(NOTICE_AT - 4, noticeEnd - NOTICE_AT);
+  out.set(json, NOTICE_AT);
+  out.fill(SPACE, NOTICE_AT + json.length, noticeEnd);
+  out[noticeEnd] = BSTR_32;
+  view.setUint32(noticeEnd + 1, block.length);
+  out.set(block, blockAt);
+  return out;
+}
+
+function unwrap(bytes: Uint8Array): { readonly notice: Uint8Array; readonly block: Uint8Array } {
+  const reader = new BlockReader(bytes);
+  reader.array(FIELDS);
+  if (reader.uint() !== VERSION || reader.uint() > 1) {
+    throw fault('BLOCK_INVALID', { problem: 'its notice has an unknown format' });
+  }
+  const notice = reader.bytes();
+  const block = reader.bytes();
+  reader.end();
+  return { notice, block };
+}
