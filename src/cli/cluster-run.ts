@@ -25,6 +25,7 @@ import {
   type ClusterService,
   checkLeaderRelease,
   collectPackage,
+  describeClient,
   type NodeAddresses,
   publishedName,
   publishedWarnings,
@@ -78,7 +79,9 @@ export async function runInCluster(run: ClusterRun): Promise<ExitCode> {
   try {
     await checkStored(service, run);
     await reportPackages(spec, io);
-    submitted = await submit(reached, spec, run);
+    submitted = await submit(reached, spec, run).catch(async (error: unknown) => {
+      throw await withRemedy(run, error);
+    });
   } finally {
     close();
   }
@@ -124,17 +127,13 @@ function stateOf(submitted: Submitted): string {
   return submitted.atWork ? 'is already running' : 'resumed';
 }
 
-/** Explains the common mistake of a source that is a local file and not in HyDFS. */
-async function checkStored(
-  service: Service,
-  { spec, target, flags, io }: ClusterRun,
-): Promise<void> {
+/** Whether a Python file reads stdin is known only once the cluster has loaded it. */
+async function checkStored(service: Service, run: ClusterRun): Promise<void> {
+  const { spec } = run;
   for (const { file } of spec.sources) {
     if (isPipe(file)) {
-      const [create, append] = ['create', 'append'].map((word) =>
-        commandAt(target, flags.data, ['fs', word, 'NAME']),
-      );
-      throw fault('STDIN_IN_CLUSTER', { create, append });
+      if (spec.sources.length === 1 && (await describeClient(spec)).hasStream) continue;
+      throw stdinFault(run);
     }
     const name = storedName(file);
     try {
@@ -142,13 +141,35 @@ async function checkStored(
     } catch (error) {
       if (!isFault(error, 'FILE_MISSING')) throw error;
       if (isPattern(name) || (await service.list(`${name}/`)).length > 0) continue;
-      const path = await fileAt(resolve(spec.baseDir, name), resolve(io.cwd, name));
-      const words = ['fs', 'create', name, path ?? 'FILE'];
-      const command = commandAt(target, flags.data, words);
-      if (path === null) throw fault('SOURCE_UNSTORED', { name, command }, error);
-      throw fault('SOURCE_NOT_STORED', { name, path, command }, error);
+      throw await unstoredFault(run, name, error);
     }
   }
+}
+
+/** The cluster has found a mistake in the sources of a Python file; the remedy needs this command's options. */
+async function withRemedy(run: ClusterRun, error: unknown): Promise<unknown> {
+  if (isFault(error, 'STDIN_IN_CLUSTER')) return stdinFault(run);
+  if (!isFault(error, 'SOURCE_MISSING')) return error;
+  return unstoredFault(run, storedName(String(error.parameters.source)), error);
+}
+
+function stdinFault({ target, flags }: ClusterRun): Error {
+  const [create, append] = ['create', 'append'].map((word) =>
+    commandAt(target, flags.data, ['fs', word, 'NAME']),
+  );
+  return fault('STDIN_IN_CLUSTER', { create, append });
+}
+
+/** Explains the common mistake of a source that is a local file and not in HyDFS. */
+async function unstoredFault(
+  { spec, target, flags, io }: ClusterRun,
+  name: string,
+  cause: unknown,
+): Promise<Error> {
+  const path = await fileAt(resolve(spec.baseDir, name), resolve(io.cwd, name));
+  const command = commandAt(target, flags.data, ['fs', 'create', name, path ?? 'FILE']);
+  if (path === null) return fault('SOURCE_UNSTORED', { name, command }, cause);
+  return fault('SOURCE_NOT_STORED', { name, path, command }, cause);
 }
 
 /** The first of `paths` at which there is a file. */

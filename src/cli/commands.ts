@@ -46,6 +46,11 @@ pipe the input to stdin. Results go to stdout, or to the file given with --to:
   rainstorm run revenue.py orders.csv --to revenue.csv --format csv
 
 Results are written as JSON Lines, or as CSV with a header row if you pass --format csv.
+A file may also name its own sources and sinks, and then needs no arguments. --source replaces the
+path of one of them:
+
+  rainstorm run enrich.py orders.csv --source customers=new.csv
+
 A job is identified by its name, which defaults to the name of its file. Use --name to run the same
 file on several inputs at once.
 
@@ -70,6 +75,9 @@ output for this run only; --restart discards the progress of an unfinished run.`
       'columns',
       'tasks',
       'spreadsheet',
+      'source',
+      'follow',
+      'strict',
       'name',
       'ui',
       ...PAGE_FLAGS,

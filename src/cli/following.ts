@@ -39,6 +39,7 @@ const EXCERPT_BYTES = 16 * 1024;
 
 export interface FollowingOptions {
   readonly service: Service;
+  /** As it is stored. */
   readonly spec: JobSpec;
   readonly io: Io;
   readonly quiet: boolean;
@@ -219,14 +220,12 @@ export class Following {
   }
 
   async #outputs({ job, stages }: JobView): Promise<Pick<JobSummary, 'output' | 'firstLines'>> {
-    const { service, spec } = this.#options;
+    const { spec } = this.#options;
     if (spec.sinks === undefined) {
       const [only] = sinksOf({ id: job, spec });
       return { output: this.#outputName(only), firstLines: await this.#firstLines(only) };
     }
-    // The stored job may have more stages than the written one, and the view numbers those.
-    const sinks = sinksOf({ id: job, spec: await service.spec(job) });
-    const output = sinks.map((sink) => {
+    const output = sinksOf({ id: job, spec }).map((sink) => {
       const records = stages.at(sink.stage)?.counts.out ?? 0;
       return { name: sink.name ?? '', file: this.#outputName(sink), records };
     });

@@ -42,12 +42,14 @@ interface Place {
 
 export class LocalRun {
   readonly #spec: JobSpec;
+  /** The job as it was accepted; until then, as it was written. */
+  #stored: JobSpec;
   readonly #io: Io;
   readonly #flags: Flags;
   readonly #startedAt: number;
   readonly #retry: Retry | null;
   /** The number of the source that is read from stdin; -1: none. */
-  readonly #piped: number;
+  #piped: number;
   /** Aborted by the first Ctrl-C (L3). */
   readonly #interrupted = new AbortController();
   readonly #printed = new Printed();
@@ -61,6 +63,7 @@ export class LocalRun {
   constructor(spec: JobSpec, io: Io, flags: Flags, retry: Retry | null = null) {
     this.#retry = retry;
     this.#spec = spec;
+    this.#stored = spec;
     this.#io = io;
     this.#flags = flags;
     this.#startedAt = io.clock.now();
@@ -70,13 +73,15 @@ export class LocalRun {
   /** Runs the job at `service` to its end, or goes on with it there after another service was lost (L4). */
   async follow(service: RunService): Promise<ExitCode> {
     if (this.#interrupted.signal.aborted) return this.#rest();
-    const place = { service, following: this.#followingOf(service) };
     const submitted =
       this.#job === null ? await this.#begin(service) : await this.#goOn(service, this.#job);
     const { job } = submitted;
     this.#job = job;
     if (submitted.kind === 'unchanged') return 0;
     if (submitted.kind === 'retried' && submitted.atWork) return 0;
+    // The stored job also has the sources and sinks of its Python files, and the columns that were detected.
+    this.#stored = await service.spec(job);
+    const place = { service, following: this.#followingOf(service) };
     const results = await this.#openResults(service, job);
     const broken = Promise.withResolvers<never>();
     broken.promise.catch(() => undefined); // raced below; finish() throws later failures
@@ -116,7 +121,7 @@ export class LocalRun {
   }
 
   #followingOf(service: RunService): Following {
-    const [spec, io, startedAt] = [this.#spec, this.#io, this.#startedAt];
+    const [spec, io, startedAt] = [this.#stored, this.#io, this.#startedAt];
     const { quiet, data } = this.#flags;
     const commandFor = (words: readonly string[]): string =>
       commandHere(data, io.env.RAINSTORM_CLUSTER, words);
@@ -142,6 +147,7 @@ export class LocalRun {
 
   async #begin(service: RunService): Promise<Submitted> {
     await reportPackages(this.#spec, this.#io);
+    if (this.#piped !== -1 && !(await service.readsStdin(this.#spec))) this.#piped = -1;
     const input = this.#piped === -1 ? null : await this.#openInput(service);
     const submitted = await this.#submit(service, input);
     this.#wasUnfinished = submitted.kind !== 'new';
@@ -240,7 +246,7 @@ export class LocalRun {
 
   async #openResults(service: RunService, job: string): Promise<ResultWriter> {
     const { fs } = service;
-    const plan = planJob(job, await service.spec(job)); // with the columns that were found out
+    const plan = planJob(job, this.#stored);
     let printer: ResultWriter | null = null;
     for (const output of sinksOf(plan)) {
       const { kind } = locateSink(output);
@@ -259,7 +265,7 @@ export class LocalRun {
   #readerLeft(): Promise<null> {
     const { closed } = this.#io;
     return new Promise((resolve) => {
-      if (!sinkSpecs(this.#spec).some(({ file }) => isPipe(file))) return;
+      if (!sinkSpecs(this.#stored).some(({ file }) => isPipe(file))) return;
       if (closed.aborted) resolve(null);
       closed.addEventListener('abort', () => resolve(null), { once: true });
     });
@@ -286,7 +292,7 @@ export class LocalRun {
   /** The job is suspended. */
   async #rest(): Promise<ExitCode> {
     await this.#say('Run the same command again to resume');
-    return this.#spec.sources.some(({ follow }) => follow) ? 0 : INTERRUPTED;
+    return this.#stored.sources.some(({ follow }) => follow) ? 0 : INTERRUPTED;
   }
 
   #say(text: string): Promise<void> {

@@ -17,6 +17,10 @@ function text(form: string, says: string) {
   return { form, says, type: 'string' } as const;
 }
 
+function texts(form: string, says: string) {
+  return { form, says, type: 'string', isMultiple: true } as const;
+}
+
 function textOr(otherwise: string, form: string, says: string) {
   return { form, says, type: 'string', default: otherwise } as const;
 }
@@ -68,7 +72,10 @@ export const options = {
   format: text('--format FORMAT', 'output format of a Python file: json (default) or csv'),
   columns: text('--columns LIST', 'comma-separated column names for CSV output'),
   spreadsheet: flag('--spreadsheet', 'write CSV cells that look like formulas as text'),
-  tasks: count('--tasks N', 'run the steps of a Python file in N parallel processes (default 1)'),
+  tasks: count('--tasks N', 'run the steps of a Python file in N parallel tasks (default 1)'),
+  source: texts('--source NAME=PATH', 'read PATH for the source NAME; may be repeated'),
+  follow: flag('--follow', 'keep reading the input files of a Python file as they grow'),
+  strict: flag('--strict', 'fail if any record was late or went to the dead-letter queue'),
   name: text('--name NAME', 'job name (default: the name of its file)'),
   lines: count('--lines N', 'start with the last N lines'),
   grep: text('--grep RE', 'show only lines that match this regular expression'),
@@ -158,7 +165,9 @@ interface Types {
 
 /** What was given for each option, or its default. */
 export type Flags = {
-  readonly [N in FlagName]: (typeof options)[N] extends { readonly default: unknown }
-    ? Types[(typeof options)[N]['type']]
-    : Types[(typeof options)[N]['type']] | undefined;
+  readonly [N in FlagName]: (typeof options)[N] extends { readonly isMultiple: true }
+    ? readonly string[] | undefined
+    : (typeof options)[N] extends { readonly default: unknown }
+      ? Types[(typeof options)[N]['type']]
+      : Types[(typeof options)[N]['type']] | undefined;
 };

@@ -22,6 +22,7 @@ import {
   type RunService,
   reachRun,
 } from '../node/index.ts';
+import { isStream } from '../operator/index.ts';
 import { type ClusterRun, runInCluster } from './cluster-run.ts';
 import type { ExitCode } from './command.ts';
 import type { CommandLine } from './command-line.ts';
@@ -31,6 +32,7 @@ import { LocalRun } from './local-run.ts';
 import type { Flags } from './options.ts';
 import { clusterOnHosts, givenHosts } from './provisioning.ts';
 import type { Retry } from './retried.ts';
+import { withSourcePaths } from './source-paths.ts';
 import { outputNameWarning, streamJob } from './stream-job.ts';
 
 /** Names that a job file is never given. */
@@ -49,10 +51,10 @@ export async function run(line: CommandLine, io: Io): Promise<ExitCode> {
 }
 
 async function runJob(line: CommandLine, io: Io): Promise<ExitCode> {
-  const { name } = line.flags;
-  const own = await readSpec(line, io);
+  const { name, strict, source = [] } = line.flags;
+  const own = { ...(await readSpec(line, io)), ...(strict && { strict }) };
   const spec = name === undefined ? own : withName(own, name);
-  const run = { spec, io, flags: line.flags };
+  const run = { spec: withSourcePaths(spec, source, null), io, flags: line.flags };
   if (wantsHosts(line, io)) {
     return runInCluster({ ...run, target: await clusterOnHosts(line, io, programOf(line)) });
   }
@@ -66,7 +68,7 @@ async function runJob(line: CommandLine, io: Io): Promise<ExitCode> {
       problem: `--${forCluster} only applies to cluster jobs; pass --cluster, or the --data directory of a cluster node`,
     });
   }
-  return runHere(run, target.dir);
+  return runHere({ ...run, spec: withSourcePaths(spec, source, io.cwd) }, target.dir);
 }
 
 /** Runs the job here, and after an unfinished run that was to read only new files one for those that came since. */
@@ -166,7 +168,7 @@ export async function readSpec(line: CommandLine, io: Io): Promise<JobSpec> {
     return spec;
   }
   const [, job, ...data] = line.words;
-  const { to, format, columns, spreadsheet, tasks } = line.flags;
+  const { to, format, columns, spreadsheet, tasks, follow } = line.flags;
   if (job.endsWith('.py')) {
     const spec = streamJob({
       script: job,
@@ -176,6 +178,7 @@ export async function readSpec(line: CommandLine, io: Io): Promise<JobSpec> {
       columns,
       spreadsheet,
       tasks,
+      follow,
       cwd: io.cwd,
     });
     const warning = format === undefined ? outputNameWarning(spec) : null;
@@ -186,8 +189,8 @@ export async function readSpec(line: CommandLine, io: Io): Promise<JobSpec> {
     const problem = `${job} is a data file; name the Python file first: rainstorm run JOB.py ${job}`;
     throw fault('USAGE', { problem });
   }
-  const option = (['to', 'format', 'columns', 'spreadsheet', 'tasks'] as const).find((name) =>
-    line.given.includes(name),
+  const option = (['to', 'format', 'columns', 'spreadsheet', 'tasks', 'follow'] as const).find(
+    (name) => line.given.includes(name),
   );
   if (data.length > 0 || option !== undefined) {
     if (!existsSync(resolve(io.cwd, job))) throw fault('USAGE', { problem: noFile(job, io.cwd) });
@@ -200,7 +203,7 @@ export async function readSpec(line: CommandLine, io: Io): Promise<JobSpec> {
   const text = await readFile(path, 'utf8').catch((error: unknown) => {
     throw fault('JOB_FILE_UNREADABLE', { path: job, reason: reasonOf(error) }, error);
   });
-  return parseJobFile(text, job, dirname(path));
+  return parseJobFile(text, job, dirname(path), (script) => existsSync(script) && isStream(script));
 }
 
 /** Says that there is no file `path`, and suggests one that lies there. */

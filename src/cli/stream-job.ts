@@ -26,13 +26,24 @@ export interface StreamJobOptions {
   readonly columns?: string | undefined;
   /** escape formulas in CSV output */
   readonly spreadsheet?: boolean;
+  /** wait for more at the end of each file of `data` */
+  readonly follow?: boolean;
   readonly tasks?: number | undefined;
   readonly cwd: string;
 }
 
 /** @throws USAGE, DESTINATION_FORMAT, and what `checkWords` throws */
 export function streamJob(options: StreamJobOptions): JobSpec {
-  const { script, data, to = '-', columns, spreadsheet = false, tasks = 1, cwd } = options;
+  const {
+    script,
+    data,
+    to = '-',
+    columns,
+    spreadsheet = false,
+    follow = false,
+    tasks = 1,
+    cwd,
+  } = options;
   const format = formatOf(options);
   if (data.length > JOB_SOURCES_MAX) {
     const problem = `too many input files: ${data.length} were given, and the limit is ${JOB_SOURCES_MAX}; use a quoted pattern such as 'logs/*.csv', or their folder`;
@@ -41,11 +52,20 @@ export function streamJob(options: StreamJobOptions): JobSpec {
   if (!Number.isInteger(tasks) || tasks < 1 || tasks > TASKS_MAX) {
     throw fault('USAGE', { problem: `--tasks must be a whole number from 1 to ${TASKS_MAX}` });
   }
+  if (follow && data.every(isPipe)) {
+    throw fault('USAGE', {
+      problem:
+        '--follow needs input files after the Python file; for a source with its own path, pass follow=True in the file',
+    });
+  }
   checkWords(data, to);
   const name = nameFrom(script);
   // A bare name would be looked for among the bundled operators as well.
   const run = isAbsolute(script) || script.includes(sep) ? script : `./${script}`;
-  const sources = (data.length === 0 ? ['-'] : data).map((file) => ({ file }));
+  const sources = (data.length === 0 ? ['-'] : data).map((file) => ({
+    file,
+    follow: follow && !isPipe(file),
+  }));
   const table = { format: 'csv', columns: columns?.split(',').map((name) => name.trim()) ?? [] };
   const sink = {
     file: to,

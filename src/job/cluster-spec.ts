@@ -19,16 +19,16 @@ import { storedName, validateFileName } from './location.ts';
 export function clusterSpec(spec: JobSpec): JobSpec {
   const seen = new Set<string>();
   for (const { file } of spec.sources) {
-    const name = nameOf(file);
+    const name = clusterName(file);
     if (seen.has(name)) throw fault('SOURCE_REPEATED', { name });
     seen.add(name);
   }
-  for (const { file } of sinkSpecs(spec)) nameOf(file);
+  for (const { file } of sinkSpecs(spec)) clusterName(file);
   return { ...spec, names: 'hydfs' };
 }
 
-/** K2. */
-function nameOf(text: string): string {
+/** The HyDFS name that `text` means in a cluster. @throws PATH_IN_CLUSTER (K2) */
+export function clusterName(text: string): string {
   const name = storedName(text);
   const reason = validateFileName(name);
   if (reason !== null) throw fault('PATH_IN_CLUSTER', { text, reason });

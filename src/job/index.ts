@@ -5,7 +5,7 @@
  *   const plan = planJob(id, spec);
  *   for (const stage of topologicalOrder(plan)) start(tasksOf(plan, stage));   // sources first
  */
-export { clusterSpec } from './cluster-spec.ts';
+export { clusterName, clusterSpec } from './cluster-spec.ts';
 export {
   causeLines,
   causeOf,
@@ -106,6 +106,9 @@ export { describe } from './job-problems.ts';
 export {
   JOB_SOURCES_MAX,
   jobSpecJsonSchema,
+  NAME_FORM,
+  NAME_MAX,
+  PROCESSES_MAX,
   RESERVED_STAGE_NAMES,
   SINK_AGAIN,
   SINK_FORMATS,
@@ -131,6 +134,7 @@ export {
   type FieldRef,
   type FoundSetting,
   type JobSpec,
+  type NamedSink,
   NO_FIELD,
   type OperatorCandidate,
   type OutputLogging,
@@ -201,12 +205,14 @@ export {
   type PartInput,
   type PartMode,
   type PartOutput,
+  type PartStep,
   type PlanRequest,
   type StagePart,
 } from './stage-part.ts';
 export { checkStorable } from './storable-spec.ts';
 export { decodeJobSpec, STORED_STAGES_MAX } from './stored-schema.ts';
 export { suggest } from './suggest.ts';
-export { withoutTimes, withTimesStages, writtenStage } from './times-stage.ts';
+export { withoutTimes, withTimesStages } from './times-stage.ts';
 export { type JobWarning, readWarnings, warningsFileName } from './warnings.ts';
+export { freeStageName, passThrough, writtenStage } from './written-graph.ts';
 export { openYaml, type YamlText } from './yaml-text.ts';

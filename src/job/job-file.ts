@@ -14,11 +14,11 @@ import { crc32, fault, present } from '../core/index.ts';
 import { formatDuration, parseDuration } from './duration.ts';
 import { sinkPaths } from './graph-rules.ts';
 import { inputNames } from './job-graph.ts';
-import { type Problem, schemaProblems, valueAt } from './job-problems.ts';
+import { listAt, type Problem, schemaProblems, valueAt } from './job-problems.ts';
 import { ruleProblems } from './job-rules.ts';
 import { type JobFile, jobFileSchema, NAME_FORM, NAME_RULE } from './job-schema.ts';
 import { sinksOf } from './job-sinks.ts';
-import type { JobSpec, StageSpec } from './job-spec.ts';
+import { type JobSpec, operatorCandidates, type StageSpec } from './job-spec.ts';
 import { refuseForeignName } from './output-name.ts';
 import { storedGraph } from './written-graph.ts';
 import { openYaml, type YamlText } from './yaml-text.ts';
@@ -39,9 +39,15 @@ interface PlacedProblem {
  * Reads the job file `text`.
  * @param path where it was found, as it should appear in messages; names the job by default
  * @param baseDir the folder that its paths are relative to; make it absolute for a job that is kept
+ * @param isStream whether the file at a path is a Python stream, which may declare sources and sinks itself
  * @throws fault JOB_FILE_INVALID with one line per mistake (F2)
  */
-export function parseJobFile(text: string, path: string, baseDir = dirname(path)): JobSpec {
+export function parseJobFile(
+  text: string,
+  path: string,
+  baseDir = dirname(path),
+  isStream: (path: string) => boolean = () => false,
+): JobSpec {
   const bytes = Buffer.byteLength(text);
   if (bytes > JOB_FILE_BYTES_MAX) {
     const says = `the file is too large: ${bytes} bytes, and the limit is ${JOB_FILE_BYTES_MAX}`;
@@ -49,19 +55,45 @@ export function parseJobFile(text: string, path: string, baseDir = dirname(path)
   }
   const yaml = openYaml(text);
   if (yaml.broken) throw invalid(path, yaml.mistakes);
-  const checked = jobFileSchema.safeParse(yaml.value);
-  const found = checked.success
-    ? []
-    : schemaProblems(yaml.value, checked.error.issues, yaml.textOf);
-  const problems = [...found, ...ruleProblems(yaml.value)];
+  const value = withPipes(yaml.value, baseDir, isStream);
+  const checked = jobFileSchema.safeParse(value);
+  const found = checked.success ? [] : schemaProblems(value, checked.error.issues, yaml.textOf);
+  const problems = [...found, ...ruleProblems(value)];
   const placed = [...yaml.mistakes, ...problems.map((problem) => place(yaml, problem))];
   if (placed.length > 0) throw invalid(path, placed);
   const job = present(checked.data, 'a job without problems was parsed');
   for (const sink of sinkPaths(job)) {
-    if (valueAt(yaml.value, [...sink, 'format']) !== undefined) continue;
+    if (valueAt(value, [...sink, 'format']) !== undefined) continue;
     refuseForeignName(String(valueAt(job, [...sink, 'file'])), 'set `format:` in the sink');
   }
   return normalise(job, path, baseDir);
+}
+
+/**
+ * A job that starts or ends with a Python stream may leave out its sources or its sink. They default
+ * to stdin and stdout, as on the command line, and are dropped if the file has paths for its own.
+ */
+function withPipes(job: unknown, baseDir: string, isStream: (path: string) => boolean): unknown {
+  const stages = listAt(job, 'stages');
+  if (typeof job !== 'object' || stages.length === 0) return job;
+  const operatorDirs = listAt(job, 'operatorDirs').filter((dir) => typeof dir === 'string');
+  const runsStream = (stage: unknown): boolean => {
+    const run = valueAt(stage, ['run']);
+    if (typeof run !== 'string' || !run.endsWith('.py')) return false;
+    return operatorCandidates({ baseDir, operatorDirs }, run).some(
+      (each) => each.kind === 'file' && isStream(each.path),
+    );
+  };
+  const lacksSources = valueAt(job, ['sources']) === undefined && runsStream(stages[0]);
+  const lacksSink =
+    sinkPaths(job).length === 0 &&
+    valueAt(job, ['sinks']) === undefined &&
+    runsStream(stages.at(-1));
+  return {
+    ...job,
+    ...(lacksSources && { sources: [{ file: '-' }] }),
+    ...(lacksSink && { sink: { file: '-', format: 'value', again: 'replace' } }),
+  };
 }
 
 /** As `parseJobFile`, for the `job` that this program has made itself. @throws fault JOB_FILE_INVALID */

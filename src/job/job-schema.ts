@@ -325,6 +325,11 @@ export const jobFields = {
   ),
   rate,
   exactlyOnce: flag(true, 'Exactly-once processing (false: at least once)'),
+  strict: field(
+    z.boolean().optional(),
+    'Fail the job if any record was late or went to the dead-letter queue',
+    'true or false (default false)',
+  ),
   logOutputs: field(
     z.enum(OUTPUT_LOGGING).default('sample'),
     'Which output records the tasks write to their logs',
@@ -393,5 +398,6 @@ export type JobFile = z.output<typeof jobFileSchema>;
 /** The JSON Schema of a job file, for editors. */
 export function jobSpecJsonSchema(): Record<string, unknown> {
   const schema = z.toJSONSchema(jobFileSchema, { io: 'input', target: 'draft-7' });
-  return { ...schema, oneOf: [{ required: ['sink'] }, { required: ['sinks'] }] };
+  // A Python file may declare the sources and the sinks itself.
+  return { ...schema, required: ['stages'], not: { required: ['sink', 'sinks'] } };
 }

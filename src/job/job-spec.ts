@@ -103,6 +103,8 @@ export interface SourceSpec {
   readonly skipsHeaders?: boolean | undefined;
   /** The fields of that row, where they are others than the names: blank, twice the same, or with blanks around them. */
   readonly headerRow?: readonly string[] | undefined;
+  /** The written stage whose Python file declares this source; absent if the user listed it. */
+  readonly declaredBy?: string | undefined;
   /** Set when the source is read for event time: its blocks name their splits. `ticks`: they carry the wall clock too. */
   readonly splits?: { readonly ticks: boolean } | undefined;
 }
@@ -236,6 +238,10 @@ export interface JobSpec {
   /** How long the logs of the ended job are kept. */
   readonly retentionMs: number;
   readonly autoscale: AutoscaleSpec;
+  /** `--source NAME=PATH`: replaces the paths of sources that Python files declare. */
+  readonly sourcePaths?: Readonly<Record<string, string>> | undefined;
+  /** Late or failed records make the job fail when it ends. */
+  readonly strict?: boolean | undefined;
   /** The version of the Python package that its streams need, set on submission; absent: any. */
   readonly pythonApi?: 2 | 3 | undefined;
 }

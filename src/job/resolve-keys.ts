@@ -31,6 +31,8 @@ export function resolveKeys(
     const keyBy = ownColumn(stage, bundled[i]) ?? stage.keyBy;
     const isGrouped = keyBy.length > 0 || inputsOf(stages, i + 1).every((from) => hasKeys[from]);
     hasKeys.push(isGrouped || setsKeys(stage, bundled[i]));
+    // The parts of a Python file route their records themselves.
+    if (stage.part !== undefined) return stage;
     if (stage.type !== 'aggregate' || isGrouped || stage.tasks === 1) return { ...stage, keyBy };
     notes.push(
       `${stage.name} runs as one task, not ${stage.tasks}: no upstream stage sets a key; to use all tasks, set the field to group by, such as \`keyBy: 0\` or \`keyBy: NAME\``,

@@ -36,6 +36,18 @@ export interface PartOutput {
   readonly name: string;
   /** The stages that consume it. Empty for a sole sink output that this stage writes itself. */
   readonly stages: readonly string[];
+  /** Of a sink, for display only: the step or Python source that feeds it. */
+  readonly after?: string | undefined;
+}
+
+/** A step of the Python file, for display and for `strict`. */
+export interface PartStep {
+  readonly name: string;
+  readonly kind: string;
+  /** The names of the steps and Python sources that it reads. */
+  readonly inputs: readonly string[];
+  /** The file consumes the step's late records. */
+  readonly handlesLate?: boolean | undefined;
 }
 
 export interface StagePart {
@@ -46,6 +58,9 @@ export interface StagePart {
   readonly plan: PlanRequest;
   /** For display only. */
   readonly steps: readonly string[];
+  readonly details?: readonly PartStep[] | undefined;
+  /** Why the graph is cut before this part. */
+  readonly reason?: string | undefined;
   readonly inputs: readonly PartInput[];
   /** In the order of the plan. */
   readonly outputs: readonly PartOutput[];
@@ -59,6 +74,17 @@ export const stagePartSchema = z.strictObject({
   mode: z.enum(PART_MODES),
   plan: z.strictObject({ parallel: z.boolean(), splitSources: names }),
   steps: names,
+  details: z
+    .array(
+      z.strictObject({
+        name: z.string(),
+        kind: z.string(),
+        inputs: names,
+        handlesLate: z.boolean().optional(),
+      }),
+    )
+    .optional(),
+  reason: z.string().optional(),
   inputs: z.array(
     z.strictObject({
       source: z.string(),
@@ -67,6 +93,11 @@ export const stagePartSchema = z.strictObject({
     }),
   ),
   outputs: z.array(
-    z.strictObject({ kind: z.enum(['sink', 'part']), name: z.string(), stages: names }),
+    z.strictObject({
+      kind: z.enum(['sink', 'part']),
+      name: z.string(),
+      stages: names,
+      after: z.string().optional(),
+    }),
   ),
 });

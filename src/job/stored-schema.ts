@@ -58,12 +58,14 @@ const storedJob = z.strictObject({
     escapes: z.boolean().optional(),
     skipsHeaders: z.boolean().optional(),
     headerRow: z.array(z.string()).optional(),
+    declaredBy: name.optional(),
     splits: z.strictObject({ ticks: z.boolean() }).optional(),
     began: z
       .strictObject({ inode: z.number(), size: z.number(), modifiedMs: z.number() })
       .optional(),
   }),
   ...jobFields,
+  sourcePaths: z.record(z.string(), z.string()).optional(),
   pythonApi: z.literal([2, 3]).optional(),
   sink: storedSink.optional(),
   sinks: z

@@ -8,8 +8,8 @@
  * One task sees the records in one order, that of the source. Several would have to agree upon one: whoever takes the
  * least of what they have reached waits for each that has nothing to read, and loses other records as late in each run.
  */
-import { NAME_MAX } from './job-schema.ts';
 import type { StageSpec } from './job-spec.ts';
+import { freeStageName } from './written-graph.ts';
 
 const SUFFIX = '-times';
 
@@ -34,11 +34,6 @@ export function withTimesStages(stages: readonly StageSpec[]): readonly StageSpe
   });
 }
 
-/** Which stage of the job file stage number `stage` is, or belongs to; both count from 1. */
-export function writtenStage(stages: readonly Pick<StageSpec, 'times'>[], stage: number): number {
-  return stages.slice(0, stage - 1).filter(({ times }) => times !== 'given').length + 1;
-}
-
 /** `letter` with the record that the user's function got, where its input was a line with times; pickled ones stay. */
 export function withoutTimes<T extends Readonly<Record<'stage' | 'key' | 'value', string>>>(
   letter: T,
@@ -54,17 +49,4 @@ export function withoutTimes<T extends Readonly<Record<'stage' | 'key' | 'value'
 /** What a JSON text says; other values stay as they are written. */
 function textOf(json: string): string {
   return json.startsWith('"') ? (JSON.parse(json) as string) : json;
-}
-
-/** `name` with `suffix`, and with a number if one of `stages` has that name. */
-export function freeStageName(
-  name: string,
-  suffix: string,
-  stages: readonly { readonly name?: string | undefined }[],
-): string {
-  for (let number = 1; ; number++) {
-    const end = number === 1 ? suffix : `${suffix}${number}`;
-    const free = `${name.slice(0, NAME_MAX - end.length)}${end}`;
-    if (stages.every((stage) => stage.name !== free)) return free;
-  }
 }

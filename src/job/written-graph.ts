@@ -10,7 +10,7 @@
  * 4. The names of sources become `source` in `from`, with their numbers in `sources`.
  */
 import { SOURCE_STAGE } from './job-graph.ts';
-import { DEADLINE_MS_DEFAULT } from './job-schema.ts';
+import { DEADLINE_MS_DEFAULT, NAME_MAX } from './job-schema.ts';
 import {
   type JobSpec,
   type SinkSpec,
@@ -18,7 +18,6 @@ import {
   STORED,
   type StageSpec,
 } from './job-spec.ts';
-import { freeStageName } from './times-stage.ts';
 
 export interface WrittenSink extends SinkSpec {
   readonly name: string;
@@ -87,11 +86,35 @@ function withSourceNumbers(
   return isAll ? { ...stage, from } : { ...stage, from, sources: selected };
 }
 
-function passThrough(name: string, from: readonly string[]): StageSpec {
+/** A stage without an operator, which writes its inputs to a sink. */
+export function passThrough(name: string, from: readonly string[]): StageSpec {
   return {
     ...STORED.stage,
     ...{ name, from, type: 'filter', protocol: 'none', run: '(pass-through)', args: [] },
     ...{ tasks: 1, tasksMax: 1, processes: 1, deadlineMs: DEADLINE_MS_DEFAULT },
     ...{ shim: false, env: {}, files: [] },
   };
+}
+
+/** `name` with `suffix`, and with a number if one of `stages` has that name. */
+export function freeStageName(
+  name: string,
+  suffix: string,
+  stages: readonly { readonly name?: string | undefined }[],
+): string {
+  for (let number = 1; ; number++) {
+    const end = number === 1 ? suffix : `${suffix}${number}`;
+    const free = `${name.slice(0, NAME_MAX - end.length)}${end}`;
+    if (stages.every((stage) => stage.name !== free)) return free;
+  }
+}
+
+/** The number of the written stage that stored stage number `stage` belongs to; both count from 1. */
+export function writtenStage(
+  stages: readonly Pick<StageSpec, 'times' | 'part'>[],
+  stage: number,
+): number {
+  const endsWritten = ({ times, part }: (typeof stages)[number], i: number): boolean =>
+    times !== 'given' && (part === undefined || part.of !== stages[i + 1].part?.of);
+  return stages.slice(0, stage - 1).filter(endsWritten).length + 1;
 }

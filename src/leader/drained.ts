@@ -1,15 +1,20 @@
 import type { JobTurn } from './job-turn.ts';
 import { wrongField, wrongFieldReason } from './missing-fields.ts';
 import { failWithoutResults } from './only-failed.ts';
+import { strictFailure } from './strict.ts';
 
 /**
  * Ends a job whose tasks are all done: with `end`, or as failed if no input got through, or if it grouped
  * all inputs by a field that none of them has. The reason shows one of these inputs, which is read first.
+ * A `strict` job also fails for late and failed records.
  */
 export function endDrained(job: JobTurn, end: 'finished' | 'stopped'): void {
   if (failWithoutResults(job)) return;
   const wrong = wrongField(job);
-  if (wrong === null) return job.moveTo(end);
+  if (wrong === null) {
+    const failure = strictFailure(job);
+    return failure === null ? job.moveTo(end) : job.moveTo('failed', failure);
+  }
   const { sample } = job.run;
   if (wrong.stage === null) {
     job.moveTo('failed', wrongFieldReason(job.plan, wrong, null));

@@ -15,6 +15,7 @@ export function guestService(service: Service, host: GuestHost): RunService {
     ...service,
     fs: filesOf(service, host),
     unfinished: (spec) => host.unfinished(spec),
+    readsStdin: (spec) => host.readsStdin(spec, environmentHere()),
     async submit(request) {
       const client = await describeClient(request.spec);
       const items = host.submitGuest({ ...request, client, environment: environmentHere() });

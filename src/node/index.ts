@@ -46,6 +46,7 @@ export { appendTrouble } from './append-file.ts';
 export { ClusterNode, type ClusterNodeOptions } from './cluster/cluster-node.ts';
 export { checkLeaderRelease, submitToCluster } from './cluster/submit-to-cluster.ts';
 export { type DataDir, dataDir } from './data-dir.ts';
+export { describeClient } from './jobs/client-versions.ts';
 export { type DeadLetterReader, firstDeadLetter } from './jobs/first-dead-letter.ts';
 export { jobLogName } from './jobs/job-log.ts';
 export { storePackage, unstorePackage } from './jobs/job-package.ts';

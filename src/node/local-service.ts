@@ -10,6 +10,7 @@ export interface LocalServiceOptions extends NodeServiceOptions {
   readonly jobs: JobManager;
   /** the tasks of this node */
   readonly here: NodeTasks;
+  readonly readsStdin: RunService['readsStdin'];
 }
 
 /** What a run needs beside what any command may ask. */
@@ -17,6 +18,8 @@ export interface RunService extends Service {
   readonly fs: WritableFiles;
   /** As `JobManager.unfinished`. */
   unfinished(spec: JobSpec): Promise<string | null>;
+  /** As `OperatorCommands.readsStdin`. */
+  readsStdin(spec: JobSpec): Promise<boolean>;
 }
 
 /** The service of a node in this process. */
@@ -27,7 +30,7 @@ export interface LocalService extends RunService {
 }
 
 export function localService(options: LocalServiceOptions): LocalService {
-  const { jobs, here, fs } = options;
+  const { jobs, here, fs, readsStdin } = options;
   return {
     ...nodeService(options),
     /** Every task is here, whatever address its channels had and whichever process it ran in. */
@@ -40,6 +43,7 @@ export function localService(options: LocalServiceOptions): LocalService {
       }));
     },
     fs,
+    readsStdin,
     completeExport: (job) => jobs.completeExport(job),
     unfinished: (spec) => jobs.unfinished(spec),
   };

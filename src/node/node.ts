@@ -225,12 +225,21 @@ async function openParts(
     searchLogs: (pattern, signal) => searchFolder(dir.logs, { node: 'local', pattern }, signal),
   };
   const copies = new LocalCopies(fs);
-  const service = localService({ jobs, here, figures: here, fs, copies, logs, close });
+  const service = localService({
+    readsStdin: (spec) => operators.readsStdin(spec, clock),
+    jobs,
+    here,
+    figures: here,
+    fs,
+    copies,
+    logs,
+    close,
+  });
 
   // Tasks meet where any user of the machine may connect; commands are answered on the socket only.
   const acceptTasks = (connection: Connection): void =>
     dispatch(connection, [worker.receiverFor(connection)]);
-  const hostFor = guestHosts({ jobs, fs, operators, random });
+  const hostFor = guestHosts({ jobs, fs, operators, random, clock });
   const methodsForGuest = (): RpcMethods => {
     const host = hostFor();
     return methodsOf<GuestHost>(guestRequests, () => host);

@@ -18,6 +18,7 @@
  */
 
 export {
+  describeAhead,
   describeStream,
   endAllAhead,
   endWaiting,

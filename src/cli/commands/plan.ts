@@ -11,10 +11,12 @@ import type { CommandLine } from '../command-line.ts';
 import { visibleLines } from '../format/index.ts';
 import type { Io } from '../io.ts';
 import { readSpec } from '../run.ts';
+import { withSourcePaths } from '../source-paths.ts';
 import { printResult } from './print.ts';
 
 async function plan(line: CommandLine, io: Io): Promise<ExitCode> {
-  const { spec, notes } = await previewJob(await readSpec(line, io), io.clock);
+  const written = withSourcePaths(await readSpec(line, io), line.flags.source ?? [], io.cwd);
+  const { spec, notes } = await previewJob(written, io.clock);
   const explained = explainPlan(spec);
   const text = visibleLines(
     [...planLines(explained), ...notes.map((note) => `note: ${note}`)].join('\n'),
@@ -62,7 +64,7 @@ of its own. No source is read and no output is touched. Python files are importe
 describe their steps. A Python file takes the same arguments as with \`rainstorm run\`:
 
   rainstorm plan revenue.py orders.csv --to revenue.jsonl`,
-  flags: ['to', 'format', 'columns', 'tasks', 'spreadsheet', 'json'],
+  flags: ['to', 'format', 'columns', 'tasks', 'spreadsheet', 'source', 'follow', 'json'],
   optionTexts: {
     to: { form: '--to FILE', says: 'the output file of a Python file, instead of stdout' },
   },

@@ -18,6 +18,8 @@ export interface GuestRequest extends SubmitRequest {
 export interface GuestHost {
   /** As `JobManager.unfinished`. */
   unfinished(spec: JobSpec): Promise<string | null>;
+  /** As `OperatorCommands.readsStdin`, in the environment of the guest. */
+  readsStdin(spec: JobSpec, environment: GuestRequest['environment']): Promise<boolean>;
   /**
    * As `submit`, whose answer is the only item. The job belongs to whoever reads the items: it is suspended
    * when that process has exited or reads no further.
@@ -48,6 +50,7 @@ export interface WriterRequest {
 }
 
 const text = z.string().max(1024);
+const environment = z.record(z.string(), z.string());
 const count = z.int().nonnegative();
 const writerParams = [
   ['name', text],
@@ -58,10 +61,8 @@ const writerRequest = z.strictObject({ create: z.boolean().optional(), creation:
 
 export const guestRequests = {
   unfinished: answer('guest.unfinished', ['spec', jobSpec]),
-  submitGuest: itemsTo(
-    'guest.submit',
-    submitRequest.extend({ environment: z.record(z.string(), z.string()) }),
-  ),
+  readsStdin: answer('guest.reads-stdin', ['spec', jobSpec], ['environment', environment]),
+  submitGuest: itemsTo('guest.submit', submitRequest.extend({ environment })),
   createFile: answer('guest.create-file', ['name', text], ['token', text.optional()]),
   openWriter: answer('guest.open-writer', ...writerParams, ['options', writerRequest]),
   write: write('guest.write', ...writerParams, ['seq', count], ['meta', z.instanceof(Uint8Array)]),

@@ -1,6 +1,14 @@
 /** Decides, for each sink of a job that is submitted, what becomes of the results that its file already has. */
+import { fault, isFault } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
-import { type JobPlan, type JobSpec, type SinkSpec, sinksOf, withSinks } from '../../job/index.ts';
+import {
+  type JobPlan,
+  type JobSpec,
+  type SinkSpec,
+  sinkSpecs,
+  sinksOf,
+  withSinks,
+} from '../../job/index.ts';
 import type { SubmitRequest } from '../api/index.ts';
 import {
   type AcceptedDestination,
@@ -20,25 +28,34 @@ export type AcceptedSinks = readonly AcceptedDestination[];
 export async function acceptSinks(
   fs: FileSystem,
   known: KnownJobs,
-  id: string,
-  { spec, overwrite, restart, ownOnly = false }: SubmitRequest,
+  { id, spec }: Job,
+  { spec: written, overwrite, restart, ownOnly = false }: SubmitRequest,
 ): Promise<AcceptedSinks> {
   const newest = known.named(spec.name).at(0);
   const before = newest === undefined ? null : known.planOf(newest.job);
   const kept = before === null ? null : await readLeft(fs, before.id);
-  const left = ownOnly ? (kept ?? []) : kept;
   const isComplete =
     newest !== undefined && before !== null && (await known.isComplete(newest, before));
   const finished = isComplete ? before : null;
   const accepted: AcceptedDestination[] = [];
   for (const output of sinksOf({ id, spec })) {
-    const isOthers = ownOnly && !(await isAsLeft(fs, output, left ?? []));
+    // Like `--to`, a sink that a Python file declares replaces only what earlier runs have written.
+    const isDeclared = sinkSpecs(written).every(({ file }) => file !== output.sink.file);
+    const left = ownOnly || isDeclared ? (kept ?? []) : kept;
+    const isOthers = (ownOnly || isDeclared) && !(await isAsLeft(fs, output, left ?? []));
     const again = overwrite ? 'replace' : isOthers ? 'fail' : output.sink.again;
     const isGivenUp = !isComplete && (restart || again !== 'fail');
     const dropped = isGivenUp ? before : await known.vain(output);
-    accepted.push(await acceptDestination({ fs, output, again, dropped, finished, left }));
+    const accepting = acceptDestination({ fs, output, again, dropped, finished, left });
+    accepted.push(await (isDeclared ? accepting.catch(withoutAgain) : accepting));
   }
   return accepted;
+}
+
+/** The remedies of DESTINATION_EXISTS are keys of a job file's sink. */
+function withoutAgain(error: unknown): never {
+  if (!isFault(error, 'DESTINATION_EXISTS')) throw error;
+  throw fault('DESTINATION_OCCUPIED', { destination: String(error.parameters.destination) }, error);
 }
 
 /** Fits each sink to the CSV file that it appends to. @throws DESTINATION_COLUMNS, DESTINATION_UNKNOWN */

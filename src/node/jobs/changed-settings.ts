@@ -2,10 +2,9 @@
  * How a Python file reads its sources is found out when its job is accepted, and stored with it. Who corrects
  * such a setting, as `delimiter=` or `skip=`, and runs the same command again, means the new one.
  */
-import { canonicalJson, isPipe, type JobPlan, type JobSpec } from '../../job/index.ts';
-import { describeStream } from '../../operator/index.ts';
-import { streamReader } from './graph-streams.ts';
-import { type ResolveJobOptions, resolveJob } from './resolve-job.ts';
+import { canonicalJson, isPipe, type JobPlan, type JobSpec, sinkSpecs } from '../../job/index.ts';
+import { checkSources } from './checks.ts';
+import { openJob, type ResolveJobOptions, resolveJob } from './resolve-job.ts';
 
 export interface ChangedSetting {
   readonly source: string;
@@ -17,7 +16,7 @@ export interface ChangedSetting {
 const SETTINGS = ['format', 'encoding', 'skip', 'delimiter', 'header', 'decimal'] as const;
 
 /**
- * The first setting of a source by which `written` would be read in another way than the job of `plan`; null
+ * The first setting of a source or a sink by which `written` would differ from the job of `plan`; null
  * when there is none, or when it is the job file that has all of them.
  */
 export async function changedSetting(
@@ -25,17 +24,19 @@ export async function changedSetting(
   written: JobSpec,
   options: ResolveJobOptions,
 ): Promise<ChangedSetting | null> {
-  const isStream = streamReader(stored) !== undefined;
+  if (!stored.stages.some(({ protocol }) => protocol === 'batch')) return null;
+  const job = await openJob(id, written, options);
+  const moved = changedFiles(stored, job.spec);
   // what is found out about a log that grows may be another thing tomorrow
-  if (!isStream || stored.sources.some(({ follow }) => follow)) return null;
+  if (moved !== null || stored.sources.some(({ follow }) => follow)) return moved;
   // Data format 2 detected headers by another rule. Its decision holds unless the user overrides it.
-  const keepsHeaders =
-    stored.pythonApi === undefined && (await detectsHeader(id, written, options));
-  const sources = written.sources.map((source, i) => {
+  const keepsHeaders = stored.pythonApi === undefined && job.streams[0]?.source.header === 'auto';
+  const sources = job.spec.sources.map((source, i) => {
     const { pattern, header } = stored.sources[i];
     return { ...source, pattern, ...(keepsHeaders && source.header === 'auto' ? { header } : {}) };
   });
-  const { spec } = await resolveJob(id, { ...written, sources }, options);
+  await checkSources(job.spec, options.fs);
+  const { spec } = await resolveJob(id, job, sources, options);
   for (const [i, before] of stored.sources.entries()) {
     const now = spec.sources[i];
     const setting = SETTINGS.find((each) => shown(before[each]) !== shown(now[each]));
@@ -46,13 +47,18 @@ export async function changedSetting(
   return null;
 }
 
-async function detectsHeader(
-  id: string,
-  spec: JobSpec,
-  { operators, clock }: ResolveJobOptions,
-): Promise<boolean> {
-  const { source } = await describeStream(await operators.of({ id, spec }, 1), clock);
-  return source.header === 'auto';
+/** A Python file may name other files than it did. */
+function changedFiles(stored: JobSpec, spec: JobSpec): ChangedSetting | null {
+  const lists = {
+    sources: ({ sources }: JobSpec) =>
+      sources.map(({ file, follow }) => (follow ? `${file} (followed)` : file)),
+    sinks: (of: JobSpec) => sinkSpecs(of).map(({ file, format }) => `${file} (${format})`),
+  };
+  for (const [setting, filesOf] of Object.entries(lists)) {
+    const [before, now] = [stored, spec].map((each) => filesOf(each).join(', '));
+    if (before !== now) return { source: 'its data', setting: `the ${setting}`, before, now };
+  }
+  return null;
 }
 
 function shown(value: unknown): string {

@@ -20,8 +20,8 @@ import {
   upstreamOf,
 } from '../../job/index.ts';
 import { whyNoColumn } from '../../records/index.ts';
-import { streamReader } from './graph-streams.ts';
 import { type FirstRecords, SourceSample } from './source-sample.ts';
+import { streamReader } from './streams/source-readers.ts';
 
 /** Characters of a line, or of the names of columns, that are shown. */
 const SHOWN_CHARS_MAX = 80;

@@ -5,7 +5,6 @@ import {
   inputsOf,
   isPipe,
   type JobSpec,
-  type StageSpec,
   sourceReaders,
   sourcesReaching,
   upstreamOf,
@@ -15,15 +14,6 @@ import { mayNeverEnd } from './moving-states.ts';
 
 /** By stage, counted from 0; null where the operator is no stream. */
 export type Streams = readonly (StreamDescription | null)[];
-
-/** The first Python stream that reads source number `source` of a resolved job, or any source. */
-export function streamReader(
-  { stages }: Pick<JobSpec, 'stages'>,
-  source?: number,
-): StageSpec | undefined {
-  const readers = sourceReaders(stages, source).map((stage) => stages[stage - 1]);
-  return readers.find(({ protocol }) => protocol === 'batch');
-}
 
 /**
  * The streams that read source number `source`. It is parsed once for all stages, so they must agree on how.

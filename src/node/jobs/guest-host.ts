@@ -5,7 +5,7 @@
  *    another guest has resumed the job before that is noticed, the job goes on.
  * 2. Its operators see the environment of the guest.
  */
-import { fault, isFault, type Random, randomId } from '../../core/index.ts';
+import { type Clock, fault, isFault, type Random, randomId } from '../../core/index.ts';
 import type { FileSystem, FileWriter } from '../../hydfs/index.ts';
 import { isResting } from '../../leader/index.ts';
 import type { GuestHost, GuestRequest, Submitted } from '../api/index.ts';
@@ -18,6 +18,7 @@ export interface GuestHostOptions {
   readonly fs: FileSystem;
   readonly operators: OperatorCommands;
   readonly random: Random;
+  readonly clock: Clock;
 }
 
 /** The newest submission of each job that runs for a guest. */
@@ -30,11 +31,12 @@ export function guestHosts(options: GuestHostOptions): () => GuestHost {
 }
 
 function guestHost(options: GuestHostOptions, holders: Holders): GuestHost {
-  const { jobs, fs } = options;
+  const { jobs, fs, operators, clock } = options;
   const writers = new Map<string, FileWriter>();
   const keyOf = (...parts: readonly unknown[]): string => JSON.stringify(parts);
   return {
     unfinished: (spec) => jobs.unfinished(spec),
+    readsStdin: (spec, environment) => operators.readsStdin(spec, clock, environment),
     submitGuest: (request, signal) => submitted(options, holders, request, signal),
     createFile: (name, token) => fs.create(name, token),
     async openWriter(name, writer, epoch, { create = false, creation }) {

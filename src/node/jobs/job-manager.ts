@@ -11,13 +11,6 @@
  *       two has lost nothing.
  */
 
-import {
-  makePipedFiles,
-  resolveInputLists,
-  type SeenFile,
-  SeenFiles,
-  storeSeen,
-} from '../../connectors/index.ts';
 import type { ControlLog, ControlState, JobRecord } from '../../control/index.ts';
 import { isLive, type JobState } from '../../control/index.ts';
 import { type Clock, closingAfter, Fault, fault, type Random, randomId } from '../../core/index.ts';
@@ -29,7 +22,6 @@ import {
   type JobSpec,
   notesOnOldNodes,
   planJob,
-  readsNewFiles,
   sinksOf,
   specFingerprint,
   withPythonApi,
@@ -55,10 +47,10 @@ import type {
 import { hasResults } from '../results/export.ts';
 import { incompleteSinks, openResults } from '../results/open-results.ts';
 import { removeTemporaryOutput } from '../results/replace-file.ts';
-import { type AcceptedSinks, acceptSinks, fitSinks, prepareSinks } from './accept-sinks.ts';
+import { type AcceptedJob, acceptJob } from './accept-job.ts';
+import { prepareSinks } from './accept-sinks.ts';
 import { changedSetting } from './changed-settings.ts';
 import { checkMended, checkOperators } from './check-operators.ts';
-import { checkSpec } from './check-spec.ts';
 import { checkSources } from './checks.ts';
 import { checkClient } from './client-versions.ts';
 import { JobDisk, removeFile } from './job-disk.ts';
@@ -68,16 +60,14 @@ import { LetterRetry } from './letter-retry.ts';
 import type { NodeTasks } from './node-tasks.ts';
 import type { JobOperators } from './operators.ts';
 import { acceptRerun, copyInputs } from './rerun.ts';
-import { type ResolvedJob, resolveJob } from './resolve-job.ts';
+import { openJob } from './resolve-job.ts';
 import { resumePoints } from './resume-points.ts';
 import { noteOnScripts, storeScripts } from './script-versions.ts';
-import { seenBy } from './seen-by.ts';
 import { hasLostSource, notesOnGrowth } from './source-changes.ts';
 import { forgetUnreadable } from './unreadable-jobs.ts';
 
-interface Checked {
-  readonly resolved: ResolvedJob;
-  readonly destinations: AcceptedSinks;
+interface Checked extends AcceptedJob {
+  readonly rivals: readonly JobView[];
 }
 
 /** States of jobs at work for which no process waits any more. */
@@ -147,22 +137,20 @@ export class JobManager implements JobService {
     if (before !== null && !fromScratch && !(await this.#known.leftNothing(before))) {
       throw fault('JOB_UNFINISHED', { name: before.name, job: before.job.slice(0, 8) });
     }
-    const rivals = this.#known.rivals(spec);
-    this.#spare(rivals, 'JOB_AT_WORK');
-    if (rivals.length > 0 && !overwrite) throw destinationTaken(rivals[0]);
+    this.#rivals(spec, overwrite);
     if (before === null && !fromScratch) {
       const ended = await this.#known.endedButNotExported(spec);
       if (ended !== null) return { kind: 'ended', job: ended };
     }
     const id = request.id ?? randomId(this.#options.random);
-    const { resolved, destinations } = await this.#check(id, request);
+    const { resolved, destinations, rivals } = await this.#check(id, request);
     for (const rival of rivals) {
       await this.#giveUp(rival);
       await this.#forget(rival);
     }
     if (before !== null) await this.#giveUp(before);
     await this.#certain();
-    await prepareSinks(this.#options.fs, { id, spec }, destinations);
+    await prepareSinks(this.#options.fs, { id, spec: resolved.spec }, destinations);
     const accepted = withPythonApi(resolved.spec);
     await this.#options.leader.submit(accepted, { id, fingerprint: specFingerprint(spec) });
     for (const view of this.#known.named(spec.name)) {
@@ -170,6 +158,14 @@ export class JobManager implements JobService {
     }
     const notes = [...resolved.notes, ...notesOnOldNodes(this.#options.leader.nodes(), accepted)];
     return { kind: 'new', job: id, ...(notes.length === 0 ? {} : { notes }) };
+  }
+
+  /** The jobs that are given up so that `spec` can write its sinks. @throws JOB_AT_WORK, DESTINATION_TAKEN */
+  #rivals(spec: JobSpec, overwrite: boolean): readonly JobView[] {
+    const rivals = this.#known.rivals(spec);
+    this.#spare(rivals, 'JOB_AT_WORK');
+    if (rivals.length > 0 && !overwrite) throw destinationTaken(rivals[0]);
+    return rivals;
   }
 
   /** @throws `code` when one of `views` may not be ended */
@@ -324,14 +320,18 @@ export class JobManager implements JobService {
 
   async #goOn(view: JobView, request: SubmitRequest): Promise<Submitted> {
     const { control, leader, fs } = this.#options;
-    const { spec } = request;
-    await checkSources(spec, fs);
+    const plan = this.#known.planOf(view.job);
+    const sources = plan.spec.sources.map((source, i) => {
+      return source.declaredBy === undefined
+        ? request.spec.sources[i]
+        : { ...source, pattern: 'auto' as const };
+    });
+    await checkSources({ ...plan.spec, sources }, fs);
     await this.#adopt(view.job, request);
-    const plan = planJob(view.job, spec);
     const tasks = control.state.jobs.get(view.job)?.tasks ?? new Map();
     const from = await resumePoints(fs, plan, tasks);
-    const note = await noteOnScripts(fs, plan, request);
-    const said = await notesOnGrowth(fs, this.#known.planOf(view.job));
+    const note = await noteOnScripts(fs, plan, { ...request, spec: plan.spec });
+    const said = await notesOnGrowth(fs, plan);
     if (note !== null) said.push(note);
     const notes = said.length === 0 ? {} : { notes: said };
     const isBegun = isResting(view.state) && (await this.#letters.complete(view.job));
@@ -423,30 +423,16 @@ export class JobManager implements JobService {
 
   /** What must hold before anything of others is touched; what was found out on the way. */
   async #check(id: string, request: SubmitRequest): Promise<Checked> {
-    const { fs } = this.#options;
-    const { spec } = request;
-    await checkSources(spec, fs);
+    await checkSources(request.spec, this.#options.fs);
     return this.#unlessRefused(id, async () => {
       await this.#adopt(id, request);
-      await checkOperators(this.#options.operators, { id, spec });
-      await storeScripts(fs, id, request);
-      const accepted = await acceptSinks(fs, this.#known, id, request);
-      await makePipedFiles(fs, id, spec);
-      const seen = await this.#seenBefore(request);
-      if (seen !== null) await storeSeen(fs, id, seen);
-      const listed = await resolveInputLists(fs, id, spec, seen && new SeenFiles(seen));
-      const resolved = await resolveJob(id, listed.spec, this.#options);
-      checkClient(request.client, resolved.spec);
-      const { spec: fitted, destinations } = await fitSinks(
-        fs,
-        { id, spec: resolved.spec },
-        accepted,
+      const job = await openJob(id, request.spec, this.#options);
+      const rivals = this.#rivals(job.spec, request.overwrite);
+      const accepted = await acceptJob(
+        { ...this.#options, known: this.#known },
+        { id, request, job },
       );
-      checkSpec(fitted, this.#options.specBytesMax);
-      return {
-        resolved: { spec: fitted, notes: [...listed.notes, ...resolved.notes] },
-        destinations,
-      };
+      return { ...accepted, rivals };
     });
   }
 
@@ -466,15 +452,5 @@ export class JobManager implements JobService {
       await operators.forget(id);
       throw error;
     }
-  }
-
-  /** What earlier runs have read, when this one is to read only other inputs; null: it reads all. */
-  async #seenBefore({ spec, overwrite }: SubmitRequest): Promise<readonly SeenFile[] | null> {
-    if (!readsNewFiles(spec)) return null;
-    const newest = this.#known.named(spec.name).at(0);
-    if (newest === undefined || overwrite) return [];
-    const plan = this.#known.planOf(newest.job);
-    const isWhole = await this.#known.isComplete(newest, plan); // otherwise its work is given up
-    return seenBy(this.#options.fs, plan, isWhole ? newest.state : null);
   }
 }

@@ -4,12 +4,14 @@ import {
   isPipe,
   type JobPlan,
   type JobSpec,
+  sourceReaders,
   sourcesReaching,
   stageSpecOf,
   writtenStage,
 } from '../../job/index.ts';
 import {
   type BundledOperators,
+  describeAhead,
   endAllAhead,
   endWaiting,
   findPython,
@@ -24,6 +26,7 @@ import {
 } from '../../operator/index.ts';
 import type { DataDir } from '../data-dir.ts';
 import { digestBeside } from './package-files.ts';
+import { pathlessSource } from './streams/declared-files.ts';
 
 /** Where the operators of jobs come from. */
 export interface JobOperators {
@@ -76,6 +79,22 @@ export class OperatorCommands implements JobOperators {
         })
         .catch(() => undefined);
     }
+  }
+
+  /**
+   * Whether the job `spec`, which will come, reads stdin. A Python file may have paths for all of its sources.
+   * @throws as `of`, OPERATOR_START_FAILED, GRAPH_UNSUPPORTED
+   */
+  async readsStdin(spec: JobSpec, clock: Clock, host?: HostEnvironment): Promise<boolean> {
+    if (spec.sources.length > 1) return spec.sources.some(({ file }) => isPipe(file));
+    if (!isPipe(spec.sources[0].file)) return false;
+    for (const stage of sourceReaders(spec.stages)) {
+      const command = await this.make(spec, stage, host);
+      if (command.protocol !== 'batch') return true;
+      const stream = await describeAhead(command, clock);
+      if (stream.version === 1 || pathlessSource(spec, stream) !== undefined) return true;
+    }
+    return false;
   }
 
   /** Ends what was started for a job that has not come. */
@@ -134,9 +153,15 @@ export class OperatorCommands implements JobOperators {
 
 /** What `python3 FILE.py` would be given to read. */
 export function filesRead(spec: JobSpec, stage: number): readonly string[] {
-  return sourcesReaching(spec, stage)
-    .map((source) => spec.sources[source].file)
-    .filter((file) => !isPipe(file));
+  const { stages, sources } = spec;
+  const written = writtenStage(stages, stage);
+  const parts = [...stages.keys()].filter((i) => writtenStage(stages, i + 1) === written);
+  const reaching = new Set(parts.flatMap((i) => sourcesReaching(spec, i + 1)));
+  return sources
+    .filter(
+      ({ file, declaredBy }, i) => reaching.has(i) && !isPipe(file) && declaredBy === undefined,
+    )
+    .map(({ file }) => file);
 }
 
 /** Python packages of jobs, kept below `dir`; sentences call this machine `vm`. */

@@ -6,6 +6,7 @@ import {
   type JobSpec,
   resolveDelivery,
   resolveKeys,
+  type SourceSpec,
   type StageSpec,
   sourceReaders,
   sourcesOfStage,
@@ -17,8 +18,8 @@ import { checkFields } from './check-fields.ts';
 import { refuseCutJson } from './cut-json.ts';
 import type { JobOperators } from './operators.ts';
 import { readColumns } from './read-columns.ts';
-import { resolveOrder } from './resolve-order.ts';
-import { resolveSinks, stagesPassingColumns } from './resolve-sink.ts';
+import { isShort } from './resolve-order.ts';
+import { resolveSinks } from './resolve-sink.ts';
 import {
   lookAhead,
   type ResolvedSource,
@@ -28,6 +29,8 @@ import {
 import { resolveStates } from './resolve-states.ts';
 import { resolveStreams } from './resolve-streams.ts';
 import { withSharedNames } from './shared-names.ts';
+import { type DescribedJob, describeJob } from './streams/describe-job.ts';
+import { type InputFacts, type PlannedJob, planStreams } from './streams/plan-streams.ts';
 
 export interface ResolvedJob {
   readonly spec: JobSpec;
@@ -44,27 +47,59 @@ export interface ResolveJobOptions {
   readonly clock: Clock;
 }
 
-/** Fills in what `written` leaves to be found out. */
-export async function resolveJob(
+/** A job whose Python files have described themselves. */
+export interface OpenedJob extends DescribedJob {
+  /** By source, what `lookAhead` has given. */
+  readonly ahead: readonly (Promise<string | null> | null)[];
+}
+
+/** Finds all sources and sinks of `written`. @throws what `JobOperators` and `describeJob` throw */
+export async function openJob(
   id: string,
   written: JobSpec,
   { operators, fs, clock }: ResolveJobOptions,
-): Promise<ResolvedJob> {
-  const of = (_: StageSpec, i: number): Promise<OperatorCommand> =>
-    operators.of({ id, spec: written }, i + 1);
-  const commands = await Promise.all(written.stages.map(of));
+): Promise<OpenedJob> {
+  const commands: OperatorCommand[] = [];
+  for (const i of written.stages.keys())
+    commands.push(await operators.of({ id, spec: written }, i + 1));
   const ahead = written.sources.map((_, i) => {
     const readers = sourceReaders(written.stages, i).map((stage) => commands[stage - 1]);
     const isStream = readers.some(({ protocol }) => protocol === 'batch');
     return isStream ? lookAhead({ id, spec: written, fs }, i) : null;
   });
+  return { ...(await describeJob(written, commands, clock)), ahead };
+}
+
+async function planAny(job: DescribedJob, facts: InputFacts, clock: Clock): Promise<PlannedJob> {
+  if (!job.streams.some((stream) => stream?.version === 1)) return planStreams(job, facts, clock);
+  const { spec, ...rest } = resolveStreams({ ...job.written, sources: facts.sources }, job.streams);
+  const stages = spec.stages.map((stage) => ({
+    ...stage,
+    anyOrder: facts.anyOrder && stage.protocol === 'batch' && stage.type === 'aggregate',
+  }));
+  return { ...rest, spec: { ...spec, stages } };
+}
+
+/**
+ * Fills in what `job` leaves to be found out.
+ * @param listed the sources of `job.spec`, with `pattern` decided
+ */
+export async function resolveJob(
+  id: string,
+  job: OpenedJob,
+  listed: readonly SourceSpec[],
+  { fs, clock }: ResolveJobOptions,
+): Promise<ResolvedJob> {
+  const { commands, streams } = job;
+  const ahead = job.ahead.map((found, i) => (listed[i].pattern === true ? null : found));
+  const hasStream = streams.some((stream) => stream !== null);
+  const anyOrder = hasStream && (await isShort({ ...job.spec, sources: listed }, fs));
   const {
     spec,
     notes: streamNotes,
     readers,
-    streams,
-  } = await resolveStreams(written, commands, clock);
-  checkStorable({ ...written, sources: spec.sources });
+  } = await planAny(job, { sources: listed, anyOrder }, clock);
+  checkStorable(spec);
   const bundled = bundledOf(spec, commands);
   const keys = resolveKeys(spec, bundled);
   const { exactlyOnce, notes: deliveryNotes } = resolveDelivery(spec);
@@ -87,12 +122,12 @@ export async function resolveJob(
   ];
   const found = { exactlyOnce, sources: sources.map(({ source }) => source), stages: keys.stages };
   await refuseCutJson({ ...spec, ...found }, fs);
-  const ordered = await resolveOrder({ ...spec, ...found }, fs);
-  const read = new Map<number, Awaited<ReturnType<typeof readColumns>>>();
-  for (const stage of stagesPassingColumns(spec, streams)) {
-    read.set(stage, await readColumns(optionsOf, found.sources, sourcesOfStage(spec, stage)));
-  }
-  const resolved = await resolveStates(id, resolveSinks(ordered, streams, read), fs);
+  const complete = await resolveSinks({ ...spec, ...found }, streams, (numbers) =>
+    readColumns(optionsOf, found.sources, numbers),
+  );
+  const resolved = streams.some((stream) => stream?.version === 1)
+    ? await resolveStates(id, complete, fs)
+    : complete;
   const fieldNotes = await checkFields(
     { id, spec: resolved, fs },
     bundled,
@@ -121,7 +156,8 @@ async function resolveSources(
     return resolveSource({ ...optionsOf(i), spec: { ...spec, sources } }, i);
   };
   const tables = [...spec.sources.keys()].filter((i) => optionsOf(i).table);
-  const readersOf = (i: number): string => sourceReaders(spec.stages, i).join();
+  const readersOf = (i: number): string =>
+    spec.sources[i].declaredBy === undefined ? sourceReaders(spec.stages, i).join() : `only ${i}`;
   for (const readers of new Set(tables.map(readersOf))) {
     const group = tables.filter((i) => readersOf(i) === readers);
     const shared = await withSharedNames(
@@ -136,22 +172,23 @@ async function resolveSources(
 
 /** The part of `resolveJob` that decides the stages. It reads no input, so what the data decides stays open. */
 export async function resolveStages(
-  written: JobSpec,
-  commands: readonly OperatorCommand[],
+  job: DescribedJob,
+  facts: InputFacts,
   clock: Clock,
 ): Promise<ResolvedJob> {
-  const { spec, streams, notes } = await resolveStreams(written, commands, clock);
+  const { commands, streams } = job;
+  const { spec, notes } = await planAny(job, facts, clock);
   const { stages, notes: keyNotes } = resolveKeys(spec, bundledOf(spec, commands));
   const { exactlyOnce, notes: deliveryNotes } = resolveDelivery(spec);
   return {
-    spec: resolveSinks({ ...spec, stages, exactlyOnce }, streams, new Map()),
+    spec: await resolveSinks({ ...spec, stages, exactlyOnce }, streams, async () => null),
     notes: [...notes, ...keyNotes, ...deliveryNotes],
   };
 }
 
 /** By stage, the name of its bundled operator. */
 function bundledOf({ stages }: JobSpec, commands: readonly OperatorCommand[]): (string | null)[] {
-  return stages.map((_, i) => commands[writtenStage(stages, i + 1) - 1].bundled ?? null);
+  return stages.map((_, i) => commands.at(writtenStage(stages, i + 1) - 1)?.bundled ?? null);
 }
 
 function takesColumns({ keyBy, times }: StageSpec, bundled: string | null): boolean {

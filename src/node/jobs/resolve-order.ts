@@ -12,17 +12,8 @@ const SHORT_BYTES_MAX = 64 * 1024 * 1024;
 /** Files that are looked at. */
 const FILES_MAX = 200;
 
-/** `spec` with `anyOrder` decided for each stage. */
-export async function resolveOrder(spec: JobSpec, fs: FileSystem): Promise<JobSpec> {
-  const anyOrder = await isShort(spec, fs);
-  const stages = spec.stages.map((stage) => ({
-    ...stage,
-    anyOrder: anyOrder && stage.protocol === 'batch' && stage.type === 'aggregate',
-  }));
-  return { ...spec, stages };
-}
-
-async function isShort(spec: JobSpec, fs: FileSystem): Promise<boolean> {
+/** True when the sources of `spec` are short enough for that. */
+export async function isShort(spec: JobSpec, fs: FileSystem): Promise<boolean> {
   if (spec.rate > 0 || spec.sources.some(comesSlowly)) return false;
   const lists = spec.sources.map(async (source) => {
     return (await listFiles(spec, source, fs)) ?? [source.file];

@@ -13,13 +13,14 @@ import {
   type SinkSpec,
   SOURCE_STAGE,
   sinksOf,
+  sourcesOfStage,
   suggest,
   upstreamOf,
   withSinks,
   writtenStage,
 } from '../../job/index.ts';
 import type { StreamDescription } from '../../operator/index.ts';
-import { type Streams, unsupported } from './graph-streams.ts';
+import { type Streams, unsupported } from './streams/connect-streams.ts';
 
 /** Column names of input files that the stored job may hold; they only order the output columns. */
 const INPUT_NAMES_MAX = 1000;
@@ -27,56 +28,68 @@ const INPUT_NAMES_MAX = 1000;
 type Headers = readonly (readonly string[])[];
 type Stream = Pick<StreamDescription, 'steps'>;
 
+/** Steps whose results are the records that they were given. */
+const PASSES_RECORDS: ReadonlySet<string> = new Set(['filter', 'timed', 'unique']);
+
 /** A stage whose results go to a sink, directly or through its pass-through stage. */
 interface Maker {
   readonly stage: number;
   readonly name: string;
+  /** The linear run of steps that ends in the sink. */
   readonly stream: Stream | null;
+  /** The numbers of the sources at which that run starts; none if it starts elsewhere. */
+  readonly sources: readonly number[];
 }
 
 /**
- * `spec`, whose streams are resolved, with complete sinks.
- * @param read by stage, the distinct headers of the CSV files that it reads, if they are known
+ * `spec`, whose streams are planned, with complete sinks.
+ * @param headersOf the distinct headers of the CSV sources with these numbers, if they are known
  * @throws RESULTS_WITHOUT_COLUMNS, COLUMN_UNKNOWN, COLUMNS_WITHOUT_RECORDS, RESULTS_WITHOUT_KEY, GRAPH_UNSUPPORTED
  */
-export function resolveSinks(
+export async function resolveSinks(
   spec: JobSpec,
   streams: Streams,
-  read: ReadonlyMap<number, Headers | null>,
-): JobSpec {
-  const sinks = sinksOf({ id: '', spec }).map((output) => {
+  headersOf: (sources: readonly number[]) => Promise<Headers | null>,
+): Promise<JobSpec> {
+  const sinks: SinkSpec[] = [];
+  for (const output of sinksOf({ id: '', spec })) {
     const makers = makersOf(output, streams);
     checkOrder(output, makers);
-    const each = makers.map((maker) => {
-      return sinkFor(
-        output.sink,
-        maker,
-        hasColumnsOfSources(output, maker) ? (read.get(maker.stage) ?? null) : null,
-        makers.length > 1,
-      );
-    });
-    return each.length === 1 ? each[0] : merged(output, makers, each);
-  });
+    const each: SinkSpec[] = [];
+    for (const maker of makers) {
+      const read = hasColumnsOfSources(output.sink, maker) ? await headersOf(maker.sources) : null;
+      each.push(sinkFor(output.sink, maker, read, makers.length > 1));
+    }
+    sinks.push(each.length === 1 ? each[0] : merged(output, makers, each));
+  }
   return withSinks(spec, sinks);
 }
 
-/** The stages whose input columns may be columns of a CSV output. */
-export function stagesPassingColumns(spec: JobSpec, streams: Streams): number[] {
-  const makers = sinksOf({ id: '', spec }).flatMap((output) =>
-    makersOf(output, streams).filter((maker) => hasColumnsOfSources(output, maker)),
-  );
-  return [...new Set(makers.map(({ stage }) => stage))];
-}
-
-function makersOf({ spec: { stages }, stage: writer }: JobSink, streams: Streams): Maker[] {
+function makersOf({ spec, stage: writer }: JobSink, streams: Streams): Maker[] {
+  const { stages } = spec;
   const makers = stages[writer - 1].protocol === 'none' ? inputsOf(stages, writer) : [writer];
-  return makers.map((stage) => {
-    if (stage === 0) return { stage, name: SOURCE_STAGE, stream: null };
-    return {
-      stage,
-      name: stages[stage - 1].name,
-      stream: streams[writtenStage(stages, stage) - 1],
-    };
+  return makers.map((stage): Maker => {
+    if (stage === 0) return { stage, name: SOURCE_STAGE, stream: null, sources: [] };
+    const { name, part } = stages[stage - 1];
+    const stream = streams[writtenStage(stages, stage) - 1];
+    if (stream?.version === 1)
+      return {
+        stage,
+        name,
+        stream,
+        sources: upstreamOf(stages, stage).length === 0 ? sourcesOfStage(spec, stage) : [],
+      };
+    const output = part?.outputs.find(
+      (each) => stage === writer || each.stages.includes(stages[writer - 1].name),
+    );
+    const sink = stream?.sinks.find((each) => each.name === output?.name);
+    if (!stream || !sink) return { stage, name, stream: null, sources: [] };
+    const inputs = stages.flatMap((each) =>
+      each.part?.of === part?.of ? (each.part?.inputs ?? []) : [],
+    );
+    const input = inputs.find(({ source }) => source === sink.source);
+    const sources = input?.stages.length === 0 ? input.numbers : [];
+    return { stage, name, stream: { steps: sink.steps.map((i) => stream.steps[i]) }, sources };
   });
 }
 
@@ -144,7 +157,7 @@ function headerOf(
   read: Headers | null,
   isShared: boolean,
 ): SinkHeader {
-  const maker = steps.findLast(({ kind }) => kind !== 'filter');
+  const maker = steps.findLast(({ kind }) => !PASSES_RECORDS.has(kind));
   const ofAggregate = maker?.kind === 'aggregate' ? [...maker.names, maker.name] : null;
   const known = [...new Set(maker === undefined ? read?.flat() : ofAggregate)];
   const endsWithAggregate = steps.at(-1)?.kind === 'aggregate';
@@ -178,9 +191,9 @@ function checkSelection(sink: SinkSpec, stage: string, known: readonly string[])
   });
 }
 
-function hasColumnsOfSources({ spec, sink }: JobSink, { stage, stream }: Maker): boolean {
+function hasColumnsOfSources({ format }: SinkSpec, { stream, sources }: Maker): boolean {
   if (stream === null || stream.steps.some(({ kind }) => kind === 'aggregate')) return false;
-  return sink.format === 'csv' && upstreamOf(spec.stages, stage).length === 0;
+  return format === 'csv' && sources.length > 0;
 }
 
 /** The fields by which `keep: last` identifies a result; an aggregate declares them. */
@@ -188,5 +201,8 @@ function keyOfResults(sink: SinkSpec, stage: string, { steps }: Stream): SinkSpe
   if (sink.keep === 'all' || sink.keyBy.length > 0) return sink.keyBy;
   const last = steps.at(-1);
   if (last?.kind !== 'aggregate') throw fault('RESULTS_WITHOUT_KEY', { stage });
-  return last.names.length > 0 ? last.names : [NO_FIELD];
+  // The end of a running session moves with each record; it is the last of the names.
+  const names =
+    last.session === true && last.running === true ? last.names.slice(0, -1) : last.names;
+  return names.length > 0 ? names : [NO_FIELD];
 }

@@ -20,9 +20,9 @@ import {
   QuotedBreaks,
   type StreamTable,
 } from '../../records/index.ts';
-import { streamReader } from './graph-streams.ts';
 import { warnOfLaterDecimals } from './source-decimals.ts';
 import { SourceSample } from './source-sample.ts';
+import { streamReader } from './streams/source-readers.ts';
 
 /** How far quoted line breaks are looked for in a table that is read by lines: about a second. */
 const QUOTES_BYTES_MAX = 1024 * 1024 * 1024;

@@ -2,16 +2,13 @@
  * Finds out about the Python files of a job that describe a stream: what their sources and steps are decides
  * how the job runs them. The file says so itself, so its process is started once for that.
  */
-import type { Clock } from '../../core/index.ts';
+
 import { type JobSpec, type SourceSpec, type StageSpec, withTimesStages } from '../../job/index.ts';
-import {
-  describeStream,
-  type OperatorCommand,
-  type StreamDescription,
-} from '../../operator/index.ts';
+import type { describeStream, StreamDescription } from '../../operator/index.ts';
 import type { StreamTable } from '../../records/index.ts';
 import { checkEnds, readingStreams, type Streams, windowsAfter } from './graph-streams.ts';
 import { movingStates } from './moving-states.ts';
+import { readAs } from './streams/source-readers.ts';
 
 type InspectedStream = Awaited<ReturnType<typeof describeStream>>;
 
@@ -33,19 +30,10 @@ export interface ResolvedStreams {
   readonly streams: Streams;
 }
 
-/** @throws OPERATOR_START_FAILED for a file that cannot say what it does, and GRAPH_UNSUPPORTED */
-export async function resolveStreams(
+export function resolveStreams(
   spec: JobSpec,
-  commands: readonly OperatorCommand[],
-  clock: Clock,
-): Promise<ResolvedStreams> {
-  const streams = await Promise.all(
-    commands.map((command, i) =>
-      command.protocol === 'batch'
-        ? describeStream(command, clock, rulesOutOwnState(spec.stages[i], spec))
-        : null,
-    ),
-  );
+  streams: readonly (InspectedStream | null)[],
+): ResolvedStreams {
   const notes: string[] = [];
   const stages = spec.stages.map((stage, i) => {
     const stream = streams[i];
@@ -78,14 +66,6 @@ function readerOf({ decimal }: SourceSpec, streams: readonly StreamDescription[]
     table: wanted?.format === 'csv' ? { columns, saysDecimal } : null,
     readsJson: wanted?.format.startsWith('json') === true,
   };
-}
-
-/**
- * Whether the job would make state in a step's own variables inexact. A running stage can only fail
- * in that case, so its source is inspected first: job files that release d6f554d ran as one task keep working.
- */
-function rulesOutOwnState(stage: StageSpec, { autoscale, exactlyOnce }: JobSpec): boolean {
-  return isParallel(stage) || autoscale !== false || !exactlyOnce;
 }
 
 function isParallel({ tasks, tasksMax, processes }: StageSpec): boolean {
@@ -166,34 +146,4 @@ function stageOf(
   if (moving !== null) notes.push(`${stage.name} runs as one task, because ${moving}`);
   const alone = { tasks: 1, processes: 1, keyBy: [] };
   return { ...stage, ...alone, ...own };
-}
-
-/**
- * What the job file leaves open about a source, the stream may know. Where neither says anything about decimals,
- * a job file with a table gets what its other readers get; otherwise texts stay as Python alone reads them.
- */
-export function readAs(source: SourceSpec, wanted: StreamDescription['source']): SourceSpec {
-  const format = source.format === 'lines' && wanted.format === 'csv' ? 'csv' : source.format;
-  const isTable = format === 'csv' && wanted.format === 'csv';
-  const unsaid = source.format === 'csv' ? 'auto' : '.';
-  const open = <T>(value: T, own: T): T => (value === 'auto' ? own : value);
-  return {
-    ...source,
-    format,
-    encoding: open(source.encoding, wanted.encoding),
-    skip: wanted.skip === 0 ? source.skip : open(source.skip, wanted.skip),
-    ...(isTable
-      ? {
-          delimiter: open(source.delimiter, wanted.delimiter),
-          header: open(source.header, wanted.header),
-          decimal: open(source.decimal, decimalOf(wanted.decimal ?? unsaid)),
-        }
-      : {}),
-  };
-}
-
-function decimalOf(decimal: string | readonly string[]): SourceSpec['decimal'] {
-  return decimal === 'auto' || decimal === '.' || decimal === ',' || typeof decimal === 'object'
-    ? decimal
-    : 'auto';
 }

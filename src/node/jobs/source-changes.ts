@@ -7,8 +7,8 @@ import { KernelPool } from '../../kernels/index.ts';
 import type { JobView } from '../../leader/index.ts';
 import { SourceRoutes, type SourceState } from '../../worker/index.ts';
 import { hasResults } from '../results/export.ts';
-import { streamReader } from './graph-streams.ts';
 import { lastState } from './resume-points.ts';
+import { streamReader } from './streams/source-readers.ts';
 
 /** Says which files have grown: a job reads what they had when it began. */
 export async function notesOnGrowth(fs: FileSystem, plan: JobPlan): Promise<string[]> {

@@ -7,7 +7,7 @@
  *   D3  It may be started before its job is there (`startAhead`): then the first job that would start the same
  *       gets it.
  */
-import { type Clock, fault, type Timer } from '../../core/index.ts';
+import { type Clock, fault, present, type Timer } from '../../core/index.ts';
 import type { PlanRequest } from '../../job/index.ts';
 import { operatorName } from '../command/resolve-operator.ts';
 import { becauseOf } from '../command/why-not-started.ts';
@@ -104,6 +104,19 @@ export function startAhead(command: OperatorCommand, clock: Clock, groupsFile?: 
   started.description.then(() => {
     if (ahead.get(key) === started) started.timer = clock.timer(WAITING_MS, end);
   }, end); // its job starts it again, and says why it fails
+}
+
+/**
+ * What the file of `command` says, leaving its process to the job that will come (D3).
+ * @throws OPERATOR_START_FAILED
+ */
+export function describeAhead(
+  command: OperatorCommand,
+  clock: Clock,
+  groupsFile?: string,
+): Promise<StreamDescription> {
+  startAhead(command, clock, groupsFile);
+  return present(ahead.get(keyOf(command)), 'a process that was started ahead').description;
 }
 
 /** Ends the processes that were started ahead and that no job has taken. */

@@ -1,6 +1,6 @@
 /** What a Python file says about its graph: the `stream` and `planned` messages. */
 import { z } from 'zod';
-import { PART_MODES, SINK_FORMATS, SINK_KEEP } from '../../job/index.ts';
+import { PART_MODES, SINK_KEEP } from '../../job/index.ts';
 
 const count = z.number().int().min(0);
 const text = z.string();
@@ -36,10 +36,11 @@ const sink = z.object({
   path: text.nullable(),
   options: z
     .object({
-      format: z.enum(SINK_FORMATS).nullish(),
+      format: text.nullish(),
       columns: texts.nullish(),
       keep: z.enum(SINK_KEEP).nullish(),
       keyBy: texts.nullish(),
+      spreadsheet: z.boolean().nullish(),
     })
     .default({}),
   /** The indexes of the linear run of steps that ends in the sink. */

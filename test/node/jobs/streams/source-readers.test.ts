@@ -1,7 +1,7 @@
 /** What a Python file and a job file say about the same source. */
 import test from 'ava';
-import { type JobSpec, parseJobFile } from '../../../src/job/index.ts';
-import { readAs } from '../../../src/node/jobs/resolve-streams.ts';
+import { type JobSpec, parseJobFile } from '../../../../src/job/index.ts';
+import { readAs } from '../../../../src/node/jobs/streams/source-readers.ts';
 
 function written(settings: string, sink = ''): JobSpec {
   const text = `

@@ -1,0 +1,81 @@
+/** Checks a new job against its files and its earlier runs, and decides what is stored. It changes only the job's own files. */
+import {
+  makePipedFiles,
+  resolveInputLists,
+  type SeenFile,
+  SeenFiles,
+  storeSeen,
+} from '../../connectors/index.ts';
+import { fault } from '../../core/index.ts';
+import { isPipe, readsNewFiles } from '../../job/index.ts';
+import type { SubmitRequest } from '../api/index.ts';
+import { type AcceptedSinks, acceptSinks, fitSinks } from './accept-sinks.ts';
+import { checkSpec } from './check-spec.ts';
+import { checkSources } from './checks.ts';
+import { checkClient } from './client-versions.ts';
+import type { KnownJobs } from './known-jobs.ts';
+import {
+  type OpenedJob,
+  type ResolvedJob,
+  type ResolveJobOptions,
+  resolveJob,
+} from './resolve-job.ts';
+import { storeScripts } from './script-versions.ts';
+import { seenBy } from './seen-by.ts';
+
+export interface AcceptedJob {
+  readonly resolved: ResolvedJob;
+  readonly destinations: AcceptedSinks;
+}
+
+export interface AcceptJobOptions extends ResolveJobOptions {
+  readonly known: KnownJobs;
+  readonly specBytesMax?: number;
+}
+
+interface Submission {
+  readonly id: string;
+  readonly request: SubmitRequest;
+  readonly job: OpenedJob;
+}
+
+/** @throws SOURCE_MISSING, DESTINATION_IS_SOURCE, DESTINATION_EXISTS, STDIN_IN_CLUSTER, ... */
+export async function acceptJob(
+  options: AcceptJobOptions,
+  { id, request, job }: Submission,
+): Promise<AcceptedJob> {
+  const { fs, known } = options;
+  const { spec } = job;
+  if (spec.names === 'hydfs' && spec.sources.some(({ file }) => isPipe(file))) {
+    throw fault('STDIN_IN_CLUSTER', {
+      create: 'rainstorm fs create NAME',
+      append: 'rainstorm fs append NAME',
+    });
+  }
+  if (spec !== request.spec) await checkSources(spec, fs);
+  await storeScripts(fs, id, { ...request, spec });
+  const accepted = await acceptSinks(fs, known, { id, spec }, request);
+  await makePipedFiles(fs, id, spec);
+  const seen = await seenBefore(options, request);
+  if (seen !== null) await storeSeen(fs, id, seen);
+  const listed = await resolveInputLists(fs, id, spec, seen && new SeenFiles(seen));
+  const resolved = await resolveJob(id, job, listed.spec.sources, options);
+  checkClient(request.client, resolved.spec);
+  const fitted = await fitSinks(fs, { id, spec: resolved.spec }, accepted);
+  checkSpec(fitted.spec, options.specBytesMax);
+  const notes = [...listed.notes, ...resolved.notes];
+  return { resolved: { spec: fitted.spec, notes }, destinations: fitted.destinations };
+}
+
+/** What earlier runs have read, when this one is to read only other inputs; null: it reads all. */
+async function seenBefore(
+  { fs, known }: AcceptJobOptions,
+  { spec, overwrite }: SubmitRequest,
+): Promise<readonly SeenFile[] | null> {
+  if (!readsNewFiles(spec)) return null;
+  const newest = known.named(spec.name).at(0);
+  if (newest === undefined || overwrite) return [];
+  const plan = known.planOf(newest.job);
+  const isWhole = await known.isComplete(newest, plan); // otherwise its work is given up
+  return seenBy(fs, plan, isWhole ? newest.state : null);
+}

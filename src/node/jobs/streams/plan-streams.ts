@@ -1,0 +1,112 @@
+/** Has each Python file of a job planned, and decides how the sources are read for it. */
+import type { Clock } from '../../../core/index.ts';
+import { isPipe, type JobSpec, type PartInput, type SourceSpec } from '../../../job/index.ts';
+import { type DescribedSource, planStream } from '../../../operator/index.ts';
+import type { DescribedJob } from './describe-job.ts';
+import { expandStreams, type StreamPlan, singlePartPlan } from './expand-streams.ts';
+import { limitTasks, ownStateOf } from './limit-tasks.ts';
+import { isParallel } from './part-settings.ts';
+import { readAs, readerOf, readingSources, type SourceReader } from './source-readers.ts';
+
+export interface PlannedJob {
+  readonly spec: JobSpec;
+  /** What was decided for the user, a sentence each. */
+  readonly notes: readonly string[];
+  /** By source. */
+  readonly readers: readonly SourceReader[];
+}
+
+/** What is known about the data before any of it is read. */
+export interface InputFacts {
+  /** The sources of `DescribedJob.spec`, with `pattern` decided. */
+  readonly sources: readonly SourceSpec[];
+  /** See `resolve-order.ts`. */
+  readonly anyOrder: boolean;
+}
+
+/** @throws OPERATOR_START_FAILED, GRAPH_UNSUPPORTED */
+export async function planStreams(
+  job: DescribedJob,
+  facts: InputFacts,
+  clock: Clock,
+): Promise<PlannedJob> {
+  const notes: string[] = [];
+  const limited = limitTasks(job, notes);
+  const plans = await Promise.all(
+    job.streams.map((_, i) => planOf({ ...job, written: limited }, i, facts, clock)),
+  );
+  for (const [i, plan] of plans.entries()) {
+    const { name, tasks, tasksMax } = limited.stages[i];
+    if (plan === null || Math.max(tasks, tasksMax) === 1) continue;
+    if (plan.parts.every(({ mode }) => mode === 'serial' || mode === 'ordered')) {
+      notes.push(noteOnOneTask(name, plan));
+    }
+  }
+  const expanded = expandStreams(limited, plans);
+  const stages = expanded.stages.map((stage) => {
+    const isStateful = expanded.stages.some(
+      ({ part, type }) => part?.of === stage.part?.of && type === 'aggregate',
+    );
+    return { ...stage, anyOrder: facts.anyOrder && stage.part !== undefined && isStateful };
+  });
+  const spec = { ...expanded, stages, sources: facts.sources };
+  const reading = spec.sources.map((_, i) => readingSources(spec, job.streams, i));
+  const sources = spec.sources.map((source, i) => {
+    if (reading[i].length === 0) return source;
+    return { ...readAs(source, reading[i][0].options), ...splitsOf(source, reading[i], facts) };
+  });
+  const readers = spec.sources.map((source, i) => readerOf(source, reading[i]));
+  return { spec: { ...spec, sources }, notes, readers };
+}
+
+async function planOf(
+  job: DescribedJob,
+  i: number,
+  facts: InputFacts,
+  clock: Clock,
+): Promise<StreamPlan | null> {
+  const { written, streams, commands, spec } = job;
+  const [stage, stream] = [written.stages[i], streams[i]];
+  if (stream === null) return null;
+  const isStateless = stream.plan.every(({ mode }) => mode === 'stateless');
+  if (isStateless || ownStateOf(stream) !== null || !isParallel(stage, written))
+    return singlePartPlan(stream);
+  const inputs = spec.stages.find(({ part }) => part?.of === stage.name)?.part?.inputs ?? [];
+  const splitSources = stream.sources
+    .filter((source) => isReadForTime(source, facts))
+    .filter(
+      ({ name, ticks }) =>
+        ticks || inputs.some((input) => input.source === name && hasSeveralSplits(input, facts)),
+    )
+    .map(({ name }) => name);
+  const request = { parallel: true, splitSources };
+  return { stream, request, parts: await planStream(commands[i], clock, request) };
+}
+
+function noteOnOneTask(stage: string, { parts }: StreamPlan): string {
+  const shared = parts.filter(({ mode }) => mode === 'ordered').flatMap(({ steps }) => steps);
+  const why = 'because none of its stateful steps can be partitioned by key';
+  return shared.length === 0
+    ? `${stage} runs in one process, ${why}`
+    : `${stage} runs as one task, ${why}; only ${shared.join(', ')} can use several processes`;
+}
+
+function isReadForTime({ splits }: DescribedSource, { anyOrder }: InputFacts): boolean {
+  return splits === 'always' || (splits === 'unless-short' && !anyOrder);
+}
+
+function hasSeveralSplits({ numbers, stages }: PartInput, { sources }: InputFacts): boolean {
+  return numbers.length + stages.length > 1 || numbers.some((i) => sources[i].pattern === true);
+}
+
+/** A single bounded file needs no notices, and so stays replayable. */
+function splitsOf(
+  { file, pattern, follow }: SourceSpec,
+  readers: readonly DescribedSource[],
+  facts: InputFacts,
+): Pick<SourceSpec, 'splits'> {
+  const timed = readers.filter((reader) => isReadForTime(reader, facts));
+  const ticks = timed.some((reader) => reader.ticks);
+  const isPlain = !ticks && pattern !== true && !follow && !isPipe(file);
+  return timed.length === 0 || isPlain ? {} : { splits: { ticks } };
+}

@@ -1,0 +1,106 @@
+/** What the Python files that read a source say about it. */
+import {
+  canonicalJson,
+  type JobSpec,
+  type SourceSpec,
+  type StageSpec,
+  sourceReaders,
+  writtenStage,
+} from '../../../job/index.ts';
+import type { DescribedSource } from '../../../operator/index.ts';
+import type { StreamTable } from '../../../records/index.ts';
+import { type Streams, unsupported } from './connect-streams.ts';
+
+export interface SourceReader {
+  /** false: no stream reads it */
+  readonly isStream: boolean;
+  readonly table: StreamTable | null;
+  readonly readsJson: boolean;
+}
+
+/** The first Python stream that reads source number `source` of a resolved job, or any source. */
+export function streamReader(
+  { stages }: Pick<JobSpec, 'stages'>,
+  source?: number,
+): StageSpec | undefined {
+  const readers = sourceReaders(stages, source).map((stage) => stages[stage - 1]);
+  return readers.find(({ protocol }) => protocol === 'batch');
+}
+
+/**
+ * The Python sources that read source number `source` of an expanded job. It is parsed once for all
+ * stages, so they must agree on how.
+ * @throws GRAPH_UNSUPPORTED
+ */
+export function readingSources(spec: JobSpec, streams: Streams, source: number): DescribedSource[] {
+  const readers = sourceReaders(spec.stages, source).map((stage) => {
+    const { name, part } = spec.stages[stage - 1];
+    const input = part?.inputs.find(({ numbers }) => numbers.includes(source));
+    const stream = streams[writtenStage(spec.stages, stage) - 1];
+    return { name, described: stream?.sources.find((each) => each.name === input?.source) };
+  });
+  const reading = readers.flatMap(({ name, described }) => (described ? { name, described } : []));
+  const [first] = reading;
+  if (first === undefined) return [];
+  const { file, format } = spec.sources[source];
+  const wanted = canonicalJson(first.described.options);
+  const differing = reading.find(({ described }) => canonicalJson(described.options) !== wanted);
+  if (differing !== undefined) {
+    throw unsupported(
+      spec,
+      `${first.name} and ${differing.name} both read ${file}, but their Python files open it differently; use the same call and options in both`,
+    );
+  }
+  const other = readers.find(({ described }) => described === undefined);
+  if (other !== undefined && format === 'lines' && first.described.options.format === 'csv') {
+    throw unsupported(
+      spec,
+      `${first.name} reads ${file} as CSV, but ${other.name} reads it as lines; set \`format: csv\` on the source, which gives both stages its rows`,
+    );
+  }
+  return reading.map(({ described }) => described);
+}
+
+export function readerOf(
+  { decimal }: SourceSpec,
+  reading: readonly DescribedSource[],
+): SourceReader {
+  const wanted = reading.at(0)?.options;
+  const saysDecimal = typeof wanted?.decimal === 'string' || decimal === '.' || decimal === ',';
+  const columns = [...new Set(reading.flatMap((source) => source.columns))];
+  return {
+    isStream: wanted !== undefined,
+    table: wanted?.format === 'csv' ? { columns, saysDecimal } : null,
+    readsJson: wanted?.format.startsWith('json') === true,
+  };
+}
+
+/**
+ * What the job file leaves open about a source, the stream may know. Where neither says anything about decimals,
+ * a job file with a table gets what its other readers get; otherwise texts stay as Python alone reads them.
+ */
+export function readAs(source: SourceSpec, wanted: DescribedSource['options']): SourceSpec {
+  const format = source.format === 'lines' && wanted.format === 'csv' ? 'csv' : source.format;
+  const isTable = format === 'csv' && wanted.format === 'csv';
+  const unsaid = source.format === 'csv' ? 'auto' : '.';
+  const open = <T>(value: T, own: T): T => (value === 'auto' ? own : value);
+  return {
+    ...source,
+    format,
+    encoding: open(source.encoding, wanted.encoding),
+    skip: wanted.skip === 0 ? source.skip : open(source.skip, wanted.skip),
+    ...(isTable
+      ? {
+          delimiter: open(source.delimiter, wanted.delimiter),
+          header: open(source.header, wanted.header),
+          decimal: open(source.decimal, decimalOf(wanted.decimal ?? unsaid)),
+        }
+      : {}),
+  };
+}
+
+function decimalOf(decimal: string | readonly string[]): SourceSpec['decimal'] {
+  return decimal === 'auto' || decimal === '.' || decimal === ',' || typeof decimal === 'object'
+    ? decimal
+    : 'auto';
+}
