@@ -46,7 +46,7 @@ SIGNATURES = (
     (rb'Rar!\x1a\x07', 'a RAR archive', 'extract it with `unrar x`'),
     (rb'MSCF\0{4}', 'a CAB archive', EXTRACT),
     (rb'07070[12][0-9A-Fa-f]{104}[^\0\n]+\0', 'a cpio archive', EXTRACT),
-    (rb'PAR1\x15', 'a Parquet file', EXPORT),
+    (rb'PAR1\x15', 'a Parquet file', 'start the job with `rainstorm run`, which reads Parquet'),
     (rb'ORC.\0\0', 'an ORC file', EXPORT),
     (rb'Obj\x01.{1,400}avro\.', 'an Avro file', EXPORT),
     (rb'ARROW1\0\0', 'an Arrow file', EXPORT),

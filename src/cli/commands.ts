@@ -73,6 +73,7 @@ output for this run only; --restart discards the progress of an unfinished run.`
       'to',
       'format',
       'columns',
+      'types',
       'tasks',
       'spreadsheet',
       'source',

@@ -13,9 +13,11 @@ export async function resultExcerpt(
   const { sink } = output;
   const location = locateSink(output);
   if (location.kind === 'pipe') return Buffer.alloc(0);
+  const isText = sink.format !== 'parquet';
   const differsFromLog = sink.keep === 'last' || sink.format === 'csv';
-  if (location.kind === 'local' && differsFromLog) return beginningOf(location.path, most);
-  const name = location.kind === 'hydfs' ? location.name : destinationFileName(output);
+  if (location.kind === 'local' && differsFromLog && isText)
+    return beginningOf(location.path, most);
+  const name = location.kind === 'hydfs' && isText ? location.name : destinationFileName(output);
   const pieces: Uint8Array[] = [];
   for await (const piece of readDestination(service, name, { most })) pieces.push(piece);
   return Buffer.concat(pieces);

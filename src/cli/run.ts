@@ -168,7 +168,7 @@ export async function readSpec(line: CommandLine, io: Io): Promise<JobSpec> {
     return spec;
   }
   const [, job, ...data] = line.words;
-  const { to, format, columns, spreadsheet, tasks, follow } = line.flags;
+  const { to, format, columns, types, spreadsheet, tasks, follow } = line.flags;
   if (job.endsWith('.py')) {
     const spec = streamJob({
       script: job,
@@ -176,6 +176,7 @@ export async function readSpec(line: CommandLine, io: Io): Promise<JobSpec> {
       to,
       format,
       columns,
+      types,
       spreadsheet,
       tasks,
       follow,
@@ -189,9 +190,9 @@ export async function readSpec(line: CommandLine, io: Io): Promise<JobSpec> {
     const problem = `${job} is a data file; name the Python file first: rainstorm run JOB.py ${job}`;
     throw fault('USAGE', { problem });
   }
-  const option = (['to', 'format', 'columns', 'spreadsheet', 'tasks', 'follow'] as const).find(
-    (name) => line.given.includes(name),
-  );
+  const option = (
+    ['to', 'format', 'columns', 'types', 'spreadsheet', 'tasks', 'follow'] as const
+  ).find((name) => line.given.includes(name));
   if (data.length > 0 || option !== undefined) {
     if (!existsSync(resolve(io.cwd, job))) throw fault('USAGE', { problem: noFile(job, io.cwd) });
     const given = option === undefined ? data[0] : `--${option}`;

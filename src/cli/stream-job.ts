@@ -2,7 +2,10 @@
 import { isAbsolute, sep } from 'node:path';
 import { fault } from '../core/index.ts';
 import {
+  COLUMN_TYPES_RULE,
   checkJob,
+  isColumnType,
+  isParquetName,
   isPipe,
   JOB_SOURCES_MAX,
   type JobSpec,
@@ -20,10 +23,12 @@ export interface StreamJobOptions {
   readonly data: readonly string[];
   /** where the results go; undefined: stdout */
   readonly to: string | undefined;
-  /** json (default) or csv */
+  /** json (default), csv or parquet */
   readonly format?: string | undefined;
   /** of a table, with commas between them; undefined: as the file knows them */
   readonly columns?: string | undefined;
+  /** of Parquet columns, as `NAME=TYPE,...` */
+  readonly types?: string | undefined;
   /** escape formulas in CSV output */
   readonly spreadsheet?: boolean;
   /** wait for more at the end of each file of `data` */
@@ -66,10 +71,11 @@ export function streamJob(options: StreamJobOptions): JobSpec {
     file,
     follow: follow && !isPipe(file),
   }));
-  const table = { format: 'csv', columns: columns?.split(',').map((name) => name.trim()) ?? [] };
+  const table = { format, columns: columns?.split(',').map((name) => name.trim()) ?? [] };
   const sink = {
     file: to,
-    ...(format === 'csv' ? table : { format: 'value' }),
+    ...(format === 'json' ? { format: 'value' } : table),
+    ...(options.types === undefined ? {} : { types: parseTypes(options.types) }),
     ...(spreadsheet ? { spreadsheet } : {}),
     again: 'replace',
   };
@@ -78,19 +84,38 @@ export function streamJob(options: StreamJobOptions): JobSpec {
 }
 
 /** `--columns` and `--spreadsheet` imply CSV. @throws USAGE, DESTINATION_FORMAT */
-function formatOf({ format, columns, spreadsheet, to = '-' }: StreamJobOptions): 'json' | 'csv' {
+function formatOf(options: StreamJobOptions): 'json' | 'csv' | 'parquet' {
+  const { format, columns, spreadsheet, types, to = '-' } = options;
+  if (format === 'parquet' || (format === undefined && isParquetName(to))) {
+    if (!spreadsheet) return 'parquet';
+    throw fault('USAGE', { problem: '--spreadsheet needs --format csv, not Parquet' });
+  }
+  if (types !== undefined) {
+    throw fault('USAGE', { problem: '--types needs Parquet output, as in --to out.parquet' });
+  }
   const csvOption = columns !== undefined ? '--columns' : spreadsheet ? '--spreadsheet' : null;
   if (format === undefined) {
     refuseForeignName(to, 'pass --format json or --format csv');
     return csvOption === null ? 'json' : 'csv';
   }
   if (format !== 'json' && format !== 'csv') {
-    throw fault('USAGE', { problem: `--format must be json or csv, not ${format}` });
+    throw fault('USAGE', { problem: `--format must be json, csv or parquet, not ${format}` });
   }
   if (format === 'json' && csvOption !== null) {
     throw fault('USAGE', { problem: `${csvOption} needs --format csv, not --format json` });
   }
   return format;
+}
+
+/** @throws USAGE */
+function parseTypes(list: string): Record<string, string> {
+  const types = list.split(/,(?! ?\d+\))/).map((item) => {
+    const [, name = '', type = ''] = /^(.+)=(.*)$/s.exec(item)?.map((part) => part.trim()) ?? [];
+    if (name !== '' && isColumnType(type)) return [name, type];
+    const problem = `--types must list NAME=TYPE, not '${item}'; a type is ${COLUMN_TYPES_RULE}`;
+    throw fault('USAGE', { problem });
+  });
+  return Object.fromEntries(types);
 }
 
 /** For a job without --format: a warning if its output name suggests another text format. */
@@ -101,7 +126,7 @@ export function outputNameWarning(spec: JobSpec): string | null {
     return `warning: ${sink.file} will contain JSON Lines; pass --format csv to write CSV`;
   }
   if (!/\.(tsv|tab|psv|xml|html?|ya?ml|toml|sql)$/i.test(sink.file)) return null;
-  return `warning: ${sink.file} will contain ${isJson ? 'JSON Lines' : 'CSV'}; the output formats are --format json and --format csv`;
+  return `warning: ${sink.file} will contain ${isJson ? 'JSON Lines' : 'CSV'}; the output formats are --format json, csv and parquet`;
 }
 
 /**

@@ -23,6 +23,8 @@ export {
 export { openInput } from './open-input.ts';
 export { openSink, type SinkOptions } from './open-sink.ts';
 export { openSource, reopenSource } from './open-source.ts';
+export { isParquetInput } from './parquet/parquet-text.ts';
+export { decimalColumns } from './parquet/read-parquet.ts';
 export { forgetPiped, makePipedFiles, PipedInput } from './pipes/piped-input.ts';
 export { currentEarlier, readCsvHeader, widenRows } from './results/earlier-csv.ts';
 export {
@@ -57,11 +59,11 @@ export type {
   SourceRecords,
   SourceStep,
 } from './source.ts';
-export type { SourceIdentity, SourceInput } from './source-input.ts';
+export { HYDFS_INODE, type SourceIdentity, type SourceInput } from './source-input.ts';
 export { type Piece, Splits } from './splits.ts';
 export { decompressedText } from './text/decompressed-text.ts';
 export { encodingSample, firstLines } from './text/encoding-sample.ts';
-export { checkText } from './text/file-spec.ts';
+export { asParquet, checkText } from './text/file-spec.ts';
 export { SourceText, type TextExtent } from './text/source-text.ts';
 export { extentOf } from './text/text-extent.ts';
 export { hasCrc, type TextPosition } from './text/text-identity.ts';

@@ -19,8 +19,13 @@ import {
  */
 export function destinationFileName(output: JobSink): string {
   const location = locateSink(output);
-  const { keep, again, columns, header, spreadsheet } = output.sink;
-  const isPlain = keep !== 'last' && columns.length === 0 && header === undefined && !spreadsheet;
+  const { keep, again, format, columns, header, spreadsheet } = output.sink;
+  const isPlain =
+    keep !== 'last' &&
+    columns.length === 0 &&
+    header === undefined &&
+    !spreadsheet &&
+    format !== 'parquet';
   const isDirect = location.kind === 'hydfs' && isPlain && again === 'fail';
   return isDirect ? location.name : outputFileName(output);
 }

@@ -20,12 +20,12 @@ export const resultFaults = {
   COLUMNS_WITHOUT_RECORDS: {
     domain: 'user',
     exit: 2,
-    says: '`columns:` in the sink needs `format: csv` and a last stage that uses the Python package rainstorm; remove `columns:`',
+    says: '`columns:` in the sink needs `format: parquet`, or `format: csv` and a last stage that uses the Python package rainstorm; remove `columns:`',
   },
   RESULT_WITHOUT_FIELDS: {
     domain: 'user',
     exit: 1,
-    says: 'cannot write a result of {stage} as a CSV row, because it is not a dictionary: {result}; return dictionaries, or write JSON Lines instead of CSV',
+    says: 'cannot write a result of {stage} as a CSV or Parquet row, because it is not a dictionary: {result}; return dictionaries, or write JSON Lines instead',
   },
   RESULT_FIELD_LATE: {
     domain: 'user',
@@ -40,12 +40,17 @@ export const resultFaults = {
   RESULT_COLUMNS_TOO_MANY: {
     domain: 'user',
     exit: 1,
-    says: 'cannot write the results as CSV: they have more than {most} different fields; select some with --columns (`columns:` in a job file), or write JSON Lines, and start over with --restart',
+    says: 'cannot write the results as columns: they have more than {most} different fields; select some with --columns (`columns:` in a job file), or write JSON Lines, and start over with --restart',
   },
   DESTINATION_FORMAT: {
     domain: 'user',
     exit: 2,
-    says: 'cannot write {destination}: the name suggests {kind}, but RainStorm writes only uncompressed text, such as JSON Lines and CSV; choose a name such as out.jsonl, or {remedy} to write text under this name',
+    says: 'cannot write {destination}: the name suggests {kind}, but RainStorm writes only Parquet and uncompressed text, such as JSON Lines and CSV; choose a name such as out.jsonl, or {remedy} to write text under this name',
+  },
+  PARQUET_SINK_INVALID: {
+    domain: 'user',
+    exit: 2,
+    says: 'cannot write Parquet to {destination}: {problem}',
   },
   DESTINATION_COLUMNS: {
     domain: 'user',

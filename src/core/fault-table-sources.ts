@@ -7,6 +7,16 @@ export const sourceFaults = {
     exit: 1,
     says: 'cannot decompress {source} ({reason}); get a complete copy and run the job again',
   },
+  PARQUET_UNREADABLE: {
+    domain: 'user',
+    exit: 1,
+    says: 'cannot read the Parquet file {source} ({reason}); get a complete copy or export it again, and run the job again',
+  },
+  PARQUET_NOT_SEEKABLE: {
+    domain: 'user',
+    exit: 1,
+    says: 'cannot read {source} as a stream: a Parquet file has its schema at its end, so it cannot be piped or followed like a log; name the complete file, without `follow`',
+  },
   SOURCE_CUT_OFF: {
     domain: 'user',
     exit: 1,

@@ -7,6 +7,13 @@
  */
 export { clusterName, clusterSpec } from './cluster-spec.ts';
 export {
+  COLUMN_TYPES_RULE,
+  type ColumnTypeName,
+  DECIMAL_DIGITS_MAX,
+  DECIMAL_TYPE,
+  isColumnType,
+} from './column-types.ts';
+export {
   causeLines,
   causeOf,
   type DeadLetterLine,
@@ -175,7 +182,7 @@ export {
   supportsAll,
   type VersionedNode,
 } from './node-version.ts';
-export { foreignFormat, refuseForeignName } from './output-name.ts';
+export { foreignFormat, isParquetName, refuseForeignName } from './output-name.ts';
 export {
   formatPositional,
   formerPositionals,

@@ -19,7 +19,7 @@ import { ruleProblems } from './job-rules.ts';
 import { type JobFile, jobFileSchema, NAME_FORM, NAME_RULE } from './job-schema.ts';
 import { sinksOf } from './job-sinks.ts';
 import { type JobSpec, operatorCandidates, type StageSpec } from './job-spec.ts';
-import { refuseForeignName } from './output-name.ts';
+import { isParquetName, refuseForeignName } from './output-name.ts';
 import { storedGraph } from './written-graph.ts';
 import { openYaml, type YamlText } from './yaml-text.ts';
 
@@ -55,6 +55,7 @@ export function parseJobFile(
   }
   const yaml = openYaml(text);
   if (yaml.broken) throw invalid(path, yaml.mistakes);
+  for (const sink of sinkPaths(yaml.value)) chooseParquet(valueAt(yaml.value, sink));
   const value = withPipes(yaml.value, baseDir, isStream);
   const checked = jobFileSchema.safeParse(value);
   const found = checked.success ? [] : schemaProblems(value, checked.error.issues, yaml.textOf);
@@ -94,6 +95,13 @@ function withPipes(job: unknown, baseDir: string, isStream: (path: string) => bo
     ...(lacksSources && { sources: [{ file: '-' }] }),
     ...(lacksSink && { sink: { file: '-', format: 'value', again: 'replace' } }),
   };
+}
+
+/** A sink without a `format` gets `parquet` from its name. */
+function chooseParquet(sink: unknown): void {
+  const name = valueAt(sink, ['url']) ?? valueAt(sink, ['file']);
+  if (typeof name !== 'string' || valueAt(sink, ['format']) !== undefined) return;
+  if (isParquetName(name)) Object.assign(sink as object, { format: 'parquet' });
 }
 
 /** As `parseJobFile`, for the `job` that this program has made itself. @throws fault JOB_FILE_INVALID */

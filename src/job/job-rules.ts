@@ -27,6 +27,7 @@ export function ruleProblems(job: unknown): Problem[] {
       ...sinkIsSource(job, sink, sources),
       ...followsNewFiles(job, sink, sources),
       ...spreadsheetWithoutCsv(job, sink),
+      ...typesWithoutParquet(job, sink),
     ]),
     ...repeated(sinks, 'sinks', 'name', 'give each sink a unique name'),
     ...repeated(
@@ -125,6 +126,14 @@ function spreadsheetWithoutCsv(job: unknown, sink: KeyPath): Problem[] {
   const path = [...sink, 'spreadsheet'];
   if (valueAt(job, path) !== true || valueAt(job, [...sink, 'format']) === 'csv') return [];
   const says = `${formatKeyPath(path)} applies only to CSV; add \`format: csv\`, or remove it`;
+  return [{ path, says }];
+}
+
+function typesWithoutParquet(job: unknown, sink: KeyPath): Problem[] {
+  const path = [...sink, 'types'];
+  const isParquet = valueAt(job, [...sink, 'format']) === 'parquet';
+  if (valueAt(job, path) === undefined || isParquet) return [];
+  const says = `${formatKeyPath(path)} applies only to Parquet; add \`format: parquet\`, or remove it`;
   return [{ path, says }];
 }
 

@@ -9,6 +9,7 @@
  * S4. Rules between fields are in `job-rules.ts`; a schema sees one field at a time.
  */
 import { z } from 'zod';
+import { COLUMN_TYPES_RULE, isColumnType } from './column-types.ts';
 import { DURATION_FORM, parseDuration } from './duration.ts';
 import { AUTOSCALE_TASKS_MAX, type STORED, WRITTEN } from './job-spec.ts';
 import { locationProblem } from './location.ts';
@@ -49,7 +50,7 @@ export const OUTPUT_LOGGING = ['sample', 'all', 'none'] as const;
 export const SOURCE_FORMATS = ['lines', 'csv', 'tsv', 'json'] as const;
 export const SINK_KEEP = ['all', 'last'] as const;
 export const SINK_AGAIN = ['fail', 'replace', 'append', 'new-files'] as const;
-export const SINK_FORMATS = ['kv', 'value', 'tsv', 'json', 'csv'] as const;
+export const SINK_FORMATS = ['kv', 'value', 'tsv', 'json', 'csv', 'parquet'] as const;
 /** Stage names that mean something else. */
 export const RESERVED_STAGE_NAMES: readonly string[] = ['source', 'sink'];
 export const NAME_FORM = /^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$/;
@@ -266,12 +267,22 @@ export const sink = field(
     format: field(
       z.enum(SINK_FORMATS).default('kv'),
       'The output format',
-      `one of ${SINK_FORMATS.join(', ')} (default kv)`,
+      `one of ${SINK_FORMATS.join(', ')} (default kv, or parquet for a name that ends in .parquet)`,
     ),
     columns: field(
       z.array(fieldName).max(COLUMNS_MAX).default([]),
-      'With `format: csv`: the result fields to write as columns',
+      'With `format: csv` or `parquet`: the result fields to write as columns',
       'a list of names (default: every field of the results)',
+    ),
+    types: field(
+      z
+        .record(
+          fieldName,
+          field(z.string().refine(isColumnType), 'A column type', COLUMN_TYPES_RULE),
+        )
+        .optional(),
+      'With `format: parquet`: the types of columns',
+      `a mapping from field names to ${COLUMN_TYPES_RULE} (default: inferred from the values)`,
     ),
     keep: field(
       z.enum(SINK_KEEP).default('all'),

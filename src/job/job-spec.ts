@@ -28,7 +28,7 @@ export type StageProtocol = 'lines' | 'text' | 'batch' | 'none';
 export type StageTimes = 'own' | 'given' | 'taken';
 
 /** How a tuple becomes a line of the destination. */
-export type SinkFormat = 'kv' | 'value' | 'tsv' | 'json' | 'csv';
+export type SinkFormat = 'kv' | 'value' | 'tsv' | 'json' | 'csv' | 'parquet';
 
 /** How the bytes of a source are cut into records. */
 export type SourceFormat = 'lines' | 'csv' | 'tsv' | 'json';
@@ -170,7 +170,11 @@ export interface SinkSpec {
   readonly again: SinkAgain;
   /** With `csv`: cells that a spreadsheet would run as formulas are written as text. */
   readonly spreadsheet?: boolean | undefined;
-  /** Set when a job is accepted whose `csv` sink follows a Python stream. */
+  /** With `parquet`: the declared types of columns, by name (`column-types.ts`). */
+  readonly types?: Readonly<Record<string, string>> | undefined;
+  /** With `parquet`: the types of the decimal columns of Parquet sources. Set when the job is accepted. */
+  readonly sourceTypes?: Readonly<Record<string, string>> | undefined;
+  /** Set when a job is accepted whose `csv` sink follows a Python stream, and for `parquet`. */
   readonly header?: SinkHeader | undefined;
 }
 

@@ -31,3 +31,8 @@ export function foreignFormat(file: string): string | null {
   const found = Object.entries(EXTENSIONS).find(([, list]) => list.split(' ').includes(extension));
   return found?.[0] ?? null;
 }
+
+/** Whether the name of an output chooses Parquet. It may be a folder or a URL with options. */
+export function isParquetName(file: string): boolean {
+  return /\.(?:parquet|parq|pq)\/?(?:\?[\w.]+=.*)?$/i.test(file);
+}

@@ -39,6 +39,7 @@ const csvOptionsOf = z.strictObject({
 });
 
 const storedSink = sink.extend({
+  sourceTypes: sink.shape.types,
   header: z
     .strictObject({
       columns: z.array(z.string()),

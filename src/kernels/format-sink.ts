@@ -69,6 +69,7 @@ interface Layout {
 const layouts: Readonly<Record<SinkFormat, Layout>> = {
   kv: { before: '', between: ': ', after: '\n', field: appendRaw, hasKey: true },
   value: { before: '', between: '', after: '\n', field: appendRaw, hasKey: false },
+  parquet: { before: '', between: '', after: '\n', field: appendRaw, hasKey: false },
   tsv: { before: '', between: '\t', after: '\n', field: appendTsv, hasKey: true },
   csv: { before: '', between: ',', after: '\n', field: appendCsv, hasKey: true },
   json: {

@@ -5,7 +5,11 @@
  * `surrogateescape` (PEP 383), whose scripts print the same bytes again. The other escapes are those
  * of `JSON.stringify`.
  */
-import type { ByteSink, Bytes } from './growable.ts';
+import type { ByteSink } from './growable.ts';
+
+interface Bytes {
+  readonly bytes: Uint8Array;
+}
 
 /** Most bytes that one byte can become: \u00XX or \udcXX. */
 const GROWTH = 6;

@@ -13,6 +13,7 @@ export const topics = {
   'job-files': 'every key of a YAML job file',
   sources: 'CSV, JSON, encodings, compression, folders, followed logs and stdin',
   sinks: 'output formats, repeated and incremental runs, stdout',
+  parquet: 'reading and writing Parquet; column types',
   operators: 'operators in any language, Unix filters and bundled operators',
   clusters: 'deployment, fault tolerance, security, HyDFS and upgrades',
   operations: 'monitoring, dead-letter queue, scaling, web UI and metrics',

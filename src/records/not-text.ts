@@ -48,7 +48,7 @@ const ARCHIVES: readonly Signature[] = [
   [String.raw`Rar!\x1a\x07`, 'a RAR archive', 'extract it with `unrar x`'],
   [String.raw`MSCF\0{4}`, 'a CAB archive', EXTRACT],
   [String.raw`07070[12][0-9A-Fa-f]{104}[^\0\n]+\0`, 'a cpio archive', EXTRACT],
-  [String.raw`PAR1\x15`, 'a Parquet file', EXPORT],
+  [String.raw`PAR1\x15`, 'a Parquet file', 'read it as a complete, uncompressed file'],
   [String.raw`ORC.\0\0`, 'an ORC file', EXPORT],
   [String.raw`Obj\x01.{1,400}avro\.`, 'an Avro file', EXPORT],
   [String.raw`ARROW1\0\0`, 'an Arrow file', EXPORT],

@@ -29,6 +29,7 @@ const SINK_KEYS: Readonly<Record<SinkFormat, RegExp | null>> = {
   csv: /^("(?:[^"]|"")*"|.*?),/gm,
   json: /^\{"key":"(.*?)","value":/gm,
   value: null,
+  parquet: null,
 };
 
 export class Groups {

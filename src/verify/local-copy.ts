@@ -61,6 +61,9 @@ async function checkLocalCopy(options: LocalCopyOptions): Promise<string | null>
   if (output.sink.keep === 'last' && !exported) {
     return 'the latest results are rewritten until the job ends';
   }
+  if (output.sink.format === 'parquet' && !exported) {
+    return 'the Parquet file is rewritten until the job ends';
+  }
   if (output.sink.header?.newFields === 'add' && !exported) {
     return 'the CSV file may gain columns until the job has ended';
   }

@@ -15,7 +15,7 @@ test('mistakes are reported in terms of the command line, not of a job file', (t
   const table = { script: 'sums.py', data: ['a'], to: 'b', cwd: '/' };
   const wrong = {
     code: 'USAGE',
-    message: /--format must be json or csv|--columns needs --format csv/,
+    message: /--format must be json, csv or parquet|--columns needs --format csv/,
   };
   t.throws(() => streamJob({ ...table, format: 'xml' }), wrong);
   t.throws(() => streamJob({ ...table, format: 'json', columns: 'a' }), wrong);
@@ -27,7 +27,7 @@ test('mistakes are reported in terms of the command line, not of a job file', (t
 const job = { script: 'sums.py', data: ['a'], cwd: '/' };
 
 test('a name that promises another file format is refused unless --format is given', (t) => {
-  const names = ['o.parquet', 'O.XLSX', 'o.avro', 'o.db', 'o.csv.gz', 'o.zst', 'hydfs:o.zip'];
+  const names = ['o.orc', 'O.XLSX', 'o.avro', 'o.db', 'o.csv.gz', 'o.zst', 'hydfs:o.zip'];
   for (const to of names) {
     const refused = { code: 'DESTINATION_FORMAT', message: /pass --format json or --format csv/ };
     t.throws(() => streamJob({ ...job, to }), refused);

@@ -101,17 +101,17 @@ test.serial('formulas are also found behind a line-protocol operator', async (t)
   t.regex(wrong.stderr, /sink\.spreadsheet applies only to CSV/);
 });
 
-test.serial('a job file must name a format to write text to out.parquet', async (t) => {
+test.serial('a job file must name a format to write text to out.orc', async (t) => {
   const place = new Place(t);
   place.write('in.txt', 'a\n');
   const job = (sink: object) =>
-    place.job({ sources: ['in.txt'], stages: [same], sink: { file: 'out.parquet', ...sink } });
+    place.job({ sources: ['in.txt'], stages: [same], sink: { file: 'out.orc', ...sink } });
   const refused = await place.run(job({}));
   t.is(refused.code, 2);
-  t.regex(refused.stderr, /the name suggests a Parquet file.*set `format:` in the sink/);
-  t.false(place.files().includes('out.parquet'));
+  t.regex(refused.stderr, /the name suggests an ORC file.*set `format:` in the sink/);
+  t.false(place.files().includes('out.orc'));
   await place.done(t, job({ format: 'value' }));
-  t.is(place.text('out.parquet'), 'a\n');
+  t.is(place.text('out.orc'), 'a\n');
 });
 
 for (const more of [{}, { keep: 'last', keyBy: 'id' }]) {

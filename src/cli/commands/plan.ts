@@ -64,7 +64,7 @@ of its own. No source is read and no output is touched. Python files are importe
 describe their steps. A Python file takes the same arguments as with \`rainstorm run\`:
 
   rainstorm plan revenue.py orders.csv --to revenue.jsonl`,
-  flags: ['to', 'format', 'columns', 'tasks', 'spreadsheet', 'source', 'follow', 'json'],
+  flags: ['to', 'format', 'columns', 'types', 'tasks', 'spreadsheet', 'source', 'follow', 'json'],
   optionTexts: {
     to: { form: '--to FILE', says: 'the output file of a Python file, instead of stdout' },
   },

@@ -7,6 +7,7 @@
  */
 import { type SinkSpec, suggest } from '../../job/index.ts';
 import { ByteSink, CsvRows, TextCells } from '../../kernels/index.ts';
+import { ParquetEncoder } from '../parquet/parquet-encoder.ts';
 import type { EarlierResults } from './earlier-results.ts';
 import { type Chunks, wholeLines } from './whole-lines.ts';
 
@@ -32,6 +33,8 @@ export interface ResultEncoder {
   scan(log: () => Chunks): Promise<void>;
   /** @param lines complete lines of the log */
   encode(lines: Uint8Array): Uint8Array;
+  /** For a format that is not written row by row: the whole file. The other members are then unused. */
+  file?(log: () => Chunks): AsyncGenerator<Uint8Array>;
   /** What the user should know about the results encoded so far. */
   warnings(): OutputWarning[];
 }
@@ -41,6 +44,7 @@ export function resultEncoder(
   sink: SinkSpec,
   earlier: EarlierResults = { kind: 'none' },
 ): ResultEncoder {
+  if (sink.format === 'parquet') return new ParquetFileEncoder(sink);
   if (sink.header === undefined) return new LineEncoder(sink);
   const kept = earlier.kind === 'append' ? earlier.columns : undefined;
   const rows = new CsvRows({
@@ -63,6 +67,7 @@ export async function* encodeAll(
   log: () => Chunks,
   { header = true } = {},
 ): AsyncGenerator<Uint8Array> {
+  if (encoder.file !== undefined) return yield* encoder.file(log);
   await encoder.scan(log);
   if (header && encoder.width > 0) yield encoder.header();
   for await (const lines of wholeLines(log())) yield encoder.encode(lines);
@@ -144,6 +149,23 @@ class LineEncoder implements ResultEncoder {
   warnings(): OutputWarning[] {
     const escaped = this.#cells?.hasEscapedLineBreak === true ? [LINE_BREAK_WARNING] : [];
     return [...escaped, ...formulaWarnings(this.#cells?.formula ?? null)];
+  }
+}
+
+class ParquetFileEncoder extends LineEncoder {
+  readonly #parquet: ParquetEncoder;
+
+  constructor(sink: SinkSpec) {
+    super(sink);
+    this.#parquet = new ParquetEncoder(sink);
+  }
+
+  file(log: () => Chunks): AsyncGenerator<Uint8Array> {
+    return this.#parquet.file(log);
+  }
+
+  override warnings(): OutputWarning[] {
+    return this.#parquet.warnings();
   }
 }
 

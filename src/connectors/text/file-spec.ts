@@ -11,6 +11,7 @@ import {
   SIGNATURE_BYTES,
   type TextCheck,
 } from '../../records/index.ts';
+import { isParquet, isParquetInput, PARQUET_SIGNATURE_BYTES } from '../parquet/parquet-text.ts';
 import type { SourceInput } from '../source-input.ts';
 import { encodingSample, firstLines } from './encoding-sample.ts';
 import { SourceText, type TextExtent } from './source-text.ts';
@@ -29,11 +30,17 @@ export interface FurtherFile {
   readonly isCompressed: boolean;
 }
 
-/** Whether the file is packed; an empty one is not. */
+/** Whether the file is compressed, or Parquet; an empty one is not. */
 export async function isCompressed(input: SourceInput): Promise<boolean> {
-  const head = new Uint8Array(MAGIC_BYTES);
+  const head = new Uint8Array(Math.max(MAGIC_BYTES, PARQUET_SIGNATURE_BYTES));
   const got = await input.read(head, 0);
-  return compressionOf(head.subarray(0, got), true) !== 'none';
+  return compressionOf(head.subarray(0, got), true) !== 'none' || isParquet(head);
+}
+
+/** How `source` reads a Parquet file: as JSON Lines, whatever it says about text files. */
+export function asParquet(source: SourceSpec): SourceSpec {
+  const format = source.format === 'lines' ? 'lines' : 'json';
+  return { ...source, format, encoding: 'utf-8', skip: 0 };
 }
 
 /** Where a plain text was meant, a packed file is unpacked and its bytes are kept. */
@@ -50,6 +57,7 @@ export async function specOfFurtherFile(
   source: SourceSpec,
   file: FurtherFile,
 ): Promise<SourceSpec | null> {
+  if (file.isCompressed && (await isParquetInput(file.input))) return asParquet(source);
   const { found = [], pattern } = source;
   const wantsBytes = pattern === true && source.encoding === 'bytes' && !found.includes('utf-16');
   const allowsDocuments = source.format === 'lines' && !found.includes('encoding');

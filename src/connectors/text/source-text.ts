@@ -6,6 +6,7 @@
  *   X2  Plain text is read where it is. Packed or recoded text is decoded from its beginning when
  *       somebody asks for an offset before the present one.
  *   X3  `bytes` (each source of a job that format 1 stored) is the file itself, with its offsets.
+ *   X4  The text of a Parquet file is its rows as JSON Lines.
  */
 import { unsetBytes } from '../../core/index.ts';
 import type { SourceSpec } from '../../job/index.ts';
@@ -16,6 +17,7 @@ import {
   LeadingLines,
   MAGIC_BYTES,
 } from '../../records/index.ts';
+import { isParquet, PARQUET_SIGNATURE_BYTES, ParquetText } from '../parquet/parquet-text.ts';
 import type { SourceInput } from '../source-input.ts';
 
 const RAW_BYTES = 256 * 1024;
@@ -78,7 +80,8 @@ export class SourceText {
   async #open(): Promise<TextReader | null> {
     const { encoding } = this.#source;
     if (encoding === 'bytes' || encoding === 'auto') return this.#plain(0);
-    const head = await this.#file.head(MAGIC_BYTES);
+    const head = await this.#file.head(Math.max(MAGIC_BYTES, PARQUET_SIGNATURE_BYTES));
+    if (isParquet(head)) return new ParquetText(this.#file, this.#file.end);
     const isAll = this.#file.end === head.length;
     const compression = compressionOf(head, isAll);
     const hasMark = beginsWithMark(head, isAll);

@@ -19,6 +19,7 @@ import { refuseCutJson } from './cut-json.ts';
 import type { JobOperators } from './operators.ts';
 import { readColumns } from './read-columns.ts';
 import { isShort } from './resolve-order.ts';
+import { resolveParquetSinks } from './resolve-parquet.ts';
 import { resolveSinks } from './resolve-sink.ts';
 import {
   lookAhead,
@@ -122,9 +123,10 @@ export async function resolveJob(
   ];
   const found = { exactlyOnce, sources: sources.map(({ source }) => source), stages: keys.stages };
   await refuseCutJson({ ...spec, ...found }, fs);
-  const complete = await resolveSinks({ ...spec, ...found }, streams, (numbers) =>
+  const withSinks = await resolveSinks({ ...spec, ...found }, streams, (numbers) =>
     readColumns(optionsOf, found.sources, numbers),
   );
+  const complete = resolveParquetSinks(withSinks, sources);
   const resolved = streams.some((stream) => stream?.version === 1)
     ? await resolveStates(id, complete, fs)
     : complete;
@@ -180,8 +182,9 @@ export async function resolveStages(
   const { spec, notes } = await planAny(job, facts, clock);
   const { stages, notes: keyNotes } = resolveKeys(spec, bundledOf(spec, commands));
   const { exactlyOnce, notes: deliveryNotes } = resolveDelivery(spec);
+  const withSinks = await resolveSinks({ ...spec, stages, exactlyOnce }, streams, async () => null);
   return {
-    spec: await resolveSinks({ ...spec, stages, exactlyOnce }, streams, async () => null),
+    spec: resolveParquetSinks(withSinks, []),
     notes: [...notes, ...keyNotes, ...deliveryNotes],
   };
 }

@@ -112,13 +112,13 @@ function sinkFor(
   read: Headers | null,
   isShared: boolean,
 ): SinkSpec {
-  if (sink.columns.length > 0 && (stream === null || sink.format !== 'csv')) {
+  const hasColumns = sink.format === 'parquet' || (stream !== null && sink.format === 'csv');
+  if (sink.columns.length > 0 && !hasColumns) {
     throw fault('COLUMNS_WITHOUT_RECORDS', {});
   }
   if (stream === null) return sink;
   if (sink.format === 'tsv') throw fault('RESULTS_WITHOUT_COLUMNS', { stage: name });
-  const header =
-    sink.format === 'csv' ? { header: headerOf(sink, name, stream, read, isShared) } : {};
+  const header = hasColumns ? { header: headerOf(sink, name, stream, read, isShared) } : {};
   return { ...sink, ...header, keyBy: keyOfResults(sink, name, stream) };
 }
 
@@ -130,7 +130,7 @@ function merged(
 ): SinkSpec {
   const stream = makers.find((maker) => maker.stream !== null);
   const other = makers.find((maker) => maker.stream === null);
-  if (stream !== undefined && other !== undefined && sink.format !== 'value') {
+  if (stream !== undefined && other !== undefined && !['value', 'parquet'].includes(sink.format)) {
     throw unsupported(
       spec,
       `${sink.file} merges the records of the Python stream ${stream.name} with the keys and values of ${other.name}; set \`format: value\`, or give each its own sink`,

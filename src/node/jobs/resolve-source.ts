@@ -2,7 +2,7 @@
  * Decides how a source is read, when its job is accepted. The decision is stored with the job: what a
  * later attempt, `verify` or another node finds out by itself could be something else.
  */
-import { logFileAt, sourceLocation } from '../../connectors/index.ts';
+import { asParquet, logFileAt, sourceLocation } from '../../connectors/index.ts';
 import { fault, truncate } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
 import {
@@ -37,6 +37,8 @@ export interface ResolvedSource {
   readonly source: SourceSpec;
   /** what the user is told about it */
   readonly note: string | null;
+  /** Of a Parquet file: the types of its decimal columns. */
+  readonly decimals?: Readonly<Record<string, string>> | undefined;
 }
 
 export interface ResolveSourceOptions {
@@ -76,7 +78,7 @@ export async function resolveSource(
   options: ResolveSourceOptions,
   index: number,
 ): Promise<ResolvedSource> {
-  const { source, note } = await resolveFromFirstFile(options, index);
+  const { source, note, decimals } = await resolveFromFirstFile(options, index);
   const found = foundIn(options.spec.sources[index], options.isStream);
   const began = await beginningOf(options, index);
   const said = csvOptionsOf(options, index);
@@ -88,6 +90,7 @@ export async function resolveSource(
       ...(said !== null && { said }),
       ...began,
     },
+    decimals,
     note: later === null ? note : `${note}; ${later}`,
   };
 }
@@ -140,6 +143,8 @@ function resolveFromFirstFile(
     // Scripts that are not streams may read lines of any bytes.
     const allowsDocuments = !options.isStream && source.format === 'lines';
     const wantsBytes = allowsDocuments && source.encoding === 'bytes';
+    const decimals = wantsBytes ? null : await sample.parquetDecimals();
+    if (decimals !== null) return { source: asParquet(source), note: null, decimals };
     if (!wantsBytes) await sample.checkText({ source: nameOf(source), allowsDocuments });
     if (source.format === 'lines') return resolveLines(source, sample, options, index);
     const encoding = await sample.encoding(options.ahead?.[index]);

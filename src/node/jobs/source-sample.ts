@@ -1,15 +1,18 @@
 /** Reads what a source begins with, to find out how it is written. */
 import {
   checkText,
+  decimalColumns,
   encodingSample,
   extentOf,
   firstLines,
   firstLocation,
+  HYDFS_INODE,
+  isParquetInput,
   openInput,
   type SourceInput,
   SourceText,
 } from '../../connectors/index.ts';
-import { unsetBytes } from '../../core/index.ts';
+import { fault, unsetBytes } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
 import type { FieldRef, JobSpec, SourceSpec } from '../../job/index.ts';
 import { recordFormatOf, splitRecords } from '../../kernels/index.ts';
@@ -64,6 +67,19 @@ export class SourceSample {
   /** @throws SOURCE_NOT_TEXT */
   checkText(check: TextCheck): Promise<void> {
     return checkText(this.#input, check);
+  }
+
+  /**
+   * The types of the decimal columns of a Parquet file; null for any other file.
+   * @throws PARQUET_UNREADABLE, PARQUET_NOT_SEEKABLE
+   */
+  async parquetDecimals(): Promise<Record<string, string> | null> {
+    const input = this.#input;
+    if (!(await isParquetInput(input))) return null;
+    const { name } = input;
+    const isLog = this.#source.follow && (await input.identity()).inode !== HYDFS_INODE;
+    if (this.#end === null || isLog) throw fault('PARQUET_NOT_SEEKABLE', { source: name });
+    return decimalColumns({ name, size: this.#end, read: (into, at) => input.read(into, at) });
   }
 
   /** Whether the file is text as it is: not packed, and without a byte order mark. */

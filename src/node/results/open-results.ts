@@ -41,7 +41,7 @@ export async function openResults(
       // A complete file is the user's, even if a crash has left the other sinks incomplete.
       if (location.kind !== 'local' || (await isExported(fs, output))) continue;
       const { path } = location;
-      const writer = await (output.sink.keep === 'last'
+      const writer = await (output.sink.keep === 'last' || output.sink.format === 'parquet'
         ? TableExport.open({ fs, output, path, clock })
         : Exporter.open(fs, output, path));
       writers.push(writer);

@@ -1,5 +1,6 @@
 /**
  * Keeps the table of a job with `keep: last` at a local path: one line per key, the newest.
+ * A Parquet file, which cannot be extended, is rewritten in the same way.
  *
  * Invariants
  *   L1  The job's output in HyDFS stays the log of all changes. The table is made from it alone (and from
@@ -17,12 +18,13 @@ import {
   earlierTable,
   encodeAll,
   type OutputWarning,
+  outputLog,
   readEarlier,
   resultEncoder,
 } from '../../connectors/index.ts';
 import { type Clock, failpoint, type Timer } from '../../core/index.ts';
 import type { WritableFiles } from '../../hydfs/index.ts';
-import type { JobSink } from '../../job/index.ts';
+import { isPipe, type JobSink } from '../../job/index.ts';
 import type { LatestLines } from '../../kernels/index.ts';
 import { type Disk, nodeDisk } from '../../storage/index.ts';
 import { destinationFault } from './destination-fault.ts';
@@ -47,17 +49,20 @@ export class TableExport implements ResultWriter {
   readonly #options: TableExportOptions;
   /** Behind all links (L3). */
   readonly #path: string;
-  readonly #lines: LatestLines;
+  /** Null with `keep: all`: the file is made from the log. */
+  readonly #lines: LatestLines | null;
   readonly #reader: OutputReader;
   #broken: (error: unknown) => void = () => undefined;
   #timer: Timer | null = null;
   #writing: Promise<void> = Promise.resolve();
+  /** Bytes of the log that were taken. */
+  #logged = 0;
   #tookMs = 0;
   #warnings: readonly OutputWarning[] = [];
   /** There are lines that the file does not have. */
   #isDue = false;
 
-  private constructor(options: TableExportOptions, path: string, lines: LatestLines) {
+  private constructor(options: TableExportOptions, path: string, lines: LatestLines | null) {
     this.#options = options;
     this.#path = path;
     this.#lines = lines;
@@ -69,7 +74,7 @@ export class TableExport implements ResultWriter {
   /** @throws DESTINATION_UNWRITABLE */
   static async open(options: TableExportOptions): Promise<TableExport> {
     const { fs, output, path } = options;
-    const lines = await earlierTable(fs, output);
+    const lines = output.sink.keep === 'last' ? await earlierTable(fs, output) : null;
     const real = await realpath(path).catch((error: NodeJS.ErrnoException) => {
       if (error.code === 'ENOENT') return path;
       throw destinationFault(path, error);
@@ -105,10 +110,18 @@ export class TableExport implements ResultWriter {
     await Promise.allSettled([this.#writing]); // a failure was told to whoever started it
   }
 
+  /** The whole log is encoded each time, which is wasted on a job that will end by itself. */
+  get #isRenewed(): boolean {
+    const { sources } = this.#options.output.spec;
+    return this.#lines !== null || sources.some(({ file, follow }) => follow || isPipe(file));
+  }
+
   /** A table is of one moment: nothing is added while it is written (L2). */
   async #take(bytes: Uint8Array): Promise<void> {
     await this.#writing;
-    this.#lines.add(bytes);
+    this.#lines?.add(bytes);
+    this.#logged += bytes.length;
+    if (!this.#isRenewed) return;
     this.#isDue = true;
     this.#timer ??= this.#options.clock.timer(Math.max(RENEW_MS, REST * this.#tookMs), () => {
       this.#writing = this.#write().finally(() => {
@@ -124,7 +137,8 @@ export class TableExport implements ResultWriter {
     const startedAt = clock.now();
     this.#isDue = false;
     const encoder = resultEncoder(output.sink);
-    const content = encodeAll(encoder, () => this.#lines.pieces());
+    const range = { from: 0, to: this.#logged };
+    const content = encodeAll(encoder, () => this.#lines?.pieces() ?? outputLog(fs, output, range));
     const beforeRename = async (): Promise<void> => {
       failpoint('table.before-rename');
       if ((await readEarlier(fs, output)).kind === 'replace') await claimDestination(fs, output);

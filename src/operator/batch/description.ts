@@ -1,6 +1,6 @@
 /** What a Python file says about its graph: the `stream` and `planned` messages. */
 import { z } from 'zod';
-import { PART_MODES, SINK_KEEP } from '../../job/index.ts';
+import { COLUMN_TYPES_RULE, isColumnType, PART_MODES, SINK_KEEP } from '../../job/index.ts';
 
 const count = z.number().int().min(0);
 const text = z.string();
@@ -41,6 +41,7 @@ const sink = z.object({
       keep: z.enum(SINK_KEEP).nullish(),
       keyBy: texts.nullish(),
       spreadsheet: z.boolean().nullish(),
+      types: z.record(text, text.refine(isColumnType, COLUMN_TYPES_RULE)).nullish(),
     })
     .default({}),
   /** The indexes of the linear run of steps that ends in the sink. */

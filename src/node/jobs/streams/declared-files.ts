@@ -2,6 +2,7 @@
 import { fault } from '../../../core/index.ts';
 import {
   clusterName,
+  isParquetName,
   isPipe,
   type JobSpec,
   NAME_FORM,
@@ -83,11 +84,13 @@ export function declaredSink(spec: JobSpec, { options }: DescribedSink, file: st
     keyBy: options.keyBy ?? [],
     // All sinks get the same input files, so one that started over would lose earlier results.
     again: readsNewFiles(spec) ? 'new-files' : 'replace',
+    ...(options.types && { types: options.types }),
     ...(options.spreadsheet === true && { spreadsheet: true }),
   };
 }
 
 function formatOf(file: string, { format, columns }: DescribedSink['options']): SinkFormat {
+  if (typeof format !== 'string' && isParquetName(file)) return 'parquet';
   const wanted = format ?? (columns?.length ? 'csv' : /\.(\w+)$/.exec(file)?.[1].toLowerCase());
   // The results of a Python file are JSON lines already; `json` and `kv` would wrap them.
   const known = SINK_FORMATS.find((each) => each === wanted && each !== 'json' && each !== 'kv');

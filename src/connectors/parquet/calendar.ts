@@ -1,0 +1,88 @@
+/** Dates and times as ISO 8601 text in the form of Python's `isoformat()`, exact to the nanosecond. */
+
+export const NANOS_PER_DAY = 86_400_000_000_000n;
+const MS_PER_DAY = 86_400_000;
+/** The Gregorian calendar repeats every 400 years, which extends the range of `Date`. */
+const DAYS_PER_ERA = 146_097;
+const DATE = /^(\d{4})-(\d\d)-(\d\d)$/;
+const TIME = /^([01]\d|2[0-3]):([0-5]\d):([0-5]\d)(?:\.(\d{1,9}))?$/;
+const TIMESTAMP = /^(.{10})[T ]([\d:.]{8,18})(Z|[+-](?:[01]\d|2[0-3]):[0-5]\d)?$/;
+
+/** Neighbouring rows usually have the same day. */
+let formatted = { days: 0, text: '1970-01-01' };
+let parsed = formatted;
+
+/** @param days since 1970-01-01 */
+export function formatDate(days: number): string {
+  if (days === formatted.days) return formatted.text;
+  const eras = Math.floor(days / DAYS_PER_ERA);
+  const date = new Date((days - eras * DAYS_PER_ERA) * MS_PER_DAY);
+  const year = date.getUTCFullYear() + eras * 400;
+  const sign = year < 0 ? '-' : year > 9999 ? '+' : '';
+  const digits = pad(Math.abs(year), sign === '' ? 4 : 6);
+  formatted = { days, text: `${sign}${digits}${date.toISOString().slice(4, 10)}` };
+  return formatted.text;
+}
+
+/** @param nanos since midnight */
+export function formatTime(nanos: number): string {
+  const seconds = Math.floor(nanos / 1e9);
+  const rest = nanos - seconds * 1e9;
+  const minutes = Math.floor(seconds / 60);
+  const clock = `${pad(Math.floor(minutes / 60), 2)}:${pad(minutes % 60, 2)}:${pad(seconds % 60, 2)}`;
+  if (rest === 0) return clock;
+  return `${clock}.${rest % 1000 === 0 ? pad(rest / 1000, 6) : pad(rest, 9)}`;
+}
+
+/** @param nanos since 1970-01-01T00:00:00 */
+export function formatTimestamp(nanos: bigint): string {
+  const days = Number(nanos / NANOS_PER_DAY);
+  const rest = Number(nanos % NANOS_PER_DAY);
+  return rest < 0
+    ? `${formatDate(days - 1)}T${formatTime(rest + Number(NANOS_PER_DAY))}`
+    : `${formatDate(days)}T${formatTime(rest)}`;
+}
+
+/** Days since 1970-01-01; null if `text` is not a date. */
+export function parseDate(text: string): number | null {
+  if (text === parsed.text) return parsed.days;
+  if (!DATE.test(text)) return null;
+  const days = Date.parse(text) / MS_PER_DAY;
+  if (Number.isNaN(days) || formatDate(days) !== text) return null;
+  parsed = { days, text };
+  return days;
+}
+
+/** Nanoseconds since midnight; null if `text` is not a time of day. */
+export function parseTime(text: string): number | null {
+  const match = TIME.exec(text);
+  if (match === null) return null;
+  const seconds = Number(match[1]) * 3600 + Number(match[2]) * 60 + Number(match[3]);
+  return seconds * 1e9 + Number((match[4] ?? '').padEnd(9, '0'));
+}
+
+export interface Timestamp {
+  /** Since 1970; in UTC if there is an offset. */
+  readonly nanos: bigint;
+  /** Minutes east of UTC; null for a local time. */
+  readonly offset: number | null;
+}
+
+export function parseTimestamp(text: string): Timestamp | null {
+  const match = TIMESTAMP.exec(text);
+  if (match === null) return null;
+  const [days, time] = [parseDate(match[1]), parseTime(match[2])];
+  if (days === null || time === null) return null;
+  const offset = match[3] === undefined ? null : minutesOf(match[3]);
+  return { nanos: BigInt(days) * NANOS_PER_DAY + BigInt(time - (offset ?? 0) * 60e9), offset };
+}
+
+function minutesOf(zone: string): number {
+  if (zone === 'Z') return 0;
+  const minutes = Number(zone.slice(1, 3)) * 60 + Number(zone.slice(4));
+  return zone[0] === '-' ? -minutes : minutes;
+}
+
+function pad(value: number, digits: number): string {
+  return String(value).padStart(digits, '0');
+}

@@ -1,0 +1,146 @@
+/** Steps through one column of a row group, with one decoded page in memory at a time. */
+import zlib from 'node:zlib';
+import type { ColumnMetaData, Compressors, SchemaTree } from 'hyparquet';
+import { crc32, present } from '../../core/index.ts';
+import { type Hyparquet, hyparquet } from './hyparquet.ts';
+
+/** Writers aim at 1 MiB, but DuckDB fills pages of up to 100 MB. */
+const PAGE_BYTES_MAX = 512 * 1024 * 1024;
+const PAGE_VALUES_MAX = 128 * 1024 * 1024;
+const NOTHING = new Uint8Array(0);
+
+const limit = (length: number): { maxOutputLength: number } => ({
+  maxOutputLength: Math.max(1, length),
+});
+const compressors: Compressors = {
+  GZIP: (page, length) => zlib.gunzipSync(page, limit(length)),
+  BROTLI: (page, length) => zlib.brotliDecompressSync(page, limit(length)),
+  ZSTD: (page, length) => zlib.zstdDecompressSync(page, limit(length)),
+  // The library fails on an empty block, such as the dictionary of a column of nulls.
+  LZ4: (page, length) => (length === 0 ? NOTHING : hyparquet().decompressLz4(page, length)),
+  LZ4_RAW: (page, length) => (length === 0 ? NOTHING : hyparquet().decompressLz4Raw(page, length)),
+};
+
+type PageHeader = ReturnType<Hyparquet['parquetHeader']>;
+type Decoder = Parameters<Hyparquet['readDataPage']>[2];
+
+export class ColumnCursor {
+  /** The definition level of the current entry; -1 after the last one. */
+  definition = -1;
+  /** The repetition level of the current entry; 0 after the last one. */
+  repetition = 0;
+  readonly #schemaPath: SchemaTree[];
+  readonly #definitionMax: number;
+  #decoder: Decoder | null = null;
+  #reader = { view: new DataView<ArrayBufferLike>(new ArrayBuffer(0)), offset: 0 };
+  /** Entries of the pages that are not decoded yet. */
+  #left = 0;
+  #dictionary: ArrayLike<unknown> | null = null;
+  #isIndexed = false;
+  #values: ArrayLike<unknown> = [];
+  #definitions: ArrayLike<number> = NOTHING;
+  #repetitions: ArrayLike<number> = NOTHING;
+  #entries = 0;
+  #entry = 0;
+  #value = 0;
+
+  /** @param schemaPath from the root to the column */
+  constructor(schemaPath: SchemaTree[], definitionMax: number) {
+    this.#schemaPath = schemaPath;
+    this.#definitionMax = definitionMax;
+  }
+
+  /** Moves to the first entry of the column chunk `bytes`. */
+  start(bytes: Uint8Array, { type, codec, num_values, path_in_schema }: ColumnMetaData): void {
+    const schemaPath = this.#schemaPath;
+    this.#decoder = {
+      pathInSchema: path_in_schema,
+      type,
+      element: schemaPath[schemaPath.length - 1].element,
+      schemaPath,
+      codec,
+      compressors,
+      parsers: hyparquet().DEFAULT_PARSERS,
+    };
+    this.#reader = { view: new DataView(bytes.buffer, bytes.byteOffset, bytes.length), offset: 0 };
+    this.#left = Number(num_values);
+    this.#dictionary = null;
+    this.#entries = 0;
+    this.#advance();
+  }
+
+  /** The physical value of the current entry, which is not null. Moves to the next entry. */
+  take(): unknown {
+    const stored = this.#values[this.#value++];
+    const value = this.#isIndexed ? this.#dictionary?.[stored as number] : stored;
+    if (value === undefined || this.definition !== this.#definitionMax) {
+      throw new Error('a value is missing');
+    }
+    this.#advance();
+    return value;
+  }
+
+  /** Moves past an entry that stands for a null or an empty list. */
+  skip(): void {
+    if (this.definition < 0) throw new Error('a column has too few values');
+    if (this.definition === this.#definitionMax) throw new Error('its columns disagree on a null');
+    this.#advance();
+  }
+
+  #advance(): void {
+    this.#entry += 1;
+    while (this.#entry >= this.#entries) {
+      if (this.#left <= 0) {
+        this.definition = -1;
+        this.repetition = 0;
+        return;
+      }
+      this.#readPage(present(this.#decoder, 'the cursor was started'));
+    }
+    const entry = this.#entry;
+    this.definition = this.#definitions.length > 0 ? this.#definitions[entry] : this.#definitionMax;
+    this.repetition = this.#repetitions.length > 0 ? this.#repetitions[entry] : 0;
+  }
+
+  #readPage(decoder: Decoder): void {
+    const { parquetHeader, decompressPage, readDataPage, readDataPageV2, readPlain } = hyparquet();
+    const header = parquetHeader(this.#reader);
+    const stored = this.#storedPage(header);
+    const decompressed = (): Uint8Array =>
+      decompressPage(stored, header.uncompressed_page_size, decoder.codec, compressors);
+    const { dictionary_page_header: words, data_page_header: first } = header;
+    const about = first ?? header.data_page_header_v2;
+    const count = (words ?? about)?.num_values ?? 0;
+    if (!(count >= 0 && count <= PAGE_VALUES_MAX)) throw new Error(`a page has ${count} values`);
+    if (words !== undefined) {
+      const { buffer, byteOffset, length } = decompressed();
+      const reader = { view: new DataView(buffer, byteOffset, length), offset: 0 };
+      this.#dictionary = readPlain(reader, decoder.type, count, decoder.element.type_length);
+    }
+    if (about === undefined) return;
+    const page =
+      first === undefined
+        ? readDataPageV2(stored, header, decoder)
+        : readDataPage(decompressed(), first, decoder);
+    this.#isIndexed = about.encoding.endsWith('_DICTIONARY');
+    this.#values = page.dataPage;
+    this.#definitions = page.definitionLevels ?? NOTHING;
+    this.#repetitions = page.repetitionLevels;
+    this.#entries = count;
+    this.#left -= count;
+    this.#entry = 0;
+    this.#value = 0;
+  }
+
+  #storedPage({ compressed_page_size: size, uncompressed_page_size, crc }: PageHeader): Uint8Array {
+    const { view, offset } = this.#reader;
+    if (!(size >= 0 && offset + size <= view.byteLength)) throw new Error('a page is cut off');
+    if (!(uncompressed_page_size <= PAGE_BYTES_MAX)) throw new Error('a page exceeds 512 MiB');
+    const stored = new Uint8Array(view.buffer, view.byteOffset + offset, size);
+    if (crc !== undefined && crc32(stored) !== crc >>> 0) {
+      throw new Error('a page has a wrong checksum');
+    }
+    this.#reader.offset += size;
+    return stored;
+  }
+}

@@ -1,0 +1,7 @@
+import { loadLibrary } from '../external/library.ts';
+
+export type Hyparquet = typeof import('./library.ts');
+
+export function hyparquet(): Hyparquet {
+  return loadLibrary<Hyparquet>('parquet');
+}

@@ -1,0 +1,35 @@
+/** Completes and checks the sinks that write Parquet. */
+import { fault } from '../../core/index.ts';
+import { isPipe, type JobSpec, type SinkSpec, sinkSpecs, withSinks } from '../../job/index.ts';
+import type { ResolvedSource } from './resolve-source.ts';
+
+/** Decimal columns of the sources that the stored job may hold. */
+const SOURCE_TYPES_MAX = 1000;
+
+/**
+ * Decimals reach operators as strings, so a Parquet sink has to learn their types from the sources.
+ * @throws PARQUET_SINK_INVALID
+ */
+export function resolveParquetSinks(spec: JobSpec, sources: readonly ResolvedSource[]): JobSpec {
+  const types = sources.flatMap(({ decimals = {} }) => Object.entries(decimals));
+  const sourceTypes = Object.fromEntries(types.slice(0, SOURCE_TYPES_MAX));
+  const sinks = sinkSpecs(spec).map((sink): SinkSpec => {
+    if (sink.format !== 'parquet') return sink;
+    checkSink(sink);
+    const newFields = sink.columns.length > 0 ? 'ignore' : 'add';
+    const header = sink.header ?? { columns: sink.columns, newFields };
+    return { ...sink, header, ...(types.length > 0 && { sourceTypes }) };
+  });
+  return withSinks(spec, sinks);
+}
+
+function checkSink({ file, again }: SinkSpec): void {
+  if (isPipe(file)) {
+    const problem = 'Parquet is a binary format; name a file, as in --to out.parquet';
+    throw fault('PARQUET_SINK_INVALID', { destination: 'stdout', problem });
+  }
+  if ((again === 'append' || again === 'new-files') && !file.includes('://')) {
+    const problem = `\`again: ${again}\` appends, and a Parquet file cannot be extended; use \`again: replace\`, or a file for each run`;
+    throw fault('PARQUET_SINK_INVALID', { destination: file, problem });
+  }
+}

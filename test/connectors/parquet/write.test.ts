@@ -1,0 +1,197 @@
+/** Results written as Parquet, and read by PyArrow and DuckDB. */
+import { writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import test from 'ava';
+import { OutputSchema } from '../../../src/connectors/parquet/output-schema.ts';
+import { ParquetEncoder } from '../../../src/connectors/parquet/parquet-encoder.ts';
+import { type Fields, fieldsOf } from '../../../src/connectors/parquet/record-fields.ts';
+import type { SinkSpec } from '../../../src/job/index.ts';
+import { testUnless } from '../../helpers/skip.ts';
+import { tmpDir } from '../../helpers/tmp-dir.ts';
+import { readTables, toolsMissing } from './tools.ts';
+
+const SINK: SinkSpec = {
+  file: 'out.parquet',
+  format: 'parquet',
+  columns: [],
+  keep: 'all',
+  keyBy: [],
+  again: 'fail',
+};
+
+/** The JSON of two values, the declared type, and the type and text that the readers must find. */
+type Case = readonly [string, string, string | null, string, string, string | null, string | null];
+
+const CASES: readonly Case[] = [
+  ['true', 'false', null, 'bool', 'BOOLEAN', 'true', 'false'],
+  ['1', '9223372036854775807', null, 'int64', 'BIGINT', '1', '9223372036854775807'],
+  [
+    '-1',
+    '18446744073709551616',
+    null,
+    'decimal128(38, 0)',
+    'DECIMAL(38,0)',
+    '-1',
+    '18446744073709551616',
+  ],
+  ['1', '0.30000000000000004', null, 'double', 'DOUBLE', '1', '0.30000000000000004'],
+  ['3.0', '1e+300', null, 'double', 'DOUBLE', '3', '1e+300'],
+  [
+    '9007199254740993',
+    '0.5',
+    null,
+    'decimal128(38, 1)',
+    'DECIMAL(38,1)',
+    '9007199254740993.0',
+    '0.5',
+  ],
+  [
+    '0.12345678901234567891',
+    'null',
+    null,
+    'decimal128(38, 20)',
+    'DECIMAL(38,20)',
+    '0.12345678901234567891',
+    null,
+  ],
+  ['"é\\n\\ud83d\\ude00"', '""', null, 'string', 'VARCHAR', 'é\n😀', ''],
+  ['"0001-01-01"', '"2024-02-29"', null, 'date32[day]', 'DATE', '0001-01-01', '2024-02-29'],
+  ['"2024-02-29"', '"2023-02-29"', null, 'string', 'VARCHAR', '2024-02-29', '2023-02-29'],
+  [
+    '"1969-12-31T23:59:59.999999"',
+    'null',
+    null,
+    'timestamp[us]',
+    'TIMESTAMP',
+    '1969-12-31 23:59:59.999999',
+    null,
+  ],
+  [
+    '"2026-01-01T00:00:00.123456789"',
+    'null',
+    null,
+    'timestamp[ns]',
+    'TIMESTAMP_NS',
+    '2026-01-01 00:00:00.123456789',
+    null,
+  ],
+  [
+    '"2026-01-01T00:00:00+00:00"',
+    'null',
+    null,
+    'timestamp[us, tz=UTC]',
+    'TIMESTAMP WITH TIME ZONE',
+    '2026-01-01 00:00:00.000000Z',
+    null,
+  ],
+  [
+    '"2026-01-01T00:00:00+02:00"',
+    'null',
+    null,
+    'string',
+    'VARCHAR',
+    '2026-01-01T00:00:00+02:00',
+    null,
+  ],
+  [
+    '{"n": 9007199254740993}',
+    '[1.10]',
+    null,
+    'extension<arrow.json>',
+    'JSON',
+    '{"n": 9007199254740993}',
+    '[1.10]',
+  ],
+  ['1', '"1"', null, 'extension<arrow.json>', 'JSON', '1', '"1"'],
+  ['"12.5"', '-0.01', 'decimal(9,2)', 'decimal128(9, 2)', 'DECIMAL(9,2)', '12.50', '-0.01'],
+  ['"-2147483648"', '7.0', 'int32', 'int32', 'INTEGER', '-2147483648', '7'],
+  [
+    '"2026-01-01 00:00:00+02:00"',
+    'null',
+    'timestamptz',
+    'timestamp[us, tz=UTC]',
+    'TIMESTAMP WITH TIME ZONE',
+    '2025-12-31 22:00:00.000000Z',
+    null,
+  ],
+  ['"23:59:59.5"', 'null', 'time', 'time64[us]', 'TIME', '23:59:59.500000', null],
+  ['"/wAK"', 'null', 'binary', 'binary', 'BLOB', 'ff000a', null],
+  ['"2024-02-29"', '1.10', 'string', 'string', 'VARCHAR', '2024-02-29', '1.10'],
+  ['1.25', '1.255', 'decimal(9,2)', 'double', 'DOUBLE', '1.25', '1.255'],
+];
+
+async function write(
+  path: string,
+  lines: readonly string[],
+  sink: Partial<SinkSpec> = {},
+): Promise<string[]> {
+  const encoder = new ParquetEncoder({ ...SINK, ...sink });
+  await writeFile(
+    path,
+    encoder.file(() => lines.map((line) => Buffer.from(`${line}\n`))),
+  );
+  return encoder.warnings().map(({ message }) => message);
+}
+
+const fields = (json: string): Fields => fieldsOf(Buffer.from(json));
+
+testUnless(toolsMissing, 'each Parquet column gets a type that holds its values', async (t) => {
+  const dir = tmpDir(t);
+  const [typed, late, selected, empty] = [1, 2, 3, 4].map((n) => join(dir, `${n}.parquet`));
+  const line = (row: 0 | 1): string => `{${CASES.map((each, i) => `"c${i}": ${each[row]}`)}}`;
+  const types = Object.fromEntries(
+    CASES.flatMap(([, , type], i) => (type ? [[`c${i}`, type]] : [])),
+  );
+  t.deepEqual(await write(typed, [line(0), line(1)], { types }), [
+    "the Parquet column 'c15' was written as JSON, because no other type holds all of its values",
+    "the value 1.255 does not fit the Parquet column 'c22' of type decimal(9,2), so it was written as double",
+  ]);
+  // The long text ends the first row group.
+  const long = JSON.stringify({ n: 1, text: 'x'.repeat(8 * 1024 * 1024) });
+  await write(late, [long, long, '{"n":0.5,"__proto__":"late","none":null}']);
+  const columns = ['geo.city', 'a.b', 'typo'];
+  const warnings = await write(selected, ['{"a.b":1,"geo":{"city":"Köln"},"x":2}'], { columns });
+  t.regex(warnings.join(), /no result has the field 'typo'/);
+  await write(empty, [], { types: { id: 'int64' } });
+
+  const tables = await readTables(typed, late, selected, empty);
+  t.deepEqual(tables[0], {
+    arrow: CASES.map((each, i) => `c${i}: ${each[3]}`),
+    duckdb: CASES.map((each, i) => `c${i}: ${each[4]}`),
+    rows: [CASES.map((each) => each[5]), CASES.map((each) => each[6])],
+  });
+  t.deepEqual(tables[1].arrow, ['n: double', 'text: string', '__proto__: string', 'none: null']);
+  t.deepEqual(
+    tables[1].rows.map(([n, text, ...rest]) => [n, text?.length, ...rest]),
+    [...Array(2).fill(['1', 8 * 1024 * 1024, null, null]), ['0.5', undefined, 'late', null]],
+  );
+  t.deepEqual(tables[2].rows, [['Köln', '1', null]]);
+  t.like(tables[3], { duckdb: ['id: BIGINT'], rows: [] });
+});
+
+test('a later Parquet file keeps the types of earlier ones and may add columns', (t) => {
+  const first = new OutputSchema(SINK);
+  first.add(fields('{"n":1,"later":null}'));
+  const second = new OutputSchema(SINK, first.columns);
+  t.regex(
+    second.misfit(fields('{"n":1.5}')) ?? '',
+    /1\.5 does not fit .* 'n' of type int64.*--types/,
+  );
+  t.not(second.misfit(fields('{"n":"2"}')), null);
+  const row = fields('{"new":true,"later":"x","n":2.0}');
+  t.is(second.misfit(row), null);
+  second.add(row);
+  t.deepEqual(
+    second.columns.map(({ name, type }) => `${name} ${type}`),
+    ['n int64', 'later string', 'new boolean'],
+  );
+});
+
+test('text that is not valid Unicode is kept in a JSON column of a Parquet file', (t) => {
+  const schema = new OutputSchema(SINK);
+  schema.add(fieldsOf(Buffer.from('{"raw":"\xff","escaped":"\\udcff"}', 'latin1')));
+  t.deepEqual(
+    schema.columns.map(({ type }) => type),
+    ['json', 'json'],
+  );
+});

@@ -1,0 +1,21 @@
+#!/usr/bin/env bash
+# The independent readers and writers that the Parquet and S3 tests compare with: DuckDB, PyArrow and boto3.
+#
+#   lake-tools.sh install      creates a virtual environment with them, unless it exists
+#   lake-tools.sh check        succeeds if it exists
+#   lake-tools.sh run ARG...   runs its Python
+set -euo pipefail
+
+home=${XDG_CACHE_HOME:-$HOME/.cache}/rainstorm-tests/lake-tools
+
+case ${1:-} in
+  install)
+    [[ ! -f $home/complete ]] || exit 0
+    python3 -m venv "$home"
+    "$home/bin/pip" install -q boto3 duckdb pyarrow pytz
+    touch "$home/complete"
+    ;;
+  check) [[ -f $home/complete ]] ;;
+  run) AWS_EC2_METADATA_DISABLED=true exec "$home/bin/python3" "${@:2}" ;;
+  *) echo 'usage: lake-tools.sh install | check | run ARG...' >&2; exit 1 ;;
+esac
