@@ -34,7 +34,7 @@ const refused: readonly (readonly [string, Buffer, RegExp])[] = [
   ['rar', latin1('Rar!\x1a\x07\x01\0'), /RAR/],
   ['compress', hex('1f9d90 69c8'), /\(\.Z\)/],
   ['snappy', latin1('\xff\x06\0\0sNaPpY\x01'), /Snappy/],
-  ['Parquet inside gzip', gzipSync(latin1('PAR1\x15\x04\x15')), /Parquet/],
+  ['Parquet inside gzip', zlib.gzipSync(latin1('PAR1\x15\x04\x15')), /Parquet/],
   ['POSIX tar', tar('ustar\x0000'), /tar archive/],
   ['GNU tar', tar('ustar  '), /tar archive/],
   ['Version 7 tar', tar(''), /tar archive/],
