@@ -1,7 +1,9 @@
 /** Shows a job while it runs and when it has ended: progress, a summary, the first lines. */
+
 import { relative } from 'node:path';
 import { locateSink, type OutputWarning } from '../connectors/index.ts';
 import { fault } from '../core/index.ts';
+import { withoutTimes } from '../format-2/index.ts';
 import {
   causeLines,
   causeOf,
@@ -162,7 +164,8 @@ export class Following {
 
   /** How a source is written is known since the job was accepted: a table has records, not lines. */
   async #inputOf(job: string, letter: DeadLetterLine): Promise<string> {
-    return inputOf(letter, await this.#options.service.spec(job));
+    const spec = await this.#options.service.spec(job);
+    return inputOf(withoutTimes(letter, spec.stages), spec);
   }
 
   say(text: string): Promise<void> {

@@ -107,6 +107,16 @@ export const operatorFaults = {
     exit: 1,
     says: 'the batch step {reason}; then run the same command again',
   },
+  OPERATOR_GRAPH_REFUSED: {
+    domain: 'user',
+    exit: 1,
+    says: '{operator} stopped: {reason}; fix that and run the same command again',
+  },
+  OPERATOR_CRASH_UNTRACED: {
+    domain: 'user',
+    exit: 1,
+    says: '{operator} repeatedly {reason} while it handled {handling}, which was not skipped because the cause may be a timer, a window or an earlier record; fix the script and run the same command again{trace}',
+  },
   OPERATOR_CRASHES_ALWAYS: {
     domain: 'user',
     exit: 1,

@@ -9,7 +9,6 @@
 import { truncate } from '../core/index.ts';
 import { inputsOf, isBehindStream } from './job-graph.ts';
 import type { SourceSpec, StageSpec } from './job-spec.ts';
-import { withoutTimes } from './times-stage.ts';
 
 export interface DeadLetterLine {
   /** the tuple, see `formatTupleId` */
@@ -25,6 +24,23 @@ export interface DeadLetterLine {
   readonly trace: string;
   /** when the operator gave up, in milliseconds since 1970; letters of older releases do not say */
   readonly at?: number;
+  /** For the engine only; never shown. */
+  readonly resend?: Resend;
+}
+
+/** How a letter of a Python part is retried. Without `line` and `payload`, its value is sent. */
+export interface Resend {
+  /** The producer that the input came from. */
+  readonly input: number;
+  /** The input, if it is an opaque line from another part. */
+  readonly line?: string | undefined;
+  /** An opaque line that retries only what failed. */
+  readonly payload?: string | undefined;
+}
+
+/** The id of a letter that is no source record: `revenue[2]:1500-0`. `place` starts with a position in the task's input. */
+export function taskLetterId(stage: string, task: number, place: readonly number[]): string {
+  return `${stage}[${task}]:${place.join('-')}`;
 }
 
 /** Characters of an input that are shown. */
@@ -80,7 +96,7 @@ const REACHED_STATE = 'the record had reached the state of an aggregate\n';
 /** The same prefixes in dead letters of data format 2. */
 const FORMER_PREFIXES = ['made from records before it: ', 'made beside results that stay: '];
 
-/** The beginning of a trace: `value` was made of several inputs, of which the letter has the last one. */
+/** The beginning of a trace: `value` cannot be traced to one input. */
 export function madeOfSeveral(value: string): string {
   return `${SEVERAL}${value}\n`;
 }
@@ -115,11 +131,6 @@ export function hasGoneOn({ trace }: Pick<DeadLetterLine, 'trace'>): boolean {
   return [SEVERAL, BESIDE, ...FORMER_PREFIXES].some((prefix) => trace.startsWith(prefix));
 }
 
-/** True if the value that failed cannot be traced to one input, and the letter names a nearby one. */
-export function isMadeOfSeveral({ trace }: Pick<DeadLetterLine, 'trace'>): boolean {
-  return trace.startsWith(SEVERAL);
-}
-
 /** True for what an operator could not make a result of after the end of its input. */
 export function isOfEnd({ id }: Pick<DeadLetterLine, 'id'>): boolean {
   return END.test(id);
@@ -129,8 +140,7 @@ export function isOfEnd({ id }: Pick<DeadLetterLine, 'id'>): boolean {
 export interface InputNaming {
   readonly sources: readonly (Pick<SourceSpec, 'file' | 'format'> &
     Partial<Pick<SourceSpec, 'skip'>>)[];
-  readonly stages: readonly (Pick<StageSpec, 'name' | 'from' | 'protocol'> &
-    Partial<Pick<StageSpec, 'times'>>)[];
+  readonly stages: readonly Pick<StageSpec, 'name' | 'from' | 'protocol'>[];
 }
 
 /** `a result of parse`, for an input that has no place in a source that anybody knows; null for all others. */
@@ -149,7 +159,7 @@ export function resultNameOf(
  * result.
  */
 export function inputOf(letter: DeadLetterLine, { sources, stages }: InputNaming): string {
-  const { id, value } = withoutTimes(letter, stages);
+  const { id, value } = letter;
   const [, file, line, fan] = /^(.*):(\d+)((?:-\d+)*)$/s.exec(id) ?? [];
   // a file of a folder or a pattern has another name than its source
   const source =
@@ -160,6 +170,7 @@ export function inputOf(letter: DeadLetterLine, { sources, stages }: InputNaming
   const place = file === undefined ? id : `${unit} ${Number(line) + 1 + skipped} of ${file}`;
   const text = JSON.stringify(truncate(value, VALUE_CHARS_MAX));
   if (END.test(id)) return `a result at the end of the input: ${text}`;
+  if (file === `${letter.stage}[${letter.task}]`) return `an intermediate result: ${text}`;
   const result = resultNameOf(letter, stages);
   return `${result ?? (fan ? `a record derived from ${place}` : place)}: ${text}`;
 }

@@ -20,14 +20,15 @@ export {
   hasGoneOn,
   hasReachedState,
   inputOf,
-  isMadeOfSeveral,
   isOfEnd,
   jsonLines,
   madeBeside,
   madeOfSeveral,
+  type Resend,
   readableTrace,
   readDeadLetters,
   resultNameOf,
+  taskLetterId,
   traceLines,
   withReachedState,
 } from './dead-letter.ts';
@@ -219,7 +220,7 @@ export {
 export { checkStorable } from './storable-spec.ts';
 export { decodeJobSpec, STORED_STAGES_MAX } from './stored-schema.ts';
 export { suggest } from './suggest.ts';
-export { withoutTimes, withTimesStages } from './times-stage.ts';
+export { withTimesStages } from './times-stage.ts';
 export { type JobWarning, readWarnings, warningsFileName } from './warnings.ts';
 export { freeStageName, passThrough, writtenStage } from './written-graph.ts';
 export { openYaml, type YamlText } from './yaml-text.ts';

@@ -13,13 +13,6 @@ import { freeStageName } from './written-graph.ts';
 
 const SUFFIX = '-times';
 
-const SCALAR = String.raw`(?:"(?:[^"\\]|\\.)*"|[^",[\]]+)`;
-/** A line with times: its key and its record. */
-const TIMED = new RegExp(
-  String.raw`^\d+,\[(${SCALAR}|\[${SCALAR}(?:,${SCALAR})*\]),-?\d+,-?\d+,(.*)\]$`,
-  's',
-);
-
 /** `stages` with that stage in front of each one that has its times `taken` from it. */
 export function withTimesStages(stages: readonly StageSpec[]): readonly StageSpec[] {
   return stages.flatMap((stage) => {
@@ -32,21 +25,4 @@ export function withTimesStages(stages: readonly StageSpec[]): readonly StageSpe
       { ...behind, from: [], processes: 1, keyBy: [0] },
     ];
   });
-}
-
-/** `letter` with the record that the user's function got, where its input was a line with times; pickled ones stay. */
-export function withoutTimes<T extends Readonly<Record<'stage' | 'key' | 'value', string>>>(
-  letter: T,
-  stages: readonly Partial<Pick<StageSpec, 'name' | 'times'>>[],
-): T {
-  const isTimed = stages.some(({ name, times }) => name === letter.stage && times === 'taken');
-  const found = isTimed ? TIMED.exec(letter.value) : null;
-  if (found === null) return letter;
-  const [, key, record] = found;
-  return { ...letter, key: textOf(key), value: textOf(record.replace(/\},1$/, '}')) };
-}
-
-/** What a JSON text says; other values stay as they are written. */
-function textOf(json: string): string {
-  return json.startsWith('"') ? (JSON.parse(json) as string) : json;
 }

@@ -19,6 +19,9 @@ export const recordHeader = z.object({
       reason: z.string(),
       trace: z.string(),
       at: z.number().optional(),
+      resend: z
+        .object({ input: uint, line: z.string().optional(), payload: z.string().optional() })
+        .optional(),
     }),
   ),
   changes: z.array(uint).optional(),

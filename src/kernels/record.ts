@@ -12,7 +12,8 @@
  *     "outputs": [* [consumer: uint, first-seq: uint, count: uint, bytes: uint]],
  *     "keep":    [* [bytes: uint, skip: uint, dead: [* uint]]],
  *     "dead":    [* { "id": tstr, "key": bstr, "value": bstr, "reason": tstr, "trace": tstr,
- *                   ? "at": number }],      ; milliseconds since 1970
+ *                   ? "at": number,         ; milliseconds since 1970
+ *                   ? "resend": { "input": uint, ? "line": tstr, ? "payload": tstr } }],
  *     ? "changes": [* bytes: uint],
  *     ? "state": any,
  *     "crc": uint                           ; CRC-32 of blocks

@@ -1,18 +1,32 @@
 /**
- * How the sources of a job are cut into records. A stage that runs a stream of the Python package is given text and
- * cuts it itself, which costs neither side anything; tables, too, where all sources are written alike. Where
- * other stages read the sources as well, or several tasks share the keys of an aggregate, all of them get records.
+ * How the sources of a job are cut into records. A Python stage that reads a source alone is given its text and cuts
+ * that itself, which costs neither side anything; this includes the rows of a CSV file. Where other stages read the
+ * source as well, all of them get records.
  */
-import { canonicalJson, isReadAlone, type JobSpec, type SourceSpec } from '../job/index.ts';
+import {
+  canonicalJson,
+  isReadAlone,
+  type JobSpec,
+  type SourceSpec,
+  sourceReaders,
+} from '../job/index.ts';
 import { type RecordFormat, recordFormatOf } from './split-records.ts';
 
 type Sources = Pick<JobSpec, 'sources' | 'stages'>;
+type TableFormat = Extract<RecordFormat, { readonly kind: 'table' }>;
 
-/** The format of source `index` for its kernel. */
-export function sourceFormat(spec: Sources, index: number): RecordFormat {
-  const format = recordFormatOf(spec.sources[index]);
-  if (!isCutByStage(spec)) return format;
-  const table = tableForStream(spec);
+/**
+ * The format of source `index` for its kernel.
+ * @param source its settings for one of its files, if those differ
+ */
+export function sourceFormat(
+  spec: Sources,
+  index: number,
+  source = spec.sources[index],
+): RecordFormat {
+  const format = recordFormatOf(source);
+  if (!isCutByStage(spec, index)) return format;
+  const table = tableForStream(spec, index);
   if (table !== null) {
     const { delimiter, escapes } = table;
     return { kind: 'text', delimiter, ...(escapes !== undefined && { escapes }) };
@@ -21,23 +35,26 @@ export function sourceFormat(spec: Sources, index: number): RecordFormat {
 }
 
 /**
- * The table whose rows the first stage reads itself; null when it is given lines. The next file of a log or a folder
- * may have other columns, so its rows are always given as JSON.
+ * The CSV format of source `index`, if its reader parses the rows itself; null if that is given lines. The next file
+ * of a log or a folder may have other columns, so its rows are always given as JSON. A stage without a `part` has one
+ * format for all sources.
  */
-export function tableForStream({
-  sources,
-  stages,
-}: Sources): Extract<RecordFormat, { readonly kind: 'table' }> | null {
-  if (!isCutByStage({ stages }) || sources.some(hasSeveralFiles)) return null;
-  const [first, ...others] = sources.map(recordFormatOf);
+export function tableForStream(spec: Sources, index: number): TableFormat | null {
+  if (!isCutByStage(spec, index)) return null;
+  const [reader] = sourceReaders(spec.stages, index);
+  const alike = spec.stages[reader - 1].part === undefined ? spec.sources : [spec.sources[index]];
+  if (alike.some(hasSeveralFiles)) return null;
+  const [first, ...others] = alike.map(recordFormatOf);
   const isOne = others.every((other) => canonicalJson(other) === canonicalJson(first));
   return first.kind === 'table' && isOne ? first : null;
 }
 
-/** True when the first stage is given text, and cuts the records itself. */
-function isCutByStage({ stages }: Pick<JobSpec, 'stages'>): boolean {
-  const [{ protocol, movesState }] = stages;
-  return protocol === 'batch' && !movesState && isReadAlone(stages);
+/** True when the reader of source `index` is given text, and cuts the records itself. */
+function isCutByStage({ stages }: Sources, index: number): boolean {
+  const readers = sourceReaders(stages, index);
+  if (readers.length !== 1) return false;
+  const { protocol, movesState, part } = stages[readers[0] - 1];
+  return protocol === 'batch' && !movesState && (part !== undefined || isReadAlone(stages));
 }
 
 function hasSeveralFiles({ follow, pattern }: SourceSpec): boolean {

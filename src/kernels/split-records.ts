@@ -68,8 +68,18 @@ function asMeant(
 }
 
 function splitForOperator(args: SplitSourceArgs, delimiter: string | null): SplitSourceResult {
-  const text =
-    args.consumers === 1 && args.also === undefined ? splitText(args, delimiter !== null) : null;
-  if (text !== null) return text;
+  const consumer = soleConsumer(args);
+  const text = consumer === null ? null : splitText(args, delimiter !== null);
+  if (consumer !== null && text !== null) {
+    return { ...text, blocks: text.blocks.map((block) => ({ ...block, consumer })) };
+  }
   return delimiter === null ? splitSource(args) : splitRows({ ...args, delimiter });
+}
+
+/** The consumer that gets all records of the source, if there is one. */
+function soleConsumer(args: SplitSourceArgs): number | null {
+  const stages = [args, ...(args.also ?? [])];
+  const [reader, ...others] = stages.filter(({ isSkipped }) => isSkipped !== true);
+  if (reader?.consumers !== 1 || others.length > 0) return null;
+  return stages.slice(0, stages.indexOf(reader)).reduce((sum, { consumers }) => sum + consumers, 0);
 }

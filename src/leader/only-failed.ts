@@ -17,7 +17,9 @@
  * 7. Starting over discards the results of all sinks. So a stage that records can bypass counts only when the job
  *    is done and its sources can be read again.
  */
+
 import { type Counts, taskKey } from '../control/index.ts';
+import { withoutTimes } from '../format-2/index.ts';
 import {
   causeOf,
   consumersOf,
@@ -153,7 +155,7 @@ function reasonFor(job: JobTurn, barrier: PlannedStage, letter: DeadLetterLine |
   if (letter === null) return says;
   return [
     `${says} (${causeOf(letter)})`,
-    `The first was ${inputOf(letter, job.plan.spec)}`,
+    `The first was ${inputOf(withoutTimes(letter, job.plan.spec.stages), job.plan.spec)}`,
     ...traceLines(letter),
     'Fix the cause and run the same command again; the job will start over',
   ].join('\n');

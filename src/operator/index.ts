@@ -32,7 +32,15 @@ export type {
   PlannedPart,
   StreamDescription,
 } from './batch/description.ts';
+export { hasSections, isOpaque, type OpenedInput, type PartOpening } from './batch/part-opening.ts';
 export type { RecordsFormat } from './batch/records.ts';
+export {
+  type BatchTags,
+  type InputFeedback,
+  type PartSlots,
+  tagsAfter,
+  type Watermark,
+} from './batch-tags.ts';
 export { type CheckReport, checkOperator, type SampleTuple } from './check.ts';
 export {
   type BundledOperators,
@@ -60,10 +68,10 @@ export { noteOnParts, noteOnRecords } from './text/programs.ts';
 export type {
   BatchAnswer,
   DeadInput,
+  DetachedFailure,
   InputBatch,
   KeptState,
   LastAnswer,
-  LastFailure,
   LastOutputs,
   LastWords,
   NamedCount,

@@ -8,8 +8,9 @@
  * 4. `#sentOffset` is the text offset of input `sent`, so complete batches are sent without scanning.
  */
 import { assert } from '../core/index.ts';
+import { type BatchTags, type InputFeedback, mergeFeedback, tagsAfter } from './batch-tags.ts';
 import type { Protocol, TakenAnswers } from './protocol.ts';
-import type { BatchAnswer, DeadInput, InputBatch, NamedCount } from './types.ts';
+import type { BatchAnswer, DeadInput, DetachedFailure, InputBatch, NamedCount } from './types.ts';
 
 /** What a batch has to know of the text it holds. */
 export type InputText = Pick<Protocol, 'skip' | 'keyOf' | 'quote' | 'noAnswer'>;
@@ -17,7 +18,7 @@ export type InputText = Pick<Protocol, 'skip' | 'keyOf' | 'quote' | 'noAnswer'>;
 export class PendingBatch {
   readonly text: Buffer;
   readonly count: number;
-  readonly marks: InputBatch['marks'];
+  readonly tags: BatchTags | undefined;
   /** Place of the first input among all inputs of its supervisor. */
   base = 0;
   answered = 0;
@@ -30,6 +31,8 @@ export class PendingBatch {
   /** What they have changed in the operator's state. */
   #changes: Uint8Array[] = [];
   #counted: NamedCount[] = [];
+  #detached: DetachedFailure[] = [];
+  #feedback: InputFeedback | undefined;
   #hasOwnState = false;
   #overheadMs = 0;
   #dead: DeadInput[] = [];
@@ -39,7 +42,7 @@ export class PendingBatch {
   constructor(batch: InputBatch, inputs: InputText) {
     this.text = Buffer.from(batch.text.buffer, batch.text.byteOffset, batch.text.byteLength);
     this.count = batch.count;
-    this.marks = batch.marks;
+    this.tags = batch.tags;
     this.#inputs = inputs;
   }
 
@@ -57,18 +60,23 @@ export class PendingBatch {
     return this.count - from;
   }
 
+  /** The tags of the inputs that are sent next. */
+  get nextTags(): BatchTags | undefined {
+    return tagsAfter(this.tags, this.sent);
+  }
+
   /** The text of the next `n` inputs, which count as sent from then on. */
   send(n: number): Buffer {
     const start = this.#sentOffset;
     this.sent += n;
-    this.#sentOffset = this.isSent ? this.text.length : this.#inputs.skip(this.text, start, n);
+    this.#sentOffset = this.isSent ? this.text.length : this.#skip(start, n);
     return this.text.subarray(start, this.#sentOffset);
   }
 
   /** Passes over dead inputs that are next to be sent. */
   skipDeadToSend(): void {
     while (!this.isSent && this.aliveFrom(this.sent) === 0) {
-      this.#sentOffset = this.#inputs.skip(this.text, this.#sentOffset, 1);
+      this.#sentOffset = this.#skip(this.#sentOffset, 1);
       this.sent += 1;
     }
   }
@@ -81,6 +89,8 @@ export class PendingBatch {
     this.#parts.push(answers);
     this.#changes.push(...changes);
     this.#counted.push(...counted);
+    this.#detached = this.#detached.concat(taken.detached ?? []);
+    this.#feedback = mergeFeedback(this.#feedback, taken.feedback);
     this.answered += n;
     assert(this.answered <= this.sent, 'only inputs that were sent are answered');
   }
@@ -109,26 +119,24 @@ export class PendingBatch {
     this.answered = this.#delivered;
     // An input that raised may have changed the state first, so the next process needs it too.
     this.#dead = this.#dead.filter(({ index, raised }) => index < this.#delivered || !raised);
-    this.#parts = [];
-    this.#changes = [];
-    this.#counted = [];
+    this.#forgetAnswers();
     this.rewind();
   }
 
   /** The key of input `index`, for sentences. */
   keyOf(index: number): string {
-    return this.#inputs.keyOf(this.#input(index));
+    return this.#inputs.keyOf(this.#input(index), this.tags);
   }
 
   /** Input `index`, for sentences. */
   quote(index: number): string {
-    return this.#inputs.quote(this.#input(index));
+    return this.#inputs.quote(this.#input(index), this.tags);
   }
 
   /** Hands over the answers that were not yet; `rest` are those that follow. */
   handOver(rest: Promise<BatchAnswer> | null): BatchAnswer {
-    const [first, ...more] = this.#parts;
-    const answers = more.length === 0 ? (first ?? new Uint8Array(0)) : Buffer.concat(this.#parts);
+    const [first, ...others] = this.#parts;
+    const answers = others.length === 0 ? (first ?? new Uint8Array(0)) : Buffer.concat(this.#parts);
     const dead = this.#dead.filter(
       ({ index }) => index >= this.#delivered && index < this.answered,
     );
@@ -137,12 +145,13 @@ export class PendingBatch {
     const counted = this.#counted.length === 0 ? {} : { counted: this.#counted };
     const ownState = this.#hasOwnState ? { hasOwnState: true } : {};
     const overhead = this.#overheadMs === 0 ? {} : { overheadMs: this.#overheadMs };
+    const detached = this.#detached.length === 0 ? {} : { detached: this.#detached };
+    const feedback = this.#feedback === undefined ? {} : { feedback: this.#feedback };
+    const more = { ...changes, ...counted, ...ownState, ...overhead, ...detached, ...feedback };
     this.#overheadMs = 0;
-    this.#parts = [];
-    this.#changes = [];
-    this.#counted = [];
+    this.#forgetAnswers();
     this.#delivered = this.answered;
-    return { count, answers, dead, ...changes, ...counted, ...ownState, ...overhead, rest };
+    return { count, answers, dead, ...more, rest };
   }
 
   /** Some answers were not handed over. */
@@ -150,15 +159,27 @@ export class PendingBatch {
     return this.answered > this.#delivered;
   }
 
+  #forgetAnswers(): void {
+    this.#parts = [];
+    this.#changes = [];
+    this.#counted = [];
+    this.#detached = [];
+    this.#feedback = undefined;
+  }
+
+  #skip(from: number, inputs: number): number {
+    return this.#inputs.skip(this.text, from, inputs, this.tags);
+  }
+
   #input(index: number): Buffer {
     const start = this.#offsetOf(index);
-    return this.text.subarray(start, this.#inputs.skip(this.text, start, 1));
+    return this.text.subarray(start, this.#skip(start, 1));
   }
 
   /** Where input `index` begins; places are asked for mostly in their order. */
   #offsetOf(index: number): number {
     const from = index < this.#found.index ? { index: 0, offset: 0 } : this.#found;
-    const offset = this.#inputs.skip(this.text, from.offset, index - from.index);
+    const offset = this.#skip(from.offset, index - from.index);
     this.#found = { index, offset };
     return offset;
   }

@@ -11,7 +11,6 @@
  *    operator dies again.
  */
 
-import { isMadeOfSeveral } from '../job/index.ts';
 import { quoteTrace } from './stderr-tail.ts';
 import type { DeadInput } from './types.ts';
 
@@ -114,7 +113,6 @@ export class DeathRun {
     { reason, trace, blanks = 0 }: DeadInput,
     quote: () => string,
   ): (FirstDeath & { readonly count: number }) | null {
-    if (isMadeOfSeveral({ trace })) return null; // the input only stands in for a value that failed
     const isNext = place - blanks === this.#last + 1 && this.#first !== null;
     this.#count = isNext ? this.#count + 1 : 1;
     this.#last = place;

@@ -16,6 +16,7 @@
  */
 import { assert, type Fault, fault, type Timer } from '../core/index.ts';
 import { BLOCK_TUPLES_MAX, TEXT_TUPLES, type TextForm } from '../tuples/index.ts';
+import type { BatchTags } from './batch-tags.ts';
 import { operatorName } from './command/resolve-operator.ts';
 import { PendingBatch } from './pending-batch.ts';
 import { GroupsFile } from './process-groups.ts';
@@ -160,14 +161,16 @@ export class OperatorPool implements Operator {
    * processes. They may still be leaving, which `kill` waits for.
    * @throws the fault that ended the pool, such as OPERATOR_END_FAILED
    */
-  async finish(): Promise<LastAnswer> {
+  async finish(tags?: BatchTags): Promise<LastAnswer> {
     while (this.#state.kind === 'open' && this.#tickets.length > 0) await this.#wake.promise;
     if (this.#state.kind !== 'open') {
       await this.kill();
       throw this.#refusal();
     }
     try {
-      const ends = await Promise.all(this.#supervisors.map((supervisor) => supervisor.finish()));
+      const ends = await Promise.all(
+        this.#supervisors.map((supervisor) => supervisor.finish(tags)),
+      );
       const outputs = ends.flatMap((end) => end.outputs);
       const failed = ends.flatMap((end) => end.failed);
       const counted = ends.flatMap((end) => end.counted ?? []);

@@ -1,4 +1,5 @@
 import { hasGoneOn } from '../job/index.ts';
+import type { BatchTags } from './batch-tags.ts';
 import type { ProcessInput, Protocol, ProtocolSession, TakenAnswers } from './protocol.ts';
 import type { DeadInput, InputBatch, KeptState, LastWords, ReleasedStates } from './types.ts';
 
@@ -60,11 +61,11 @@ export class ProcessSession<Process extends SessionProcess> {
     this.protocol.drop(this.sent - this.protocol.answered);
   }
 
-  send(text: Buffer, inputs: number, marks?: InputBatch['marks']): void {
+  send(text: Buffer, inputs: number, tags?: BatchTags): void {
     if (this.outstanding === 0) this.process.stderr.mark();
     this.sent += inputs;
     if (this.#answersAtEnd) this.protocol.drop(inputs);
-    this.protocol.send(text, inputs, marks);
+    this.protocol.send(text, inputs, tags);
   }
 
   /** The next `n` answers, which are ready. */
@@ -140,12 +141,12 @@ export class ProcessSession<Process extends SessionProcess> {
         onSend();
         continue;
       }
-      const { text, count, failures = count } = batch;
+      const { text, count, tags, failures = count } = batch;
       expectedFailures += failures;
       while (isWanted() && !drained() && bytes + text.length > REPLAY_BYTES) await this.#change();
       if (!isWanted()) return;
       bytes += text.length;
-      this.send(Buffer.from(text.buffer, text.byteOffset, text.byteLength), count);
+      this.send(Buffer.from(text.buffer, text.byteOffset, text.byteLength), count, tags);
       unanswered.push({ end: this.sent, bytes: text.length });
       onSend();
     }

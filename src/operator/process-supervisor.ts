@@ -24,6 +24,7 @@
  */
 import { assert, fault, present, reasonOf, type Timer } from '../core/index.ts';
 import { BatchQueue } from './batch-queue.ts';
+import type { BatchTags } from './batch-tags.ts';
 import { operatorName, startedBy } from './command/resolve-operator.ts';
 import { neverRead, remedyAtEnd, START_TRIES, startTries } from './exit-rules.ts';
 import type { Exit } from './operator-process.ts';
@@ -74,6 +75,7 @@ export class ProcessSupervisor {
   readonly #gone = Promise.withResolvers<void>();
   /** The last answer, once `finish` was called. */
   #last: PromiseWithResolvers<LastAnswer> | null = null;
+  #endTags: BatchTags | undefined;
 
   constructor(options: SupervisorOptions) {
     this.#options = options;
@@ -133,7 +135,8 @@ export class ProcessSupervisor {
   }
 
   /** Ends the input and gives the last answer (L7). For a supervisor without unanswered input. */
-  finish(): Promise<LastAnswer> {
+  finish(tags?: BatchTags): Promise<LastAnswer> {
+    this.#endTags = tags;
     assert(this.#queue.length === 0, 'a supervisor ends when everything is answered');
     this.#last ??= Promise.withResolvers();
     this.#last.promise.catch(() => {}); // onFailed tells the pool as well
@@ -268,7 +271,8 @@ export class ProcessSupervisor {
       const n = Math.min(job.aliveFrom(job.sent), allowed);
       if (n === 0 || !session.process.canWrite) return;
       if (session.outstanding === 0) this.#watch.progress();
-      session.send(job.send(n), n, job.marks);
+      const { nextTags } = job;
+      session.send(job.send(n), n, nextTags);
     }
   }
 
@@ -328,18 +332,12 @@ export class ProcessSupervisor {
       this.#gone.resolve();
       return;
     }
-    if (phase.kind === 'ending') {
-      this.#onEnded(session, exit);
-      return;
-    }
+    if (phase.kind === 'ending') return this.#onEnded(session, exit);
     if (phase.kind === 'starting' || (this.#highest === 0 && neverRead(session, exit))) {
       this.#onFailedStart(exit, session.process.stderr.all());
       return;
     }
-    if (phase.kind === 'replaying') {
-      this.#onFailedReplay(session, exit);
-      return;
-    }
+    if (phase.kind === 'replaying') return this.#onFailedReplay(session, exit);
     if (phase.kind === 'probing' && session.protocol.answered > phase.answered) {
       this.#fail('OPERATOR_BUFFERS_OUTPUT', {});
       return;
@@ -381,6 +379,8 @@ export class ProcessSupervisor {
     if (verdict === 'dead' && head !== undefined) {
       const reason = this.#overdue ?? exit.how;
       const trace = session.process.stderr.sinceMark();
+      const handling = this.#options.protocol.objection?.(head) ?? null;
+      if (handling !== null) return this.#fail('OPERATOR_CRASH_UNTRACED', { reason, handling });
       this.#bury(head, { index: first - head.base, reason, trace });
     }
     if (this.#phase.kind === 'closed') return;
@@ -411,7 +411,7 @@ export class ProcessSupervisor {
   #endInput(session: Session): void {
     this.#become({ kind: 'ending', session });
     this.#watch.progress();
-    session.protocol.endInput();
+    session.protocol.endInput(this.#endTags);
   }
 
   #onEnded(session: Session, exit: Exit): void {
@@ -450,7 +450,8 @@ export class ProcessSupervisor {
   // --- silence
 
   #onOverdue(): void {
-    const { process } = present(this.session, 'only a process can be silent');
+    const session = present(this.session, 'only a process can be silent');
+    const { process } = session;
     const { startDeadlineMs, deadlineMs, protocol } = this.#options;
     const { shim } = protocol.command;
     if (this.#phase.kind === 'starting') {
@@ -465,7 +466,6 @@ export class ProcessSupervisor {
       return;
     }
     this.#overdue = `did not respond within ${deadlineMs / 1000} s`;
-    const session = present(this.session, 'only a process can be silent');
     if (shim && this.#highest === 0 && this.#answersToLog(session)) return;
     const mayBuffer = !protocol.answersAtOnce && (!shim || this.#highest === 0);
     if (this.#phase.kind === 'replaying' || this.#probed || !mayBuffer) {

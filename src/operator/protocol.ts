@@ -5,9 +5,11 @@
  * operator. How inputs and answers are written is known only in the folder of the protocol.
  */
 import type { TextForm } from '../tuples/index.ts';
+import type { BatchTags, InputFeedback } from './batch-tags.ts';
 import type { Exit, OperatorProcess, ProcessOptions } from './operator-process.ts';
 import type {
   DeadInput,
+  DetachedFailure,
   InputBatch,
   LastWords,
   NamedCount,
@@ -30,11 +32,13 @@ export interface Protocol {
   /** The answer that stands for an input which was given up. */
   readonly noAnswer: Buffer;
   /** The offset behind `inputs` inputs of `text` that begin at `from`. */
-  skip(text: Buffer, from: number, inputs: number): number;
+  skip(text: Buffer, from: number, inputs: number, tags?: BatchTags): number;
+  /** What the process was handling, if no input of the batch that killed it may be blamed; otherwise null. */
+  objection?(batch: Pick<InputBatch, 'tags' | 'count'>): string | null;
   /** The key of an input, for sentences. */
-  keyOf(input: Buffer): string;
+  keyOf(input: Buffer, tags?: BatchTags): string;
   /** An input, for sentences. */
-  quote(input: Buffer): string;
+  quote(input: Buffer, tags?: BatchTags): string;
   /** Answers that a process wrote to its log by mistake; null when `log` has none. */
   answersIn(log: string): Breach | null;
   /** Starts a process, or gives one that has been started ahead. */
@@ -57,7 +61,7 @@ export interface Breach {
 
 /** Why a stream cannot continue. `step` names the step or variable concerned, if there is one. */
 export interface Refusal {
-  readonly cause: 'state' | 'source' | 'own-state' | 'retry' | 'grouping';
+  readonly cause: 'state' | 'source' | 'own-state' | 'retry' | 'grouping' | 'graph';
   readonly step: string;
   readonly reason: string;
 }
@@ -76,6 +80,8 @@ export interface TakenAnswers {
   readonly answers: Uint8Array;
   /** `index` counts from the first answer. */
   readonly dead: readonly DeadInput[];
+  readonly detached?: readonly DetachedFailure[];
+  readonly feedback?: InputFeedback | undefined;
   /** What they have changed in the operator's state, where it says so. */
   readonly changes?: readonly Uint8Array[];
   readonly counted?: readonly NamedCount[];
@@ -96,15 +102,14 @@ export interface ProtocolSession {
   readonly hasEnded?: boolean;
   /** The process has written answers, or parts of one, that were not taken. */
   readonly hasOutput: boolean;
-  /** @param marks see `InputBatch` */
-  send(text: Buffer, inputs: number, marks?: InputBatch['marks']): void;
+  send(text: Buffer, inputs: number, tags?: BatchTags): void;
   /** Gives the process what an earlier one has said of its state. */
   restore?(state: Buffer): void;
   /** The next part of a snapshot of its state, empty behind the last one. */
   states?(): Promise<Uint8Array>;
   /** See `Operator.release`. */
   release?(shares: readonly (readonly number[])[]): Promise<ReleasedStates>;
-  endInput(): void;
+  endInput(tags?: BatchTags): void;
   /** Reads what the process wrote. */
   push(chunk: Buffer): void;
   /** Answers the next `inputs` inputs as dropped, for a process that answers at the end of its input. */

@@ -19,6 +19,8 @@ export type SupervisorFault = Extract<
   | 'OPERATOR_STATE_UNDECLARED'
   | 'OPERATOR_RETRY_UNSAFE'
   | 'OPERATOR_STATE_INCOMPATIBLE'
+  | 'OPERATOR_GRAPH_REFUSED'
+  | 'OPERATOR_CRASH_UNTRACED'
   | 'OPERATOR_STOPPED_EARLY'
   | 'OPERATOR_CRASHES_ALWAYS'
   | 'OPERATOR_BUFFERS_OUTPUT'
@@ -44,6 +46,7 @@ export const REFUSAL_FAULTS = {
   'own-state': 'OPERATOR_STATE_UNDECLARED',
   retry: 'OPERATOR_RETRY_UNSAFE',
   grouping: 'OPERATOR_STATE_INCOMPATIBLE',
+  graph: 'OPERATOR_GRAPH_REFUSED',
 } as const satisfies Record<Refusal['cause'], SupervisorFault>;
 
 /** The fault with the operator's name and, unless `parameters` has another trace, the end of its stderr. */

@@ -1,7 +1,9 @@
 import type { Clock, Fault, Logger, Random } from '../core/index.ts';
 import type { JobWarning, StageProtocol, StageTimes, StageType } from '../job/index.ts';
 import type { TextForm } from '../tuples/index.ts';
+import type { PartOpening } from './batch/part-opening.ts';
 import type { RecordsFormat } from './batch/records.ts';
+import type { BatchTags, InputFeedback } from './batch-tags.ts';
 
 /** How to start one operator; a plain value that can be sent to another node. */
 export interface OperatorCommand {
@@ -33,8 +35,7 @@ export interface OperatorCommand {
 export interface InputBatch {
   readonly text: Uint8Array;
   readonly count: number;
-  /** With `times: given`: a key for each task that gets some of the outputs (`numbersOfTasks`). */
-  readonly marks?: readonly string[];
+  readonly tags?: BatchTags | undefined;
   /** In a replay: how many of these inputs may raise because they did the first time. Default: all. */
   readonly failures?: number;
 }
@@ -56,14 +57,18 @@ export interface DeadInput {
   readonly blanks?: number;
   /** The process reported the failure and kept running. */
   readonly raised?: boolean;
+  /** What to show instead of the input, if that is opaque. */
+  readonly text?: string;
+  /** An opaque line that retries what failed. */
+  readonly retry?: string;
 }
 
 /**
  * What a stream has counted: `paid.in` and `paid.out` are the records that went into its step `paid` and came out,
  * `revenue.late` those that came too late for the windows of `revenue`, and `counted.no postcode` is a count of the user's.
  * `paid.silent` is there when the function of that step returns nothing, `talk` when a script of the line protocol ended with
- * words that are no tuple. `marks` are inputs that had no record: rows
- * without text, and those that only told the newest time. Each `warnings` entry carries its warning.
+ * words that are no tuple. `marks` are inputs that were no records: blank rows, markers and watermarks;
+ * `sentMarks` are the watermarks among the outputs. Each `warnings` entry carries its warning.
  */
 export type NamedCount = readonly [name: string, by: number, warning?: JobWarning];
 
@@ -74,6 +79,8 @@ export interface BatchAnswer {
   /** Answers of exactly `count` inputs, in the form of the operator; a dead input has no output. */
   readonly answers: Uint8Array;
   readonly dead: readonly DeadInput[];
+  readonly detached?: readonly DetachedFailure[];
+  readonly feedback?: InputFeedback;
   /** What these inputs have changed in the operator's state; with `restore`. */
   readonly changes?: readonly Uint8Array[];
   /** The process keeps state in its own variables, which only a replay can recover. */
@@ -93,19 +100,23 @@ export interface LastOutputs {
   readonly count: number;
 }
 
-/** A record that failed after the end of the input, such as a total that a later step could not take. */
-export interface LastFailure {
+/** A failure that belongs to no input of its answer: of a record that waited in a buffer, or of a derived value. */
+export interface DetachedFailure {
   /** the record as that step saw it, shortened */
   readonly value: string;
   readonly reason: string;
   readonly trace: string;
+  /** The source record that failed: its producer, and its number as in `BatchTags.line`. */
+  readonly origin?: { readonly input: number; readonly line: number | null };
+  /** An opaque line that retries what failed. */
+  readonly retry?: string;
 }
 
 /** What one process answered after the end of its input. */
 export interface LastWords {
   /** In order; empty when it gave no tuple. */
   readonly outputs: readonly LastOutputs[];
-  readonly failed: readonly LastFailure[];
+  readonly failed: readonly DetachedFailure[];
   readonly counted?: readonly NamedCount[];
 }
 
@@ -133,7 +144,7 @@ export interface Operator {
   /** Queues a batch, whose text must not change until all of it is answered. */
   submit(batch: InputBatch): Promise<BatchAnswer>;
   /** Waits for every answer, ends the input, and returns the answers that follow. */
-  finish(): Promise<LastAnswer>;
+  finish(tags?: BatchTags): Promise<LastAnswer>;
   /**
    * The next part of a snapshot of its state, made between two batches; empty behind the last part. Null when no
    * process can go on with it. With `restore`.
@@ -187,7 +198,9 @@ export interface OperatorPoolOptions {
   readonly records?: RecordsFormat;
   /** Whether all its inputs are the results of Python streams. */
   readonly followsStreams?: boolean;
-  /** Which part of a stream the operator does; default: all of it. */
+  /** The part of a Python file that a `batch` operator runs. It replaces `records`. */
+  readonly opening?: PartOpening | undefined;
+  /** Only in a format-2 job: which half of a windowed stream the operator runs. */
   readonly times?: StageTimes;
   /** Whether windows wait for the end of the input, where nothing is said about late records. */
   readonly anyOrder?: boolean;

@@ -1,4 +1,5 @@
 /** The dead letters of a job: the newest of the file, those with the same end of their trace together. */
+import { withoutTimes } from '../format-2/index.ts';
 import {
   causeOf,
   type DeadLetterLine,
@@ -10,7 +11,6 @@ import {
   readRetries,
   resultNameOf,
   retriesFileName,
-  withoutTimes,
 } from '../job/index.ts';
 import type { Service } from '../node/index.ts';
 import type { LetterGroup, Letters } from './view.ts';

@@ -104,6 +104,12 @@ export class TextBlock implements Block {
     this.#args = args;
   }
 
+  /** The id of the first record, without making the columns. */
+  get firstId(): { readonly hi: number; readonly lo: number } {
+    const { source, first } = this.#args;
+    return { hi: idHiOf(source, first), lo: first >>> 0 };
+  }
+
   get idHi(): Uint32Array {
     return this.#read().idHi;
   }

@@ -6,7 +6,14 @@
  * A table that is not the first one of its stage stands in each checkpoint from then on, and a log that was
  * trimmed begins with one.
  */
-import { consumersOf, consumerTasks, type JobPlan, type TaskRef, taskName } from '../job/index.ts';
+import {
+  consumersOf,
+  consumerTasks,
+  type JobPlan,
+  stageSpecOf,
+  type TaskRef,
+  taskName,
+} from '../job/index.ts';
 import type { WalRecord } from '../kernels/index.ts';
 import { decodeBlock, decodeSlots, slotOf } from '../tuples/index.ts';
 import { firstSlots, recordState } from '../worker/index.ts';
@@ -54,6 +61,8 @@ export class PartitionCheck {
 
   #look(receiver: TaskRef, block: Uint8Array): void {
     const tasks = this.#tables.get(receiver.stage)?.tasks;
+    // The Python package routes the lines for a keyed part, and their keys are opaque.
+    if (stageSpecOf(this.#plan, receiver.stage).part?.mode === 'keyed') return;
     if (tasks === undefined || tasks.every((task) => task === receiver.index)) return;
     const { keys, keyEnds, count } = decodeBlock(block);
     for (let i = 0; i < count; i++) {

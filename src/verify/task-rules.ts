@@ -68,8 +68,10 @@ export interface TaskRulesOptions {
   /** the last producer are dead letters, which come only when they are taken in again */
   readonly hasLetters: boolean;
   readonly ports: number;
-  /** stages that get every output; 1 for the last stage, whose outputs go to the destination */
-  readonly receiverStages: number;
+  /** by port, how many stages get each output that goes there; 1 for a sink */
+  readonly copies: readonly number[];
+  /** a Python stage, whose outputs and dead letters need not belong to the inputs of their batch */
+  readonly isStream: boolean;
   /** the last stage: its outputs are appends of lines */
   readonly toFile: boolean;
   readonly fromStart: boolean;
@@ -201,7 +203,7 @@ export class TaskRules {
 
   /** V2, V3, V4. */
   #counted(batch: Batch, consumed: number | null): void {
-    const { findings, toFile, receiverStages } = this.#options;
+    const { findings, toFile, copies, isStream } = this.#options;
     if (this.counts === null) return;
     const grew = (name: 'in' | 'out' | 'filtered' | 'dead'): number =>
       batch.counts[name] - (this.counts?.[name] ?? 0);
@@ -217,7 +219,10 @@ export class TaskRules {
     findings.expect('inputs', batch.kept === null || batch.kept === tuplesIn, () => {
       return `${batch.where}: ${batch.kept} inputs were logged, but ${tuplesIn} were processed`;
     });
-    findings.expect(toFile ? 'sink' : 'outputs', batch.tuples === out * receiverStages, () => {
+    const logged = toFile
+      ? batch.tuples
+      : batch.outputs.reduce((sum, { port, tuples }) => sum + tuples / (copies[port] ?? 1), 0);
+    findings.expect(toFile ? 'sink' : 'outputs', Math.abs(logged - out) < 1e-6, () => {
       return `${batch.where}: ${out} outputs were counted, but ${batch.tuples} were logged`;
     });
     findings.expect('letters', batch.dead.length === dead, () => {
@@ -227,7 +232,8 @@ export class TaskRules {
     findings.examined('counts', 'tuples', tuplesIn);
     // what failed after the end of the input was no input
     const answered = tuplesIn - filtered - (batch.last ? 0 : dead);
-    const adds = batch.fanOut ? answered >= 0 && out >= answered : out === answered;
+    const exact = batch.fanOut ? answered >= 0 && out >= answered : out === answered;
+    const adds = isStream ? filtered <= tuplesIn && out >= answered : exact;
     findings.expect('counts', adds && filtered >= 0, () => {
       return `${batch.where}: ${tuplesIn} in, ${filtered} filtered and ${dead} failed, but ${out} out`;
     });

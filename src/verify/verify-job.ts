@@ -30,6 +30,7 @@ import {
   sinksOf,
   sourceReaders,
   stageOf,
+  stageSpecOf,
   type TaskRef,
   TaskRetries,
   tasksOf,
@@ -186,12 +187,25 @@ class Verification {
       producers: this.#producers(task.stage).length + (hasLetters ? 1 : 0),
       hasLetters,
       ports: toFile ? 1 : consumerTasks(this.#plan, task.stage).length,
-      receiverStages: toFile ? 1 : consumersOf(this.#plan, task.stage).length,
+      copies: this.#copies(task.stage),
+      isStream: stageSpecOf(this.#plan, task.stage).protocol === 'batch',
       toFile,
       fromStart,
     });
     this.#rules.set(key, rules);
     return rules;
+  }
+
+  /** By port, how many stages get each output: all consumers, or those of the same output of a part. */
+  #copies(stage: number): number[] {
+    const plan = this.#plan;
+    return consumerTasks(plan, stage).map((to) => {
+      const { name } = stageOf(plan, to.stage);
+      const output = stageSpecOf(plan, stage).part?.outputs.find(({ stages }) =>
+        stages.includes(name),
+      );
+      return (output?.stages ?? consumersOf(plan, stage)).length;
+    });
   }
 
   /** Dead letters that the task has to take in again; they are its last producer. */

@@ -19,7 +19,6 @@ export { decodeSinkMeta, encodeSinkMeta, type SinkMeta } from './commits/sink-co
 export type { TaskCounts } from './counts.ts';
 export { SourceRoutes } from './sources/source-routes.ts';
 export type { SourceState } from './sources/source-state.ts';
-export { replaysSource } from './state/replay-source.ts';
 export type { TaskServices, TaskState } from './tasks/task-context.ts';
 export type { StageTotals } from './work-totals.ts';
 export { Worker, type WorkerLoad, type WorkerOptions } from './worker.ts';

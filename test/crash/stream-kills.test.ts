@@ -42,7 +42,7 @@ function expected(): string {
 }
 
 const patch = (from: string, to: string): readonly Patch[] => [
-  { file: 'worker/state/replay-source.ts', from, to },
+  { file: 'format-2/replay-source.ts', from, to },
 ];
 /** The input is more than one batch, so that a program can be killed between two. */
 const smallBlocks: Patch = {

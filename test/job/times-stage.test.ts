@@ -1,12 +1,7 @@
 /** The stage in front of windows that several tasks share. */
 import test from 'ava';
-import {
-  parseJobFile,
-  planJob,
-  withoutTimes,
-  withTimesStages,
-  writtenStage,
-} from '../../src/job/index.ts';
+import { withoutTimes } from '../../src/format-2/index.ts';
+import { parseJobFile, planJob, withTimesStages, writtenStage } from '../../src/job/index.ts';
 
 const stage = (name: string) => `{ name: ${name}, type: aggregate, run: ${name}.py, tasks: 2 }`;
 const { stages, ...job } = parseJobFile(

@@ -60,7 +60,7 @@ export interface SimOperatorOptions {
 
 interface Ticket {
   readonly inputs: readonly Tuple[];
-  readonly marks: InputBatch['marks'];
+  readonly marks: readonly string[] | undefined;
   readonly answered: PromiseWithResolvers<BatchAnswer>;
 }
 
@@ -91,7 +91,7 @@ export class SimOperator implements Operator {
   submit(batch: InputBatch): Promise<BatchAnswer> {
     if (this.#closed) return Promise.reject(this.#refusal());
     const answered = Promise.withResolvers<BatchAnswer>();
-    this.#queue.push({ inputs: tuplesOf(batch), marks: batch.marks, answered });
+    this.#queue.push({ inputs: tuplesOf(batch), marks: batch.tags?.marks, answered });
     this.#working ??= this.#work().catch(() => this.kill()); // its task knows what it could not read
     return answered.promise;
   }

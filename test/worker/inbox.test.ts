@@ -1,7 +1,8 @@
 import test from 'ava';
 import fc from 'fast-check';
 import { BLOCK_BYTES } from '../../src/tuples/index.ts';
-import { type InboundLink, Inbox, type InputBatch } from '../../src/worker/channels/inbox.ts';
+import { type InboundLink, Inbox } from '../../src/worker/channels/inbox.ts';
+import type { InputBatch } from '../../src/worker/channels/input-queue.ts';
 import { collectGarbage } from '../helpers/collect-garbage.ts';
 
 /** A link that records what it was told. */
@@ -25,7 +26,7 @@ function inboxOf(
   return new Inbox({
     committedSeqs: new Array<number>(producers).fill(0),
     ended,
-    inOrder,
+    rules: { sequences: inOrder ? [[...ended.keys()]] : [] },
     restartOnNewEpoch: false,
     arrived: () => {},
     broken: (error) => {

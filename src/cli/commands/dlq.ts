@@ -1,5 +1,7 @@
 /** `rainstorm dlq`: inputs that operators could not process (dead letters). */
+
 import { fault } from '../../core/index.ts';
+import { withoutTimes } from '../../format-2/index.ts';
 import {
   causeOf,
   type DeadLetterLine,
@@ -12,7 +14,6 @@ import {
   readRetries,
   resultNameOf,
   retriesFileName,
-  withoutTimes,
 } from '../../job/index.ts';
 import type { Service } from '../../node/index.ts';
 import type { Command, ExitCode } from '../command.ts';
@@ -48,7 +49,14 @@ async function* listed(service: Service, job: string) {
   const spec = await service.spec(job);
   for await (const { number, retried, letter } of numbered(service, job)) {
     const { stage, task } = letter;
-    yield { number, stage, task, input: inputOf(letter, spec), cause: causeOf(letter), retried };
+    yield {
+      number,
+      stage,
+      task,
+      input: inputOf(withoutTimes(letter, spec.stages), spec),
+      cause: causeOf(letter),
+      retried,
+    };
   }
 }
 
@@ -97,8 +105,8 @@ async function* whole(
   const spec = await service.spec(job);
   for await (const { number, retried, letter } of numbered(service, job)) {
     if (wanted !== undefined && number !== Number(wanted)) continue;
-    const input = inputOf(letter, spec);
-    yield { number, input, ...withoutTimes(letter, spec.stages), retried };
+    const { resend: _, ...shown } = withoutTimes(letter, spec.stages);
+    yield { number, input: inputOf(shown, spec), ...shown, retried };
     if (wanted !== undefined) return;
   }
 }

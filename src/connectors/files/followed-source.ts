@@ -168,8 +168,8 @@ function recordsOf(
   { plan, index, kernels, routes }: SourceOptions,
   ofMany: LogOfMany | null,
 ): LogRecords {
-  const { sources, stages } = plan.spec;
-  const formatOf = (source: SourceSpec) => sourceFormat({ sources: [source], stages }, 0);
+  const { sources } = plan.spec;
+  const formatOf = (source: SourceSpec) => sourceFormat(plan.spec, index, source);
   const fileNumber = ofMany?.number;
   return { source: sources[index], formatOf, sourceIndex: index, fileNumber, kernels, routes };
 }

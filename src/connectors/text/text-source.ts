@@ -122,10 +122,7 @@ export class TextSource implements Source {
         file === null ? extentOf(plan, index, identity, fs) : endAt(file.end ?? identity.size);
       const source = await specOf(plan.spec.sources[index], { input, extent, file });
       const text = new SourceText({ input, source, extent });
-      const format =
-        file === null
-          ? sourceFormat(plan.spec, index)
-          : sourceFormat({ ...plan.spec, sources: [source] }, 0);
+      const format = sourceFormat(plan.spec, index, file === null ? undefined : source);
       const records = new RecordCutter({
         kernels,
         text,

@@ -4,8 +4,10 @@
  */
 import { destinationFileName, readEarlier } from '../../connectors/index.ts';
 import { fault } from '../../core/index.ts';
+import { replaysSource } from '../../format-2/index.ts';
 import { type FileSystem, lengthOf } from '../../hydfs/index.ts';
 import {
+  type DeadLetterLine,
   hasGoneOn,
   inputLogFileName,
   inputsFileName,
@@ -30,7 +32,7 @@ import {
 import { decodeRecord } from '../../kernels/index.ts';
 import type { JobView } from '../../leader/index.ts';
 import { sourceLines } from '../../verify/index.ts';
-import { decodeSinkMeta, recordState, replaysSource } from '../../worker/index.ts';
+import { decodeSinkMeta, recordState } from '../../worker/index.ts';
 import { type AcceptedDestination, acceptDestination } from '../results/accept-destination.ts';
 import { readLeft } from '../results/left-results.ts';
 import { modifiedOutput } from '../results/own-output.ts';
@@ -57,7 +59,9 @@ export async function reasonToRerun(
 ): Promise<string | null> {
   if (!plan.spec.exactlyOnce) return 'it runs at-least-once and does not log its inputs';
   const nameOf = (stage: number): string => stageOf(plan, stage).name;
-  const late = letters.find(({ letter }) => isOfEnd(letter) || hasGoneOn(letter));
+  const late = letters.find(
+    ({ letter }) => isOfEnd(letter) || (hasPayload(letter) ? isOver : hasGoneOn(letter)),
+  );
   if (late !== undefined) return needsInput(late.letter.stage);
   for (const stage of stages) {
     const hasNoState = replaysSource(plan, stage) || (isOver && stageSpecOf(plan, stage).logsState);
@@ -65,10 +69,16 @@ export async function reasonToRerun(
     const hasMoved = stageSpecOf(plan, stage).movesState && rescaled.has(stage);
     const needsAll = hasNoState || hasMoved || (await hasAnsweredEnd(fs, plan, stage));
     if (needsAll) return needsInput(nameOf(stage));
-    const hasLetters = letters.some(({ letter }) => letter.stage === nameOf(stage));
-    if (hasLetters && (await needsOwnStateAgain(fs, plan, stage))) return needsInput(nameOf(stage));
+    const own = letters
+      .map(({ letter }) => letter)
+      .filter((letter) => letter.stage === nameOf(stage));
+    if (await needsOwnStateAgain(fs, plan, stage, own)) return needsInput(nameOf(stage));
   }
   return null;
+}
+
+function hasPayload({ resend }: DeadLetterLine): boolean {
+  return resend?.payload !== undefined;
 }
 
 function needsInput(stage: string): string {
@@ -78,9 +88,16 @@ function needsInput(stage: string): string {
 /**
  * A record that failed may have changed a step's own variables first, and with them the results of later
  * records. A followed source has no end to read up to, so there the state is only rebuilt without the record.
+ * That is not possible for a record that failed after it had passed some steps.
  */
-async function needsOwnStateAgain(fs: FileSystem, plan: JobPlan, stage: number): Promise<boolean> {
-  if (plan.spec.sources.some(({ follow }) => follow)) return false;
+async function needsOwnStateAgain(
+  fs: FileSystem,
+  plan: JobPlan,
+  stage: number,
+  letters: readonly DeadLetterLine[],
+): Promise<boolean> {
+  const isFollowed = plan.spec.sources.some(({ follow }) => follow);
+  if (letters.length === 0 || (isFollowed && !letters.some(hasPayload))) return false;
   const [task] = tasksOf(plan, stage);
   return ((await lengthOf(fs, inputLogFileName(task))) ?? 0) > 0;
 }

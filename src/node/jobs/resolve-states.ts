@@ -5,9 +5,9 @@
  * states that are told can go to other tasks.
  */
 import { openInput, sourceLocation } from '../../connectors/index.ts';
+import { replaysSource } from '../../format-2/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
 import { isPipe, type JobPlan, type JobSpec, planJob } from '../../job/index.ts';
-import { replaysSource } from '../../worker/index.ts';
 
 /** What a stream takes in again within seconds. */
 const AGAIN_BYTES_MAX = 128 * 1024 * 1024;

@@ -3,7 +3,7 @@
  * records many at a time, through a socket beside its standard streams.
  *
  *   B1  A process answers its batches in order, each in one part or several. So a part belongs to the
- *       oldest inputs that have no answer.
+ *       oldest inputs that have no answer. Results that answer no record belong to the next part.
  *   B2  Records that raise an exception cost no restart: the process names them in its answer.
  *   B3  A process works as long as it says that it gets on: by results, or by the number of records that it
  *       has done of a slow part.
@@ -11,7 +11,7 @@
  *       is given that back. After the end of the input nothing of it is needed: the last batch is one commit.
  */
 import { assert, reasonOf } from '../../core/index.ts';
-import type { StageTimes } from '../../job/index.ts';
+import { type BatchTags, type InputFeedback, mergeFeedback } from '../batch-tags.ts';
 import type { Exit } from '../operator-process.ts';
 import type {
   AnswerBreach,
@@ -23,17 +23,18 @@ import type {
 } from '../protocol.ts';
 import type {
   DeadInput,
-  InputBatch,
-  LastFailure,
+  DetachedFailure,
+  LastOutputs,
   LastWords,
   NamedCount,
   OperatorPoolOptions,
   ReleasedStates,
 } from '../types.ts';
+import { CrashBlame } from './crash-blame.ts';
 import { startStream } from './describe-stream.ts';
+import { failuresIn, lastFailure } from './failures.ts';
 import { FrameReader, frameHead } from './frames.ts';
 import {
-  deadInputs,
   type ProcessMessage,
   type ReportedCounts,
   type ResultsMessage,
@@ -41,19 +42,29 @@ import {
   type StreamDescription,
 } from './messages.ts';
 import { outputPieces } from './output-pieces.ts';
-import { type RecordsFormat, skipRecords } from './records.ts';
+import { formatOf, hasSections, isOpaque } from './part-opening.ts';
+import { skipRecords } from './records.ts';
 
 /** Failures in a row after which a stream is broken: dirty data has its stretches. */
 const FAILURES_MAX = 1000;
 /** Characters of a record that a sentence shows. */
 const SHOWN_MAX = 200;
+const OPAQUE_INPUT = 'a result of an earlier step';
 
 export function batchProtocol(options: OperatorPoolOptions): Protocol {
-  const { command, restore } = options;
-  const times = options.times === 'own' ? undefined : options.times;
-  const format = options.records ?? { format: 'lines' };
-  const quote = (record: Buffer): string =>
-    `the record ${JSON.stringify(record.toString('utf8').trimEnd().slice(0, SHOWN_MAX))}`;
+  const { command, opening, times, refusesOwnState } = options;
+  const records = options.records ?? { format: 'lines' };
+  const blame = opening && new CrashBlame(opening);
+  const open = {
+    ...(opening ?? { records, times }),
+    anyOrder: options.anyOrder || undefined,
+    state: options.restore !== undefined || undefined,
+  };
+  const isSectioned = opening !== undefined && hasSections(opening.part);
+  const shown = (record: Buffer, tags: BatchTags = {}): string | null =>
+    opening && isOpaque(opening, tags)
+      ? null
+      : record.toString('utf8').trimEnd().slice(0, SHOWN_MAX);
   return {
     command,
     form: 'records',
@@ -61,16 +72,17 @@ export function batchProtocol(options: OperatorPoolOptions): Protocol {
     answersAtOnce: true,
     failuresMax: FAILURES_MAX,
     noAnswer: Buffer.alloc(0),
-    skip: (text, from, inputs) => skipRecords(text, from, inputs, format),
-    keyOf: (record) => record.toString('utf8').trimEnd().slice(0, SHOWN_MAX),
-    quote,
+    skip: (text, from, inputs, tags = {}) =>
+      skipRecords(text, from, inputs, opening ? formatOf(opening, tags) : records),
+    objection: (batch) => blame?.objection(batch) ?? null,
+    keyOf: (record, tags) => shown(record, tags) ?? OPAQUE_INPUT,
+    quote: (record, tags) => {
+      const text = shown(record, tags);
+      return text === null ? OPAQUE_INPUT : `the record ${JSON.stringify(text)}`;
+    },
     answersIn: () => null,
     start: (process) => startStream(command, process),
-    open: (process) => {
-      const own = { records: format, times, anyOrder: options.anyOrder || undefined };
-      const opening = { ...own, ...(restore === undefined ? {} : { state: true }) };
-      return new BatchSession(process, opening, options.refusesOwnState);
-    },
+    open: (process) => new BatchSession(process, { open, isSectioned, blame, refusesOwnState }),
   };
 }
 
@@ -79,34 +91,36 @@ interface Part {
   readonly records: number;
   readonly results: Buffer;
   readonly dead: readonly DeadInput[];
+  readonly detached: readonly DetachedFailure[];
+  readonly feedback: InputFeedback;
   readonly changes: Uint8Array;
   readonly counted: readonly NamedCount[];
   readonly hasOwnState: boolean;
   readonly overheadMs: number;
 }
 
-/** What a process is told before its first records. */
-interface Opening {
-  readonly records: RecordsFormat;
-  readonly times: StageTimes | undefined;
-  readonly anyOrder: boolean | undefined;
-  readonly state?: boolean;
+interface SessionOptions {
+  /** The members of the `open` frame. */
+  readonly open: object;
+  readonly isSectioned: boolean;
+  readonly blame: CrashBlame | undefined;
+  readonly refusesOwnState: string | undefined;
 }
 
 class BatchSession implements ProtocolSession {
   readonly #process: ProcessInput;
-  readonly #opening: Opening;
-  readonly #refusesOwnState: string | undefined;
+  readonly #options: SessionOptions;
   readonly #frames = new FrameReader();
   #parts: Part[] = [];
   readonly #snapshots: ((part: Uint8Array) => void)[] = [];
   readonly #releases: ((part: ReleasedStates) => void)[] = [];
-  readonly #last: Buffer[] = [];
-  readonly #lastFailed: LastFailure[] = [];
+  readonly #last: LastOutputs[] = [];
+  readonly #lastFailed: DetachedFailure[] = [];
   readonly #lastCounted: NamedCount[] = [];
   /** Their names; those that occur again have a number. */
   #steps: readonly string[] = [];
   #alive = 0;
+  #isEnding = false;
   #hasLast = false;
   /** All answers are there, and the file does nothing more. */
   hasEnded = false;
@@ -115,18 +129,17 @@ class BatchSession implements ProtocolSession {
   progress = 0;
   breach: AnswerBreach | null = null;
 
-  constructor(process: ProcessInput, opening: Opening, refusesOwnState?: string) {
-    this.#refusesOwnState = refusesOwnState;
+  constructor(process: ProcessInput, options: SessionOptions) {
     this.#process = process;
-    this.#opening = opening;
+    this.#options = options;
   }
 
   get hasOutput(): boolean {
     return this.#last.length > 0;
   }
 
-  send(text: Buffer, inputs: number, marks?: InputBatch['marks']): void {
-    this.#process.write(frameHead({ kind: 'batch', records: inputs, marks }, text.length), text);
+  send(text: Buffer, inputs: number, tags?: BatchTags): void {
+    this.#process.write(frameHead({ kind: 'batch', records: inputs, ...tags }, text.length), text);
   }
 
   restore(state: Buffer): void {
@@ -143,8 +156,9 @@ class BatchSession implements ProtocolSession {
     return new Promise((resolve) => this.#releases.push(resolve));
   }
 
-  endInput(): void {
-    this.#process.write(frameHead({ kind: 'end' }));
+  endInput(tags?: BatchTags): void {
+    this.#isEnding = true;
+    this.#process.write(frameHead({ kind: 'end', ...tags }));
     this.#process.endInput();
   }
 
@@ -183,7 +197,11 @@ class BatchSession implements ProtocolSession {
     const counted = parts.flatMap((part) => part.counted);
     const hasOwnState = parts.some((part) => part.hasOwnState);
     const overheadMs = parts.reduce((sum, part) => sum + part.overheadMs, 0);
-    return { answers, dead, changes, counted, hasOwnState, overheadMs };
+    const detached = parts.flatMap((part) => part.detached);
+    const feedback = parts
+      .map((part): InputFeedback | undefined => part.feedback)
+      .reduce(mergeFeedback, undefined);
+    return { answers, dead, detached, feedback, changes, counted, hasOwnState, overheadMs };
   }
 
   faultAtEnd({ code, how }: Exit): string | null {
@@ -192,14 +210,17 @@ class BatchSession implements ProtocolSession {
   }
 
   lastWords(): LastWords {
-    const outputs = outputPieces(Buffer.concat(this.#last));
+    const outputs = this.#options.isSectioned
+      ? this.#last
+      : outputPieces(Buffer.concat(this.#last.map(({ answers }) => answers)));
     return { outputs, failed: this.#lastFailed, counted: this.#lastCounted };
   }
 
   #take(message: ProcessMessage, data: Buffer): void {
     switch (message.kind) {
       case 'stream':
-        this.#process.write(frameHead({ kind: 'open', ...this.#opening }));
+        this.#process.write(frameHead({ kind: 'open', ...this.#options.open }));
+        this.#options.blame?.described(message);
         this.hasBegun = true;
         this.#steps = stepNames(message);
         return;
@@ -241,29 +262,29 @@ class BatchSession implements ProtocolSession {
   }
 
   #takeResults(message: ResultsMessage, data: Buffer): void {
-    const { records, failed, state, ownState } = message;
-    if (ownState !== undefined && this.#refusesOwnState !== undefined) {
-      this.#refuse({ cause: 'own-state', step: ownState, reason: this.#refusesOwnState });
+    const { records, failed, state, ownState, paused, newest, watermark } = message;
+    const { refusesOwnState, blame } = this.#options;
+    if (ownState !== undefined && refusesOwnState !== undefined) {
+      this.#refuse({ cause: 'own-state', step: ownState, reason: refusesOwnState });
       return;
     }
     this.progress += 1;
     const counted = this.#countsIn(message);
     const lines = data.subarray(0, data.length - state);
-    if (records === 0) {
-      if (lines.length > 0) this.#last.push(lines);
+    if (records === 0 && this.#isEnding) {
+      if (lines.length > 0) this.#last.push({ answers: lines, count: message.results });
       this.#lastCounted.push(...counted);
-      for (const { reason, trace, value = '' } of failed) {
-        this.#lastFailed.push({ value, reason: `raised ${reason}`, trace });
-      }
+      for (const failure of failed) this.#lastFailed.push(lastFailure(failure));
       return;
     }
     // a copy: the memory of the results may be given back and reused
     const changes = new Uint8Array(data.subarray(lines.length));
-    const dead = deadInputs(message);
+    if (watermark !== undefined) blame?.advanced(watermark);
     this.#parts.push({
       records,
       results: lines,
-      dead,
+      ...failuresIn(message),
+      feedback: { paused, newest, watermark },
       changes,
       counted,
       hasOwnState: ownState !== undefined,
@@ -272,7 +293,7 @@ class BatchSession implements ProtocolSession {
     this.answered += records;
   }
 
-  #countsIn({ counts, late, counters, marks, warnings }: ReportedCounts): NamedCount[] {
+  #countsIn({ counts, late, counters, marks, sentMarks, warnings }: ReportedCounts): NamedCount[] {
     const steps = counts.flatMap(([inputs, outputs], i): NamedCount[] => {
       const step = this.#steps[i] ?? String(i);
       return inputs === 0 && outputs === 0
@@ -284,7 +305,7 @@ class BatchSession implements ProtocolSession {
     });
     const lates = Object.entries(late).map(([name, by]): NamedCount => [`${name}.late`, by]);
     const own = Object.entries(counters).map(([name, by]): NamedCount => [`counted.${name}`, by]);
-    const reported: NamedCount[] = marks === 0 ? [] : [['marks', marks]];
+    const reported = Object.entries({ marks, sentMarks }).filter(([, by]) => by > 0);
     const warned = Object.entries(warnings).map(
       ([topic, message]): NamedCount => ['warnings', 1, { topic, message }],
     );

@@ -1,20 +1,19 @@
 /** What a process of the Python package says, checked: it runs code of users. */
 import { z } from 'zod';
-import { madeBeside, madeOfSeveral, withReachedState } from '../../job/index.ts';
-import type { DeadInput } from '../types.ts';
 import { plannedMessage, streamMessage } from './description.ts';
 
 const count = z.number().int().min(0);
 const text = z.string();
 
-/** A dead letter describes further failures only up to this length. */
-const JOINED_TRACE_CHARS_MAX = 64 * 1024;
-
 const failure = z.object({
-  /** Place in the part; null when the record was made from several. */
+  /** Place in the part; null when the failure belongs to none of its records. */
   record: count.nullable(),
-  /** A nearby place, if `record` is null. */
-  near: z.number().int().optional(),
+  /** The source record of an earlier batch that failed. */
+  origin: z.object({ input: count, line: count.nullish(), text }).optional(),
+  /** What to show instead of an opaque input. */
+  text: text.optional(),
+  /** An opaque line that retries what failed. */
+  retry: text.regex(/^[^\n]*$/).optional(),
   reason: text,
   trace: text,
   value: text.optional(),
@@ -35,8 +34,17 @@ const results = z.object({
   counts: z.array(z.tuple([count, count])).default([]),
   /** Records that came too late, by the name of their aggregate. */
   late: z.record(text, count).default({}),
-  /** How many of the records were none: rows without text, or lines that told the newest time (`_times.py`). */
+  /** How many of the records were none: blank rows, repeated headers, markers and watermarks. */
   marks: count.default(0),
+  /** How many of the results are watermarks. */
+  sentMarks: count.default(0),
+  /** The producers from which it wants nothing for now. */
+  paused: z.array(count).default([]),
+  /** By producer and split, the newest event time in microseconds. */
+  newest: z.record(text, z.record(text, z.number())).default({}),
+  watermark: z
+    .object({ at: z.number().nullable(), heldBy: text.nullish().transform((name) => name ?? '') })
+    .optional(),
   /** What the file counts under names of its own. */
   counters: z.record(text, z.number()).default({}),
   /** The name of the state that the process keeps in its own variables, once it has any. */
@@ -68,9 +76,9 @@ const released = z.object({
 /** The process cannot continue. */
 const refused = z.object({
   kind: z.literal('refused'),
-  step: text,
+  step: text.default(''),
   reason: text,
-  cause: z.enum(['retry', 'grouping']).optional(),
+  cause: z.enum(['retry', 'grouping', 'graph']).optional(),
 });
 
 const alive = z.object({ kind: z.literal('alive'), records: count });
@@ -98,38 +106,8 @@ export type ProcessMessage = z.output<typeof message>;
 export type ResultsMessage = z.output<typeof results>;
 export type ReportedCounts = Pick<
   ResultsMessage,
-  'counts' | 'late' | 'counters' | 'marks' | 'warnings'
+  'counts' | 'late' | 'counters' | 'marks' | 'sentMarks' | 'warnings'
 >;
-
-/**
- * The dead letters of a part, by their places in it; each input has at most one. A value that cannot
- * be traced to an input takes a free place near it, or joins another letter if none is left.
- */
-export function deadInputs({ records, failed }: ResultsMessage): readonly DeadInput[] {
-  const dead = new Map<number, DeadInput>();
-  let lastFree = records - 1;
-  const untracedLast = failed.toSorted(
-    (a, b) => Number(a.record === null) - Number(b.record === null),
-  );
-  for (const failure of untracedLast) {
-    const { record, near = -1, reason, value = '', blanks, partly, reachedState } = failure;
-    const trace = reachedState ? withReachedState(failure.trace) : failure.trace;
-    while (lastFree > 0 && dead.has(lastFree)) lastFree -= 1;
-    const index = record ?? (near >= 0 && near < records && !dead.has(near) ? near : lastFree);
-    const made = record === null ? madeOfSeveral(value) : partly ? madeBeside(value) : '';
-    const other = dead.get(index);
-    const letter = { index, reason: `raised ${reason}`, trace: made + trace, blanks, raised: true };
-    dead.set(
-      index,
-      other === undefined ? letter : { ...other, trace: joined(other.trace, letter.trace) },
-    );
-  }
-  return [...dead.values()].sort((a, b) => a.index - b.index);
-}
-
-function joined(trace: string, more: string): string {
-  return trace.length < JOINED_TRACE_CHARS_MAX ? trace + more : trace;
-}
 
 /** @throws ZodError for anything that is no message */
 export function readMessage(head: unknown): ProcessMessage {

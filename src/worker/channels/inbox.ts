@@ -2,24 +2,29 @@
  * The receiving side of a task: the channels from all its producers, and the blocks that wait.
  *
  * Invariants
- *   I1  Blocks of one producer leave in the order of their numbers; between producers, in the order
- *       of arrival.
+ *   I1  Blocks of one producer leave in the order of their numbers. `input-queue.ts` chooses
+ *       among producers.
  *   I2  What waits is bounded by the credit granted to the producers: a fixed share of
  *       `INBOX_BYTES` each, counted from sending to durability.
  *   I3  An end leaves after the last block of its producer.
  *   I4  Acks say only what `committed` was told. Several in one turn of the event loop go as one.
- *   I5  Where order decides results, all of a producer leaves before anything of the next one.
+ *   I5  A source that the task does not read has ended from the start, so the task never waits for it.
  */
-import type { MergePart } from '../../kernels/index.ts';
-import { BLOCK_BYTES, BLOCK_TUPLES_MAX } from '../../tuples/index.ts';
+import { BLOCK_BYTES } from '../../tuples/index.ts';
 import type { ConsumedInput } from '../commits/staged-batch.ts';
 import { ChannelReceiver } from './channel-receiver.ts';
+import {
+  type InputBatch,
+  InputQueue,
+  type InputRules,
+  type QueuedBlock,
+  type QueuedEnd,
+  type RetriedFrom,
+} from './input-queue.ts';
 import type { ChannelTurn } from './output-port.ts';
 
 /** Bytes on the way to one task, over all its producers. */
 export const INBOX_BYTES = 8 * 1024 * 1024;
-/** What waits goes through the operator and into the log together, up to this much. */
-const BATCH_BYTES = BLOCK_BYTES;
 /** The least that one producer may have on the way: a block. */
 const CREDIT_BYTES_MIN = BLOCK_BYTES;
 
@@ -38,38 +43,6 @@ export interface InboundLink {
   reset(): void;
 }
 
-/** Blocks that go through the operator together. */
-export interface InputBatch {
-  readonly blocks: readonly MergePart[];
-  readonly inputs: readonly ConsumedInput[];
-  readonly tuples: number;
-  readonly bytes: number;
-}
-
-interface QueuedBlock {
-  readonly kind: 'block';
-  readonly producer: number;
-  readonly fromEpoch: number;
-  readonly lastSeq: number;
-  readonly bytes: Uint8Array;
-  /** leading tuples that are not to be taken (any more) */
-  skip: number;
-  /** tuples that are left */
-  tuples: number;
-}
-
-interface QueuedEnd {
-  readonly kind: 'end';
-  readonly producer: number;
-  readonly fromEpoch: number;
-  readonly lastSeq: number;
-}
-
-type QueuedItem = QueuedBlock | QueuedEnd;
-
-/** In the place of what was taken, whose bytes may be many: the list is shortened only at times. */
-const TAKEN: QueuedEnd = { kind: 'end', producer: 0, fromEpoch: 0, lastSeq: 0 };
-
 interface Producer {
   readonly receiver: ChannelReceiver;
   link: InboundLink | null;
@@ -83,8 +56,9 @@ export interface InboxOptions {
   readonly restartOnNewEpoch: boolean;
   /** per producer the first attempt that may be heard; default: any */
   readonly leastEpochs?: readonly number[];
-  /** all of a producer before anything of the next one (I5) */
-  readonly inOrder?: boolean;
+  readonly rules?: InputRules;
+  /** producers that send nothing (I5) */
+  readonly unread?: readonly number[];
   /** called when there may be something to take */
   readonly arrived: () => void;
   /** the first `count` tuples of a block had been taken before */
@@ -103,21 +77,18 @@ export class Inbox {
   readonly #rejected: (block: Uint8Array, count: number) => void;
   readonly #turned: NonNullable<InboxOptions['turned']>;
   #turnedTo = 1;
-  #queue: QueuedItem[] = [];
-  #head = 0;
-  /** of the blocks in `#queue` that were not taken whole */
-  #queuedBytes = 0;
-  /** The producer whose blocks are taken, and what waits of later ones (I5); null: all at once. */
-  #turn: { producer: number; readonly waiting: QueuedItem[][] } | null = null;
+  readonly #queue: InputQueue;
+  readonly #unread: readonly number[];
   #flushScheduled = false;
   #firstBlockSeen = false;
 
   constructor(options: InboxOptions) {
+    this.#unread = options.unread ?? [];
     this.#producers = options.committedSeqs.map((committedSeq, i) => ({
       receiver: new ChannelReceiver({
         committedSeq,
         ended: options.ended[i],
-        restartOnNewEpoch: options.restartOnNewEpoch,
+        restartOnNewEpoch: options.restartOnNewEpoch && !this.#unread.includes(i),
         leastEpoch: options.leastEpochs?.[i] ?? 0,
       }),
       link: null,
@@ -125,16 +96,14 @@ export class Inbox {
     }));
     this.#credit = Math.max(
       CREDIT_BYTES_MIN,
-      Math.floor(INBOX_BYTES / Math.max(1, this.#producers.length)),
+      Math.floor(INBOX_BYTES / Math.max(1, this.#producers.length - this.#unread.length)),
     );
     this.#arrived = options.arrived;
     this.broken = options.broken;
     this.#rejected = options.rejected ?? (() => undefined);
     this.#turned = options.turned ?? (() => undefined);
-    if (options.inOrder !== true) return;
-    const first = options.ended.indexOf(false);
-    const producer = first < 0 ? options.ended.length : first;
-    this.#turn = { producer, waiting: options.ended.map(() => []) };
+    this.#queue = new InputQueue(options.ended, options.rules);
+    for (const producer of this.#unread) this.#endUnread(producer);
   }
 
   /** Every producer has ended and all of that is durable. */
@@ -142,14 +111,14 @@ export class Inbox {
     return this.#producers.every(({ receiver }) => receiver.endRecorded);
   }
 
-  /** Nothing waits to be taken. */
+  /** Nothing can be taken now. */
   get empty(): boolean {
-    return this.#head === this.#queue.length;
+    return this.#queue.empty;
   }
 
-  /** What waits is a batch of the largest size. */
+  /** Waiting longer would not make the next batch larger. */
   get hasLargeBatch(): boolean {
-    return this.#queuedBytes >= BATCH_BYTES;
+    return this.#queue.hasLargeBatch;
   }
 
   /** Everything up to this number is durable of producer `producer`. */
@@ -194,6 +163,7 @@ export class Inbox {
     producer: number,
     link: InboundLink,
     frame: { fromEpoch: number; firstSeq: number; count: number; block: Uint8Array },
+    retried?: RetriedFrom,
   ): void {
     const { receiver } = this.#producers[producer];
     const admission = receiver.admit(frame.fromEpoch, frame.firstSeq, frame.count);
@@ -208,6 +178,7 @@ export class Inbox {
       fromEpoch: frame.fromEpoch,
       lastSeq: frame.firstSeq + frame.count - 1,
       bytes: frame.block,
+      retried,
       skip: admission.skip,
       tuples: frame.count - admission.skip,
     });
@@ -225,40 +196,24 @@ export class Inbox {
     this.#add({ kind: 'end', producer, fromEpoch, lastSeq });
   }
 
-  #add(item: QueuedItem): void {
-    const turn = this.#turn;
-    if (turn !== null && item.producer > turn.producer) {
-      turn.waiting[item.producer].push(item);
-      return;
-    }
-    this.#enqueue(item);
-    if (turn !== null && item.kind === 'end' && item.producer === turn.producer) this.#next(turn);
+  #add(item: QueuedBlock | QueuedEnd): void {
+    this.#queue.add(item);
     this.#arrived();
   }
 
-  #enqueue(item: QueuedItem): void {
-    this.#queue.push(item);
-    if (item.kind === 'block') this.#queuedBytes += item.bytes.length;
-  }
-
-  /** I5. */
-  #next(turn: { producer: number; readonly waiting: QueuedItem[][] }): void {
-    do {
-      turn.producer += 1;
-      const waiting = turn.waiting[turn.producer] ?? [];
-      for (const item of waiting.splice(0)) this.#enqueue(item);
-    } while (turn.producer < this.#producers.length && this.#hasEndOf(turn.producer));
-  }
-
-  /** The end of producer `producer` has come, now or in an earlier attempt. */
-  #hasEndOf(producer: number): boolean {
+  /** Queues the end of a producer that will never send anything (I5). */
+  #endUnread(producer: number): void {
     const { receiver } = this.#producers[producer];
-    return receiver.complete || receiver.endRecorded;
+    if (receiver.endRecorded) return;
+    const { fromEpoch } = receiver;
+    receiver.end(fromEpoch, 0);
+    this.#queue.add({ kind: 'end', producer, fromEpoch, lastSeq: 0 });
   }
 
   /** A producer deals by another slot table. */
   turn(producer: number, { fromEpoch, version, after }: ChannelTurn & { fromEpoch: number }): void {
     if (fromEpoch !== this.#producers[producer].receiver.fromEpoch) return;
+    if (this.#unread.includes(producer)) return;
     this.#turned(producer, { version, after });
     this.#arrived();
   }
@@ -280,23 +235,14 @@ export class Inbox {
     if (entry.link === link) entry.link = null;
   }
 
-  /**
-   * The next blocks to run, up to `BATCH_BYTES` and `tuplesMax` tuples together; a block with more
-   * tuples than that is taken piece by piece (I1, I3). One of text is taken alone, if it can be taken whole.
-   */
+  /** The next batch, of at most `tuplesMax` tuples; null if nothing can be taken now. */
   take(tuplesMax: number): InputBatch | null {
-    if (this.empty) return null;
-    const batch = new GrowingBatch(tuplesMax);
-    while (this.#head < this.#queue.length) {
-      const item = this.#queue[this.#head];
-      if (item.kind === 'block' && !batch.add(item)) break;
-      if (item.kind === 'end') batch.end(item);
-      else this.#queuedBytes -= item.bytes.length;
-      this.#queue[this.#head] = TAKEN;
-      this.#head += 1;
-    }
-    this.#forget();
-    return batch;
+    return this.#queue.take(tuplesMax);
+  }
+
+  /** The operator wants nothing from these producers until the next call. */
+  pause(producers: readonly number[]): void {
+    this.#queue.pause(producers);
   }
 
   /** The batch with these inputs is durable: producers may be told (R2, I4). */
@@ -320,60 +266,5 @@ export class Inbox {
       entry.link?.ack(entry.receiver.committedSeq, this.#credit);
       if (entry.receiver.endRecorded) entry.link?.endAck();
     }
-  }
-
-  #forget(): void {
-    if (this.empty) {
-      this.#queue = [];
-      this.#head = 0;
-    } else if (this.#head > 256 && this.#head * 2 > this.#queue.length) {
-      this.#queue.splice(0, this.#head);
-      this.#head = 0;
-    }
-  }
-}
-
-/** A batch while it is put together. */
-class GrowingBatch implements InputBatch {
-  readonly blocks: MergePart[] = [];
-  readonly inputs: ConsumedInput[] = [];
-  tuples = 0;
-  bytes = 0;
-  readonly #wanted: number;
-  /** So many can be joined. */
-  readonly #tuplesMax: number;
-
-  constructor(wanted: number) {
-    this.#wanted = wanted;
-    this.#tuplesMax = Math.min(wanted, BLOCK_TUPLES_MAX);
-  }
-
-  /** Adds what fits of `item`; false when something of it stays behind. */
-  add(item: QueuedBlock): boolean {
-    const full = this.bytes > 0 && this.bytes + item.bytes.length > BATCH_BYTES;
-    const isWhole = this.tuples === 0 && item.skip === 0 && item.tuples <= this.#wanted;
-    const room = isWhole ? item.tuples : this.#tuplesMax - this.tuples;
-    const taken = full ? 0 : Math.min(item.tuples, room);
-    if (taken <= 0) return false;
-    const left = item.tuples - taken;
-    const until = item.skip + taken;
-    this.blocks.push({ bytes: item.bytes, skip: item.skip, ...(left > 0 ? { until } : {}) });
-    this.#consumed(item, { lastSeq: item.lastSeq - left, tuples: taken, ended: false });
-    this.tuples += taken;
-    this.bytes += Math.ceil((item.bytes.length * taken) / until);
-    item.skip += taken;
-    item.tuples = left;
-    return left === 0;
-  }
-
-  end(item: QueuedEnd): void {
-    this.#consumed(item, { lastSeq: item.lastSeq, tuples: 0, ended: true });
-  }
-
-  #consumed(
-    { producer, fromEpoch }: QueuedBlock | QueuedEnd,
-    what: Pick<ConsumedInput, 'lastSeq' | 'tuples' | 'ended'>,
-  ): void {
-    this.inputs.push({ producer, fromEpoch, ...what });
   }
 }

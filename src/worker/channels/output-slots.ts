@@ -13,12 +13,13 @@
  *   E3  Tuples for a task that gains slots wait until every task that loses some has said that all it got by
  *       earlier tables, from every producer, has taken effect. A finished one has.
  *       Where states go with the keys, ends wait as well: the task may get some without any tuple (`state-moves.ts`).
- *       Where these are windows, all of that also waits for those that lose slots: the newest time would close windows
- *       that have to move while they are open.
+ *       In a keyed part, all of that also waits for the tasks that lose slots: a watermark would fire timers and close
+ *       windows that have to move first.
  *   E4  The consumers are told of a change when it is in the log, and again each time that a channel is opened.
  *       One that was told too early would take for all what a successor adds to.
  */
 import { present } from '../../core/index.ts';
+import { takesTimes } from '../../format-2/index.ts';
 import {
   canMoveState,
   consumersOf,
@@ -191,7 +192,8 @@ export class OutputSlots {
 
   /** Whether tuples also wait for those tasks of `stage` that lose slots (E3). */
   holdsLosing(stage: number): boolean {
-    return stageSpecOf(this.#plan, stage).times === 'taken';
+    const spec = stageSpecOf(this.#plan, stage);
+    return spec.part?.mode === 'keyed' || takesTimes(spec);
   }
 
   #movesState(stage: number): boolean {

@@ -48,11 +48,16 @@ export class SlotDrain {
     this.#heard[producer] = heard;
   }
 
-  /** The newest table by which any of these tuples came. */
-  versionOf(inputs: readonly Pick<ConsumedInput, 'producer' | 'lastSeq'>[]): number {
-    return inputs.reduce((newest, { producer, lastSeq }) => {
+  /** A producer has switched to a table, and earlier input has not taken effect yet. */
+  get isTurning(): boolean {
+    return this.#heard.some(({ version }) => version > this.#drained);
+  }
+
+  /** The newest table by which any of these inputs came. The end of a producer follows its turn. */
+  versionOf(inputs: readonly Pick<ConsumedInput, 'producer' | 'lastSeq' | 'ended'>[]): number {
+    return inputs.reduce((newest, { producer, lastSeq, ended }) => {
       const { version, after } = this.#heard[producer];
-      return lastSeq > after ? Math.max(newest, version) : newest;
+      return lastSeq > after || ended ? Math.max(newest, version) : newest;
     }, 1);
   }
 

@@ -1,4 +1,5 @@
 /** What one run of a batch through the operator leaves behind, before it is made durable. */
+import type { Resend } from '../../job/index.ts';
 import type { NamedCount } from '../../operator/index.ts';
 
 /** The part of a batch that came from one producer. */
@@ -20,6 +21,8 @@ export interface StagedOutput {
   readonly port: number;
   readonly count: number;
   readonly bytes: Uint8Array;
+  /** lines for another part, which users must not see */
+  readonly isOpaque?: boolean;
 }
 
 /** An input that its operator could not survive. */
@@ -31,6 +34,7 @@ export interface StagedDeath {
   readonly trace: string;
   /** when it was staged, in milliseconds since 1970; a letter that is written again keeps it */
   readonly at?: number | undefined;
+  readonly resend?: Resend | undefined;
 }
 
 export interface StagedBatch {

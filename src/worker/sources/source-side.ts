@@ -7,7 +7,7 @@ import type { WalOutput } from '../../kernels/index.ts';
 import { ChannelPort, type PortEvents } from '../channels/output-port.ts';
 import { OutputSlots, type SlotChange } from '../channels/output-slots.ts';
 import { decodeLogMeta } from '../commits/log-meta.ts';
-import { rebuildingFrom } from '../state/replay-source.ts';
+import { rebuildingFrom } from '../state/rebuilding-from.ts';
 import type { TaskContext } from '../tasks/task-context.ts';
 import { OutputLog } from './output-log.ts';
 import { Pacer, sourceRates } from './pacer.ts';

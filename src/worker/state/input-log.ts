@@ -13,11 +13,17 @@
  * I3. Once a batch is logged, so is every later one.
  * I4. A record that raised may have changed the state first, so it is replayed too. Replay omits
  *     records that killed the process, and dead letters that the user has asked to retry.
+ * I5. Replay gives each record the tags that it had, so a batch is split where a record is omitted.
  */
 import { failpoint, fault } from '../../core/index.ts';
 import type { FileWriter } from '../../hydfs/index.ts';
 import { hasGoneOn, inputLogFileName, taskName } from '../../job/index.ts';
-import type { BatchAnswer, InputBatch } from '../../operator/index.ts';
+import {
+  type BatchAnswer,
+  type BatchTags,
+  type InputBatch,
+  tagsAfter,
+} from '../../operator/index.ts';
 import type { StagedBatch } from '../commits/staged-batch.ts';
 import type { TaskContext } from '../tasks/task-context.ts';
 
@@ -31,6 +37,7 @@ interface Header {
   readonly raised: readonly (readonly [index: number, id: string])[];
   /** A value failed whose record had other results, or is unknown. Replay may attribute it differently. */
   readonly hasPartialFailure: boolean;
+  readonly tags?: BatchTags | undefined;
 }
 
 /** The answers for part of a batch. */
@@ -40,6 +47,8 @@ export interface AnsweredInput {
   /** The index of the part's first record in the batch. */
   readonly first: number;
   readonly answer: BatchAnswer;
+  /** The tags of the whole batch. */
+  readonly tags?: BatchTags | undefined;
 }
 
 export interface InputLogOptions {
@@ -72,7 +81,10 @@ export class InputLog {
   }
 
   /** Logs the input of `staged` if it is needed (I3), and returns the batch to commit. Call in commit order. */
-  async log(staged: StagedBatch, { block, first, answer }: AnsweredInput): Promise<StagedBatch> {
+  async log(
+    staged: StagedBatch,
+    { block, first, answer, tags }: AnsweredInput,
+  ): Promise<StagedBatch> {
     if (this.#length === 0 && answer.hasOwnState !== true) return staged;
     const writer = this.#writer ?? (await this.#open());
     const { count, dead } = answer;
@@ -85,7 +97,8 @@ export class InputLog {
           ? [[input.index - first, staged.deaths[i].id]]
           : [],
       ),
-      hasPartialFailure: dead.some(hasGoneOn),
+      hasPartialFailure: dead.some(hasGoneOn) || answer.detached !== undefined,
+      tags: tagsAfter(tags, first),
     };
     this.#seq += 1;
     await writer.append({ seq: this.#seq, parts: [encodeHeader(header), await block()] });
@@ -100,19 +113,22 @@ export class InputLog {
    * @param retried ids of the dead letters that are being retried (I4)
    */
   async *replay(retried: ReadonlySet<string>): AsyncGenerator<InputBatch> {
+    const { kernels } = this.#options.context.services;
     const valid = await this.#validEntries();
     for await (const { index, header, block } of this.#entries()) {
       if (!valid.has(index)) continue;
       const omitted = header.raised.filter(([, id]) => retried.has(id)).map(([place]) => place);
-      const dead = [...header.killers, ...omitted].sort((a, b) => a - b);
-      const { text, count } = await this.#options.context.services.kernels.run('ingest', {
-        block,
-        skip: 0,
-        dead,
-        form: 'records',
-      });
-      const failures = header.hasPartialFailure ? count : header.raised.length - omitted.length;
-      if (count > 0) yield { text, count, failures };
+      for (const { skip, until } of runsBetween([...header.killers, ...omitted], header.count)) {
+        const { text, count } = await kernels.run('ingest', {
+          block,
+          skip,
+          until,
+          form: 'records',
+        });
+        const raising = header.raised.filter(([place]) => place >= skip && place < until);
+        const failures = header.hasPartialFailure ? count : raising.length;
+        yield { text, count, failures, tags: tagsAfter(header.tags, skip) };
+      }
     }
   }
 
@@ -152,6 +168,13 @@ export class InputLog {
       yield { index, header, block: new Uint8Array(bytes.subarray(end)) };
     }
   }
+}
+
+/** The ranges of `count` records that lie between the `omitted` ones (I5). */
+function runsBetween(omitted: readonly number[], count: number): { skip: number; until: number }[] {
+  const ends = [...omitted].sort((a, b) => a - b).concat(count);
+  const runs = ends.map((until, i) => ({ skip: i === 0 ? 0 : ends[i - 1] + 1, until }));
+  return runs.filter(({ skip, until }) => skip < until);
 }
 
 function encodeHeader(header: Header): Uint8Array {

@@ -1,12 +1,15 @@
 /** Chooses what a new operator process is given to rebuild the state of the process before it. */
-import { type JobPlan, stageOf, stageSpecOf } from '../../job/index.ts';
+
+import { replaySource } from '../../format-2/index.ts';
+import { isStateful, type JobPlan, stageOf, stageSpecOf } from '../../job/index.ts';
 import type { InputBatch, KeptState, OperatorPoolOptions } from '../../operator/index.ts';
 import type { TextForm } from '../../tuples/index.ts';
+import { beginningOf } from '../sources/source-state.ts';
 import type { TaskContext } from '../tasks/task-context.ts';
 import type { TaskOutputs } from '../tasks/task-outputs.ts';
 import type { InputLog } from './input-log.ts';
+import { rebuildingFrom } from './rebuilding-from.ts';
 import { replayInputs } from './replay-inputs.ts';
-import { rebuildingFrom, replaySource } from './replay-source.ts';
 
 export type OperatorRecovery = Pick<OperatorPoolOptions, 'rebuild' | 'restore' | 'refusesOwnState'>;
 
@@ -23,10 +26,15 @@ export interface RecoverySources {
   readonly broken: (error: unknown) => void;
 }
 
+/** How many processes each task of a stage runs. One with state has a single process, whatever an older job asked for. */
+export function processesOf(plan: JobPlan, stage: number): number {
+  return isStateful(plan, stage) ? 1 : stageSpecOf(plan, stage).processes;
+}
+
 /** Why state in a Python stream's own variables could not be exact in this stage; null if it can. */
 function obstacleToOwnState({ plan, attempt }: TaskContext): string | null {
   if (stageOf(plan, attempt.stage).tasks > 1) return 'the stage can have several tasks';
-  if (stageSpecOf(plan, attempt.stage).processes > 1) return 'the stage runs in several processes';
+  if (processesOf(plan, attempt.stage) > 1) return 'the stage runs in several processes';
   if (!plan.spec.exactlyOnce) return 'the job is at-least-once';
   const isLost = plan.spec.pythonApi === undefined && !replaysAllInput(plan, attempt.stage);
   return isLost ? 'an earlier release started the job and did not log that state' : null;
@@ -71,11 +79,13 @@ export function operatorRecovery(context: TaskContext, sources: RecoverySources)
     await outputs.lettersFlushed();
     return sources.committedSeq() - (inputLog?.length ?? 0);
   };
+  const beginning = () =>
+    beginningOf(context.services.fs, { job: context.plan.id, stage: 0, index: 0 });
   const earlier = (): AsyncIterable<InputBatch> | Iterable<InputBatch> => {
     if (rebuildsFrom === null) return [];
     return rebuildsFrom === 'log'
       ? replayInputs(context, { form: sources.form(), whenDurable: committed })
-      : replaySource(context, { form: sources.form(), taken });
+      : replaySource({ ...context, form: sources.form(), taken, beginning });
   };
   return { ...refusal, rebuild: () => thenLoggedInput(earlier) };
 }

@@ -6,55 +6,40 @@
  * them: a text when all of it is answered, answers when the outputs are made. Blocks that arrived or
  * that are kept have other users.
  */
-import type { InputNames } from '../../connectors/index.ts';
-import { type Clock, fault, spareBytes, truncate } from '../../core/index.ts';
-import { type FieldRef, hasGoneOn, type JobWarning, type SinkFormat } from '../../job/index.ts';
+import { InputNames } from '../../connectors/index.ts';
+import { fault, spareBytes, truncate } from '../../core/index.ts';
+import { hasGoneOn, producersOf, stageSpecOf, taskName } from '../../job/index.ts';
 import type { AnswerFault, KernelPool, TupleRoutes } from '../../kernels/index.ts';
-import type { BatchAnswer, LastFailure, LastWords, NamedCount } from '../../operator/index.ts';
-import { decodeBlock, lastBlock, numbersOfTasks, type TextForm } from '../../tuples/index.ts';
-import type { InputBatch } from '../channels/inbox.ts';
+import {
+  type BatchAnswer,
+  type BatchTags,
+  hasSections,
+  isOpaque,
+  type LastWords,
+  type NamedCount,
+  type PartOpening,
+} from '../../operator/index.ts';
+import { decodeBlock, lastBlock, type TextForm } from '../../tuples/index.ts';
+import type { InputBatch } from '../channels/input-queue.ts';
 import type {
   ConsumedInput,
   StagedBatch,
   StagedDeath,
   StagedOutput,
 } from '../commits/staged-batch.ts';
+import { BatchLetters } from './batch-letters.ts';
+import { BatchTagger } from './batch-tagger.ts';
+import type { OutputShape } from './output-shape.ts';
+import { partOpening } from './part-inputs.ts';
+import { PartOutputs, routesTo } from './part-outputs.ts';
+import { opaqueBlock, opaqueBlocks, readSections, type Section } from './sections.ts';
+import { storeWarnings } from './store-warnings.ts';
+import type { TaskContext } from './task-context.ts';
+import type { TaskOutputs } from './task-outputs.ts';
 
 /** Characters of a result that a sentence shows. */
 const RESULT_CHARS_MAX = 200;
-
-/** Where outputs go: partitioned over the tasks that consume them, or as lines into the destination. */
-export type OutputShape =
-  | { readonly kind: 'partition'; readonly routes: TupleRoutes }
-  | {
-      readonly kind: 'lines';
-      readonly format: SinkFormat;
-      readonly columns: readonly string[];
-      readonly objectsOnly?: boolean;
-      readonly keyed: boolean;
-      readonly keyBy: readonly FieldRef[];
-    };
-
-export interface BatchWorkOptions {
-  readonly clock: Clock;
-  readonly kernels: KernelPool;
-  /** where the outputs of the next batch go */
-  readonly shape: () => OutputShape;
-  /** how the texts of the operator are written */
-  readonly form: TextForm;
-  /** keep the inputs in the log, to rebuild the operator's state */
-  readonly keepsInputs: boolean;
-  /** the operator tells each task behind it the newest time */
-  readonly marks: boolean;
-  /** for tuple ids in dead letters and errors */
-  readonly names: InputNames;
-  /** resolves when the warnings are durable */
-  readonly storeWarnings: (warnings: readonly JobWarning[]) => Promise<void>;
-  /** for messages */
-  readonly taskName: string;
-  readonly stage: number;
-  readonly index: number;
-}
+const EMPTY_RECORD = Buffer.from('\n');
 
 /** The inputs of a batch in one block, and as operator text. */
 export interface PreparedBatch {
@@ -63,8 +48,9 @@ export interface PreparedBatch {
   readonly merged: boolean;
   readonly text: Uint8Array;
   readonly tuples: number;
-  /** see `InputBatch` of the operator */
-  readonly marks?: readonly string[];
+  /** how many inputs the task had consumed before it */
+  readonly position: number;
+  readonly tags?: BatchTags | undefined;
   /** where its outputs go, whatever is decided meanwhile */
   readonly shape: OutputShape;
 }
@@ -89,69 +75,132 @@ interface Shaped {
 }
 
 export class BatchWork {
-  readonly #options: BatchWorkOptions;
-  /** those for the newest slot table */
-  #marks: { readonly slots: Uint16Array; readonly marks: readonly string[] } | null = null;
+  readonly #context: TaskContext;
+  readonly #outputs: Pick<TaskOutputs, 'shape'>;
+  readonly #kernels: KernelPool;
+  /** how the texts of the operator are written */
+  readonly #form: TextForm;
+  /** keep the inputs in the log, to rebuild the operator's state */
+  readonly #keepsInputs: boolean;
+  readonly #names: InputNames;
+  readonly #opening: PartOpening | undefined;
+  /** null unless the operator answers in sections */
+  readonly #sectioned: PartOutputs | null;
+  readonly #tagger: BatchTagger;
+  readonly #letters: BatchLetters;
+  #position: number;
 
-  constructor(options: BatchWorkOptions) {
-    this.#options = options;
+  constructor(context: TaskContext, outputs: TaskOutputs, form: TextForm) {
+    const { plan, attempt, services } = context;
+    const stage = stageSpecOf(plan, attempt.stage);
+    const { part, name: stageName } = stage;
+    const sources = producersOf(plan, attempt.stage).includes(0) ? plan.spec.sources.length : 0;
+    const partOutputs = part === undefined ? null : new PartOutputs(plan, attempt.stage, part);
+    this.#context = context;
+    this.#outputs = outputs;
+    this.#kernels = services.kernels;
+    this.#form = form;
+    this.#keepsInputs = outputs.rebuildsFrom === 'log';
+    this.#position = outputs.strategy.counts.in;
+    this.#names = new InputNames(plan, services.fs);
+    this.#opening = partOpening(plan, attempt.stage);
+    this.#sectioned = part !== undefined && hasSections(part) ? partOutputs : null;
+    this.#tagger = new BatchTagger({ stage, outputs: partOutputs, sources });
+    this.#letters = new BatchLetters({
+      ...{ clock: services.clock, names: this.#names, opening: this.#opening },
+      ...{ stageName, stage: attempt.stage, index: attempt.index, sources },
+    });
   }
 
-  /** @throws TUPLE_HAS_NEWLINE */
+  get endTags(): BatchTags {
+    return this.#tagger.end(routesOf(this.#outputs.shape));
+  }
+
+  /**
+   * Call it in the order of the batches. An end marker is prepared as one empty record.
+   * @throws TUPLE_HAS_NEWLINE
+   */
   async prepare(batch: InputBatch): Promise<PreparedBatch> {
-    const { kernels, taskName, form } = this.#options;
-    const shape = this.#options.shape();
+    const { shape } = this.#outputs;
+    const position = this.#position;
+    this.#position += batch.tuples;
+    const tags = this.#tagger.tags(batch, position, routesOf(shape));
     const [first] = batch.blocks;
     const only = batch.blocks.length === 1 && first.skip === 0 && first.until === undefined;
-    const block = only ? first.bytes : await kernels.run('merge', { blocks: batch.blocks });
-    const ingested = await kernels.run('ingest', { block, skip: 0, form });
+    const block = only ? first.bytes : await this.#merge(batch, position, tags);
+    const ingested = await this.#kernels.run('ingest', { block, skip: 0, form: this.#form });
     const [unspeakable] = ingested.unspeakable;
     if (unspeakable !== undefined) {
       const tuple = await this.#idOf(block, unspeakable);
-      throw fault('TUPLE_HAS_NEWLINE', { task: taskName, tuple });
+      throw fault('TUPLE_HAS_NEWLINE', { task: this.#taskName, tuple });
     }
-    const { text } = ingested;
-    return { block, merged: !only, text, tuples: batch.tuples, shape, ...this.#marksFor(shape) };
+    const { text, count: tuples } = ingested;
+    return {
+      block,
+      merged: !only,
+      text,
+      tuples,
+      shape,
+      position,
+      tags: this.#tagger.withLine(tags, block),
+    };
   }
 
-  #marksFor(shape: OutputShape): Pick<PreparedBatch, 'marks'> {
-    if (!this.#options.marks || shape.kind !== 'partition') return {};
-    const { slots } = shape.routes;
-    if (this.#marks?.slots !== slots) this.#marks = { slots, marks: numbersOfTasks(slots) };
-    return { marks: this.#marks.marks };
+  async #merge(
+    { blocks, tuples }: InputBatch,
+    position: number,
+    tags: BatchTags = {},
+  ): Promise<Uint8Array> {
+    if (tags.ended === true) return opaqueBlock(EMPTY_RECORD, 1, position);
+    const areLines = this.#opening !== undefined && isOpaque(this.#opening, tags);
+    if (!areLines || blocks.length === 1) return this.#kernels.run('merge', { blocks });
+    // The ids of opaque lines mean nothing, so their texts are simply joined.
+    const texts = await Promise.all(
+      blocks.map(async ({ bytes, skip, until }) => {
+        const isWhole = skip === 0 && until === undefined;
+        const block = isWhole ? bytes : await this.cut(bytes, skip, until);
+        return (await this.#kernels.run('ingest', { block, skip: 0, form: 'records' })).text;
+      }),
+    );
+    return opaqueBlock(Buffer.concat(texts), tuples, position);
   }
 
   /** What `answer` makes of the tuples of a batch from number `from` on. */
   async stage(
-    { block, tuples, shape }: PreparedBatch,
+    prepared: PreparedBatch,
     answer: BatchAnswer,
     from: number,
     inputs: readonly ConsumedInput[],
   ): Promise<StagedBatch> {
-    const { count, answers, dead } = answer;
+    const { block, tuples, shape, tags } = prepared;
+    const { count, answers, dead, changes, counted } = answer;
     // outputs that do not tell their inputs are given to those that did not fail
-    const silent = this.#options.form === 'records' ? dead.map(({ index }) => index) : [];
+    const silent = this.#form === 'records' ? dead.map(({ index }) => index) : [];
     const alive = count - silent.length;
     const selection = { shape, block, from, dead: alive === 0 ? [] : silent };
-    const shaped = await this.#shape({ ...selection, count: alive, answers });
+    const shaped = await this.#shape(
+      { ...selection, count: alive, answers },
+      prepared.position + from,
+    );
     spareBytes.give(answers);
-    await this.#storeWarnings(answer.counted);
-    const isWhole = count === tuples;
+    await this.#storeWarnings(counted);
+    // An end marker is no input: it has no sequence number.
+    const isEnd = tags?.ended === true;
     return {
       inputs,
       outputs: shaped.outputs,
-      deaths: dead.length === 0 ? [] : await this.#deaths(block, answer),
-      keep: this.#options.keepsInputs
+      deaths: await this.#deaths(prepared, answer, from),
+      keep: this.#keepsInputs
         ? {
-            block: isWhole ? block : await this.cut(block, from, from + count),
+            block: count === tuples ? block : await this.cut(block, from, from + count),
             dead: dead.filter((input) => !hasGoneOn(input)).map(({ index }) => index - from),
           }
         : null,
-      ...(answer.changes === undefined ? {} : { changes: answer.changes }),
-      ...(answer.counted === undefined ? {} : { counted: answer.counted }),
-      tuplesIn: count,
+      ...(changes && { changes }),
+      ...(counted && { counted: isEnd ? counted.filter(([name]) => name !== 'marks') : counted }),
+      tuplesIn: isEnd ? 0 : count,
       tuplesOut: shaped.out,
-      filtered: shaped.filtered - (dead.length - silent.length),
+      filtered: isEnd ? 0 : shaped.filtered - (dead.length - silent.length),
       missing: shaped.missing,
     };
   }
@@ -159,50 +208,81 @@ export class BatchWork {
   /** Nothing of the batch is needed any more. */
   release({ block, merged, text }: PreparedBatch): void {
     if (text.buffer !== block.buffer) spareBytes.give(text);
-    if (merged && !this.#options.keepsInputs) spareBytes.give(block);
+    if (merged && !this.#keepsInputs) spareBytes.give(block);
   }
 
   /** The last batch of the task: what its operator answered after the end of its input. */
   async stageLast({ outputs: last, failed, counted = [] }: LastWords): Promise<StagedBatch> {
-    const { stage, index } = this.#options;
-    const shape = this.#options.shape();
+    const { stage, index } = this.#context.attempt;
+    const { shape } = this.#outputs;
     const outputs: StagedOutput[] = [];
     let missing: readonly number[] = [];
     let first = 0;
-    for (const { answers, count } of last) {
+    for (const { answers, count: lines } of last) {
+      const count = this.#sectioned === null ? lines : 1;
       const block = lastBlock({ stage, index, first, count });
-      const shaped = await this.#shape({ shape, block, from: 0, count, answers });
+      const shaped = await this.#shape(
+        { shape, block, from: 0, count, answers },
+        this.#position + first,
+      );
       outputs.push(...shaped.outputs);
       missing = shaped.missing.map((lacking, field) => lacking + (missing[field] ?? 0));
-      first += count;
+      first += this.#sectioned === null ? lines : shaped.out;
     }
     await this.#storeWarnings(counted);
     const counts = { tuplesIn: 0, tuplesOut: first, filtered: 0, missing };
-    const deaths = failed.length === 0 ? [] : await this.#lastDeaths(failed, first);
+    const deaths = await this.#letters.last(failed, first);
     return { inputs: [], outputs, deaths, keep: null, counted, ...counts, isLast: true };
+  }
+
+  /** A new block with the records from `skip` up to `until`. */
+  cut(bytes: Uint8Array, skip: number, until?: number): Promise<Uint8Array> {
+    const part = { bytes, skip, ...(until !== undefined && { until }) };
+    return this.#kernels.run('merge', { blocks: [part] });
+  }
+
+  get #taskName(): string {
+    return taskName(this.#context.plan, this.#context.attempt);
   }
 
   async #storeWarnings(counted: readonly NamedCount[] = []): Promise<void> {
     const warnings = counted.flatMap(([, , warning]) => warning ?? []);
-    if (warnings.length > 0) await this.#options.storeWarnings(warnings);
+    const { services, attempt } = this.#context;
+    if (warnings.length > 0) await storeWarnings(services.fs, attempt.job, warnings);
   }
 
-  /** A new block with the records from `skip` up to `until`. */
-  cut(bytes: Uint8Array, skip: number, until: number): Promise<Uint8Array> {
-    return this.#options.kernels.run('merge', { blocks: [{ bytes, skip, until }] });
+  /** The letters of the dead inputs come first, in their order. */
+  async #deaths(
+    batch: PreparedBatch,
+    { dead, detached = [] }: BatchAnswer,
+    from: number,
+  ): Promise<StagedDeath[]> {
+    if (dead.length + detached.length === 0) return [];
+    const ofInputs = await this.#letters.ofInputs(batch, dead);
+    return ofInputs.concat(await this.#letters.detached(batch, from, detached));
   }
 
-  async #shape({ shape, block, from, dead, count, answers }: Answered): Promise<Shaped> {
-    const { kernels, form } = this.#options;
-    const input = { answers, count, form, block, skip: from, dead };
+  #shape(answered: Answered, position: number): Promise<Shaped> {
+    const { shape } = answered;
+    if (this.#sectioned === null || shape.kind === 'lines') return this.#shapeAll(answered);
+    return this.#shapeSections(answered, {
+      outputs: this.#sectioned,
+      routes: shape.routes,
+      position,
+    });
+  }
+
+  /** Gives every output to every consumer stage, or to the sink. */
+  async #shapeAll({ shape, block, from, dead, count, answers }: Answered): Promise<Shaped> {
+    const input = { answers, count, form: this.#form, block, skip: from, dead };
     if (shape.kind === 'lines') {
-      const result = await kernels.run('sink', { ...input, ...shape });
+      const result = await this.#kernels.run('sink', { ...input, ...shape });
       if (result.kind === 'mismatch') throw await this.#mismatch(block, result);
       const { bytes, lines, filtered, missing } = result;
       const outputs = lines === 0 ? [] : [{ port: 0, count: lines, bytes }];
       return { outputs, out: lines, filtered, missing };
     }
-    const result = await kernels.run('commit', { ...input, ...shape.routes });
+    const result = await this.#kernels.run('commit', { ...input, ...shape.routes });
     if (result.kind === 'mismatch') throw await this.#mismatch(block, result);
     const outputs = result.blocks.map(({ consumer, count: tuples, bytes }) => ({
       port: consumer,
@@ -213,13 +293,64 @@ export class BatchWork {
     return { outputs, out, filtered, missing };
   }
 
+  /** Gives each section to the consumers of its output. The results for a sink derive their ids from the first input. */
+  async #shapeSections(
+    { block, from, count, answers }: Answered,
+    to: { readonly outputs: PartOutputs; readonly routes: TupleRoutes; readonly position: number },
+  ): Promise<Shaped> {
+    const outputs: StagedOutput[] = [];
+    const missing = new Array<number>(to.outputs.fields).fill(0);
+    let out = 0;
+    for (const section of this.#sections(answers, to.outputs)) {
+      out += section.count;
+      const { kind, consumers } = to.outputs.at(section.output);
+      for (const consumer of consumers) {
+        if (kind === 'part') {
+          const port = consumer.firstPort + section.task;
+          for (const piece of opaqueBlocks(section, to.position))
+            outputs.push({ port, ...piece, isOpaque: true });
+          continue;
+        }
+        const shape = { kind: 'partition', routes: routesTo(to.routes, consumer) } as const;
+        const first = await this.cut(block, from, from + 1);
+        const shaped = await this.#shapeAll({
+          shape,
+          block: first,
+          from: 0,
+          count: 1,
+          answers: section.text,
+        });
+        for (const each of shaped.outputs)
+          outputs.push({ ...each, port: consumer.firstPort + each.port });
+        missing.splice(consumer.firstField, shaped.missing.length, ...shaped.missing);
+      }
+    }
+    return { outputs, out, filtered: Math.max(0, count - out), missing };
+  }
+
+  #sections(answers: Uint8Array, outputs: PartOutputs): readonly Section[] {
+    const sections = readSections(answers);
+    const stray =
+      typeof sections === 'string' ? undefined : sections.find((each) => !outputs.has(each));
+    if (typeof sections !== 'string' && stray === undefined) return sections;
+    const line = stray === undefined ? String(sections) : `${stray.output} ${stray.task}`;
+    const expected = 'a section for one of its outputs';
+    throw fault('OPERATOR_PROTOCOL', {
+      operator: this.#taskName,
+      line,
+      expected,
+      key: 'a batch',
+      trace: '',
+    });
+  }
+
   async #mismatch(block: Uint8Array, found: AnswerFault): Promise<Error> {
     if (found.lacksFields === true) {
       const result = truncate(found.line, RESULT_CHARS_MAX);
-      return fault('RESULT_WITHOUT_FIELDS', { stage: this.#options.taskName, result });
+      return fault('RESULT_WITHOUT_FIELDS', { stage: this.#taskName, result });
     }
     return fault('OPERATOR_PROTOCOL', {
-      operator: this.#options.taskName,
+      operator: this.#taskName,
       line: found.line,
       expected: 'an answer',
       key: await this.#idOf(block, found.index),
@@ -227,38 +358,11 @@ export class BatchWork {
     });
   }
 
-  #deaths(bytes: Uint8Array, answer: BatchAnswer): Promise<StagedDeath[]> {
-    const block = decodeBlock(bytes);
-    const at = this.#options.clock.wall();
-    const start = (ends: Uint32Array, i: number): number => (i === 0 ? 0 : ends[i - 1]);
-    const deaths = answer.dead.map(async ({ index, reason, trace }) => ({
-      id: await this.#options.names.idOf(block, index),
-      key: block.keys.slice(start(block.keyEnds, index), block.keyEnds[index]),
-      value: block.values.slice(start(block.valueEnds, index), block.valueEnds[index]),
-      reason,
-      trace,
-      at,
-    }));
-    return Promise.all(deaths);
-  }
-
-  /** Dead letters of records that belong to no input; their ids follow those of the last outputs. */
-  #lastDeaths(failed: readonly LastFailure[], first: number): Promise<StagedDeath[]> {
-    const { names, stage, index } = this.#options;
-    const at = this.#options.clock.wall();
-    const block = decodeBlock(lastBlock({ stage, index, first, count: failed.length }));
-    const deaths = failed.map(async ({ value, reason, trace }, i) => ({
-      id: await names.idOf(block, i),
-      key: block.keys,
-      value: Buffer.from(value),
-      reason,
-      trace,
-      at,
-    }));
-    return Promise.all(deaths);
-  }
-
   #idOf(block: Uint8Array, index: number): Promise<string> {
-    return this.#options.names.idOf(decodeBlock(block), index);
+    return this.#names.idOf(decodeBlock(block), index);
   }
+}
+
+function routesOf(shape: OutputShape): TupleRoutes | null {
+  return shape.kind === 'partition' ? shape.routes : null;
 }

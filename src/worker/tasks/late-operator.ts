@@ -4,6 +4,7 @@
  */
 import type {
   BatchAnswer,
+  BatchTags,
   InputBatch,
   LastAnswer,
   Operator,
@@ -57,10 +58,10 @@ export class LateOperator implements Operator {
     return this.#operator.states?.() ?? Promise.resolve(null);
   }
 
-  async finish(): Promise<LastAnswer> {
+  async finish(tags?: BatchTags): Promise<LastAnswer> {
     if (this.#started === null) return { outputs: [], failed: [], sawAll: true };
     await this.#started;
-    return this.#operator.finish();
+    return this.#operator.finish(tags);
   }
 
   kill(): Promise<void> {

@@ -14,8 +14,14 @@
  *       state waits until that is durable.
  */
 import { assert, type Clock } from '../../core/index.ts';
-import type { BatchAnswer, LastWords, Operator } from '../../operator/index.ts';
-import type { InputBatch } from '../channels/inbox.ts';
+import type {
+  BatchAnswer,
+  BatchTags,
+  InputFeedback,
+  LastWords,
+  Operator,
+} from '../../operator/index.ts';
+import type { InputBatch } from '../channels/input-queue.ts';
 import type { CommitStrategy } from '../commits/commit-strategy.ts';
 import { ConsumedInputs } from '../commits/consumed-inputs.ts';
 import type { ConsumedInput, StagedBatch, StagedOutput } from '../commits/staged-batch.ts';
@@ -46,7 +52,7 @@ export interface PipelineOptions {
   /** these inputs are durable, and so are their outputs */
   readonly committed: (inputs: readonly ConsumedInput[], outputs: readonly StagedOutput[]) => void;
   /** there may be room for another batch */
-  readonly answered: () => void;
+  readonly answered: (feedback: InputFeedback | undefined) => void;
   readonly broken: (error: unknown) => void;
 }
 
@@ -128,10 +134,11 @@ export class Pipeline {
   run(batch: InputBatch, ready: Promise<void> | null = null): void {
     this.#running += 1;
     this.#bytes += batch.bytes;
-    this.#pace.given(batch.tuples);
+    const records = batch.isEndMarker === true ? 1 : batch.tuples;
+    this.#pace.given(records);
     const before = this.#lastPlaced;
     this.#lastPlaced =
-      batch.tuples === 0 ? this.#end(batch, before) : this.#operate(batch, before, ready);
+      records === 0 ? this.#end(batch, before) : this.#operate(batch, before, ready);
     this.#lastPlaced.catch((error: unknown) => this.#fail(error));
   }
 
@@ -139,6 +146,11 @@ export class Pipeline {
   between(change: () => void): void {
     this.#lastPlaced = this.#lastPlaced.then(change);
     this.#lastPlaced.catch((error: unknown) => this.#fail(error));
+  }
+
+  /** The tags of the end of the input. */
+  get endTags(): BatchTags {
+    return this.#options.work.endTags;
   }
 
   /** Commits what the operator answered after the end of its input: nothing follows it. */
@@ -156,7 +168,7 @@ export class Pipeline {
     const { inputs } = batch;
     const counts = { tuplesIn: 0, tuplesOut: 0, filtered: 0 };
     await before;
-    this.#commit({ inputs, outputs: [], deaths: [], keep: null, ...counts }, batch);
+    this.#commit({ inputs, outputs: [], deaths: [], keep: null, ...counts }, batch, false);
   }
 
   async #operate(
@@ -178,9 +190,9 @@ export class Pipeline {
       await before;
       if (inputLog) {
         const block = (): Promise<Uint8Array> => work.cut(prepared.block, from, from + count);
-        staged = await inputLog.log(staged, { block, first: from, answer });
+        staged = await inputLog.log(staged, { block, first: from, answer, tags: prepared.tags });
       }
-      this.#commit(staged, rest === null ? batch : null);
+      this.#commit(staged, rest === null ? batch : null, true);
       from += count;
       if (rest === null) break;
       part = rest;
@@ -194,40 +206,43 @@ export class Pipeline {
     ready: Promise<void> | null,
   ): Promise<{ part: Promise<BatchAnswer> }> {
     const before = [this.#lastSubmit, ready];
-    const submitted = Promise.all([preparing, ...before]).then(([{ text, tuples, marks }]) => {
-      const given = marks === undefined ? {} : { marks };
-      return { part: this.#take(this.#options.operator.submit({ text, count: tuples, ...given })) };
+    const submitted = Promise.all([preparing, ...before]).then(([{ text, tuples, tags }]) => {
+      return {
+        part: this.#take(this.#options.operator.submit({ text, count: tuples, tags }), tags),
+      };
     });
     this.#lastSubmit = submitted;
     return submitted;
   }
 
   /** Counts each part as soon as it is given (P5). */
-  #take(given: Promise<BatchAnswer>): Promise<BatchAnswer> {
+  #take(given: Promise<BatchAnswer>, tags: BatchTags | undefined): Promise<BatchAnswer> {
     const taken = given.then((part): BatchAnswer => {
       this.#givenNotDurable += 1;
       const { answers, count, rest } = part;
-      this.#answerBytes = Math.max(answers.length / Math.max(1, count), this.#answerBytes / 2);
+      // What a marker releases says nothing about the size of other answers.
+      if (tags?.marker !== true)
+        this.#answerBytes = Math.max(answers.length / Math.max(1, count), this.#answerBytes / 2);
       this.#pace.answered(count, part.overheadMs);
       if (rest === null) this.#unanswered -= 1;
-      this.#options.answered();
-      return rest === null ? part : { ...part, rest: this.#take(rest) };
+      this.#options.answered(part.feedback);
+      return rest === null ? part : { ...part, rest: this.#take(rest, tags) };
     });
     taken.catch(() => {}); // who works on the part before hears it later
     return taken;
   }
 
   /** @param finished the batch, when nothing of it follows */
-  #commit(staged: StagedBatch, finished: InputBatch | null): void {
+  #commit(staged: StagedBatch, finished: InputBatch | null, isAnswer: boolean): void {
     if (this.#broken) throw new StoppedPipeline();
     this.#options.strategy.commit(staged).then(
-      () => this.#durable(staged, finished),
+      () => this.#durable(staged, finished, isAnswer),
       (error: unknown) => this.#fail(error),
     );
   }
 
-  #durable({ inputs, outputs, tuplesIn }: StagedBatch, finished: InputBatch | null): void {
-    if (tuplesIn > 0) this.#givenNotDurable -= 1;
+  #durable({ inputs, outputs }: StagedBatch, finished: InputBatch | null, isAnswer: boolean): void {
+    if (isAnswer) this.#givenNotDurable -= 1;
     if (finished !== null) {
       this.#running -= 1;
       this.#bytes -= finished.bytes;

@@ -1,11 +1,10 @@
 import {
-  isElastic,
-  isPipe,
   type JobPlan,
   producersOf,
   sourcesOfStage,
   stageOf,
-  upstreamOf,
+  type TaskRef,
+  tasksOf,
 } from '../../job/index.ts';
 import type { TaskContext } from './task-context.ts';
 
@@ -29,20 +28,15 @@ export function producerCount({ plan, attempt }: Whose): number {
   return sum;
 }
 
-/**
- * Whether the sources of `plan` are taken one after the other, as `python3 FILE.py a b c` reads them. For a stream
- * with an aggregate the order counts: a window that closes by the newest of several files misses the records that the
- * others still have. Sources that may never end are taken as they come, and so are all where keys can move: until a
- * task has taken in what it got of each source, the first one might have to wait for the others.
- */
-export function takesInOrder(plan: JobPlan, stage: number): boolean {
-  const { sources, stages } = plan.spec;
+/** The producers of a task of `stage`, by their index. Sources come first, so a source's index is its number. */
+export function producerTasks(plan: JobPlan, stage: number): TaskRef[] {
+  return producersOf(plan, stage).flatMap((from) => tasksOf(plan, from));
+}
+
+/** The indexes of the producers that are sources which the stage does not read. */
+export function unreadProducers(plan: JobPlan, stage: number): number[] {
   const read = sourcesOfStage(plan.spec, stage);
-  const readsOnlySources = producersOf(plan, stage).every((from) => from === 0);
-  if (!readsOnlySources || read.length === 1 || isElastic(plan, stage)) return false;
-  if (sources.some(({ file, follow }) => follow || isPipe(file))) return false;
-  return stages.some(({ protocol, type }, i) => {
-    const isReached = i + 1 === stage || upstreamOf(stages, i + 1).includes(stage);
-    return isReached && protocol === 'batch' && type === 'aggregate';
-  });
+  return producerTasks(plan, stage)
+    .filter((task) => task.stage === 0 && !read.includes(task.index))
+    .map(({ index }) => index);
 }

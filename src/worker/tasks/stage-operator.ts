@@ -1,14 +1,11 @@
 /** Makes the operator of a stage task: its processes start with `start`. */
+
+import { formerOpening } from '../../format-2/index.ts';
 import { producersOf, stageOf, stageSpecOf } from '../../job/index.ts';
-import { tableForStream } from '../../kernels/index.ts';
-import {
-  type Operator,
-  type OperatorCommand,
-  openOperator,
-  type RecordsFormat,
-} from '../../operator/index.ts';
+import { type Operator, type OperatorCommand, openOperator } from '../../operator/index.ts';
 import type { OperatorRecovery } from '../state/operator-recovery.ts';
 import { LateOperator } from './late-operator.ts';
+import { partOpening, recordsFormat } from './part-inputs.ts';
 import type { TaskContext } from './task-context.ts';
 
 export interface StageOperatorOptions {
@@ -29,13 +26,17 @@ export function makeStageOperator(context: TaskContext, options: StageOperatorOp
 
 function makeOperator(context: TaskContext, { command, memory }: StageOperatorOptions): Operator {
   const { plan, attempt, services, journal, log, changed } = context;
-  const { processes, deadlineMs, times, anyOrder } = stageSpecOf(plan, attempt.stage);
+  const stage = stageSpecOf(plan, attempt.stage);
+  const { processes, deadlineMs, anyOrder } = stage;
+  const opening = partOpening(plan, attempt.stage);
+  const records =
+    attempt.stage === 1 && opening === undefined ? { records: recordsFormat(plan, 0) } : {};
   const { groupsFile, clock, random } = services;
   const followsStreams = producersOf(plan, attempt.stage).every(
     (from) => from > 0 && stageSpecOf(plan, from).protocol === 'batch',
   );
   return (services.openOperator ?? openOperator)({
-    ...{ command, records: recordsFormat(context), processes, deadlineMs, times, anyOrder },
+    ...{ command, opening, ...records, ...formerOpening(stage), processes, deadlineMs, anyOrder },
     ...{ followsStreams, log: journal, groupsFile, clock, random, logger: log },
     onEvent: (event) => {
       journal.operator(event);
@@ -43,12 +44,4 @@ function makeOperator(context: TaskContext, { command, memory }: StageOperatorOp
     },
     ...memory,
   });
-}
-
-/** A stream reads the rows of its own table; everything else comes as lines. */
-function recordsFormat({ plan, attempt }: TaskContext): RecordsFormat {
-  const table = attempt.stage === 1 ? tableForStream(plan.spec) : null;
-  if (table === null) return { format: 'lines' };
-  const { delimiter, names, decimals, repeated } = table;
-  return { format: 'csv', delimiter, names, decimals, ...(repeated && { repeated }) };
 }

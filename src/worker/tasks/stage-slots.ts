@@ -8,7 +8,8 @@
  * what is left goes by the table in force.
  */
 
-import type { Inbox, InputBatch } from '../channels/inbox.ts';
+import type { Inbox } from '../channels/inbox.ts';
+import type { InputBatch } from '../channels/input-queue.ts';
 import type { OutputPort } from '../channels/output-port.ts';
 import type { OutputSlots, SlotChange } from '../channels/output-slots.ts';
 import type { SlotDrain } from '../channels/slot-drain.ts';
@@ -84,12 +85,18 @@ export class StageSlots {
   }
 
   /** Resolves when the states are here that `batch` needs; null: they are. */
-  arrival({ inputs }: InputBatch): Promise<void> | null {
+  arrival({ inputs, isEndMarker }: InputBatch): Promise<void> | null {
     const { drain, moves } = this.#options;
-    const version = moves === null ? 1 : drain.versionOf(inputs);
+    const given = inputs.filter(({ ended }) => !ended || isEndMarker === true);
+    const version = moves === null ? 1 : drain.versionOf(given);
     if (moves === null || version <= this.#arrived) return null;
     this.#arrived = version;
     return moves.arrive();
+  }
+
+  /** A change of the slot table waits for input from every producer. */
+  get isTurning(): boolean {
+    return this.#options.drain.isTurning;
   }
 
   /** Nothing keeps the task from ending when its inputs have. */

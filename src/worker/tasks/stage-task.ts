@@ -18,26 +18,26 @@
  *   T5  `stop` ends everything this attempt owns: operators, ports, pipeline. It is the only way out,
  *       also after a failure or a fence.
  */
-import { InputNames } from '../../connectors/index.ts';
 import { type Fault, failpoint, fault } from '../../core/index.ts';
-import { stageSpecOf, type TaskRetries, taskName } from '../../job/index.ts';
-import type { Operator, OperatorCommand } from '../../operator/index.ts';
-import { Inbox, type InputBatch as InboxBatch } from '../channels/inbox.ts';
+import { type TaskRetries, taskName } from '../../job/index.ts';
+import type { InputFeedback, Operator, OperatorCommand, Watermark } from '../../operator/index.ts';
+import { Inbox } from '../channels/inbox.ts';
+import type { InputBatch as InboxBatch } from '../channels/input-queue.ts';
 import { feedsElastic, type SlotChange } from '../channels/output-slots.ts';
 import { QueuePace, sentTo } from '../channels/queue-pace.ts';
 import { SlotDrain } from '../channels/slot-drain.ts';
 import { countsFrom, type Doing, noCounts, type TaskCounts } from '../counts.ts';
 import { InputLog } from '../state/input-log.ts';
-import { operatorRecovery, usesInputLog } from '../state/operator-recovery.ts';
+import { operatorRecovery, processesOf, usesInputLog } from '../state/operator-recovery.ts';
 import type { StateMoves } from '../state/state-moves.ts';
 import { BatchWork } from './batch-work.ts';
 import { type HotKey, HotKeys } from './hot-keys.ts';
+import { inputRules } from './input-rules.ts';
 import { LateOperator } from './late-operator.ts';
 import { Pipeline } from './pipeline.ts';
-import { takesInOrder } from './producers.ts';
+import { unreadProducers } from './producers.ts';
 import { makeStageOperator } from './stage-operator.ts';
 import { StageSlots } from './stage-slots.ts';
-import { storeWarnings } from './store-warnings.ts';
 import type { Task, TaskContext, TaskState } from './task-context.ts';
 import { TaskLife } from './task-life.ts';
 import { openOutputs, type TaskOutputs } from './task-outputs.ts';
@@ -78,7 +78,11 @@ export class StageTask implements Task {
   readonly #hotKeys = new HotKeys();
   readonly #time: TimeSpent;
   #retries: TaskRetries | null = null;
+  /** The producers from which the operator wants nothing for now. */
+  #paused: readonly number[] = [];
   operator = '';
+  /** The newest watermark that the operator has reported in this attempt. */
+  watermark: Watermark | null = null;
 
   constructor(context: TaskContext) {
     this.#context = context;
@@ -253,13 +257,16 @@ export class StageTask implements Task {
     const { inbox: opened, slots } = this.#receive(outputs);
     inbox = opened;
     pipeline = new Pipeline({
-      work: this.#makeWork(outputs, operator),
+      work: new BatchWork(this.#context, outputs, operator.form),
       operator,
-      processes: stageSpecOf(plan, attempt.stage).processes,
+      processes: processesOf(plan, attempt.stage),
       clock: services.clock,
       strategy: outputs.strategy,
       inputLog,
-      answered: () => this.#resume(),
+      answered: (feedback) => {
+        if (feedback !== undefined) this.#hear(feedback, opened);
+        this.#resume();
+      },
       committed: (inputs, staged) => {
         opened.committed(inputs);
         this.#context.journal.emitted(staged, outputs.shape.kind);
@@ -272,21 +279,10 @@ export class StageTask implements Task {
     return { inbox: opened, outputs, operator, pipeline, slots };
   }
 
-  #makeWork(outputs: TaskOutputs, { form }: Operator): BatchWork {
-    const { plan, attempt, services } = this.#context;
-    return new BatchWork({
-      clock: services.clock,
-      kernels: services.kernels,
-      shape: () => outputs.shape,
-      form,
-      keepsInputs: outputs.rebuildsFrom === 'log',
-      marks: stageSpecOf(plan, attempt.stage).times === 'given',
-      names: new InputNames(plan, services.fs),
-      storeWarnings: (warnings) => storeWarnings(services.fs, attempt.job, warnings),
-      taskName: taskName(plan, attempt),
-      stage: attempt.stage,
-      index: attempt.index,
-    });
+  #hear({ paused, newest, watermark }: InputFeedback, inbox: Inbox): void {
+    this.#paused = paused;
+    this.watermark = watermark ?? this.watermark;
+    for (const [producer, splits] of Object.entries(newest)) inbox.hint(Number(producer), splits);
   }
 
   /** Null unless the stage is a Python stream that can recover state of its own. */
@@ -309,7 +305,8 @@ export class StageTask implements Task {
     const inbox = new Inbox({
       committedSeqs: outputs.recovered.committedSeqs,
       ended: outputs.recovered.ended,
-      inOrder: takesInOrder(this.#context.plan, this.#context.attempt.stage),
+      rules: inputRules(this.#context.plan, this.#context.attempt.stage),
+      unread: unreadProducers(this.#context.plan, this.#context.attempt.stage),
       restartOnNewEpoch: !this.#context.plan.spec.exactlyOnce,
       leastEpochs: leastEpochs(this.#context, this.#retries),
       arrived: () => this.#resume(),
@@ -341,6 +338,7 @@ export class StageTask implements Task {
     outputs.strategy.progressed();
     slots.progressed(inbox);
     if (phase.kind === 'running' && pipeline !== null) slots.takeNewest(pipeline);
+    inbox.pause(slots.isTurning ? [] : this.#paused);
     const takes = this.#pause !== 'waiting';
     while (takes && pipeline !== null && !pipeline.full && !this.#isBackpressured(outputs)) {
       if (pipeline.isSupplied && !inbox.hasLargeBatch) break;
@@ -398,7 +396,7 @@ export class StageTask implements Task {
   async #commitLast({ operator, pipeline, outputs }: Live): Promise<void> {
     if (operator === null || pipeline === null) return;
     await outputs.moves?.arrive(); // T8
-    const last = await operator.finish();
+    const last = await operator.finish(pipeline.endTags);
     const { plan, attempt } = this.#context;
     const knowsAll = outputs.rebuildsFrom !== null || (outputs.recovered.isFresh && last.sawAll);
     if (last.outputs.length + last.failed.length > 0 && !knowsAll) {

@@ -98,8 +98,9 @@ export class TaskJournal implements TaskLogSink {
   }
 
   /** Outputs are durable (Y2); as blocks, or as lines of the destination. */
-  emitted(outputs: readonly StagedOutput[], shape: 'partition' | 'lines'): void {
+  emitted(staged: readonly StagedOutput[], shape: 'partition' | 'lines'): void {
     const { outputs: wanted } = this.#options;
+    const outputs = staged.filter(({ isOpaque }) => isOpaque !== true);
     if (wanted === 'none' || outputs.length === 0) return;
     if (wanted === 'all') {
       for (const { bytes, count } of outputs) this.#show(bytes, count, shape);

@@ -5,7 +5,8 @@
  *   F1  What the task has consumed of them is read from its log, as for any other producer, and the feed begins
  *       behind that: a letter takes effect once, whatever dies.
  *   F2  What is on its way is bounded by the credit of the inbox, however many letters there are.
- *   F3  They end when the last one is in, so the task cannot end without them.
+ *   F3  A block has letters of one kind: from the same producer, and all with or all without a retry payload.
+ *   F4  They end when the last one is in, so the task cannot end without them.
  */
 import { InputNames } from '../../connectors/index.ts';
 import { assert, isFault } from '../../core/index.ts';
@@ -13,13 +14,11 @@ import {
   type DeadLetterLine,
   deadLettersFileName,
   isRetried,
-  producersOf,
   readDeadLetters,
   readRetries,
   retriesFileName,
   stageOf,
   TaskRetries,
-  tasksOf,
 } from '../../job/index.ts';
 import { bytesOfText } from '../../kernels/index.ts';
 import {
@@ -30,6 +29,8 @@ import {
   writeFanStep,
 } from '../../tuples/index.ts';
 import type { InboundLink, Inbox } from '../channels/inbox.ts';
+import type { RetriedFrom } from '../channels/input-queue.ts';
+import { producerTasks } from './producers.ts';
 import type { TaskContext } from './task-context.ts';
 
 /** What was ever taken in again at the stage of an attempt; null for most. */
@@ -54,7 +55,7 @@ export function producersAgain(
   retries: TaskRetries,
   since: number,
 ): number[] {
-  const producers = producersOf(plan, attempt.stage).flatMap((stage) => tasksOf(plan, stage));
+  const producers = producerTasks(plan, attempt.stage);
   const again = producers.flatMap(({ stage }, i) => (retries.reopens(stage, since) ? [i] : []));
   return retries.letters === 0 ? again : [...again, producers.length];
 }
@@ -65,13 +66,14 @@ export function leastEpochs(
   retries: TaskRetries | null,
 ): number[] {
   if (retries === null) return [];
-  const producers = producersOf(plan, attempt.stage).flatMap((stage) => tasksOf(plan, stage));
+  const producers = producerTasks(plan, attempt.stage);
   return producers.map((task) => retries.leastEpoch(task));
 }
 
 interface Batch {
   readonly block: Uint8Array;
   readonly count: number;
+  readonly retried: RetriedFrom | undefined;
 }
 
 export class RetryFeed implements InboundLink {
@@ -91,7 +93,7 @@ export class RetryFeed implements InboundLink {
     this.#context = context;
     this.#retries = retries;
     this.#inbox = inbox;
-    this.#producer = producersOf(plan, attempt.stage).flatMap((from) => tasksOf(plan, from)).length;
+    this.#producer = producerTasks(plan, attempt.stage).length;
     this.#names = new InputNames(plan, services.fs);
   }
 
@@ -102,13 +104,13 @@ export class RetryFeed implements InboundLink {
     if (inbox.hasEnded(producer)) return;
     inbox.open(producer, epoch, this);
     let last = inbox.committedSeq(producer);
-    for await (const { block, count } of this.#blocks(last)) {
+    for await (const { block, count, retried } of this.#blocks(last)) {
       await this.#room();
       if (this.#isClosed) return;
       const firstSeq = last + 1;
       last += count;
       this.#underway.push({ lastSeq: last, bytes: block.length });
-      inbox.data(producer, this, { fromEpoch: epoch, firstSeq, count, block });
+      inbox.data(producer, this, { fromEpoch: epoch, firstSeq, count, block }, retried);
     }
     assert(last === this.#retries.letters, 'the dead letter file has the letters of its retries');
     inbox.end(producer, this, epoch, last);
@@ -153,7 +155,7 @@ export class RetryFeed implements InboundLink {
   async *#blocks(consumed: number): AsyncGenerator<Batch> {
     let batch = new LetterBlock();
     for await (const letter of retriedLetters(this.#context, this.#retries, consumed)) {
-      if (batch.isFull) {
+      if (!batch.accepts(letter)) {
         yield batch.encode();
         batch = new LetterBlock();
       }
@@ -205,16 +207,26 @@ class LetterBlock {
   readonly #keys: Uint8Array[] = [];
   readonly #values: Uint8Array[] = [];
   #bytes = 0;
+  #retried: RetriedFrom | undefined;
 
   get isEmpty(): boolean {
     return this.#keys.length === 0;
   }
 
-  get isFull(): boolean {
-    return this.#bytes >= BLOCK_BYTES || this.#keys.length >= BLOCK_TUPLES;
+  /** Whether there is room for `letter`, and it is of the same kind as the others (F3). */
+  accepts(letter: DeadLetterLine): boolean {
+    const from = retriedFrom(letter);
+    const isAlike =
+      from?.input === this.#retried?.input && from?.isPayload === this.#retried?.isPayload;
+    return (
+      this.isEmpty || (isAlike && this.#bytes < BLOCK_BYTES && this.#keys.length < BLOCK_TUPLES)
+    );
   }
 
-  async add({ id, key, value }: DeadLetterLine, names: InputNames): Promise<void> {
+  async add(letter: DeadLetterLine, names: InputNames): Promise<void> {
+    const { id, key, resend } = letter;
+    const value = resend?.payload ?? resend?.line ?? letter.value;
+    this.#retried = retriedFrom(letter);
     const { hi, lo, path } = await names.wordsOf(id);
     const fan = new Uint8Array(path.length * FAN_STEP_BYTES_MAX);
     const length = path.reduce((at, step) => writeFanStep(fan, at, step), 0);
@@ -239,8 +251,12 @@ class LetterBlock {
       keys: Buffer.concat(this.#keys),
       values: Buffer.concat(this.#values),
     });
-    return { block, count };
+    return { block, count, retried: this.#retried };
   }
+}
+
+function retriedFrom({ resend }: DeadLetterLine): RetriedFrom | undefined {
+  return resend && { input: resend.input, isPayload: resend.payload !== undefined };
 }
 
 function endsOf(pieces: readonly Uint8Array[]): Uint32Array {

@@ -17,6 +17,7 @@ export const layers: Readonly<Record<string, number>> = {
   control: 3,
   hydfs: 4,
   connectors: 4.5,
+  'format-2': 4.75,
   worker: 5,
   leader: 5,
   verify: 6,

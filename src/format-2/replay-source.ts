@@ -6,8 +6,9 @@
  *       A log that may be rotated away is no such source.
  *   S2  Dead letters are left out, except for records that had reached the state before something failed.
  */
-import { isFollowedLog, openSource } from '../../connectors/index.ts';
-import { fault, isFault } from '../../core/index.ts';
+import { isFollowedLog, openSource, type SourceOptions } from '../connectors/index.ts';
+import { type Clock, fault, isFault, type Logger } from '../core/index.ts';
+import type { FileSystem } from '../hydfs/index.ts';
 import {
   deadLettersFileName,
   hasGoneOn,
@@ -18,54 +19,52 @@ import {
   readDeadLetters,
   stageOf,
   stageSpecOf,
-} from '../../job/index.ts';
-
-import type { InputBatch } from '../../operator/index.ts';
-import { evenSlots, type TextForm } from '../../tuples/index.ts';
-import { beginningOf } from '../sources/source-state.ts';
-import type { TaskContext } from '../tasks/task-context.ts';
+} from '../job/index.ts';
+import type { KernelPool } from '../kernels/index.ts';
+import type { InputBatch } from '../operator/index.ts';
+import { evenSlots, type TextForm } from '../tuples/index.ts';
 
 /** Whether the state of `stage` is rebuilt from the source of the job (S1), and not from its log. */
 export function replaysSource(plan: JobPlan, stage: number): boolean {
   if (stage !== 1 || !isStateful(plan, stage) || isFollowedLog(plan, 0)) return false;
   if (!isReadAlone(plan.spec.stages)) return false;
   if (plan.spec.sources[0].pattern === true) return false; // numbers of records begin anew in each file
-  const isStream = stageSpecOf(plan, stage).protocol === 'batch';
+  const { protocol, part } = stageSpecOf(plan, stage);
+  const isStream = protocol === 'batch' && part === undefined;
   return isStream && plan.spec.sources.length === 1 && stageOf(plan, stage).tasks === 1;
 }
 
-/** Where the inputs are that rebuild the state of a stage, or that state itself; null: it has none. */
-export function rebuildingFrom(plan: JobPlan, stage: number): 'log' | 'source' | 'states' | null {
-  if (!isStateful(plan, stage)) return null;
-  if (stageSpecOf(plan, stage).logsState) return 'states';
-  return replaysSource(plan, stage) ? 'source' : 'log';
-}
-
 export interface ReplaySourceOptions {
+  readonly plan: JobPlan;
+  readonly services: {
+    readonly fs: FileSystem;
+    readonly kernels: KernelPool;
+    readonly clock: Clock;
+  };
+  readonly log: Logger;
   readonly form: TextForm;
+  /** Resolves with the position at which the source task started. */
+  readonly beginning: () => Promise<SourceOptions['from']>;
   /** Resolves, with the number of records that were taken, when all that is durable. */
   readonly taken: () => Promise<number>;
 }
 
 /** The text of all records whose answers have been handed over. @throws SOURCE_CHANGED */
-export async function* replaySource(
-  context: TaskContext,
-  { form, taken }: ReplaySourceOptions,
-): AsyncGenerator<InputBatch> {
-  const { plan, attempt, services } = context;
+export async function* replaySource(options: ReplaySourceOptions): AsyncGenerator<InputBatch> {
+  const { plan, services, log, form, taken, beginning } = options;
   const { kernels } = services;
   const records = await taken();
   if (records === 0) return;
-  const { dead, raising, hasPartialFailure } = await deadRecords(context);
+  const { dead, raising, hasPartialFailure } = await deadRecords(options);
   const source = await openSource({
     plan,
     index: 0,
     fs: services.fs,
     kernels,
     clock: services.clock,
-    log: context.log,
+    log,
     routes: { consumers: 1, slots: evenSlots(1, 1).tasks, keyBy: [] },
-    from: await beginningOf(services.fs, { job: attempt.job, stage: 0, index: 0 }),
+    from: await beginning(),
     until: null,
     arrived: () => undefined,
   });
@@ -95,16 +94,19 @@ export async function* replaySource(
 /** S2: the numbers of the records to leave out, rising, and of those that will raise again. */
 async function deadRecords({
   plan,
-  attempt,
   services,
-}: TaskContext): Promise<{ dead: number[]; raising: number[]; hasPartialFailure: boolean }> {
-  const { name } = stageOf(plan, attempt.stage);
+}: ReplaySourceOptions): Promise<{
+  dead: number[];
+  raising: number[];
+  hasPartialFailure: boolean;
+}> {
+  const { name } = stageOf(plan, 1);
   const found = new Set<number>();
   const raising: number[] = [];
   let hasPartialFailure = false;
   try {
     for await (const { stage, id, trace } of readDeadLetters(
-      services.fs.read(deadLettersFileName(attempt.job)),
+      services.fs.read(deadLettersFileName(plan.id)),
     )) {
       if (stage !== name) continue;
       const record = Number(id.slice(id.lastIndexOf(':') + 1));

@@ -1,0 +1,12 @@
+/**
+ * format-2: what only jobs stored in data format 2 need. No new job uses anything here.
+ *
+ *   if (replaysSource(plan, stage)) for await (const batch of replaySource(reading)) send(batch);
+ *   const tags = formerMarks(stageSpecOf(plan, stage), routes);
+ *   const shown = withoutTimes(letter, spec.stages);
+ *
+ * A Python stage of such a job has no `part`. It may rebuild its state by reading its source again
+ * (`replay-source.ts`), or be one of a pair of stages that share the windows of a file (`times.ts`).
+ */
+export { replaySource, replaysSource } from './replay-source.ts';
+export { formerMarks, formerOpening, takesTimes, withoutTimes } from './times.ts';

@@ -1,0 +1,70 @@
+/** What the engine says about a batch besides its records, and what a process says back. See `native-proto/batch.md`. */
+import type { SplitNotice } from '../tuples/index.ts';
+
+/** By part name, how the keys of a keyed part are divided among its tasks. */
+export type PartSlots = Readonly<
+  Record<string, { readonly tasks: number; readonly table: readonly number[] }>
+>;
+
+/** The members of a `batch` frame. Other protocols ignore them. */
+export interface BatchTags {
+  /** The index of the producer that sent the records. */
+  readonly input?: number;
+  /** How many inputs the task had consumed before the first record. */
+  readonly position?: number;
+  /** The source's number of the first record, if the records are consecutive. */
+  readonly line?: number;
+  readonly notice?: SplitNotice;
+  /** The single record is empty and is not data. */
+  readonly marker?: true;
+  /** With `marker`: the producer has ended. */
+  readonly ended?: true;
+  readonly slots?: PartSlots;
+  /** The records are retry payloads of dead letters. */
+  readonly retry?: true;
+  /** The records are ordinary ones that failed before. */
+  readonly retried?: true;
+  /** Only in a format-2 job: a key for each task that gets outputs. */
+  readonly marks?: readonly string[];
+}
+
+/** The tags of a batch without its first `skipped` records. */
+export function tagsAfter(tags: BatchTags | undefined, skipped: number): BatchTags | undefined {
+  if (tags === undefined || skipped === 0) return tags;
+  const { position, line } = tags;
+  return {
+    ...tags,
+    ...(position !== undefined && { position: position + skipped }),
+    ...(line !== undefined && { line: line + skipped }),
+  };
+}
+
+export interface Watermark {
+  /** Event time in microseconds; null before the first. */
+  readonly at: number | null;
+  /** The source or file that holds it back. */
+  readonly heldBy: string;
+}
+
+/** What a process reports about event time. Results never depend on it. */
+export interface InputFeedback {
+  /** The producers from which the process wants nothing for now. */
+  readonly paused: readonly number[];
+  /** By producer and split, the newest event time in microseconds. */
+  readonly newest: Readonly<Record<string, Readonly<Record<string, number>>>>;
+  /** Absent if it has not changed. */
+  readonly watermark?: Watermark | undefined;
+}
+
+/** The feedback of two consecutive answers. */
+export function mergeFeedback(
+  earlier: InputFeedback | undefined,
+  later: InputFeedback | undefined,
+): InputFeedback | undefined {
+  if (earlier === undefined || later === undefined) return later ?? earlier;
+  const newest = { ...earlier.newest };
+  for (const [input, splits] of Object.entries(later.newest)) {
+    newest[input] = { ...newest[input], ...splits };
+  }
+  return { paused: later.paused, newest, watermark: later.watermark ?? earlier.watermark };
+}

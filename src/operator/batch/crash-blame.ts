@@ -1,0 +1,48 @@
+/**
+ * Decides whether the input that a process dies on may become a dead letter.
+ *
+ * 1. A marker or a line from another part may be a watermark, and dropping one would change the results. So would
+ *    dropping the only record that announces new splits.
+ * 2. With event time, a record also releases earlier ones from a buffer, and one of those may be the cause. The
+ *    watermark cannot pass such a record, so only a few inputs are blamed while the watermark stands still.
+ */
+import type { Watermark } from '../batch-tags.ts';
+import type { InputBatch } from '../types.ts';
+import type { StreamDescription } from './description.ts';
+import { isOpaque, type PartOpening } from './part-opening.ts';
+
+/** Inputs that are blamed while the watermark stands still (2). */
+const BLAMED_MAX = 2;
+
+export class CrashBlame {
+  readonly #opening: PartOpening;
+  #hasEventTime = false;
+  #watermark = Number.NEGATIVE_INFINITY;
+  #blamed = 0;
+
+  constructor(opening: PartOpening) {
+    this.#opening = opening;
+  }
+
+  described({ steps }: StreamDescription): void {
+    this.#hasEventTime = steps.some(({ kind, window }) => kind === 'timed' || window);
+  }
+
+  advanced({ at }: Watermark): void {
+    if (at === null || at <= this.#watermark) return;
+    this.#watermark = at;
+    this.#blamed = 0;
+  }
+
+  /** Null if an input of `batch` may be blamed; otherwise what the process was handling. */
+  objection({ tags = {}, count }: Pick<InputBatch, 'tags' | 'count'>): string | null {
+    if (tags.ended === true) return 'the end of one of its inputs';
+    if (tags.marker === true) return 'a change of its watermark';
+    if (tags.retry === true) return 'a retried dead letter';
+    if (isOpaque(this.#opening, tags)) return 'a record or watermark from an earlier step';
+    if (count === 1 && tags.notice?.opened !== undefined) return 'the first record of a new file';
+    this.#blamed += 1;
+    const isStuck = this.#hasEventTime && this.#blamed > BLAMED_MAX;
+    return isStuck ? 'records that were waiting for the watermark' : null;
+  }
+}

@@ -1,0 +1,46 @@
+/** What the `open` frame tells a process about the part that it runs. */
+import type { PlanRequest } from '../../job/index.ts';
+import type { BatchTags } from '../batch-tags.ts';
+import type { RecordsFormat } from './records.ts';
+
+/** A producer of the task; null if it sends nothing. */
+export type OpenedInput =
+  | {
+      /** The source's name in the Python file. */
+      readonly source: string;
+      /** What users call the producer. */
+      readonly name: string;
+      readonly records: RecordsFormat;
+      readonly bounded: boolean;
+      /** Whether its batches carry split notices. */
+      readonly splits: boolean;
+    }
+  | { readonly part: string }
+  | null;
+
+export interface PartOpening {
+  readonly part: {
+    readonly name: string;
+    readonly plan: PlanRequest;
+    readonly outputs: readonly { readonly kind: 'sink' | 'part'; readonly name: string }[];
+  };
+  /** By producer index. */
+  readonly inputs: readonly OpenedInput[];
+}
+
+/** Whether the part's results come in sections instead of plain lines. */
+export function hasSections({ outputs }: Pick<PartOpening['part'], 'outputs'>): boolean {
+  return outputs.length !== 1 || outputs[0].kind !== 'sink';
+}
+
+/** Whether only the Python package can read the records of a batch. They must never be shown to users. */
+export function isOpaque({ inputs }: PartOpening, { input = -1, retry }: BatchTags): boolean {
+  return retry === true || 'part' in (inputs[input] ?? {});
+}
+
+/** How the records of a batch are written. */
+export function formatOf({ inputs }: PartOpening, tags: BatchTags): RecordsFormat {
+  const input = inputs[tags.input ?? -1];
+  const isData = tags.marker !== true && tags.retry !== true;
+  return isData && input && 'records' in input ? input.records : { format: 'lines' };
+}

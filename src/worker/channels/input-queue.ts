@@ -1,0 +1,230 @@
+/**
+ * The blocks that wait in an inbox, and which of them go to the operator next. Pure.
+ *
+ * Invariants
+ *   Q1  The items of one producer leave in order, and its end leaves last. Among the producers that may be taken, the
+ *       oldest item leaves first.
+ *   Q2  A producer that follows others is taken only after their ends.
+ *   Q3  A block with a split notice or with retried letters is a batch of its own, and so is an end marker.
+ *   Q4  Pausing cannot deadlock the job. A paused producer is left alone only while the operator waits for another one,
+ *       and while backpressure on it cannot reach a producer that is awaited.
+ */
+import type { MergePart } from '../../kernels/index.ts';
+import { BLOCK_BYTES, BLOCK_TUPLES_MAX, hasNotice } from '../../tuples/index.ts';
+import type { ConsumedInput } from '../commits/staged-batch.ts';
+
+/** What waits goes through the operator and into the log together, up to this much. */
+const BATCH_BYTES = BLOCK_BYTES;
+
+/** Where the retried dead letters of a block came from. */
+export interface RetriedFrom {
+  /** The producer that sent them the first time. */
+  readonly input: number;
+  readonly isPayload: boolean;
+}
+
+/** Blocks that go through the operator together. */
+export interface InputBatch {
+  readonly blocks: readonly MergePart[];
+  readonly inputs: readonly ConsumedInput[];
+  readonly tuples: number;
+  readonly bytes: number;
+  /** The batch is only the end of a producer, and the operator is to be notified of it. */
+  readonly isEndMarker?: boolean;
+  readonly retried?: RetriedFrom | undefined;
+}
+
+export interface QueuedBlock {
+  readonly kind: 'block';
+  readonly producer: number;
+  readonly fromEpoch: number;
+  readonly lastSeq: number;
+  readonly bytes: Uint8Array;
+  readonly retried?: RetriedFrom | undefined;
+  /** leading tuples that are not to be taken (any more) */
+  skip: number;
+  /** tuples that are left */
+  tuples: number;
+}
+
+export interface QueuedEnd {
+  readonly kind: 'end';
+  readonly producer: number;
+  readonly fromEpoch: number;
+  readonly lastSeq: number;
+}
+
+type QueuedItem = QueuedBlock | QueuedEnd;
+
+/** How a task takes from its producers. All numbers are producer indexes. */
+export interface InputRules {
+  /** Lists of producers that are taken one after the other (Q2). */
+  readonly sequences?: readonly (readonly number[])[];
+  /** Each batch has the records of one producer. */
+  readonly separatesProducers?: boolean;
+  /** The producers whose ends the operator is notified of, except for the last one to end. */
+  readonly marked?: readonly number[];
+  /** By producer, a number that it shares with those that backpressure on it could reach (Q4). */
+  readonly components?: readonly number[];
+}
+
+interface Lane {
+  readonly items: { readonly item: QueuedItem; readonly arrival: number }[];
+  bytes: number;
+  /** Its end has been taken, now or in an earlier attempt. */
+  hasEnded: boolean;
+}
+
+export class InputQueue {
+  readonly #rules: InputRules;
+  readonly #lanes: readonly Lane[];
+  #arrivals = 0;
+  #paused: readonly number[] = [];
+  /** The lanes that may be taken. */
+  #open: readonly Lane[];
+
+  constructor(ended: readonly boolean[], rules: InputRules = {}) {
+    this.#rules = rules;
+    this.#lanes = ended.map((hasEnded) => ({ items: [], bytes: 0, hasEnded }));
+    this.#open = this.#openLanes();
+  }
+
+  /** Nothing can be taken now. */
+  get empty(): boolean {
+    return this.#open.every(({ items }) => items.length === 0);
+  }
+
+  /** Waiting longer would not make the next batch larger. */
+  get hasLargeBatch(): boolean {
+    const next = this.#oldest()?.items[0].item;
+    if (next?.kind === 'block' && isAlone(next)) return true;
+    return this.#open.reduce((sum, { bytes }) => sum + bytes, 0) >= BATCH_BYTES;
+  }
+
+  add(item: QueuedItem): void {
+    const lane = this.#lanes[item.producer];
+    lane.items.push({ item, arrival: this.#arrivals++ });
+    if (item.kind === 'block') lane.bytes += item.bytes.length;
+  }
+
+  /** The operator wants nothing from these producers until the next call (Q4). */
+  pause(producers: readonly number[]): void {
+    if (producers.length === 0 && this.#paused.length === 0) return;
+    this.#paused = producers;
+    this.#open = this.#openLanes();
+  }
+
+  /**
+   * The next blocks to run, up to `BATCH_BYTES` and `tuplesMax` tuples together; a block with more tuples than that
+   * is taken piece by piece. A text block is taken alone, if it can be taken whole.
+   */
+  take(tuplesMax: number): InputBatch | null {
+    let lane = this.#oldest();
+    if (lane === undefined) return null;
+    const batch = new GrowingBatch(tuplesMax);
+    while (lane !== undefined && lane.items.length > 0 && this.#moveHead(lane, batch)) {
+      if (this.#rules.separatesProducers !== true) lane = this.#oldest();
+    }
+    return batch;
+  }
+
+  /** Moves what fits of the lane's first item into `batch`; true if more may follow. */
+  #moveHead(lane: Lane, batch: GrowingBatch): boolean {
+    const [{ item }] = lane.items;
+    const alone = item.kind === 'block' ? isAlone(item) : this.#needsMarker(item.producer);
+    if (alone && batch.inputs.length > 0) return false;
+    if (item.kind === 'block') {
+      if (!batch.add(item)) return false;
+      lane.bytes -= item.bytes.length;
+    } else {
+      batch.end(item, alone);
+      lane.hasEnded = true;
+      this.#open = this.#openLanes();
+    }
+    lane.items.shift();
+    return !alone;
+  }
+
+  #needsMarker(producer: number): boolean {
+    const { marked = [] } = this.#rules;
+    const isOtherOpen = (other: number): boolean =>
+      other !== producer && !this.#lanes[other].hasEnded;
+    return marked.includes(producer) && marked.some(isOtherOpen);
+  }
+
+  #oldest(): Lane | undefined {
+    let oldest: Lane | undefined;
+    for (const lane of this.#open) {
+      if (lane.items.length === 0) continue;
+      if (oldest === undefined || lane.items[0].arrival < oldest.items[0].arrival) oldest = lane;
+    }
+    return oldest;
+  }
+
+  /** Applies the order of sequences (Q2) and the pauses (Q4). */
+  #openLanes(): readonly Lane[] {
+    const { sequences = [], components = [] } = this.#rules;
+    const isLive = (producer: number): boolean => !this.#lanes[producer].hasEnded;
+    const later = new Set(sequences.flatMap((sequence) => sequence.filter(isLive).slice(1)));
+    const due = [...this.#lanes.keys()].filter((producer) => !later.has(producer));
+    const paused = new Set(this.#paused);
+    const awaited = due.filter((producer) => isLive(producer) && !paused.has(producer));
+    const reached = new Set(awaited.map((producer) => components[producer]));
+    const isHeld = (producer: number): boolean =>
+      paused.has(producer) && awaited.length > 0 && !reached.has(components[producer]);
+    return due.filter((producer) => !isHeld(producer)).map((producer) => this.#lanes[producer]);
+  }
+}
+
+function isAlone({ bytes, retried }: QueuedBlock): boolean {
+  return retried !== undefined || hasNotice(bytes);
+}
+
+/** A batch while it is put together. */
+class GrowingBatch implements InputBatch {
+  readonly blocks: MergePart[] = [];
+  readonly inputs: ConsumedInput[] = [];
+  tuples = 0;
+  bytes = 0;
+  isEndMarker = false;
+  retried: RetriedFrom | undefined;
+  readonly #wanted: number;
+  /** So many can be joined. */
+  readonly #tuplesMax: number;
+
+  constructor(wanted: number) {
+    this.#wanted = wanted;
+    this.#tuplesMax = Math.min(wanted, BLOCK_TUPLES_MAX);
+  }
+
+  /** Adds what fits of `item`; false when something of it stays behind. */
+  add(item: QueuedBlock): boolean {
+    const full = this.bytes > 0 && this.bytes + item.bytes.length > BATCH_BYTES;
+    const isWhole = this.tuples === 0 && item.skip === 0 && item.tuples <= this.#wanted;
+    const room = isWhole ? item.tuples : this.#tuplesMax - this.tuples;
+    const taken = full ? 0 : Math.min(item.tuples, room);
+    if (taken <= 0) return false;
+    const left = item.tuples - taken;
+    const until = item.skip + taken;
+    this.blocks.push({ bytes: item.bytes, skip: item.skip, ...(left > 0 ? { until } : {}) });
+    this.#consumed(item, { lastSeq: item.lastSeq - left, tuples: taken, ended: false });
+    this.retried = item.retried;
+    this.tuples += taken;
+    this.bytes += Math.ceil((item.bytes.length * taken) / until);
+    item.skip += taken;
+    item.tuples = left;
+    return left === 0;
+  }
+
+  end(item: QueuedEnd, isMarker: boolean): void {
+    this.isEndMarker = isMarker;
+    this.#consumed(item, { lastSeq: item.lastSeq, tuples: 0, ended: true });
+  }
+
+  #consumed(
+    { producer, fromEpoch }: QueuedBlock | QueuedEnd,
+    what: Pick<ConsumedInput, 'lastSeq' | 'tuples' | 'ended'>,
+  ): void {
+    this.inputs.push({ producer, fromEpoch, ...what });
+  }
+}

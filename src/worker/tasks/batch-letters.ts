@@ -1,0 +1,119 @@
+/**
+ * The dead letters of a batch.
+ *
+ * 1. A letter has the id and the text of the source record that failed, if that is known.
+ * 2. Otherwise its id is made from the task and its position in the input, which no other letter of the job has.
+ * 3. An opaque line is never a letter's value. It is kept in `resend`, which users do not see.
+ */
+import type { InputNames } from '../../connectors/index.ts';
+import type { Clock } from '../../core/index.ts';
+import { type Resend, taskLetterId } from '../../job/index.ts';
+import {
+  type BatchTags,
+  type DeadInput,
+  type DetachedFailure,
+  isOpaque,
+  type PartOpening,
+} from '../../operator/index.ts';
+import { type Block, decodeBlock, lastBlock } from '../../tuples/index.ts';
+import type { StagedDeath } from '../commits/staged-batch.ts';
+import { blockOfRecord } from './record-numbers.ts';
+
+export interface BatchLettersOptions {
+  readonly clock: Clock;
+  readonly names: InputNames;
+  readonly stageName: string;
+  readonly stage: number;
+  readonly index: number;
+  readonly opening: PartOpening | undefined;
+  /** How many of the task's producers are sources; they come first. */
+  readonly sources: number;
+}
+
+/** The batch that failures were reported for. */
+export interface FailedBatch {
+  readonly block: Uint8Array;
+  readonly position: number;
+  readonly tags?: BatchTags | undefined;
+}
+
+const NO_KEY = new Uint8Array(0);
+
+export class BatchLetters {
+  readonly #options: BatchLettersOptions;
+
+  constructor(options: BatchLettersOptions) {
+    this.#options = options;
+  }
+
+  /** One letter for each dead input, in order. */
+  ofInputs(batch: FailedBatch, dead: readonly DeadInput[]): Promise<StagedDeath[]> {
+    const block = decodeBlock(batch.block);
+    return Promise.all(dead.map((input) => this.#ofInput(batch, block, input)));
+  }
+
+  /** Letters for the failures that belong to no input of the answer that starts at record `from`. */
+  detached(
+    { position, tags = {} }: FailedBatch,
+    from: number,
+    failed: readonly DetachedFailure[],
+  ): Promise<StagedDeath[]> {
+    const { stageName, index } = this.#options;
+    // An end marker has the position of the record after it.
+    const marker = tags.ended === true ? [tags.input ?? 0] : [];
+    const letters = failed.map((failure, i) => {
+      const id = taskLetterId(stageName, index, [position + from, ...marker, i]);
+      return this.#detached(failure, id, tags.input ?? 0);
+    });
+    return Promise.all(letters);
+  }
+
+  /** Letters for the failures after the end of the input; their ids follow those of the `first` last outputs. */
+  last(failed: readonly DetachedFailure[], first: number): Promise<StagedDeath[]> {
+    const { names, stage, index } = this.#options;
+    const letters = failed.map(async (failure, i) => {
+      const block = decodeBlock(lastBlock({ stage, index, first: first + i, count: 1 }));
+      return this.#detached(failure, await names.idOf(block, 0), 0);
+    });
+    return Promise.all(letters);
+  }
+
+  async #ofInput(
+    { position, tags = {} }: FailedBatch,
+    block: Block,
+    { index, reason, trace, text = '', retry }: DeadInput,
+  ): Promise<StagedDeath> {
+    const { clock, names, opening, stageName } = this.#options;
+    const start = (ends: Uint32Array): number => (index === 0 ? 0 : ends[index - 1]);
+    const value = block.values.slice(start(block.valueEnds), block.valueEnds[index]);
+    const about = { reason, trace, at: clock.wall() };
+    const { input = 0 } = tags;
+    if (opening === undefined || !isOpaque(opening, tags)) {
+      const key = block.keys.slice(start(block.keyEnds), block.keyEnds[index]);
+      const id = await names.idOf(block, index);
+      return { id, key, value, ...about, ...(opening && { resend: resendOf(input, retry) }) };
+    }
+    const line = Buffer.from(value).toString();
+    const payload = retry ?? (tags.retry === true ? line : undefined);
+    const resend = payload === undefined ? { input, line } : { input, payload };
+    const id = taskLetterId(stageName, this.#options.index, [position + index]);
+    return { id, key: NO_KEY, value: Buffer.from(text), ...about, resend };
+  }
+
+  async #detached(failure: DetachedFailure, ownId: string, input: number): Promise<StagedDeath> {
+    const { clock, names, sources } = this.#options;
+    const { value, reason, trace, origin, retry } = failure;
+    const isKnown = origin !== undefined && origin.input < sources && origin.line !== null;
+    const id = isKnown ? await names.idOf(blockOfRecord(origin.input, origin.line), 0) : ownId;
+    const canResend = origin !== undefined || retry !== undefined;
+    return {
+      ...{ id, key: isKnown ? Buffer.from(id) : NO_KEY, value: Buffer.from(value) },
+      ...{ reason, trace, at: clock.wall() },
+      ...(canResend && { resend: resendOf(origin?.input ?? input, retry) }),
+    };
+  }
+}
+
+function resendOf(input: number, payload: string | undefined): Resend {
+  return payload === undefined ? { input } : { input, payload };
+}

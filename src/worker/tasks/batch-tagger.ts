@@ -1,0 +1,54 @@
+/** Makes the tags of the batches of a Python stage, and of its `end` frame. */
+import { formerMarks } from '../../format-2/index.ts';
+import type { StageSpec } from '../../job/index.ts';
+import type { TupleRoutes } from '../../kernels/index.ts';
+import type { BatchTags } from '../../operator/index.ts';
+import { decodeBlock, isMarker, noticeOf } from '../../tuples/index.ts';
+import type { InputBatch } from '../channels/input-queue.ts';
+import type { PartOutputs } from './part-outputs.ts';
+import { firstRecordNumber } from './record-numbers.ts';
+
+export interface BatchTaggerOptions {
+  readonly stage: StageSpec;
+  /** Null unless the stage runs a part. */
+  readonly outputs: PartOutputs | null;
+  /** How many of the task's producers are sources; they come first. */
+  readonly sources: number;
+}
+
+export class BatchTagger {
+  readonly #options: BatchTaggerOptions;
+
+  constructor(options: BatchTaggerOptions) {
+    this.#options = options;
+  }
+
+  /**
+   * The tags that are known before the blocks of the batch are merged.
+   * @param routes null in a stage that writes a sink
+   */
+  tags(batch: InputBatch, position: number, routes: TupleRoutes | null): BatchTags | undefined {
+    const { stage, outputs } = this.#options;
+    if (outputs === null) return formerMarks(stage, routes);
+    const { retried, inputs, blocks, isEndMarker } = batch;
+    const tags = { input: retried?.input ?? inputs[0].producer, position, ...this.end(routes) };
+    if (isEndMarker === true) return { ...tags, marker: true, ended: true };
+    if (retried !== undefined) return { ...tags, [retried.isPayload ? 'retry' : 'retried']: true };
+    const [{ bytes }] = blocks;
+    const notice = noticeOf(bytes);
+    return notice === null ? tags : { ...tags, notice, ...(isMarker(bytes) && { marker: true }) };
+  }
+
+  /** `tags` with the number of the first record of `block`, if it holds consecutive records of a source. */
+  withLine(tags: BatchTags | undefined, block: Uint8Array): BatchTags | undefined {
+    const isSource = tags?.input !== undefined && tags.input < this.#options.sources;
+    if (!isSource || tags.marker === true || tags.retry === true) return tags;
+    const line = firstRecordNumber(decodeBlock(block));
+    return line === undefined ? tags : { ...tags, line };
+  }
+
+  end(routes: TupleRoutes | null): Pick<BatchTags, 'slots'> {
+    const slots = routes === null ? undefined : this.#options.outputs?.slots(routes);
+    return slots === undefined ? {} : { slots };
+  }
+}

@@ -1,0 +1,14 @@
+import type { FieldRef, SinkFormat } from '../../job/index.ts';
+import type { TupleRoutes } from '../../kernels/index.ts';
+
+/** Where outputs go: partitioned over the tasks that consume them, or as lines into the destination. */
+export type OutputShape =
+  | { readonly kind: 'partition'; readonly routes: TupleRoutes }
+  | {
+      readonly kind: 'lines';
+      readonly format: SinkFormat;
+      readonly columns: readonly string[];
+      readonly objectsOnly?: boolean;
+      readonly keyed: boolean;
+      readonly keyBy: readonly FieldRef[];
+    };

@@ -1,0 +1,59 @@
+/** What the producers of a task are to the part of a Python file that it runs. */
+import { present } from '../../core/index.ts';
+import {
+  isPipe,
+  type JobPlan,
+  type StagePart,
+  sourcesReaching,
+  stageOf,
+  stageSpecOf,
+  type TaskRef,
+} from '../../job/index.ts';
+import { tableForStream } from '../../kernels/index.ts';
+import type { OpenedInput, PartOpening, RecordsFormat } from '../../operator/index.ts';
+import { producerTasks, unreadProducers } from './producers.ts';
+
+/** The `part` and `inputs` of the `open` frame; undefined if the stage runs no part. */
+export function partOpening(plan: JobPlan, stage: number): PartOpening | undefined {
+  const { part } = stageSpecOf(plan, stage);
+  if (part === undefined) return undefined;
+  const outputs = part.outputs.map(({ kind, name }) => ({ kind, name }));
+  const unread = unreadProducers(plan, stage);
+  const inputs = producerTasks(plan, stage).map((from, producer) =>
+    unread.includes(producer) ? null : openedInput(plan, part, from),
+  );
+  return { part: { name: part.name, plan: part.plan, outputs }, inputs };
+}
+
+function openedInput(plan: JobPlan, part: StagePart, from: TaskRef): OpenedInput {
+  const { spec } = plan;
+  const isBounded = (source: number): boolean =>
+    !spec.sources[source].follow && !isPipe(spec.sources[source].file);
+  const { name } = stageOf(plan, from.stage);
+  const upstream = from.stage === 0 ? undefined : stageSpecOf(plan, from.stage).part;
+  if (upstream?.of === part.of) return { part: upstream.name };
+  const input = part.inputs.find(({ numbers, stages }) =>
+    from.stage === 0 ? numbers.includes(from.index) : stages.includes(name),
+  );
+  const { source } = present(input, `part ${part.name} has a source that reads ${name}`);
+  if (from.stage > 0) {
+    const bounded = sourcesReaching(spec, from.stage).every(isBounded);
+    return { source, name, records: { format: 'lines' }, bounded, splits: false };
+  }
+  const { file, splits } = spec.sources[from.index];
+  return {
+    source,
+    name: file,
+    records: recordsFormat(plan, from.index),
+    bounded: isBounded(from.index),
+    splits: splits !== undefined && part.mode !== 'stateless',
+  };
+}
+
+/** A Python file parses the rows of a CSV source itself if it can; everything else comes as lines. */
+export function recordsFormat({ spec }: JobPlan, source: number): RecordsFormat {
+  const table = tableForStream(spec, source);
+  if (table === null) return { format: 'lines' };
+  const { delimiter, names, decimals, repeated } = table;
+  return { format: 'csv', delimiter, names, decimals, ...(repeated && { repeated }) };
+}
