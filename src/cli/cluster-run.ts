@@ -19,6 +19,7 @@ import {
   planJob,
   sinksOf,
   storedName,
+  urlScheme,
 } from '../job/index.ts';
 import { isResting, type JobView } from '../leader/index.ts';
 import {
@@ -135,6 +136,7 @@ async function checkStored(service: Service, run: ClusterRun): Promise<void> {
       if (spec.sources.length === 1 && (await describeClient(spec)).hasStream) continue;
       throw stdinFault(run);
     }
+    if (urlScheme(file) !== null) continue;
     const name = storedName(file);
     try {
       await service.stat(name);

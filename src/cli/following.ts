@@ -59,6 +59,7 @@ export class Following {
   readonly #view: ProgressView;
   #hasReportedFailure = false;
   #hasSeenBottleneck = false;
+  #outages: readonly string[] = [];
   /** The job's `warnings` count when its warnings were last read, and how many have been shown. */
   #warnings = { count: 0, shown: 0 };
 
@@ -92,6 +93,7 @@ export class Following {
           for (const warning of await this.#newWarnings(seen)) this.#view.note(warning);
           if (isEndless) for (const warning of this.#newOutputWarnings()) this.#view.note(warning);
         }
+        this.#reportOutages(seen);
         if (quiet) continue;
         this.#view.update(progressOf(seen, sizes, this.#elapsed(first)));
         if (isResting(seen.state)) continue;
@@ -106,6 +108,16 @@ export class Following {
     return last;
   }
 
+  /** `--quiet` does not hide them. */
+  #reportOutages({ outages = [], state }: JobView): void {
+    for (const outage of outages) {
+      if (!this.#outages.includes(outage)) this.#view.note(visible(outage));
+    }
+    const isOver = this.#outages.length > 0 && outages.length === 0 && state === 'running';
+    if (isOver) this.#view.note('the connection is back, and the job continues');
+    this.#outages = outages;
+  }
+
   #newOutputWarnings(): string[] {
     const fresh = this.outputWarnings().filter(({ topic }) => !this.#outputTopics.has(topic));
     for (const { topic } of fresh) this.#outputTopics.add(topic);
@@ -116,7 +128,11 @@ export class Following {
   async #newWarnings({ job, stages, state }: JobView): Promise<string[]> {
     const count = countOf(stages, 'warnings');
     // A task that fails may have stored a warning without committing its count.
-    if (count === this.#warnings.count && state !== 'failed') return [];
+    // A source that is not released stores one and does not count it.
+    const isUncounted =
+      state === 'failed' ||
+      (isResting(state) && this.#options.spec.sources.some(({ connector }) => connector));
+    if (count === this.#warnings.count && !isUncounted) return [];
     const all = await readWarnings(this.#options.service, job);
     const fresh = all.slice(this.#warnings.shown);
     this.#warnings = { count, shown: all.length };
@@ -239,6 +255,7 @@ export class Following {
     const { io } = this.#options;
     const destination = locateSink(output);
     if (destination.kind === 'pipe') return 'stdout';
+    if (destination.kind === 'url') return destination.url;
     if (destination.kind === 'hydfs') return `hydfs:${destination.name}`;
     const path = relative(io.cwd, destination.path);
     return path.startsWith('..') ? destination.path : path;

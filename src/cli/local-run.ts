@@ -250,7 +250,7 @@ export class LocalRun {
     let printer: ResultWriter | null = null;
     for (const output of sinksOf(plan)) {
       const { kind } = locateSink(output);
-      if (kind === 'hydfs') continue;
+      if (kind === 'hydfs' || kind === 'url') continue;
       // The writing stage creates the file when it starts; it is followed from here on.
       await fs.create(destinationFileName(output), job).catch((error: unknown) => {
         if (!isFault(error, 'FILE_EXISTS')) throw error;

@@ -12,7 +12,7 @@ export async function resultExcerpt(
 ): Promise<Buffer> {
   const { sink } = output;
   const location = locateSink(output);
-  if (location.kind === 'pipe') return Buffer.alloc(0);
+  if (location.kind === 'pipe' || location.kind === 'url') return Buffer.alloc(0);
   const isText = sink.format !== 'parquet';
   const differsFromLog = sink.keep === 'last' || sink.format === 'csv';
   if (location.kind === 'local' && differsFromLog && isText)

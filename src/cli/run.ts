@@ -1,14 +1,17 @@
 /** `rainstorm run`: a job in this process, or one of a cluster, followed to its end. */
+
 import { existsSync, readdirSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { availableParallelism } from 'node:os';
 import { basename, dirname, join, resolve } from 'node:path';
+import { tagConnectors } from '../connectors/index.ts';
 import { closingAfter, fault, isFault, reasonOf, sleep } from '../core/index.ts';
 import {
   foreignFormat,
   type JobSpec,
   parseJobFile,
   parsePositional,
+  refusePassword,
   sinkSpecs,
   suggest,
   withName,
@@ -157,6 +160,11 @@ function programOf({ positional, words, flags }: CommandLine): string | undefine
 
 /** The job that `line` names. */
 export async function readSpec(line: CommandLine, io: Io): Promise<JobSpec> {
+  for (const word of [...line.words, line.flags.to ?? '']) refusePassword(word);
+  return tagConnectors(await writtenSpec(line, io));
+}
+
+async function writtenSpec(line: CommandLine, io: Io): Promise<JobSpec> {
   if (line.positional) {
     const isBundled = (run: string): boolean => !existsSync(resolve(io.cwd, run));
     const { spec } = parsePositional(line.words, io.cwd, isBundled);

@@ -1,5 +1,7 @@
 /** `--source NAME=PATH`. */
+
 import { isAbsolute, relative, resolve } from 'node:path';
+import { tagConnectors } from '../connectors/index.ts';
 import { fault } from '../core/index.ts';
 import { isPipe, type JobSpec, locationKey, parseLocation } from '../job/index.ts';
 
@@ -34,7 +36,8 @@ export function withSourcePaths(
   const keys = sources.map(({ file }) => locationKey(file));
   const twice = sources.find((_, i) => keys.indexOf(keys[i]) < i);
   if (twice !== undefined) throw usage(`${twice.file} is listed twice; list each input file once`);
-  return { ...spec, sources, ...(paths.size > 0 && { sourcePaths: Object.fromEntries(paths) }) };
+  const sourcePaths = paths.size > 0 && { sourcePaths: Object.fromEntries(paths) };
+  return tagConnectors({ ...spec, sources, ...sourcePaths });
 }
 
 function usage(problem: string): Error {

@@ -10,7 +10,7 @@ export async function sourceSize(
   service: Pick<Service, 'stat'>,
 ): Promise<number | null> {
   const location = locate(spec, source.file);
-  if (source.follow || location.kind === 'pipe') return null;
+  if (source.follow || location.kind === 'pipe' || location.kind === 'url') return null;
   if (location.kind === 'hydfs') {
     const stored = await service.stat(location.name).catch(() => null); // a pattern names no file
     return stored?.length ?? null;

@@ -22,6 +22,8 @@ export interface Connector {
   readonly schemes: readonly string[];
   /** True if query parameters that are not among its options belong to the URL, as in HTTP. */
   readonly keepsQuery?: boolean;
+  /** Conventional variables that hold its secrets, such as `PGPASSWORD`. Operators do not get them. */
+  readonly secretVariables?: readonly string[];
   readonly source?: SourceConnector;
   readonly sink?: SinkConnector;
 }
@@ -52,6 +54,11 @@ export interface ConnectorContext<Options, Spec> extends Endpoint<Options, Spec>
   readonly signal: AbortSignal;
 }
 
+export interface CheckContext<Options, Spec> extends ConnectorContext<Options, Spec> {
+  /** Prints a sentence when the job starts. */
+  note(text: string): void;
+}
+
 /** The context after submission, with what `check` returned. */
 export interface CheckedContext<Options, Spec, Checked> extends ConnectorContext<Options, Spec> {
   readonly checked: Checked;
@@ -70,10 +77,11 @@ interface Side<Options, Spec, Checked> {
    * Connects once at submission, to fail early and to fix what must not change later, such as start
    * and end offsets. It should leave nothing behind, since the job may still be refused.
    */
-  check(context: ConnectorContext<Options, Spec>): Promise<Checked>;
+  check(context: CheckContext<Options, Spec>): Promise<Checked>;
   /**
-   * Removes what the job keeps in the external system for itself, such as a replication slot, once
-   * the job can no longer resume. Never removes results. It may be called more than once.
+   * Removes what the job keeps in the external system for itself, such as a replication slot, but
+   * never results. A source is released when its stream has ended, a sink when the job is forgotten.
+   * It may be called more than once.
    */
   release?(context: CheckedContext<Options, Spec, Checked>): Promise<void>;
 }
@@ -85,7 +93,11 @@ export interface SourceConnector<Options = unknown, Checked = unknown>
    * header. Without it, or with null, each record is one line of UTF-8 (`external/route-lines.ts`).
    */
   sample?(context: CheckedContext<Options, SourceSpec, Checked>): Promise<SourceInput | null>;
-  open(context: CheckedContext<Options, SourceSpec, Checked>, task: SourceOptions): Promise<Source>;
+  /** Without it, the engine reads the URL as it reads files. */
+  open?(
+    context: CheckedContext<Options, SourceSpec, Checked>,
+    task: SourceOptions,
+  ): Promise<Source>;
 }
 
 export interface SinkConnector<Options = unknown, Checked = unknown>

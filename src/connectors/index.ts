@@ -10,6 +10,25 @@
  * have in common, wherever their bytes are; `results` is what a job finds at its destination.
  */
 
+export {
+  type BatchLimits,
+  DEFAULT_BATCH,
+  type Destination,
+  type Rejection,
+} from './destination.ts';
+export { checkConnectors, guaranteesOf, release, sampleOf } from './external/check-connectors.ts';
+export {
+  type BoundSink,
+  boundSink,
+  boundSource,
+  type ConnectorHost,
+  isExternal,
+  secretVariables,
+} from './external/endpoints.ts';
+export { failed } from './external/errors.ts';
+export { type Connection, connect, Outage } from './external/outage.ts';
+export { REASON_CHARS_MAX, RejectedRecords } from './external/rejected-records.ts';
+export { tagConnectors } from './external/tag-connectors.ts';
 export { openLocalInput } from './files/local-input.ts';
 export { logFileAt } from './files/log-folder.ts';
 export { HydfsSink } from './hydfs/hydfs-sink.ts';

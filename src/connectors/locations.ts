@@ -47,26 +47,30 @@ export function sourceLocation(
   source: number,
 ): FileLocation {
   const location = locate(spec, spec.sources[source].file);
+  assert(location.kind !== 'url', 'a source that is read as a file has a file name');
   if (location.kind !== 'pipe') return location;
   return { kind: 'hydfs', name: pipedInputFileName(id, source) };
 }
 
 /** Whether a source is a local file, or several, that is followed: others may rotate it, so it cannot be read again. */
 export function isFollowedLog(plan: Pick<JobPlan, 'id' | 'spec'>, index: number): boolean {
-  return plan.spec.sources[index].follow && sourceLocation(plan, index).kind === 'local';
+  return (
+    plan.spec.sources[index].follow &&
+    locate(plan.spec, plan.spec.sources[index].file).kind === 'local'
+  );
 }
 
 /** Where one file of a source with several is. */
 export function fileLocation(spec: Pick<JobSpec, 'baseDir' | 'names'>, name: string): FileLocation {
   const location = locate(spec, name);
-  assert(location.kind !== 'pipe', 'a listed file has a name');
+  assert(location.kind !== 'pipe' && location.kind !== 'url', 'a listed file has a name');
   return location;
 }
 
 /** Where `text` (a source or destination of `spec`) is; local paths become absolute. */
 export function locate(spec: Pick<JobSpec, 'baseDir' | 'names'>, text: string): Location {
   const location = parseLocation(text);
-  if (location.kind === 'pipe') return location;
+  if (location.kind === 'pipe' || location.kind === 'url') return location;
   if (spec.names === 'hydfs') return { kind: 'hydfs', name: storedName(text) };
   if (location.kind !== 'local' || isAbsolute(location.path)) return location;
   return { kind: 'local', path: join(spec.baseDir, location.path) };

@@ -1,3 +1,5 @@
+import { boundSource, isExternal } from './external/endpoints.ts';
+import { ExternalSource } from './external/external-source.ts';
 import { FollowedSource } from './files/followed-source.ts';
 import { isFollowedLog, sourceLocation } from './locations.ts';
 import { readInputList } from './sets/input-list.ts';
@@ -13,6 +15,8 @@ import { TextSource } from './text/text-source.ts';
  */
 export async function openSource(options: SourceOptions): Promise<Source> {
   const { plan, index } = options;
+  const bound = isExternal(plan.spec.sources[index]) ? boundSource(plan, index) : null;
+  if (bound !== null) return ExternalSource.open(bound, options);
   const location = sourceLocation(plan, index);
   if (location.kind !== 'local' || !isFollowedLog(plan, index)) return reopenSource(options);
   if (plan.spec.sources[index].pattern === true) return LogSet.open(options);

@@ -13,9 +13,9 @@
  * 3. For event time, the task logs the records of every source. With `ticks`, it also calls `take` once a second
  *    after `waiting`, without waiting for `arrived`.
  */
-import type { Clock, Logger } from '../core/index.ts';
+import type { Clock, Fault, Logger } from '../core/index.ts';
 import type { FileSystem } from '../hydfs/index.ts';
-import type { JobPlan } from '../job/index.ts';
+import type { JobPlan, JobWarning } from '../job/index.ts';
 import type { KernelPool, RoutedBlock, TupleRoutes } from '../kernels/index.ts';
 import type { Splits } from './splits.ts';
 
@@ -24,6 +24,13 @@ import type { Splits } from './splits.ts';
  * connector reads it.
  */
 export type SourcePosition = object;
+
+export interface RejectedRecord {
+  /** Where it is, such as `orders/3@1234`. */
+  readonly id: string;
+  readonly value: string;
+  readonly reason: string;
+}
 
 /** Records, as blocks for the tasks that consume them. */
 export interface SourceRecords {
@@ -36,6 +43,8 @@ export interface SourceRecords {
   readonly missing: readonly number[];
   /** the split that all of them are from, if the source has `splits` */
   readonly split?: string;
+  /** Of a connector: what it has read but cannot turn into records. They become dead letters. */
+  readonly rejected?: readonly RejectedRecord[];
 }
 
 export type SourceStep =
@@ -67,7 +76,9 @@ export interface Source {
   readonly bytesRead: number;
   /** Bytes that are there and are behind `position`; an estimate, like `bytesRead`. */
   unreadBytes(): Promise<number>;
-  /** The same in records, for a source that knows it. */
+  /** How many records it has rejected since the job began. */
+  readonly rejected?: number;
+  /** `unreadBytes` in records, for a source that knows it. */
   unreadRecords?(): Promise<number>;
   /**
    * For a source that is not replayable: every record before `position` is durable, and no attempt
@@ -99,4 +110,11 @@ export interface SourceOptions {
   readonly epoch?: number;
   /** After `waiting`: there may be more. */
   readonly arrived: () => void;
+  /** The rest is for external systems. The environment that holds their secrets; default: this process's. */
+  readonly env?: Readonly<Record<string, string | undefined>> | undefined;
+  /** Aborts when the attempt is over. */
+  readonly signal?: AbortSignal;
+  /** Shows why the source is waiting; null: it no longer is. */
+  readonly waitsFor?: (reason: Fault | null) => void;
+  readonly warn?: (warning: JobWarning) => Promise<void>;
 }

@@ -7,6 +7,11 @@ export const connectorFaults = {
     exit: 1,
     says: 'cannot reach {url} ({reason}); check the address and that the server is running',
   },
+  CONNECTOR_WAITING: {
+    domain: 'environment',
+    exit: 1,
+    says: 'waiting for {url} ({reason}); check the server, and the job will continue by itself',
+  },
   CONNECTOR_FAILED: {
     domain: 'user',
     exit: 1,
@@ -21,6 +26,26 @@ export const connectorFaults = {
     domain: 'environment',
     exit: 1,
     says: 'the {connector} connector needs Node.js {needed}, and this is {version}; upgrade Node.js, or use the RainStorm executable, which includes it',
+  },
+  DESTINATION_DELIVERED: {
+    domain: 'user',
+    exit: 2,
+    says: 'an earlier run of {name} has sent results to {url}, and a new run would send them again, because RainStorm never deletes there; remove them yourself if you need to, then add again=append to the URL (`again: append` in a job file)',
+  },
+  JOB_NOT_RELEASED: {
+    domain: 'environment',
+    exit: 1,
+    says: 'the job {name} is kept, because {problem}; try again, or use `rainstorm stop --now` to give it up anyway',
+  },
+  LETTER_REJECTED: {
+    domain: 'user',
+    exit: 2,
+    says: 'dead letter {number} of {name} cannot be retried, because a source or destination rejected it, not an operator; get its value with `rainstorm dlq ls --json`, correct it and send it with another job',
+  },
+  URL_PASSWORD: {
+    domain: 'user',
+    exit: 2,
+    says: 'the URL {url} contains a password, which would be stored with the job; remove it, and pass the secret in an environment variable or a file (see `rainstorm help connectors`)',
   },
   SECRET_MISSING: {
     domain: 'user',

@@ -15,6 +15,7 @@ export { type Clock, sleep, systemClock, type Timer } from './clock.ts';
 export { type Closer, closeAll, closingAfter } from './closing.ts';
 export { crc32, crc32After, crc32Of } from './crc32.ts';
 export { embedded } from './embedded.ts';
+export { processEnvironment } from './environment.ts';
 export {
   Fault,
   type FaultCode,

@@ -27,7 +27,7 @@ import { evenSlots, type TextForm } from '../tuples/index.ts';
 /** Whether the state of `stage` is rebuilt from the source of the job (S1), and not from its log. */
 export function replaysSource(plan: JobPlan, stage: number): boolean {
   if (stage !== 1 || !isStateful(plan, stage) || isFollowedLog(plan, 0)) return false;
-  if (!isReadAlone(plan.spec.stages)) return false;
+  if (!isReadAlone(plan.spec.stages) || plan.spec.sources[0].connector) return false;
   if (plan.spec.sources[0].pattern === true) return false; // numbers of records begin anew in each file
   const { protocol, part } = stageSpecOf(plan, stage);
   const isStream = protocol === 'batch' && part === undefined;

@@ -10,7 +10,7 @@
 import { fault } from '../core/index.ts';
 import { sinkSpecs } from './job-sinks.ts';
 import type { JobSpec } from './job-spec.ts';
-import { storedName, validateFileName } from './location.ts';
+import { storedName, urlScheme, validateFileName } from './location.ts';
 
 /**
  * `spec` as a job of a cluster (K1).
@@ -29,6 +29,7 @@ export function clusterSpec(spec: JobSpec): JobSpec {
 
 /** The HyDFS name that `text` means in a cluster. @throws PATH_IN_CLUSTER (K2) */
 export function clusterName(text: string): string {
+  if (urlScheme(text) !== null) return text;
   const name = storedName(text);
   const reason = validateFileName(name);
   if (reason !== null) throw fault('PATH_IN_CLUSTER', { text, reason });

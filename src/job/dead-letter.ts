@@ -56,6 +56,22 @@ const FRAME = /^ {2}File "/;
 /** The id of what an operator said after the end of its input. */
 const END = /^end:\d+\.\d+-/;
 
+const REJECTED_WRITER = 'rejected/';
+
+/** The name under which the rejected records of an external source or sink are appended. */
+export function rejectedWriterName(id: string): string {
+  return REJECTED_WRITER + id;
+}
+
+export function isRejectedWriter(writer: string): boolean {
+  return writer.startsWith(REJECTED_WRITER);
+}
+
+/** True for a record that a source or destination rejected. No stage has either of these names. */
+export function isRejected({ stage }: Pick<DeadLetterLine, 'stage'>): boolean {
+  return stage === 'source' || stage === 'sink';
+}
+
 /** The letters in the bytes of a dead letter file, oldest first. */
 export function readDeadLetters(pieces: AsyncIterable<Uint8Array>): AsyncGenerator<DeadLetterLine> {
   return jsonLines(pieces);
@@ -76,7 +92,10 @@ export async function* jsonLines<T>(pieces: AsyncIterable<Uint8Array>): AsyncGen
 }
 
 /** What went wrong, in one line: the last one of the trace, or what became of the operator. */
-export function causeOf(letter: Pick<DeadLetterLine, 'trace' | 'reason'>): string {
+export function causeOf(
+  letter: Pick<DeadLetterLine, 'trace' | 'reason'> & { readonly stage?: string },
+): string {
+  if (isRejected({ stage: letter.stage ?? '' })) return truncate(letter.reason, CAUSE_CHARS_MAX);
   const last = letter.trace.trimEnd().split('\n').at(-1) ?? '';
   const cause =
     last.trim() === '' ? `the operator ${letter.reason}` : withRemedy(last, letter).trim();
@@ -159,6 +178,11 @@ export function resultNameOf(
  * result.
  */
 export function inputOf(letter: DeadLetterLine, { sources, stages }: InputNaming): string {
+  if (isRejected(letter)) {
+    const shown = JSON.stringify(truncate(letter.value, VALUE_CHARS_MAX));
+    const [, url, number] = /^(.*):(\d+)$/s.exec(letter.stage === 'sink' ? letter.id : '') ?? [];
+    return `${url === undefined ? letter.id : `result ${Number(number) + 1} for ${url}`}: ${shown}`;
+  }
   const { id, value } = letter;
   const [, file, line, fan] = /^(.*):(\d+)((?:-\d+)*)$/s.exec(id) ?? [];
   // a file of a folder or a pattern has another name than its source

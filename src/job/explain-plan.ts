@@ -29,6 +29,7 @@ export interface ExplainedSink {
   readonly format: string;
   readonly keep: string;
   readonly again: string;
+  readonly guarantee: string;
 }
 
 export interface ExplainedPlan {
@@ -38,20 +39,40 @@ export interface ExplainedPlan {
     readonly name: string | null;
     readonly file: string;
     readonly follow: boolean;
+    readonly guarantee: string;
   }[];
   readonly stages: readonly ExplainedStage[];
   readonly sinks: readonly ExplainedSink[];
 }
 
-export function explainPlan(spec: JobSpec): ExplainedPlan {
+/** The guarantee of each source and sink, in their order. */
+export interface Guarantees {
+  readonly sources: readonly string[];
+  readonly sinks: readonly string[];
+}
+
+export function explainPlan(spec: JobSpec, guarantees: Guarantees): ExplainedPlan {
   const plan = planJob('unsubmitted', spec);
   return {
     name: spec.name,
     exactlyOnce: spec.exactlyOnce,
-    sources: spec.sources.map(({ name = null, file, follow }) => ({ name, file, follow })),
+    sources: spec.sources.map(({ name = null, file, follow }, i) => ({
+      name,
+      file,
+      follow,
+      guarantee: guarantees.sources[i],
+    })),
     stages: plan.stages.slice(1).map(({ index }) => explainStage(plan, index)),
-    sinks: sinksOf(plan).map(({ name, stage, sink: { file, format, keep, again } }) => {
-      return { name, stage: stageOf(plan, stage).name, file, format, keep, again };
+    sinks: sinksOf(plan).map(({ name, stage, sink: { file, format, keep, again } }, i) => {
+      return {
+        name,
+        stage: stageOf(plan, stage).name,
+        file,
+        format,
+        keep,
+        again,
+        guarantee: guarantees.sinks[i],
+      };
     }),
   };
 }

@@ -21,18 +21,22 @@ export {
   hasReachedState,
   inputOf,
   isOfEnd,
+  isRejected,
+  isRejectedWriter,
   jsonLines,
   madeBeside,
   madeOfSeveral,
   type Resend,
   readableTrace,
   readDeadLetters,
+  rejectedWriterName,
   resultNameOf,
   taskLetterId,
   traceLines,
   withReachedState,
 } from './dead-letter.ts';
 export { formatDuration, parseDuration } from './duration.ts';
+export type { Guarantees } from './explain-plan.ts';
 export {
   type ExplainedPlan,
   type ExplainedSink,
@@ -73,6 +77,7 @@ export {
   consumersOf,
   consumerTasks,
   deadLettersFileName,
+  deliveryFileName,
   earlierFileName,
   earlierTableFileName,
   exportedFileName,
@@ -109,8 +114,9 @@ export {
   taskWriterName,
   topologicalOrder,
   walFileName,
+  writerEndFileName,
 } from './job-plan.ts';
-export { describe } from './job-problems.ts';
+export { describe, formatKeyPath } from './job-problems.ts';
 export {
   JOB_SOURCES_MAX,
   jobSpecJsonSchema,
@@ -124,6 +130,8 @@ export {
   SOURCE_FORMATS,
   STAGE_TYPES,
   STAGES_MAX,
+  sinkSettings,
+  sourceSettings,
   TASKS_MAX,
 } from './job-schema.ts';
 export {
@@ -172,7 +180,9 @@ export {
   locationKey,
   locationProblem,
   parseLocation,
+  refusePassword,
   storedName,
+  urlScheme,
   validateFileName,
 } from './location.ts';
 export {

@@ -8,6 +8,7 @@
  * F3. Work is bounded: the text by `JOB_FILE_BYTES_MAX`, aliases by `ALIASES_MAX` (so a small file
  *     cannot unfold into a huge one), the report by `PROBLEMS_SHOWN`.
  */
+
 import { basename, dirname } from 'node:path';
 import { stringify } from 'yaml';
 import { crc32, fault, present } from '../core/index.ts';
@@ -20,6 +21,7 @@ import { type JobFile, jobFileSchema, NAME_FORM, NAME_RULE } from './job-schema.
 import { sinksOf } from './job-sinks.ts';
 import { type JobSpec, operatorCandidates, type StageSpec } from './job-spec.ts';
 import { isParquetName, refuseForeignName } from './output-name.ts';
+import { setUrlsAside } from './url-entries.ts';
 import { storedGraph } from './written-graph.ts';
 import { openYaml, type YamlText } from './yaml-text.ts';
 
@@ -56,10 +58,11 @@ export function parseJobFile(
   const yaml = openYaml(text);
   if (yaml.broken) throw invalid(path, yaml.mistakes);
   for (const sink of sinkPaths(yaml.value)) chooseParquet(valueAt(yaml.value, sink));
-  const value = withPipes(yaml.value, baseDir, isStream);
+  const urls = setUrlsAside(withPipes(yaml.value, baseDir, isStream));
+  const value = urls.job;
   const checked = jobFileSchema.safeParse(value);
   const found = checked.success ? [] : schemaProblems(value, checked.error.issues, yaml.textOf);
-  const problems = [...found, ...ruleProblems(value)];
+  const problems = [...urls.problems, ...found, ...ruleProblems(value)];
   const placed = [...yaml.mistakes, ...problems.map((problem) => place(yaml, problem))];
   if (placed.length > 0) throw invalid(path, placed);
   const job = present(checked.data, 'a job without problems was parsed');
@@ -67,6 +70,7 @@ export function parseJobFile(
     if (valueAt(value, [...sink, 'format']) !== undefined) continue;
     refuseForeignName(String(valueAt(job, [...sink, 'file'])), 'set `format:` in the sink');
   }
+  urls.restore(job);
   return normalise(job, path, baseDir);
 }
 

@@ -242,6 +242,16 @@ export function outputFileName(sink: SinkRef): string {
   return `${sinkFolder(sink)}/output`;
 }
 
+/** The HyDFS name of the log of how far an external sink's output has been delivered (G5). */
+export function deliveryFileName(sink: SinkRef): string {
+  return `${sinkFolder(sink)}/delivery`;
+}
+
+/** The HyDFS name of an empty file that says that a task has written its last result for an external sink (G5). */
+export function writerEndFileName(sink: SinkRef, task: number, retries: number): string {
+  return `${sinkFolder(sink)}/writer-end-${task}-${retries}`;
+}
+
 /** The HyDFS name of the warnings about an output file that was written after the job ended (G5). */
 export function outputWarningsFileName(sink: SinkRef): string {
   return `${sinkFolder(sink)}/output-warnings`;

@@ -406,9 +406,29 @@ export const jobFileSchema = field(
 /** What `jobFileSchema` yields, defaults filled in. */
 export type JobFile = z.output<typeof jobFileSchema>;
 
+/** The settings of files that a URL may have as well. */
+export const sourceSettings = jobFileSchema.shape.sources.element.omit({ name: true, file: true });
+export const sinkSettings = sink.omit({ file: true });
+
+const URL_ENTRY = {
+  type: 'object',
+  properties: {
+    url: {
+      type: 'string',
+      title: 'The URL of an external system',
+      description:
+        'a URL such as kafka://broker/topic; the other keys are options of its connector',
+    },
+  },
+  required: ['url'],
+} as const;
+
 /** The JSON Schema of a job file, for editors. */
 export function jobSpecJsonSchema(): Record<string, unknown> {
   const schema = z.toJSONSchema(jobFileSchema, { io: 'input', target: 'draft-7' });
+  const { sources, sink, sinks } = schema.properties as Record<string, { items?: unknown }>;
+  for (const list of [sources, sinks]) list.items = { anyOf: [list.items, URL_ENTRY] };
+  Object.assign(schema.properties ?? {}, { sink: { anyOf: [sink, URL_ENTRY] } });
   // A Python file may declare the sources and the sinks itself.
   return { ...schema, required: ['stages'], not: { required: ['sink', 'sinks'] } };
 }

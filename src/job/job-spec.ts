@@ -67,12 +67,22 @@ export interface CsvOptions {
   } | null;
 }
 
+/** The tag of a source or sink that is a URL; see `connectors/connector.ts`. */
+export interface ConnectorSpec {
+  readonly kind: string;
+  /** As the user wrote them. Secrets are references. */
+  readonly options: Readonly<Record<string, unknown>>;
+  /** What the connector found at submission. */
+  readonly checked?: unknown;
+}
+
 /** One file that tuples are read from. */
 export interface SourceSpec {
   /** What `from` calls it in the job file. */
   readonly name?: string | undefined;
-  /** A local path or `hydfs:NAME`, see `parseLocation`. */
+  /** A local path, `hydfs:NAME` or a URL, see `parseLocation`. */
   readonly file: string;
+  readonly connector?: ConnectorSpec | undefined;
   /** Whether `file` stands for several files, a folder or a pattern; `auto` until somebody looked. */
   readonly pattern: 'auto' | boolean;
   /** Tuples a second from this file; 0 = as fast as the job takes them. */
@@ -159,8 +169,9 @@ export interface StageSpec {
 
 /** Where the records of a stage without consumers go. */
 export interface SinkSpec {
-  /** A local path or `hydfs:NAME`, see `parseLocation`. */
+  /** A local path, `hydfs:NAME` or a URL, see `parseLocation`. */
   readonly file: string;
+  readonly connector?: ConnectorSpec | undefined;
   readonly format: SinkFormat;
   /** With `csv` and a Python stream: the fields of its results that are columns, below a header. */
   readonly columns: readonly string[];

@@ -1,7 +1,8 @@
 /**
  * Names of files, as a person writes them in a job or on the command line.
  *
- * L1. `hydfs:NAME` is a HyDFS name; every other text is a local path.
+ * L1. `hydfs:NAME` is a HyDFS name; `scheme://...` and `sqlite:...` are URLs of connectors; every
+ *     other text is a local path.
  * L2. A HyDFS name is 1 to 255 bytes of UTF-8 without NUL; its parts, split at slashes, are never
  *     empty, `.` or `..`. So no name can mean two files, or look like a way out of a directory.
  * L3. `-` is a pipe: what the command reads on its stdin, or writes to its stdout.
@@ -17,19 +18,38 @@ export const LOCAL_PATH_BYTES_MAX = 4096;
 
 const HYDFS_PREFIX = 'hydfs:';
 const PIPE = '-';
+const URL_SCHEME = /^(?:(?!hydfs:)([a-z][a-z0-9+.-]*):\/\/|(sqlite):)/;
+/** The host may be followed by a port, but a user by nothing. A password may contain slashes. */
+const USER_AND_PASSWORD = /^([^/]*\/\/[^/:?[]*:)(?:[^/]*|(?!\d+[,/?])[^@]*)@/;
+const SECRET_PARAMETER =
+  /([?&](?:[\w-]+\.)*[\w-]*(?:password|passwd|secret|token|api[_-]?key|signature)=)[^&]+/gi;
 
 /** Where a source is read or a destination is written. */
 export type Location =
   | { readonly kind: 'hydfs'; readonly name: string }
   | { readonly kind: 'local'; readonly path: string }
+  | { readonly kind: 'url'; readonly url: string }
   | { readonly kind: 'pipe' };
 
 /** A location whose bytes a node can read. */
-export type FileLocation = Exclude<Location, { readonly kind: 'pipe' }>;
+export type FileLocation = Exclude<Location, { readonly kind: 'pipe' | 'url' }>;
 
 /** True for stdin or stdout (L3). */
 export function isPipe(text: string): boolean {
   return text === PIPE;
+}
+
+/** The scheme of a connector's URL, such as `kafka`; null for any other location (L1). */
+export function urlScheme(text: string): string | null {
+  const found = URL_SCHEME.exec(text);
+  return found === null ? null : (found[1] ?? found[2]);
+}
+
+/** Call it before `text` is stored or shown. @throws URL_PASSWORD, which does not repeat the password */
+export function refusePassword(text: string): void {
+  if (urlScheme(text) === null) return;
+  const url = text.replace(USER_AND_PASSWORD, '$1***@').replace(SECRET_PARAMETER, '$1***');
+  if (url !== text) throw fault('URL_PASSWORD', { url });
 }
 
 /** Why `name` cannot be a HyDFS name, as the end of a sentence, or null when it can (L2). */
@@ -57,12 +77,14 @@ export function locationProblem(text: string): string | null {
 
 /**
  * Reads a source or destination as a person writes it (L1).
- * @throws fault LOCATION_INVALID with the reason
+ * @throws fault LOCATION_INVALID with the reason, URL_PASSWORD
  */
 export function parseLocation(text: string): Location {
+  refusePassword(text);
   const reason = locationProblem(text);
   if (reason !== null) throw fault('LOCATION_INVALID', { text, reason });
   if (isPipe(text)) return { kind: 'pipe' };
+  if (urlScheme(text) !== null) return { kind: 'url', url: text };
   return text.startsWith(HYDFS_PREFIX)
     ? { kind: 'hydfs', name: text.slice(HYDFS_PREFIX.length) }
     : { kind: 'local', path: text };
@@ -75,11 +97,12 @@ export function storedName(text: string): string {
 
 /** A text that two spellings of one local path share (`a`, `./a`); links are not looked at (L4). */
 export function locationKey(text: string): string {
-  return text.startsWith(HYDFS_PREFIX) ? text : normalize(text);
+  return text.startsWith(HYDFS_PREFIX) || urlScheme(text) !== null ? text : normalize(text);
 }
 
 /** The text that `parseLocation` reads as `location`. */
 export function formatLocation(location: Location): string {
   if (location.kind === 'pipe') return PIPE;
+  if (location.kind === 'url') return location.url;
   return location.kind === 'hydfs' ? HYDFS_PREFIX + location.name : location.path;
 }

@@ -1,5 +1,7 @@
 /** Output file names that promise a format which RainStorm does not write. */
+
 import { fault } from '../core/index.ts';
+import { urlScheme } from './location.ts';
 
 const EXTENSIONS: Readonly<Record<string, string>> = {
   'a Parquet file': 'parquet parq pq',
@@ -27,6 +29,7 @@ export function refuseForeignName(file: string, remedy: string): void {
 
 /** What the name of `file` promises, such as 'a Parquet file'; null if text may have that name. */
 export function foreignFormat(file: string): string | null {
+  if (urlScheme(file) !== null) return null; // its connector decides
   const extension = /\.(\w+)$/.exec(file)?.[1].toLowerCase() ?? '';
   const found = Object.entries(EXTENSIONS).find(([, list]) => list.split(' ').includes(extension));
   return found?.[0] ?? null;

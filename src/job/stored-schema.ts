@@ -38,8 +38,17 @@ const csvOptionsOf = z.strictObject({
     .nullable(),
 });
 
+const connector = z
+  .strictObject({
+    kind: name,
+    options: z.record(z.string(), z.unknown()),
+    checked: z.unknown().optional(),
+  })
+  .optional();
+
 const storedSink = sink.extend({
   sourceTypes: sink.shape.types,
+  connector,
   header: z
     .strictObject({
       columns: z.array(z.string()),
@@ -54,6 +63,7 @@ const storedJob = z.strictObject({
   baseDir: z.string().min(1).max(4096).refine(nulFree),
   names: z.enum(['local', 'hydfs']).default('local'),
   sources: sourceList(STORED.source, {
+    connector,
     found: z.array(z.enum(FOUND_SETTINGS)).optional(),
     said: csvOptionsOf.optional(),
     escapes: z.boolean().optional(),

@@ -26,6 +26,8 @@ export interface TimeShares {
 export interface Gauge {
   counts: Counts;
   rate: number;
+  /** Which external system it waits for, and why. */
+  outage: string | null;
   /** Share of the last second or so in which the operator had something to do. */
   busy: number;
   time: TimeShares | null;
@@ -40,7 +42,17 @@ export interface Gauge {
 }
 
 export function newGauge(): Gauge {
-  return { counts: {}, rate: 0, busy: 0, time: null, taking: 0, arriving: 0, spans: 0, span: null };
+  return {
+    counts: {},
+    outage: null,
+    rate: 0,
+    busy: 0,
+    time: null,
+    taking: 0,
+    arriving: 0,
+    spans: 0,
+    span: null,
+  };
 }
 
 /** Takes the counts that were reported at `at`. */

@@ -68,6 +68,8 @@ function withFacts(attempt: AttemptRecord, report: TaskReport, at: number): Atte
     measure(attempt.gauge, counts, at);
   }
   attempt.gauge.rate = rate;
+  const isWaiting = report.fault?.code === 'CONNECTOR_WAITING';
+  attempt.gauge.outage = isWaiting ? report.fault.message : null;
   const completedSlots = completedSlotsIn(counts);
   const same =
     [...completedSlots].every(

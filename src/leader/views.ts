@@ -71,8 +71,12 @@ export interface JobView {
   readonly events: readonly JobEvent[];
   /** What to know about the results, a sentence each; absent when there is nothing. */
   readonly remarks?: readonly string[];
+  /** In the answer to a cancellation: what could not be cleaned up. */
+  readonly warnings?: readonly string[];
   /** How many of its dead letters were taken in again; absent for none. */
   readonly retried?: number;
+  /** The external systems that its tasks wait for, a sentence each; absent when there is none. */
+  readonly outages?: readonly string[];
 }
 
 export interface TaskView {
@@ -97,6 +101,8 @@ export interface TaskView {
   readonly time?: TimeShares;
   /** Whether it has keys now, where those can move to other tasks. */
   readonly hasKeys?: boolean;
+  /** The external system that it waits for, and why. */
+  readonly outage?: string;
   readonly logFile: string;
 }
 
@@ -133,8 +139,19 @@ export function viewJob(state: LeaderState, id: string): JobView | null {
     stages: run === undefined ? [] : viewStages(state, record, run),
     events: run?.events ?? [],
     ...viewRemarks(record, run),
+    ...viewOutages(run),
     ...(record.retried === 0 ? {} : { retried: record.retried }),
   };
+}
+
+function viewOutages(run: JobRun | undefined): Pick<JobView, 'outages'> {
+  const outages = [...(run?.attempts.values() ?? [])].flatMap(({ gauge }) => gauge.outage ?? []);
+  return outages.length === 0 ? {} : { outages };
+}
+
+/** To users, a record that a source or destination rejected is a dead letter like any other. */
+function withRejected(counts: Counts): Counts {
+  return counts.rejected ? { ...counts, dead: (counts.dead ?? 0) + counts.rejected } : counts;
 }
 
 function viewRemarks(record: JobRecord, run: JobRun | undefined): Pick<JobView, 'remarks'> {
@@ -268,10 +285,12 @@ function viewTask(state: LeaderState, { record, run, task }: TaskFacts): TaskVie
     operator: plannedOperator(run, task),
     state: done === null ? taskStateToWire(attempt?.phase ?? idle) : 'done',
     epoch: decided?.epoch ?? 0,
-    counts:
+    counts: withRejected(
       done === null
         ? taskCounts(past?.counts, attempt?.gauge.counts ?? {})
         : { ...past?.counts, ...done },
+    ),
+    ...(attempt?.gauge.outage ? { outage: attempt.gauge.outage } : {}),
     rate: attempt?.gauge.rate ?? 0,
     busy: attempt?.gauge.busy ?? 0,
     ...(attempt?.gauge.time ? { time: attempt.gauge.time } : {}),

@@ -186,6 +186,7 @@ async function openParts(
     random,
     log,
     resolveOperator: (plan, stage) => operators.of(plan, stage),
+    environmentOf: (job) => operators.environmentOf(job),
     taskLogPath: (attempt) => dir.taskLog(attempt),
     groupsFile: dir.groupsFile,
     node: LOCAL,

@@ -123,6 +123,11 @@ function goneText(
 
 function keepsUp({ jobs }: Facts): Says {
   const live = jobs.filter(isLive);
+  for (const { name, job, outages } of live.map(({ view }) => view)) {
+    if (outages === undefined) continue;
+    const about = { job, tab: 'tasks' } as const;
+    return { says: `No, ${name} is paused`, isBad: true, more: outages[0], about };
+  }
   const behind = live
     .map((facts) => ({ name: facts.view.name, job: facts.view.job, ...backlogOf(facts) }))
     .filter(({ isBehind }) => isBehind)

@@ -54,9 +54,10 @@ function stateText({ state, submittedAt, startedAt, endedAt }: JobView, at: numb
   return endedAt === null ? state : `${state} ${roughDuration(at - endedAt)} ago`;
 }
 
-function warningOf({ state, reason }: JobView, backlog: Backlog, dead: number): string {
+function warningOf({ state, reason, outages }: JobView, backlog: Backlog, dead: number): string {
   const texts: string[] = [];
   if (state === 'failed') texts.push(reason?.split('\n', 1)[0] ?? 'failed');
+  else if (outages !== undefined) texts.push(...outages);
   else if (!isResting(state) && backlog.isBehind) {
     const how = backlog.isGrowing ? 'lag increasing' : 'catching up';
     texts.push(`${roughDuration(backlog.behindMs)} behind, ${how}`);

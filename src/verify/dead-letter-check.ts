@@ -1,6 +1,8 @@
 /** The dead letter file: which letters it has, to be compared with those that tasks recorded. */
+
 import { crc32 } from '../core/index.ts';
 import type { FileEntry, FileSystem } from '../hydfs/index.ts';
+import { isRejectedWriter } from '../job/index.ts';
 import { type DeadLetter, textOfBytes } from '../kernels/index.ts';
 import { type CutFile, eachEntry } from './cut.ts';
 import type { Findings } from './findings.ts';
@@ -46,7 +48,7 @@ export class DeadLetterCheck {
     const readable = this.#findings.expect('letters', letter !== null, () => {
       return `dead letter ${entry.seq} of ${entry.writer} is not a line of JSON`;
     });
-    if (letter === null || !readable) return;
+    if (letter === null || !readable || isRejectedWriter(entry.writer)) return;
     const mine = this.#unclaimed.get(entry.writer) ?? new Map<number, number>();
     this.#unclaimed.set(entry.writer, mine);
     mine.set(entry.seq, digest(letter));

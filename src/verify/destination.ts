@@ -20,6 +20,8 @@ export interface DestinationOptions {
   readonly findings: Findings;
   readonly name: string;
   readonly commit: LastCommit;
+  /** The log of an external sink is trimmed behind delivery; then only its entries are checked. */
+  readonly isTrimmed?: boolean;
   /** The newest epoch given out to a writer; undefined when it is no task of the last stage. */
   readonly newest: (writer: string) => number | null | undefined;
   /** Takes what an append consumed, when appends are the commits. */
@@ -44,11 +46,15 @@ export class Destination {
     this.#rules = new WriterRules({
       findings: options.findings,
       file: options.name,
-      fromStart: true,
+      fromStart: options.isTrimmed !== true,
       hole: 'sink',
       repeat: 'sink',
       newest: (writer) => options.newest(writer) ?? null,
     });
+  }
+
+  get isTrimmed(): boolean {
+    return this.#options.isTrimmed === true;
   }
 
   async read(fs: FileSystem, file: CutFile): Promise<void> {
@@ -67,6 +73,7 @@ export class Destination {
     if (entry.kind === 'open' || standing === 'repeat') return;
     if (standing === 'after-hole') this.#holes.add(entry.writer);
     const lines = this.#linesOf(entry);
+    if (this.isTrimmed) return;
     if (commit === 'append') this.#committed(entry, standing, lines);
     if (commit === 'log') this.#keep(entry);
   }
@@ -82,6 +89,7 @@ export class Destination {
 
   /** The log of `writer` has `bytes` as its append `seq`. `due`: it must be in the file by now. */
   claim(writer: string, seq: number, bytes: Uint8Array, due: boolean): void {
+    if (this.isTrimmed) return;
     const { findings, name } = this.#options;
     findings.examined('sink', 'logged outputs compared');
     const mine = this.#unclaimed.get(writer);

@@ -41,6 +41,7 @@ export async function checkLocalCopies(
   for (const output of sinks) {
     const location = locateSink(output);
     let reason: string | null = `the sink is ${location.kind === 'pipe' ? 'stdout' : 'in HyDFS'}`;
+    if (location.kind === 'url') reason = 'the sink is an external system';
     if (location.kind === 'local') {
       const exported = (await cutFile(fs, exportedFileName(output))) !== null;
       reason = await checkLocalCopy({ findings, fs, output, path: location.path, exported });

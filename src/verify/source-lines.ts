@@ -1,5 +1,11 @@
 /** Reads a source again and counts, record by record, which tasks of its consumer stages each belongs to. */
-import { hasCrc, isFollowedLog, reopenSource, type TextPosition } from '../connectors/index.ts';
+import {
+  hasCrc,
+  isExternal,
+  isFollowedLog,
+  reopenSource,
+  type TextPosition,
+} from '../connectors/index.ts';
 import { isFault, reasonOf, silentLog, systemClock } from '../core/index.ts';
 import type { FileSystem } from '../hydfs/index.ts';
 import { consumerTasks, type JobPlan } from '../job/index.ts';
@@ -25,6 +31,7 @@ export interface SourceLinesOptions {
  */
 export async function sourceLines(options: SourceLinesOptions): Promise<SourceAgain | string> {
   const { plan, sourceIndex } = options;
+  if (isExternal(plan.spec.sources[sourceIndex])) return 'it is an external system';
   const isSet = plan.spec.sources[sourceIndex].pattern === true;
   if (isSet && isFollowedLog(plan, sourceIndex)) return 'its files were followed concurrently';
   const { identity, position, stopAt, slots = [] } = options.state;

@@ -122,7 +122,9 @@ class Verification {
     this.#retries = await this.#readRetries();
     if (lettersFile !== null) await deadLetters.read(this.#fs, lettersFile);
     for (const [i, sink] of sinks.entries()) {
-      const [destination, file] = [this.#destination(sink, deadLetters), files[i]];
+      const file = files[i];
+      const isTrimmed = sink.sink.connector !== undefined && (file?.trimmedTo ?? 0) > 0;
+      const destination = this.#destination(sink, deadLetters, isTrimmed);
       this.#destinations.set(sink.stage, destination);
       if (file === null) this.#noDestination(sink);
       else await destination.read(this.#fs, file);
@@ -157,12 +159,13 @@ class Verification {
     return isStateful(this.#plan, stage) ? 'log' : 'append';
   }
 
-  #destination(sink: JobSink, deadLetters: DeadLetterCheck): Destination {
+  #destination(sink: JobSink, deadLetters: DeadLetterCheck, isTrimmed: boolean): Destination {
     const tasks = tasksOf(this.#plan, sink.stage);
     return new Destination({
       findings: this.#findings,
       name: destinationFileName(sink),
       commit: this.#lastCommit(sink.stage),
+      isTrimmed,
       newest: (writer) => this.#newestAmong(writer, tasks),
       committed: (writer, batch) => {
         const task = tasks.find((each) => taskWriterName(each) === writer);
@@ -308,7 +311,7 @@ class Verification {
       findings: this.#findings,
       file,
       newest: this.#newest(task),
-      isOneFile: !source.follow && source.pattern !== true,
+      isOneFile: !source.follow && source.pattern !== true && source.connector === undefined,
       consumerStages: sourceReaders(this.#plan.spec.stages, task.index).length,
     });
     await log.read(this.#fs);
@@ -340,19 +343,24 @@ class Verification {
   }
 
   /** What only shows when several logs are seen together. */
-  #compare(deadLetters: DeadLetterCheck, unseen: ReadonlySet<string>): void {
+  #compare(deadLetters: DeadLetterCheck, unseen: Set<string>): void {
+    const lost = new Set<number>();
     for (const [stage, destination] of this.#destinations) {
+      if (destination.isTrimmed)
+        this.#findings.note('sink', 'delivered results are not kept, so they were not compared');
+      if (destination.isTrimmed && this.#lastCommit(stage) === 'append') lost.add(stage);
       if (!this.#atWork && this.#lastCommit(stage) === 'log') destination.conclude(unseen);
     }
+    for (const task of this.#plan.tasks) if (lost.has(task.stage)) unseen.add(taskWriterName(task));
     if (!this.#atWork) deadLetters.conclude(unseen);
     for (const task of this.#plan.tasks) {
-      if (task.stage === 0) continue;
+      if (task.stage === 0 || lost.has(task.stage)) continue;
       const rules = this.#rulesOf(task, true);
       this.#channelsInto(task, rules);
       this.#lettersInto(task, rules);
       this.#final(task, rules, deadLetters);
       const destination = this.#destinations.get(task.stage);
-      if (destination !== undefined) this.#delivered(task, rules, destination);
+      if (destination?.isTrimmed === false) this.#delivered(task, rules, destination);
     }
   }
 

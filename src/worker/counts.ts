@@ -36,6 +36,10 @@ export interface TaskCounts extends MissingCounts, SlotVersions, StreamCounts, T
   filtered: number;
   /** inputs written to the dead letter file */
   dead: number;
+  /** records that an external source or sink has rejected; they are dead letters too */
+  rejected?: number;
+  /** records that an external source has and that were not read */
+  unreadRecords?: number;
   /** input tuples dropped because they had been taken before, since this attempt started */
   duplicates: number;
   /** output tuples sent more than once, since this attempt started */

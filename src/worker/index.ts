@@ -17,6 +17,7 @@ export type { RecordState } from './commits/recovered-task.ts';
 export { recordState, storedRecordState } from './commits/recovered-task.ts';
 export { decodeSinkMeta, encodeSinkMeta, type SinkMeta } from './commits/sink-commit.ts';
 export type { TaskCounts } from './counts.ts';
+export { readDelivery } from './delivery/delivery-log.ts';
 export { SourceRoutes } from './sources/source-routes.ts';
 export type { SourceState } from './sources/source-state.ts';
 export type { TaskServices, TaskState } from './tasks/task-context.ts';

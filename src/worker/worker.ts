@@ -14,6 +14,7 @@
 import { z } from 'zod';
 import {
   type Clock,
+  type Fault,
   fault,
   type Logger,
   type Random,
@@ -90,6 +91,8 @@ interface Running {
   readonly task: Task;
   readonly journal: TaskJournal;
   noted: TaskState | null;
+  /** The external system that it waits for. A report carries it as the fault of a task that has not failed. */
+  outage: Fault | null;
   reportDue: boolean;
   readonly rates: TupleRates;
   /** What is in the totals of this node; null before the attempt has begun to work. */
@@ -275,6 +278,7 @@ export class Worker {
       task: this.#make(plan, attempt, journal),
       journal,
       noted: null,
+      outage: null,
       reportDue: false,
       rates: new TupleRates(this.#options.clock.now()),
       totalled: null,
@@ -336,6 +340,10 @@ export class Worker {
       journal,
       connect: (port: ChannelPort) => this.#hub.connect(attempt, port),
       disconnect: (inbox) => this.#hub.disconnect(inbox),
+      waitsFor: (reason) => {
+        const running = this.#running.get(key);
+        if (running?.attempt === attempt) running.outage = reason;
+      },
       changed: () => {
         const running = this.#running.get(key);
         if (running?.attempt !== attempt) return;
@@ -428,7 +436,8 @@ export class Worker {
     });
   }
 
-  #report({ attempt, task, rates }: Running): TaskReport {
+  #report({ attempt, task, rates, outage }: Running): TaskReport {
+    const problem = hasEnded(task) ? task.fault : outage;
     const { job, stage, index, epoch } = attempt;
     return {
       kind: 'task-report',
@@ -437,7 +446,7 @@ export class Worker {
       index,
       epoch,
       state: taskStateToWire(task.state),
-      fault: task.fault === null ? null : toWireFault(task.fault),
+      fault: problem === null ? null : toWireFault(problem),
       counts: { ...task.counts },
       pids: [...task.pids()],
       operator: truncate(task.operator, OPERATOR_CHARS_MAX),

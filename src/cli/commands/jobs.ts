@@ -30,7 +30,10 @@ const jobColumns: readonly Shown<ListedJob>[] = [
     cell: ({ bytes }) => (bytes === null ? null : humanBytes(bytes)),
   },
   // Further lines, such as a traceback, are in `logs` and --json.
-  { title: 'REASON', cell: ({ reason }) => reason?.split('\n', 1)[0] ?? null },
+  {
+    title: 'REASON',
+    cell: ({ reason, outages }) => reason?.split('\n', 1)[0] ?? outages?.[0] ?? null,
+  },
 ];
 
 /** That of the first stage which is still at work; null for a job that does not run. */

@@ -1,4 +1,5 @@
 /** `rainstorm plan`. */
+import { guaranteesOf } from '../../connectors/index.ts';
 import {
   type ExplainedPlan,
   type ExplainedSink,
@@ -17,7 +18,7 @@ import { printResult } from './print.ts';
 async function plan(line: CommandLine, io: Io): Promise<ExitCode> {
   const written = withSourcePaths(await readSpec(line, io), line.flags.source ?? [], io.cwd);
   const { spec, notes } = await previewJob(written, io.clock);
-  const explained = explainPlan(spec);
+  const explained = explainPlan(spec, guaranteesOf(spec));
   const text = visibleLines(
     [...planLines(explained), ...notes.map((note) => `note: ${note}`)].join('\n'),
   );
@@ -28,9 +29,10 @@ async function plan(line: CommandLine, io: Io): Promise<ExitCode> {
 function planLines({ name, exactlyOnce, sources, stages, sinks }: ExplainedPlan): string[] {
   return [
     `job ${name} (${exactlyOnce ? 'exactly-once' : 'at-least-once'})`,
-    ...sources.map(({ name: source, file, follow }) => {
-      return `source${source === null ? '' : ` ${source}`}: ${file === '-' ? 'stdin' : file}${follow ? ', followed' : ''}`;
-    }),
+    ...sources.flatMap(({ name: source, file, follow, guarantee }) => [
+      `source${source === null ? '' : ` ${source}`}: ${file === '-' ? 'stdin' : file}${follow ? ', followed' : ''}`,
+      `  guarantee ${guarantee}`,
+    ]),
     ...stages.flatMap(stageLines),
     ...sinks.flatMap(sinkLines),
   ];
@@ -48,11 +50,12 @@ function stageLines(stage: ExplainedStage): string[] {
   ];
 }
 
-function sinkLines({ name, stage, file, format, keep, again }: ExplainedSink): string[] {
+function sinkLines({ name, stage, file, format, keep, again, guarantee }: ExplainedSink): string[] {
   return [
     `sink${name === null ? '' : ` ${name}`}: ${file === '-' ? 'stdout' : file}`,
     `  from      ${stage}`,
     `  options   format: ${format}, keep: ${keep}, again: ${again}`,
+    `  guarantee ${guarantee}`,
   ];
 }
 

@@ -3,7 +3,7 @@ import { isResting, type JobView, resultCount, type StopMode } from '../../leade
 import { isLocal, type Service } from '../../node/index.ts';
 import type { Command, ExitCode } from '../command.ts';
 import type { CommandLine } from '../command-line.ts';
-import { humanCount } from '../format/index.ts';
+import { humanCount, visible } from '../format/index.ts';
 import { type Io, write } from '../io.ts';
 import { printResult } from './print.ts';
 import { ask, REACH_FLAGS } from './reach.ts';
@@ -26,6 +26,8 @@ async function stop(line: CommandLine, io: Io): Promise<ExitCode> {
 
 async function stopped(service: Service, job: string, mode: StopMode, io: Io): Promise<JobView> {
   let view = await service.stop(job, mode);
+  for (const warning of view.warnings ?? [])
+    await write(io.stderr, `warning: ${visible(warning)}\n`);
   if (!isResting(view.state) && mode === 'drain') {
     await write(
       io.stderr,

@@ -69,8 +69,9 @@ async function tasks(line: CommandLine, io: Io): Promise<ExitCode> {
       : 'no tasks yet';
   if (line.flags.json) await printJson(io, rows);
   else await printListing(line, io, { rows: rows.flatMap(withSteps), columns: rowColumns, none });
-  for (const { name, state, stages } of line.flags.json ? [] : jobs) {
-    const limit = isResting(state) ? null : describeLimit(stages);
+  for (const { name, state, stages, outages = [] } of line.flags.json ? [] : jobs) {
+    for (const outage of outages) await write(io.stderr, `${visible(name)}: ${visible(outage)}\n`);
+    const limit = isResting(state) || outages.length > 0 ? null : describeLimit(stages);
     if (limit !== null) await write(io.stderr, `${visible(name)}: ${visible(limit)}\n`);
   }
   return 0;

@@ -25,7 +25,7 @@ export async function listFiles(
   fs: Pick<FileSystem, 'list'>,
 ): Promise<readonly string[] | null> {
   const location = locate(job, file);
-  if (pattern === false || location.kind === 'pipe') return null;
+  if (pattern === false || location.kind === 'pipe' || location.kind === 'url') return null;
   const outputs = sinkSpecs(job).map((sink) => formatLocation(locate(job, sink.file)));
   const inputs = (names: readonly string[]): readonly string[] =>
     names.filter((name) => !outputs.includes(formatLocation(locate(job, name))));

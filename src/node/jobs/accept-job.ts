@@ -1,4 +1,5 @@
 /** Checks a new job against its files and its earlier runs, and decides what is stored. It changes only the job's own files. */
+
 import {
   makePipedFiles,
   resolveInputLists,
@@ -13,6 +14,7 @@ import { type AcceptedSinks, acceptSinks, fitSinks } from './accept-sinks.ts';
 import { checkSpec } from './check-spec.ts';
 import { checkSources } from './checks.ts';
 import { checkClient } from './client-versions.ts';
+import { deliveredUrls, refuseRedelivery } from './external-systems.ts';
 import type { KnownJobs } from './known-jobs.ts';
 import {
   type OpenedJob,
@@ -53,6 +55,7 @@ export async function acceptJob(
     });
   }
   if (spec !== request.spec) await checkSources(spec, fs);
+  refuseRedelivery(spec, await deliveredUrls(fs, known.newest(spec.name)));
   await storeScripts(fs, id, { ...request, spec });
   const accepted = await acceptSinks(fs, known, { id, spec }, request);
   await makePipedFiles(fs, id, spec);

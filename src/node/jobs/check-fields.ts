@@ -10,6 +10,7 @@
  * 4. One source that may have the field is enough.
  * 5. What a Python file needs of a table, each source has to have: without it no record gets through.
  */
+import type { ConnectorHost } from '../../connectors/index.ts';
 import { fault, truncate } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
 import {
@@ -30,6 +31,7 @@ interface Job {
   readonly id: string;
   readonly spec: JobSpec;
   readonly fs: FileSystem;
+  readonly host?: ConnectorHost;
 }
 
 /** A stage, and the numbers of the sources whose records reach it. */

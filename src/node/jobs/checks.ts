@@ -19,6 +19,7 @@ export async function checkSources(spec: JobSpec, fs: FileSystem): Promise<void>
       throw fault('SOURCE_UNREADABLE', { source: JSON.stringify(source.file), reason });
     }
     const location = locate(spec, source.file);
+    if (location.kind === 'url') continue; // its connector checks it
     if (location.kind === 'pipe' || (await listFiles(spec, source, fs)) !== null) continue;
     if (location.kind === 'hydfs') await checkStored(location.name, fs);
     else await checkReadable(location.path);
@@ -83,7 +84,7 @@ export async function findDestination(
   fs: Pick<FileSystem, 'stat' | 'read'>,
 ): Promise<FoundFile | null> {
   const location = locateSink(output);
-  if (location.kind === 'pipe') return null;
+  if (location.kind === 'pipe' || location.kind === 'url') return null;
   return location.kind === 'hydfs' ? findStored(location.name, fs) : findLocal(location.path);
 }
 

@@ -25,7 +25,7 @@ export async function refuseCutJson(spec: JobSpec, fs: FileSystem): Promise<void
 
 async function isCut(spec: JobSpec, file: string, fs: FileSystem): Promise<boolean> {
   const location = locate(spec, file);
-  if (location.kind === 'pipe') return false;
+  if (location.kind === 'pipe' || location.kind === 'url') return false;
   const input = await openInput(location, fs);
   const textAt = async (offset: number, most: number): Promise<string> => {
     const bytes = unsetBytes(most);

@@ -20,6 +20,7 @@ import {
   cleanedFileName,
   deadLettersFileName,
   decodeJobSpec,
+  deliveryFileName,
   earlierFileName,
   earlierTableFileName,
   exportedFileName,
@@ -167,7 +168,7 @@ export class JobDisk {
     if (record.state === 'cancelled') return;
     for (const output of sinksOf(plan)) {
       const hasOutput = (await lengthOf(fs, outputFileName(output))) !== null;
-      if (output.sink.keep !== 'last' || !hasOutput) continue;
+      if (output.sink.keep !== 'last' || !hasOutput || output.sink.connector) continue;
       const table = await tableOf(fs, output);
       const name = earlierTableFileName(output);
       await createFile(fs, name);
@@ -206,7 +207,9 @@ function neededFiles(plan: JobPlan): ReadonlySet<string> {
   for (const output of sinksOf(plan)) {
     const kept = [earlierFileName, earlierTableFileName, exportedFileName, replacedFileName];
     names.push(...kept.map((nameOf) => nameOf(output)));
-    if (!isMadeFromOutput(output) && spec.names !== 'local') names.push(outputFileName(output));
+    if (output.sink.connector !== undefined) names.push(deliveryFileName(output));
+    else if (!isMadeFromOutput(output) && spec.names !== 'local')
+      names.push(outputFileName(output));
   }
   return new Set(names);
 }

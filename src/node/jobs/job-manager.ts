@@ -11,6 +11,7 @@
  *       two has lost nothing.
  */
 
+import { tagConnectors } from '../../connectors/index.ts';
 import type { ControlLog, ControlState, JobRecord } from '../../control/index.ts';
 import { isLive, type JobState } from '../../control/index.ts';
 import { type Clock, closingAfter, Fault, fault, type Random, randomId } from '../../core/index.ts';
@@ -53,7 +54,8 @@ import { changedSetting } from './changed-settings.ts';
 import { checkMended, checkOperators } from './check-operators.ts';
 import { checkSources } from './checks.ts';
 import { checkClient } from './client-versions.ts';
-import { JobDisk, removeFile } from './job-disk.ts';
+import { connectorHost, inheritDelivered, releaseJob } from './external-systems.ts';
+import { JobDisk, readablePlan, removeFile } from './job-disk.ts';
 import { adoptPackage } from './job-package.ts';
 import { destinationTaken, isSameJob, KnownJobs } from './known-jobs.ts';
 import { LetterRetry } from './letter-retry.ts';
@@ -107,7 +109,7 @@ export class JobManager implements JobService {
    * @throws JOB_UNFINISHED, JOB_AT_WORK, JOB_NAME_AT_WORK, DESTINATION_TAKEN, DESTINATION_EXISTS, SOURCE_MISSING, OPERATOR_NOT_FOUND, ...
    */
   submit(request: SubmitRequest): Promise<Submitted> {
-    return this.#inTurn(() => this.#submit(request));
+    return this.#inTurn(() => this.#submit({ ...request, spec: tagConnectors(request.spec) }));
   }
 
   /** B1. */
@@ -144,19 +146,25 @@ export class JobManager implements JobService {
     }
     const id = request.id ?? randomId(this.#options.random);
     const { resolved, destinations, rivals } = await this.#check(id, request);
+    const warnings: string[] = [];
     for (const rival of rivals) {
       await this.#giveUp(rival);
-      await this.#forget(rival);
+      warnings.push(...(await this.#forget(rival)));
     }
     if (before !== null) await this.#giveUp(before);
     await this.#certain();
     await prepareSinks(this.#options.fs, { id, spec: resolved.spec }, destinations);
+    await inheritDelivered(this.#options.fs, id, this.#known.newest(spec.name));
     const accepted = withPythonApi(resolved.spec);
     await this.#options.leader.submit(accepted, { id, fingerprint: specFingerprint(spec) });
     for (const view of this.#known.named(spec.name)) {
-      if (view.job !== id && !isLive(view.state)) await this.#forget(view); // B4
+      if (view.job !== id && !isLive(view.state)) warnings.push(...(await this.#forget(view))); // B4
     }
-    const notes = [...resolved.notes, ...notesOnOldNodes(this.#options.leader.nodes(), accepted)];
+    const notes = [
+      ...warnings.map((text) => `warning: ${text}`),
+      ...resolved.notes,
+      ...notesOnOldNodes(this.#options.leader.nodes(), accepted),
+    ];
     return { kind: 'new', job: id, ...(notes.length === 0 ? {} : { notes }) };
   }
 
@@ -205,7 +213,11 @@ export class JobManager implements JobService {
   async stop(job: string, mode: StopMode): Promise<JobView> {
     const { job: id } = this.#known.find(job);
     await this.#options.leader.stop(id, mode);
-    return this.#known.find(id);
+    const plan = mode === 'now' ? readablePlan(this.#known.record(id)) : null;
+    if (!plan?.spec.sources.some(({ connector }) => connector)) return this.#known.find(id);
+    await this.#options.leader.whenEnded(id);
+    const warnings = await releaseJob(plan, 'sources', connectorHost(this.#options, id));
+    return { ...this.#known.find(id), ...(warnings.length > 0 && { warnings }) };
   }
 
   async scale(job: string, stage: string, tasks: number): Promise<JobView> {
@@ -243,6 +255,9 @@ export class JobManager implements JobService {
       const view = this.#options.leader.jobs().find((each) => each.job === job);
       if (view?.state !== 'failed') return this.#disk.clean(job);
       const size = (await this.#disk.sizes()).find((each) => each.job === job);
+      const plan = this.#known.planOf(job);
+      const [problem] = await releaseJob(plan, 'sources', connectorHost(this.#options, job));
+      if (problem !== undefined) throw fault('JOB_NOT_RELEASED', { name: view.name, problem });
       await this.#forget(view);
       return size?.bytes ?? 0;
     });
@@ -378,6 +393,7 @@ export class JobManager implements JobService {
       await this.#giveUp(view);
       await this.#certain();
       await prepareSinks(fs, { id, spec: plan.spec }, destinations);
+      await inheritDelivered(fs, id, plan);
       await leader.submit(plan.spec, { id, fingerprint: view.fingerprint });
       await this.#forget(view);
       return {
@@ -401,10 +417,12 @@ export class JobManager implements JobService {
     await this.#options.leader.whenEnded(view.job);
   }
 
-  /** Removes what an ended job has kept, and its record; its destination stays. */
-  async #forget({ job }: JobView): Promise<void> {
+  /** Removes what an ended job has kept, and its record; its destination stays. Returns warnings. */
+  async #forget({ job }: JobView): Promise<string[]> {
     const { control, fs } = this.#options;
-    const outputs = sinksOf(this.#known.planOf(job));
+    const plan = this.#known.planOf(job);
+    const warnings = await releaseJob(plan, 'all', connectorHost(this.#options, job));
+    const outputs = sinksOf(plan);
     for (const output of outputs) await removeTemporaryOutput(output);
     const markers = outputs.map(exportedFileName);
     const files = await fs.list(`jobs/${job}/`);
@@ -412,6 +430,7 @@ export class JobManager implements JobService {
     for (const file of files) if (!markers.includes(file)) await removeFile(fs, file);
     for (const file of files) if (markers.includes(file)) await removeFile(fs, file);
     await control.propose({ kind: 'job-forget', term: control.term, job, at: 0 });
+    return warnings;
   }
 
   /** Takes over what the job brings; its operators can be started from it, or it is not taken. */

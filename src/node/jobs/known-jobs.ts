@@ -58,6 +58,12 @@ export class KnownJobs {
       .sort((a, b) => b.submittedAt - a.submittedAt);
   }
 
+  /** The plan of the newest job of that name. */
+  newest(name: string): JobPlan | null {
+    const newest = this.named(name).at(0);
+    return newest === undefined ? null : this.planOf(newest.job);
+  }
+
   /** The newest job of the same name, when it is unfinished. */
   unfinished(spec: JobSpec): JobView | null {
     const newest = this.named(spec.name).at(0);
@@ -74,7 +80,9 @@ export class KnownJobs {
   /** Unfinished jobs of other names that write where `spec` is to write. */
   rivals(spec: JobSpec): Rival[] {
     const { leader, control } = this.#options;
-    const files = sinksOf({ id: '', spec }).filter(({ sink }) => !isPipe(sink.file));
+    const files = sinksOf({ id: '', spec }).filter(
+      ({ sink }) => !isPipe(sink.file) && sink.connector === undefined,
+    );
     if (files.length === 0) return [];
     return leader.jobs().flatMap((view) => {
       const record = control.state.jobs.get(view.job);

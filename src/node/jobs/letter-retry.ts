@@ -25,6 +25,7 @@ import {
   deadLettersFileName,
   decodeJobSpec,
   exportedFileName,
+  isRejected,
   isRetried,
   type JobPlan,
   makeRetry,
@@ -168,11 +169,16 @@ export class LetterRetry {
     const letters: NumberedLetter[] = [];
     const open: [number, number][] = [];
     let openCount = 0;
+    let rejected: number | null = null;
     let number = 0;
     try {
       for await (const letter of readDeadLetters(fs.read(deadLettersFileName(job)))) {
         number += 1;
         if (isRetried(entries, number)) continue;
+        if (isRejected(letter)) {
+          if (numbers?.has(number) !== false) rejected ??= number;
+          continue;
+        }
         openCount += 1;
         if (open.length <= RANGES_SHOWN) addToRanges(open, number);
         if (numbers?.has(number) === false) continue;
@@ -187,6 +193,9 @@ export class LetterRetry {
     if (unknown !== undefined) {
       const { name } = this.#record(job);
       throw fault('LETTER_UNKNOWN', { number: unknown, name, count: number });
+    }
+    if (rejected !== null && (wanted !== null || letters.length === 0)) {
+      throw fault('LETTER_REJECTED', { number: rejected, name: this.#record(job).name });
     }
     return { letters, open: { count: openCount, first: open.slice(0, RANGES_SHOWN) }, of: number };
   }

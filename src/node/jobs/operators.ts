@@ -1,4 +1,5 @@
 import { isAbsolute, join, resolve } from 'node:path';
+import { secretVariables } from '../../connectors/index.ts';
 import type { Clock, Logger } from '../../core/index.ts';
 import {
   isPipe,
@@ -34,6 +35,8 @@ export interface JobOperators {
   of(plan: Pick<JobPlan, 'id' | 'spec'>, stage: number): Promise<OperatorCommand>;
   /** Nothing is kept for `job` any more. */
   forget(job: string): Promise<void>;
+  /** The environment of the process that submitted `job`, if that is another one on this machine. */
+  environmentOf?(job: string): HostEnvironment | undefined;
 }
 
 /** Makes the operator commands of jobs; asks for each only once. */
@@ -55,7 +58,8 @@ export class OperatorCommands implements JobOperators {
    * @throws REQUIREMENTS_FAILED, OPERATOR_NOT_FOUND, OPERATOR_NOT_EXECUTABLE, PYTHON_MISSING, PYTHON_TOO_OLD
    */
   of(plan: Pick<JobPlan, 'id' | 'spec'>, stage: number): Promise<OperatorCommand> {
-    const key = `${plan.id}/${writtenStage(plan.spec.stages, stage)}`;
+    // A Python file may declare connectors, whose secrets are known only once it has described itself.
+    const key = `${plan.id}/${writtenStage(plan.spec.stages, stage)}/${secretVariables(plan.spec)}`;
     const known = this.#made.get(key);
     if (known !== undefined) return known;
     const made = this.make(plan.spec, stage, this.#hosts.get(plan.id));
@@ -118,6 +122,10 @@ export class OperatorCommands implements JobOperators {
     this.#hosts.set(job, host);
   }
 
+  environmentOf(job: string): HostEnvironment | undefined {
+    return this.#hosts.get(job);
+  }
+
   /** As `of`, for a job that has no id yet. */
   async make(
     spec: JobSpec,
@@ -134,7 +142,7 @@ export class OperatorCommands implements JobOperators {
       folder: spec.baseDir,
       beside: () => digestBeside(spec),
     };
-    const hostEnv = await hostFor(spec, this.#environments, where, host);
+    const hostEnv = await hostFor(spec, this.#environments, where, withoutSecrets(host, spec));
     return resolveOperator({
       run,
       args,
@@ -149,6 +157,12 @@ export class OperatorCommands implements JobOperators {
       isOwn: true,
     });
   }
+}
+
+function withoutSecrets(host: HostEnvironment, spec: JobSpec): HostEnvironment {
+  const secrets = secretVariables(spec);
+  if (secrets.length === 0) return host;
+  return Object.fromEntries(Object.entries(host).filter(([name]) => !secrets.includes(name)));
 }
 
 /** What `python3 FILE.py` would be given to read. */

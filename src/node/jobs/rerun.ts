@@ -2,6 +2,7 @@
  * When inputs cannot be taken in again by themselves, because the right results come only from reading everything
  * once more; and whether that is still possible.
  */
+
 import { destinationFileName, readEarlier } from '../../connectors/index.ts';
 import { fault } from '../../core/index.ts';
 import { replaysSource } from '../../format-2/index.ts';
@@ -36,6 +37,7 @@ import { decodeSinkMeta, recordState } from '../../worker/index.ts';
 import { type AcceptedDestination, acceptDestination } from '../results/accept-destination.ts';
 import { readLeft } from '../results/left-results.ts';
 import { modifiedOutput } from '../results/own-output.ts';
+import { deliveredUrls } from './external-systems.ts';
 import { lastState } from './resume-points.ts';
 
 /** Of the destination, so much is looked at first for the last appends of the tasks; then more. */
@@ -121,16 +123,20 @@ async function hasAnsweredEnd(fs: FileSystem, plan: JobPlan, stage: number): Pro
 async function hasAppendedLast(fs: FileSystem, plan: JobPlan, stage: number): Promise<boolean> {
   const name = destinationFileName(sinkAt(plan, stage));
   const length = (await lengthOf(fs, name)) ?? 0;
+  const { trimmedTo = 0 } = length === 0 ? {} : await fs.stat(name);
   for (let tail = TAIL_BYTES; ; tail *= 16) {
     const missing = new Set(tasksOf(plan, stage).map(taskWriterName));
-    for await (const entry of fs.entries(name, { fromOffset: Math.max(0, length - tail) })) {
+    for await (const entry of fs.entries(name, {
+      fromOffset: Math.max(trimmedTo, length - tail),
+    })) {
       if (entry.kind !== 'append' || !missing.has(entry.writer)) continue;
       const { last = false } = decodeSinkMeta(entry.meta);
       if (!last) continue;
       if (entry.data.length > 0) return true;
       missing.delete(entry.writer);
     }
-    if (missing.size === 0 || tail >= length) return false;
+    if (missing.size === 0) return false;
+    if (tail >= length - trimmedTo) return trimmedTo > 0; // what was trimmed may have had it
   }
 }
 
@@ -152,6 +158,14 @@ export async function acceptRerun({
   const about = { name: view.name, job: view.job.slice(0, 8) };
   const changed = (await whatChanged(fs, plan)) ?? (await modifiedOutput(fs, plan));
   if (changed !== null) throw fault('RETRY_REFUSED', { ...about, reason: changed });
+  const delivered = await deliveredUrls(fs, plan);
+  const added = sinksOf(plan).find(
+    ({ sink }) => sink.keep !== 'last' && delivered.includes(sink.file),
+  );
+  if (added !== undefined) {
+    const reason = `it would have to start over and send its results to ${added.sink.file} a second time`;
+    throw fault('RETRY_REFUSED', { ...about, reason });
+  }
   const left = await readLeft(fs, plan.id);
   const accepted: AcceptedDestination[] = [];
   for (const output of sinksOf(plan)) {

@@ -1,4 +1,6 @@
 /** What is found out about a job when it is accepted, so that every attempt of it does the same. */
+
+import { type ConnectorHost, checkConnectors } from '../../connectors/index.ts';
 import type { Clock } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
 import {
@@ -8,14 +10,17 @@ import {
   resolveKeys,
   type SourceSpec,
   type StageSpec,
+  sinkSpecs,
   sourceReaders,
   sourcesOfStage,
   sourcesReaching,
+  withSinks,
   writtenStage,
 } from '../../job/index.ts';
 import { noteOnParts, noteOnRecords, type OperatorCommand } from '../../operator/index.ts';
 import { checkFields } from './check-fields.ts';
 import { refuseCutJson } from './cut-json.ts';
+import { connectorHost } from './external-systems.ts';
 import type { JobOperators } from './operators.ts';
 import { readColumns } from './read-columns.ts';
 import { isShort } from './resolve-order.ts';
@@ -89,18 +94,18 @@ export async function resolveJob(
   id: string,
   job: OpenedJob,
   listed: readonly SourceSpec[],
-  { fs, clock }: ResolveJobOptions,
+  options: ResolveJobOptions,
 ): Promise<ResolvedJob> {
+  const { fs, clock } = options;
   const { commands, streams } = job;
   const ahead = job.ahead.map((found, i) => (listed[i].pattern === true ? null : found));
   const hasStream = streams.some((stream) => stream !== null);
   const anyOrder = hasStream && (await isShort({ ...job.spec, sources: listed }, fs));
-  const {
-    spec,
-    notes: streamNotes,
-    readers,
-  } = await planAny(job, { sources: listed, anyOrder }, clock);
-  checkStorable(spec);
+  const planned = await planAny(job, { sources: listed, anyOrder }, clock);
+  const { readers } = planned;
+  checkStorable(planned.spec);
+  const host = connectorHost(options, id);
+  const { spec, notes: connectorNotes } = await withChecks({ id, ...planned }, streams, host);
   const bundled = bundledOf(spec, commands);
   const keys = resolveKeys(spec, bundled);
   const { exactlyOnce, notes: deliveryNotes } = resolveDelivery(spec);
@@ -108,7 +113,7 @@ export async function resolveJob(
     const usesColumns = keys.stages.some((stage, i) => {
       return takesColumns(stage, bundled[i]) && sourcesReaching(spec, i + 1).includes(source);
     });
-    return { id, spec, fs, usesColumns, ahead, ...readers[source] };
+    return { id, spec, fs, host, usesColumns, ahead, ...readers[source] };
   };
   const sources = await resolveSources(spec, optionsOf);
   const notes = [
@@ -131,20 +136,38 @@ export async function resolveJob(
     ? await resolveStates(id, complete, fs)
     : complete;
   const fieldNotes = await checkFields(
-    { id, spec: resolved, fs },
+    { id, spec: resolved, fs, host },
     bundled,
     readers.map(({ table }) => table?.columns ?? []),
   );
   return {
     spec: resolved,
     notes: [
-      ...streamNotes,
+      ...planned.notes,
+      ...connectorNotes,
       ...notes.filter((note) => note !== null),
       ...keys.notes,
       ...deliveryNotes,
       ...fieldNotes,
     ],
   };
+}
+
+/** The job after its connectors have checked their systems. Sinks are checked with their final keys. */
+async function withChecks(
+  { id, spec }: { readonly id: string; readonly spec: JobSpec },
+  streams: OpenedJob['streams'],
+  host: ConnectorHost,
+): Promise<ResolvedJob> {
+  const sinks = sinkSpecs(spec);
+  if ([...spec.sources, ...sinks].every(({ connector }) => !connector)) return { spec, notes: [] };
+  const keyed = await resolveSinks(spec, streams, async () => null);
+  const { spec: checked, notes } = await checkConnectors({ id, spec: keyed }, host);
+  const tagged = sinkSpecs(checked).map(({ connector }, i) => ({
+    ...sinks[i],
+    ...(connector && { connector }),
+  }));
+  return { spec: withSinks({ ...spec, sources: checked.sources }, tagged), notes };
 }
 
 /** Tables that the same stages read may share a header (`shared-names.ts`). */

@@ -23,7 +23,7 @@ export async function isShort(spec: JobSpec, fs: FileSystem): Promise<boolean> {
   let bytes = 0;
   for (const file of files) {
     const location = locate(spec, file);
-    if (location.kind === 'pipe') return false;
+    if (location.kind === 'pipe' || location.kind === 'url') return false;
     const input = await openInput(location, fs);
     bytes += (await input.identity().finally(() => input.close())).size;
     if (bytes > SHORT_BYTES_MAX) return false;

@@ -2,7 +2,16 @@
  * Decides how a source is read, when its job is accepted. The decision is stored with the job: what a
  * later attempt, `verify` or another node finds out by itself could be something else.
  */
-import { asParquet, logFileAt, sourceLocation } from '../../connectors/index.ts';
+
+import {
+  asParquet,
+  boundSource,
+  type ConnectorHost,
+  isExternal,
+  locate,
+  logFileAt,
+} from '../../connectors/index.ts';
+
 import { fault, truncate } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
 import {
@@ -45,6 +54,7 @@ export interface ResolveSourceOptions {
   readonly id: string;
   readonly spec: JobSpec;
   readonly fs: FileSystem;
+  readonly host?: ConnectorHost;
   /** whether a stage takes columns of the values by their numbers */
   readonly usesColumns: boolean;
   /** whether a stream of the Python package reads it, which takes lines as text */
@@ -65,8 +75,8 @@ export function lookAhead(
   job: Pick<ResolveSourceOptions, 'id' | 'spec' | 'fs'>,
   index: number,
 ): Promise<string | null> | null {
-  const { encoding, follow, pattern } = job.spec.sources[index];
-  const isFile = !follow && pattern !== true && sourceLocation(job, index).kind === 'local';
+  const { file, encoding, follow, pattern } = job.spec.sources[index];
+  const isFile = !follow && pattern !== true && locate(job.spec, file).kind === 'local';
   if (!isFile || encoding !== 'auto') return null;
   const found = SourceSample.with(job, index, (sample) => sample.shownEncoding());
   found.catch(() => undefined); // whoever opens the source tells what is wrong with it
@@ -78,6 +88,10 @@ export async function resolveSource(
   options: ResolveSourceOptions,
   index: number,
 ): Promise<ResolvedSource> {
+  const written = options.spec.sources[index];
+  if (isExternal(written) && boundSource(options, index)?.side.sample === undefined) {
+    return { source: { ...written, encoding: 'utf-8', skip: 0 }, note: null };
+  }
   const { source, note, decimals } = await resolveFromFirstFile(options, index);
   const found = foundIn(options.spec.sources[index], options.isStream);
   const began = await beginningOf(options, index);
@@ -100,8 +114,8 @@ async function beginningOf(
   job: ResolveSourceOptions,
   index: number,
 ): Promise<Pick<SourceSpec, 'began'>> {
-  const { follow, pattern } = job.spec.sources[index];
-  const location = sourceLocation(job, index);
+  const { file: name, follow, pattern } = job.spec.sources[index];
+  const location = locate(job.spec, name);
   if (!follow || pattern === true || location.kind !== 'local') return {};
   const file = await logFileAt(location.path);
   if (file === null) return {};

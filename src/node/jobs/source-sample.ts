@@ -1,5 +1,7 @@
 /** Reads what a source begins with, to find out how it is written. */
+
 import {
+  type ConnectorHost,
   checkText,
   decimalColumns,
   encodingSample,
@@ -7,12 +9,15 @@ import {
   firstLines,
   firstLocation,
   HYDFS_INODE,
+  isExternal,
   isParquetInput,
   openInput,
   type SourceInput,
   SourceText,
+  sampleOf,
 } from '../../connectors/index.ts';
-import { fault, unsetBytes } from '../../core/index.ts';
+import { fault, processEnvironment, silentLog, systemClock, unsetBytes } from '../../core/index.ts';
+
 import type { FileSystem } from '../../hydfs/index.ts';
 import type { FieldRef, JobSpec, SourceSpec } from '../../job/index.ts';
 import { recordFormatOf, splitRecords } from '../../kernels/index.ts';
@@ -34,6 +39,24 @@ export interface FirstRecords {
   readonly missing: readonly number[];
 }
 
+interface SampledJob {
+  readonly id: string;
+  readonly spec: JobSpec;
+  readonly fs: FileSystem;
+  /** For connectors; default: this process. */
+  readonly host?: ConnectorHost;
+}
+
+function ownHost(): ConnectorHost {
+  return { env: processEnvironment(), clock: systemClock, log: silentLog };
+}
+
+/** Stands for a source of messages or rows, which has nothing to detect. */
+function noInput(name: string): SourceInput {
+  const identity = { size: 0, modifiedMs: 0, inode: 0 };
+  return { name, identity: async () => identity, read: async () => 0, close: async () => {} };
+}
+
 export class SourceSample {
   readonly #input: SourceInput;
   readonly #source: SourceSpec;
@@ -48,11 +71,14 @@ export class SourceSample {
 
   /** Lets `use` look at source number `index` of the job `id`. */
   static async with<T>(
-    { id, spec, fs }: { readonly id: string; readonly spec: JobSpec; readonly fs: FileSystem },
+    { id, spec, fs, host }: SampledJob,
     index: number,
     use: (sample: SourceSample) => Promise<T>,
   ): Promise<T> {
-    const input = await openInput(await firstLocation({ id, spec }, index, fs), fs);
+    const source = spec.sources[index];
+    const input = isExternal(source)
+      ? ((await sampleOf({ id, spec }, index, host ?? ownHost())) ?? noInput(source.file))
+      : await openInput(await firstLocation({ id, spec }, index, fs), fs);
     try {
       const identity = await input.identity();
       const isOneOfMany = spec.sources[index].pattern === true;

@@ -54,7 +54,7 @@ function fits({ columns, newFields }: SinkHeader, found: readonly string[]): boo
 
 function startOf(fs: FileSystem, output: JobSink, length: number): Chunks {
   const location = locateSink(output);
-  if (location.kind === 'pipe') return [];
+  if (location.kind === 'pipe' || location.kind === 'url') return [];
   return location.kind === 'hydfs'
     ? fs.read(location.name, { from: 0, to: length })
     : createReadStream(location.path, { end: length - 1 });

@@ -68,7 +68,7 @@ export async function isAsLeft(
 async function atDestination(fs: WritableFiles, output: JobSink): Promise<LeftResults | null> {
   const location = locateSink(output);
   const destination = formatLocation(location);
-  if (location.kind === 'pipe') return null;
+  if (location.kind === 'pipe' || location.kind === 'url') return null;
   try {
     if (location.kind === 'hydfs') {
       const { length, createdAt } = await fs.stat(location.name);

@@ -1,4 +1,5 @@
 /** What a running source task works with: its source, its log and its channels. */
+
 import { openSource, type Source, type SourceRecords } from '../../connectors/index.ts';
 import { failpoint, spareBytes } from '../../core/index.ts';
 import type { FileWriter } from '../../hydfs/index.ts';
@@ -8,6 +9,7 @@ import { ChannelPort, type PortEvents } from '../channels/output-port.ts';
 import { OutputSlots, type SlotChange } from '../channels/output-slots.ts';
 import { decodeLogMeta } from '../commits/log-meta.ts';
 import { rebuildingFrom } from '../state/rebuilding-from.ts';
+import { storeWarnings } from '../tasks/store-warnings.ts';
 import type { TaskContext } from '../tasks/task-context.ts';
 import { OutputLog } from './output-log.ts';
 import { Pacer, sourceRates } from './pacer.ts';
@@ -46,7 +48,10 @@ export async function openSourceSide(
   const from = decodeLogMeta(writer.position.meta);
   const { state: known, outputs } = await readSourceLog(fs, name, from);
   const routes = new SourceRoutes(plan, attempt.index, known?.slots ?? []);
-  const source = await openSourceAt(context, { known, routes, arrived: events.arrived });
+  const over = new AbortController();
+  events.own(() => over.abort());
+  const { arrived } = events;
+  const source = await openSourceAt(context, { known, routes, arrived, signal: over.signal });
   events.own(() => source.close());
   const state = known ?? beginningOf(context, source);
   const log = await openLog(context, { source, writer, from, state });
@@ -67,11 +72,12 @@ interface SourceStart {
   readonly known: SourceLogState | null;
   readonly routes: SourceRoutes;
   readonly arrived: () => void;
+  readonly signal: AbortSignal;
 }
 
 function openSourceAt(
-  { plan, attempt, services, log }: TaskContext,
-  { known, routes, arrived }: SourceStart,
+  { plan, attempt, services, log, waitsFor }: TaskContext,
+  { known, routes, arrived, signal }: SourceStart,
 ): Promise<Source> {
   const { fs, kernels, clock } = services;
   const from = known?.progress.position ?? null;
@@ -79,6 +85,8 @@ function openSourceAt(
   return openSource({
     ...{ plan, index: attempt.index, fs, kernels, clock, log },
     ...{ routes: routes.routes, from, until, arrived, epoch: attempt.epoch },
+    ...{ signal, waitsFor, env: services.environmentOf?.(plan.id) },
+    warn: (warning) => storeWarnings(fs, plan.id, [warning]),
   });
 }
 

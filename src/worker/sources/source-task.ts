@@ -76,6 +76,7 @@ export class SourceTask implements Task {
   readonly #pace: QueuePace | null;
   readonly #time: TimeSpent;
   #unread = 0;
+  #lag: Pick<TaskCounts, 'unreadRecords'> = {};
   #lookedAt = Number.NEGATIVE_INFINITY;
   readonly operator = 'source';
 
@@ -106,6 +107,8 @@ export class SourceTask implements Task {
       resent: ports.reduce((sum, port) => sum + port.resent, 0),
       bytes: this.#read.bytes,
       unread: this.#unread,
+      ...(live?.source.rejected === undefined ? {} : { rejected: live.source.rejected }),
+      ...this.#lag,
       ...this.#time.counts,
       ...(live === null ? {} : this.#slotVersions(live)),
     };
@@ -121,6 +124,12 @@ export class SourceTask implements Task {
     const now = this.#context.services.clock.now();
     if (phase.kind !== 'running' || now - this.#lookedAt < LOOK_MS) return;
     this.#lookedAt = now;
+    phase.live.source.unreadRecords?.().then(
+      (unreadRecords) => {
+        this.#lag = { unreadRecords };
+      },
+      () => undefined,
+    );
     phase.live.source.unreadBytes().then(
       (bytes) => {
         this.#unread = bytes;

@@ -27,6 +27,7 @@ import { feedsElastic, type SlotChange } from '../channels/output-slots.ts';
 import { QueuePace, sentTo } from '../channels/queue-pace.ts';
 import { SlotDrain } from '../channels/slot-drain.ts';
 import { countsFrom, type Doing, noCounts, type TaskCounts } from '../counts.ts';
+import { ExternalSink } from '../delivery/external-sink.ts';
 import { InputLog } from '../state/input-log.ts';
 import { operatorRecovery, processesOf, usesInputLog } from '../state/operator-recovery.ts';
 import type { StateMoves } from '../state/state-moves.ts';
@@ -80,6 +81,7 @@ export class StageTask implements Task {
   #retries: TaskRetries | null = null;
   /** The producers from which the operator wants nothing for now. */
   #paused: readonly number[] = [];
+  #external: ExternalSink | null = null;
   operator = '';
   /** The newest watermark that the operator has reported in this attempt. */
   watermark: Watermark | null = null;
@@ -106,6 +108,7 @@ export class StageTask implements Task {
     const { inbox, outputs, operator, slots } = live;
     return {
       ...countsFrom(outputs.strategy.counts),
+      ...this.#external?.counts,
       duplicates: inbox.duplicates,
       resent: outputs.ports.reduce((sum, port) => sum + port.resent, 0),
       restarts: operator?.restarts ?? 0,
@@ -222,6 +225,8 @@ export class StageTask implements Task {
     };
     const outputs = await openOutputs(this.#context, events, this.#retries);
     this.#life.own(() => outputs.close());
+    this.#external = await ExternalSink.open(this.#context, events);
+    this.#life.own(() => this.#external?.close());
     this.#moves = outputs.moves;
     if (this.#share !== null) this.#moves?.announce(this.#share);
     return outputs;
@@ -353,9 +358,11 @@ export class StageTask implements Task {
     const isOver = inbox.finished && slots.isOver;
     if (phase.kind === 'running' && takes && worked && isOver) this.#end(phase.live);
     else if (phase.kind === 'ending') {
-      if (!this.#endsGiven || !outputs.isFlushed) return;
+      if (!this.#endsGiven || !outputs.isFlushed || this.#external?.end() === false) return;
       this.#life.enter({ kind: 'finished', counts: this.counts });
-    } else if (this.#pause !== 'none' && worked && outputs.isFlushed) this.#life.drained();
+    } else if (this.#pause !== 'none' && worked && outputs.isFlushed) {
+      if (this.#external?.pause() !== false) this.#life.drained();
+    }
   }
 
   #doing({ inbox, outputs, pipeline }: Live): Doing {
@@ -374,7 +381,7 @@ export class StageTask implements Task {
   #isBackpressured(outputs: TaskOutputs): boolean {
     let kept = 0;
     for (const port of outputs.ports) kept += port.keptBytes;
-    if (kept > OUTPUT_BYTES_MAX) return true;
+    if (kept > OUTPUT_BYTES_MAX || this.#external?.isBacklogged === true) return true;
     const now = this.#context.services.clock.now();
     return this.#pace !== null && this.#pace.room(sentTo(outputs.ports), now) === 0;
   }

@@ -31,6 +31,8 @@ export interface TaskServices {
   readonly log: Logger;
   /** Makes the operator command of a stage. */
   resolveOperator(plan: JobPlan, stage: number): Promise<OperatorCommand>;
+  /** The environment that holds a job's secrets, if it is not that of this process. */
+  environmentOf?(job: string): Readonly<Record<string, string | undefined>> | undefined;
   /** Opens the operator of an attempt; default `openOperator`. A simulation has no processes. */
   openOperator?(options: OperatorPoolOptions): Operator;
   /** Records of a task log between two checkpoints; default `CHECKPOINT_RECORDS`, less in simulations. */
@@ -56,6 +58,8 @@ export interface TaskContext {
   disconnect(inbox: Inbox): void;
   /** The state has changed. */
   changed(): void;
+  /** Reports that the task waits for an external system; null: it no longer does. */
+  readonly waitsFor: (reason: Fault | null) => void;
 }
 
 /** The face that the worker sees. */

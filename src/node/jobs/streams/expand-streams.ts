@@ -8,6 +8,7 @@
  * 3. A part writes a sink itself if that is its only output and no other part feeds the sink. Otherwise
  *    a pass-through stage is added after all written stages, so `writtenStage` still numbers those.
  */
+import { tagConnectors } from '../../../connectors/index.ts';
 import { present } from '../../../core/index.ts';
 import {
   freeStageName,
@@ -65,7 +66,7 @@ export function expandStreams(written: JobSpec, plans: readonly (StreamPlan | nu
     plans.map((plan) => plan?.stream ?? null),
   );
   if (plans.every((plan) => plan === null)) return written;
-  return new Expansion(written, plans, connected).spec();
+  return tagConnectors(new Expansion(written, plans, connected).spec());
 }
 
 class Expansion {

@@ -1,4 +1,5 @@
 /** Has each Python file of a job planned, and decides how the sources are read for it. */
+import { isExternal } from '../../../connectors/index.ts';
 import type { Clock } from '../../../core/index.ts';
 import { isPipe, type JobSpec, type PartInput, type SourceSpec } from '../../../job/index.ts';
 import { type DescribedSource, planStream } from '../../../operator/index.ts';
@@ -96,17 +97,21 @@ function isReadForTime({ splits }: DescribedSource, { anyOrder }: InputFacts): b
 }
 
 function hasSeveralSplits({ numbers, stages }: PartInput, { sources }: InputFacts): boolean {
-  return numbers.length + stages.length > 1 || numbers.some((i) => sources[i].pattern === true);
+  return (
+    numbers.length + stages.length > 1 ||
+    numbers.some((i) => sources[i].pattern === true || isExternal(sources[i]))
+  );
 }
 
 /** A single bounded file needs no notices, and so stays replayable. */
 function splitsOf(
-  { file, pattern, follow }: SourceSpec,
+  source: SourceSpec,
   readers: readonly DescribedSource[],
   facts: InputFacts,
 ): Pick<SourceSpec, 'splits'> {
   const timed = readers.filter((reader) => isReadForTime(reader, facts));
   const ticks = timed.some((reader) => reader.ticks);
-  const isPlain = !ticks && pattern !== true && !follow && !isPipe(file);
+  const { file, pattern, follow } = source;
+  const isPlain = !ticks && pattern !== true && !follow && !isPipe(file) && !isExternal(source);
   return timed.length === 0 || isPlain ? {} : { splits: { ticks } };
 }

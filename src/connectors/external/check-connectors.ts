@@ -1,0 +1,149 @@
+/** What the engine asks of connectors outside of tasks: guarantees, checks, samples and releases. */
+import { reasonOf, withTimeout } from '../../core/index.ts';
+import {
+  type Guarantees,
+  type JobPlan,
+  type JobSink,
+  type JobSpec,
+  type SinkSpec,
+  type SourceSpec,
+  sinksOf,
+  withSinks,
+} from '../../job/index.ts';
+import type { SourceInput } from '../source-input.ts';
+import {
+  type BoundSink,
+  type BoundSource,
+  boundSink,
+  boundSource,
+  type ConnectorHost,
+  isExternal,
+} from './endpoints.ts';
+import { invalid, unavailable } from './errors.ts';
+
+/** All checks run at once, so that a submission fails within ten seconds. */
+const CALL_MS = 8000;
+
+type Job = Pick<JobPlan, 'id' | 'spec'>;
+
+/** The guarantee of each source and sink of a tagged job. @throws CONNECTOR_INVALID */
+export function guaranteesOf(spec: JobSpec): Guarantees {
+  const job = { id: '', spec };
+  const weaker = 'at-least-once, because `exactlyOnce` is false';
+  return {
+    sources: spec.sources.map((source, i) => {
+      const bound = boundSource(job, i);
+      if (bound !== null && isExternal(source)) refuseFileSettings(bound, spec);
+      const own = bound?.side.guarantee(bound.endpoint) ?? 'exactly-once';
+      return spec.exactlyOnce ? own : weaker;
+    }),
+    sinks: sinksOf(job).map((output) => {
+      const bound = boundSink(output);
+      const own = bound?.side.guarantee(bound.endpoint) ?? 'exactly-once';
+      return spec.exactlyOnce ? own : weaker;
+    }),
+  };
+}
+
+function refuseFileSettings({ side, endpoint }: BoundSource, job: JobSpec): void {
+  const { format } = endpoint.spec;
+  if (side.sample === undefined && format !== 'lines' && format !== 'json') {
+    const remedy = 'read it as JSON or lines, such as with rainstorm.jsonl()';
+    throw invalid(endpoint, `its records cannot be read as ${format}; ${remedy}`);
+  }
+  if (sinksOf({ id: '', spec: job }).some(({ sink }) => sink.again === 'new-files')) {
+    throw invalid(endpoint, '`again: new-files` applies only to files; use `follow` instead');
+  }
+}
+
+/**
+ * Connects to every external system of a tagged job, and stores in the spec what the checks return.
+ * @throws CONNECTOR_INVALID, CONNECTOR_UNAVAILABLE, CONNECTOR_FAILED, SECRET_MISSING
+ */
+export async function checkConnectors(
+  job: Job,
+  host: ConnectorHost,
+): Promise<{ readonly spec: JobSpec; readonly notes: readonly string[] }> {
+  const { spec } = job;
+  guaranteesOf(spec);
+  const notes: string[] = [];
+  const note = (text: string): void => void notes.push(text);
+  const checkSource = async (source: SourceSpec, i: number): Promise<SourceSpec> => {
+    const bound = boundSource(job, i);
+    if (bound === null) return source;
+    const checked = await limited(bound, host, (signal) =>
+      bound.side.check({ ...bound.context(host, signal), note }),
+    );
+    return withChecked(isExternal(source) ? { ...source, pattern: false } : source, checked);
+  };
+  const checkSink = async (output: JobSink): Promise<SinkSpec> => {
+    const bound = boundSink(output);
+    if (bound === null) return output.sink;
+    const checked = await limited(bound, host, (signal) =>
+      bound.side.check({ ...bound.context(host, signal), note }),
+    );
+    const guarantee = bound.side.guarantee(bound.endpoint);
+    if (!guarantee.startsWith('exactly-once')) note(`${output.sink.file} is ${guarantee}`);
+    return withChecked(output.sink, checked);
+  };
+  const [sources, sinks] = await Promise.all([
+    Promise.all(spec.sources.map(checkSource)),
+    Promise.all(sinksOf(job).map(checkSink)),
+  ]);
+  return { spec: withSinks({ ...spec, sources }, sinks), notes };
+}
+
+function withChecked<Spec extends Pick<SourceSpec, 'connector'>>(spec: Spec, value: unknown): Spec {
+  // The control log, the nodes and a resumed job must all see the same value.
+  const checked: unknown = JSON.parse(JSON.stringify(value ?? null));
+  return { ...spec, connector: spec.connector && { ...spec.connector, checked } };
+}
+
+/** The first file of an external source; null if its records are lines. */
+export async function sampleOf(
+  job: Job,
+  index: number,
+  host: ConnectorHost,
+): Promise<SourceInput | null> {
+  const bound = boundSource(job, index);
+  if (bound?.side.sample === undefined) return null;
+  const stop = new AbortController();
+  const late = (): Error => {
+    stop.abort();
+    return noAnswer(bound);
+  };
+  const sampling = bound.side.sample(bound.context(host, stop.signal));
+  return withTimeout(sampling, { clock: host.clock, ms: CALL_MS, late });
+}
+
+/** Has a connector remove what it keeps for the job. Returns a warning if that fails. */
+export async function release(
+  bound: BoundSource | BoundSink,
+  host: ConnectorHost,
+): Promise<string | null> {
+  const { side, endpoint, context } = bound as BoundSource;
+  try {
+    await limited(bound, host, async (signal) => side.release?.(context(host, signal)));
+    return null;
+  } catch (error) {
+    return `what the job kept at ${endpoint.url} under the id ${bound.id} was not removed: ${reasonOf(error)}`;
+  }
+}
+
+async function limited<T>(
+  bound: BoundSource | BoundSink,
+  { clock }: ConnectorHost,
+  call: (signal: AbortSignal) => Promise<T>,
+): Promise<T> {
+  const stop = new AbortController();
+  try {
+    const late = (): Error => noAnswer(bound);
+    return await withTimeout(call(stop.signal), { clock, ms: CALL_MS, late });
+  } finally {
+    stop.abort();
+  }
+}
+
+function noAnswer({ endpoint }: BoundSource | BoundSink): Error {
+  return unavailable(endpoint, `no answer within ${CALL_MS / 1000} s`);
+}

@@ -1,0 +1,97 @@
+/** Finds the connector of a stored source or sink, and builds what its methods are called with. */
+import { type Clock, type Logger, present } from '../../core/index.ts';
+import {
+  type JobPlan,
+  type JobSink,
+  type SinkSpec,
+  type SourceSpec,
+  sinkSpecs,
+} from '../../job/index.ts';
+import type {
+  CheckedContext,
+  Connector,
+  Endpoint,
+  SinkConnector,
+  SourceConnector,
+} from '../connector.ts';
+import { connectors } from '../registry.ts';
+import { invalid } from './errors.ts';
+
+export type Environment = Readonly<Record<string, string | undefined>>;
+
+/** What the node that calls a connector provides. */
+export interface ConnectorHost {
+  readonly env: Environment;
+  readonly clock: Clock;
+  readonly log: Logger;
+}
+
+/** One source or sink of a job, with its connector. */
+export interface Bound<Side, Spec> {
+  readonly side: Side;
+  readonly endpoint: Endpoint<unknown, Spec>;
+  readonly id: string;
+  context(host: ConnectorHost, signal: AbortSignal): CheckedContext<unknown, Spec, unknown>;
+}
+
+export type BoundSource = Bound<SourceConnector, SourceSpec>;
+export type BoundSink = Bound<SinkConnector, SinkSpec>;
+
+type Job = Pick<JobPlan, 'id' | 'spec'>;
+
+/** @throws CONNECTOR_INVALID for a job of a release that has more connectors */
+export function connectorOf({ file, connector }: SourceSpec | SinkSpec): Connector | null {
+  if (connector === undefined) return null;
+  const found = connectors.find(({ kind }) => kind === connector.kind);
+  if (found !== undefined) return found;
+  throw invalid({ url: file }, `this release has no ${connector.kind} connector; upgrade it`);
+}
+
+/** Null for a file. */
+export function boundSource(job: Job, index: number): BoundSource | null {
+  const spec = job.spec.sources[index];
+  const side = connectorOf(spec)?.source;
+  return side === undefined ? null : bind(job, { side, spec, id: `${job.id}_s${index}` });
+}
+
+/** Null for a file. */
+export function boundSink(output: JobSink): BoundSink | null {
+  const side = connectorOf(output.sink)?.sink;
+  if (side === undefined) return null;
+  const index = output.spec.sinks?.findIndex(({ name }) => name === output.name) ?? 0;
+  return bind(output, { side, spec: output.sink, id: `${output.id}_k${index}` });
+}
+
+/** True if a connector delivers the records of `source`; false if they are read from files. */
+export function isExternal(source: SourceSpec): boolean {
+  return connectorOf(source)?.source?.open !== undefined;
+}
+
+/** The environment variables that hold the secrets of a job's connectors. */
+export function secretVariables(spec: Job['spec']): string[] {
+  return [...spec.sources, ...sinkSpecs(spec)].flatMap(({ connector }) => {
+    if (connector === undefined) return [];
+    const usual = connectors.find(({ kind }) => kind === connector.kind)?.secretVariables ?? [];
+    return [...usual, ...referencedVariables(connector.options)];
+  });
+}
+
+function referencedVariables(value: unknown): string[] {
+  if (typeof value !== 'object' || value === null) return [];
+  if ('env' in value && typeof value.env === 'string') return [value.env];
+  return Object.values(value).flatMap(referencedVariables);
+}
+
+function bind<Side extends SourceConnector | SinkConnector, Spec extends SourceSpec | SinkSpec>(
+  { spec: { name: jobName, baseDir } }: Job,
+  { side, spec, id }: { readonly side: Side; readonly spec: Spec; readonly id: string },
+): Bound<Side, Spec> {
+  const { options, checked } = present(spec.connector, 'a URL is tagged with its connector');
+  const endpoint = { url: spec.file, options: side.options.parse(options), spec };
+  return {
+    ...{ side, endpoint, id },
+    context: ({ env, clock, log }, signal) => {
+      return { ...endpoint, id, jobName, baseDir, checked, env, clock, log, signal };
+    },
+  };
+}

@@ -1,0 +1,237 @@
+/**
+ * A connector's source as the source task sees it: it survives outages, stores rejected records as
+ * dead letters, and is released when its stream has ended.
+ *
+ * Invariants
+ *   X1  The connector is opened only at a durable position.
+ *   X2  A position holds the records that its step rejected. The next step waits until they are dead
+ *       letters, so only the newest durable position can hold letters that are missing.
+ *   X3  The end is durable before the connector is released, and no attempt opens it after that.
+ */
+import { orAborted, present, processEnvironment } from '../../core/index.ts';
+import type {
+  RejectedRecord,
+  Source,
+  SourceOptions,
+  SourcePosition,
+  SourceStep,
+} from '../source.ts';
+import type { Splits } from '../splits.ts';
+import { release } from './check-connectors.ts';
+import type { BoundSource, ConnectorHost } from './endpoints.ts';
+import { type Connection, connect, Outage } from './outage.ts';
+import { RejectedRecords } from './rejected-records.ts';
+import { routeLines } from './route-lines.ts';
+
+interface ExternalPosition {
+  /** The connector's own position; null before its first step. */
+  readonly at: SourcePosition | null;
+  /** Bytes read, under the name that the source log has for every source. */
+  readonly offset: number;
+  readonly rejected: number;
+  readonly letters: readonly RejectedRecord[];
+  readonly hasEnded: boolean;
+}
+
+const START: ExternalPosition = { at: null, offset: 0, rejected: 0, letters: [], hasEnded: false };
+
+export class ExternalSource implements Source {
+  readonly name: string;
+  readonly isReplayable = false;
+  position: ExternalPosition;
+  readonly #bound: BoundSource;
+  readonly #task: SourceOptions;
+  readonly #host: ConnectorHost;
+  readonly #stop = new AbortController();
+  readonly #signal: AbortSignal;
+  readonly #outage: Outage;
+  readonly #letters: RejectedRecords;
+  /** The newest one, also while it is broken. */
+  #connection: Connection<Source> | null = null;
+  /** Pending while the connector is opened again; stays rejected if that fails for good. */
+  #reopening: Promise<void> | null = null;
+  #hasFailed = false;
+  /** Resolves when `position` is durable. */
+  #durable = Promise.withResolvers<void>();
+  #arrivals = 0;
+
+  private constructor(bound: BoundSource, task: SourceOptions) {
+    const { plan, fs, clock, log, epoch = 0, env = processEnvironment() } = task;
+    this.name = bound.endpoint.url;
+    this.position = (task.from as ExternalPosition | null) ?? START;
+    this.#bound = bound;
+    this.#task = task;
+    this.#host = { env, clock, log };
+    this.#signal = AbortSignal.any([this.#stop.signal, task.signal ?? this.#stop.signal]);
+    const show = task.waitsFor ?? ((): void => undefined);
+    this.#outage = new Outage({ clock, log, signal: this.#signal, show });
+    const { id } = bound;
+    this.#letters = new RejectedRecords({ fs, clock, job: plan.id, id, epoch, stage: 'source' });
+    this.#durable.resolve();
+  }
+
+  /** Waits for as long as the system is unavailable. */
+  static async open(bound: BoundSource, task: SourceOptions): Promise<ExternalSource> {
+    const source = new ExternalSource(bound, task);
+    await source.#writeLetters();
+    if (!source.#isOver) await source.#connect();
+    return source;
+  }
+
+  get splits(): Splits | undefined {
+    return this.#connection?.opened.splits;
+  }
+
+  get isReachable(): boolean {
+    return !this.#outage.isOngoing && this.#connection?.opened.isReachable !== false;
+  }
+
+  get bytesRead(): number {
+    return this.position.offset;
+  }
+
+  get rejected(): number {
+    return this.position.rejected;
+  }
+
+  async unreadBytes(): Promise<number> {
+    return (await this.#connected?.unreadBytes()) ?? 0;
+  }
+
+  async unreadRecords(): Promise<number> {
+    return (await this.#connected?.unreadRecords?.()) ?? 0;
+  }
+
+  async take(first: number, most: number): Promise<SourceStep> {
+    if (this.#isOver) return { kind: 'end' };
+    if (this.#hasFailed) await this.#reopening;
+    await this.#writeLetters();
+    const source = this.#connected;
+    if (source === null) return { kind: 'waiting' };
+    try {
+      const arrivals = this.#arrivals;
+      const step = await source.take(first, most);
+      this.#outage.end();
+      if (step.kind === 'records') return this.#advance(source, step);
+      if (step.kind === 'end') return await this.#end(source, first);
+      // The task would miss an arrival that is reported before this answer.
+      if (arrivals !== this.#arrivals) this.#task.clock.timer(0, this.#task.arrived);
+      return step;
+    } catch (error) {
+      this.#reopen(error);
+      return { kind: 'waiting' };
+    }
+  }
+
+  committed(position: SourcePosition): void {
+    const { at } = position as ExternalPosition;
+    if (at !== null) this.#connected?.committed?.(at);
+    if (position === this.position) this.#durable.resolve();
+  }
+
+  /** X3. */
+  async confirm(): Promise<void> {
+    await this.#whenDurable();
+    await this.#writeLetters();
+    await this.#disconnect();
+    const warning = await release(this.#bound, this.#host);
+    if (warning !== null) await this.#task.warn?.({ topic: this.#bound.id, message: warning });
+  }
+
+  async close(): Promise<void> {
+    this.#stop.abort();
+    await this.#disconnect();
+  }
+
+  get #isOver(): boolean {
+    return this.position.hasEnded || this.#task.until !== null;
+  }
+
+  get #connected(): Source | null {
+    return this.#reopening === null ? (this.#connection?.opened ?? null) : null;
+  }
+
+  #advance(source: Source, step: SourceStep & { kind: 'records' }): SourceStep {
+    const { rejected: letters = [] } = step;
+    const { offset, rejected } = this.position;
+    this.#moveTo({
+      ...{ at: source.position, offset: offset + step.bytes, hasEnded: false },
+      ...{ rejected: rejected + letters.length, letters },
+    });
+    return step;
+  }
+
+  /** A step without records, which logs the end (X3). */
+  async #end(source: Source, first: number): Promise<SourceStep> {
+    await source.confirm();
+    this.#moveTo({ ...this.position, letters: [], hasEnded: true });
+    return routeLines(this.#task, first, []);
+  }
+
+  #moveTo(position: ExternalPosition): void {
+    this.position = position;
+    this.#durable = Promise.withResolvers();
+  }
+
+  async #whenDurable(): Promise<void> {
+    await orAborted(this.#durable.promise, this.#signal);
+    this.#signal.throwIfAborted();
+  }
+
+  /** X2. */
+  async #writeLetters(): Promise<void> {
+    const { letters, rejected } = this.position;
+    if (letters.length === 0) return;
+    await this.#whenDurable();
+    await this.#letters.write(letters, rejected);
+  }
+
+  /** In the background, so that the task can pause or stop meanwhile. */
+  #reopen(error: unknown): void {
+    const reopen = async (): Promise<void> => {
+      await this.#connection?.close();
+      await this.#outage.wait(error);
+      await this.#whenDurable(); // X1
+      await this.#connect();
+      this.#reopening = null;
+    };
+    this.#reopening = reopen();
+    void this.#reopening
+      .catch(() => {
+        this.#hasFailed = true; // the next `take` throws it
+      })
+      .then(() => {
+        if (!this.#signal.aborted) this.#task.clock.timer(0, this.#task.arrived);
+      });
+  }
+
+  async #connect(): Promise<void> {
+    const { side, context } = this.#bound;
+    const arrived = (): void => {
+      this.#arrivals += 1;
+      this.#task.arrived();
+    };
+    const task = { ...this.#task, from: this.position.at, until: null, arrived };
+    const open = (signal: AbortSignal): Promise<Source> =>
+      present(side.open?.(context(this.#host, signal), task), 'an external source can be opened');
+    for (;;) {
+      try {
+        this.#connection = await connect({ signal: this.#signal, log: task.log }, open);
+        break;
+      } catch (error) {
+        await this.#outage.wait(error);
+      }
+    }
+    if (!this.#signal.aborted) return;
+    await this.#connection.close();
+    this.#signal.throwIfAborted();
+  }
+
+  /** Also ends the wait for a system that is unavailable. */
+  async #disconnect(): Promise<void> {
+    if (this.#reopening !== null) this.#stop.abort();
+    await this.#reopening?.catch(() => undefined); // nothing more is read
+    await this.#connection?.close();
+    this.#outage.end();
+  }
+}

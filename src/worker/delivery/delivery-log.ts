@@ -1,0 +1,80 @@
+/** The log of a sink's delivery. Each entry is the whole state, as JSON; only the newest counts. */
+import { type FileSystem, type FileWriter, lengthOf } from '../../hydfs/index.ts';
+import { deliveryFileName, type SinkRef } from '../../job/index.ts';
+
+/** The log is trimmed after so many bytes. */
+const TRIM_BYTES = 4 * 1024 * 1024;
+
+export interface DeliveryState {
+  /** The output log has arrived up to this offset, which is after so many results. */
+  readonly delivered: number;
+  readonly results: number;
+  /** The end of the batch that may or may not have arrived; null if there is none. */
+  readonly pending: number | null;
+  /** The numbers of the undelivered results that the destination has rejected. */
+  readonly skipped: readonly number[];
+  /** How many it has ever rejected. */
+  readonly rejected: number;
+  /** The newest of these, whose dead letters may be missing. */
+  readonly letters: readonly { readonly result: number; readonly reason: string }[];
+  /** See `DestinationOptions`. */
+  readonly remembered: unknown;
+}
+
+const START: DeliveryState = {
+  ...{ delivered: 0, results: 0, pending: null, remembered: null },
+  ...{ skipped: [], rejected: 0, letters: [] },
+};
+
+export async function readDelivery(
+  fs: Pick<FileSystem, 'stat' | 'entries'>,
+  sink: SinkRef,
+): Promise<DeliveryState> {
+  const name = deliveryFileName(sink);
+  const length = (await lengthOf(fs, name)) ?? 0;
+  let state = START;
+  if (length === 0) return state;
+  for await (const { kind, data } of fs.entries(name, { fromOffset: length - 1 })) {
+    if (kind === 'append') state = JSON.parse(Buffer.from(data).toString()) as DeliveryState;
+  }
+  return state;
+}
+
+export class DeliveryLog {
+  /** What is durable. */
+  state: DeliveryState;
+  readonly #fs: FileSystem;
+  readonly #writer: FileWriter;
+  #seq: number;
+  #untrimmed = 0;
+
+  private constructor(fs: FileSystem, writer: FileWriter, state: DeliveryState) {
+    this.state = state;
+    this.#fs = fs;
+    this.#writer = writer;
+    this.#seq = writer.position.seq;
+  }
+
+  /** Fences older attempts before it reads. @throws FENCED */
+  static async open(fs: FileSystem, sink: SinkRef, epoch: number): Promise<DeliveryLog> {
+    const writer = await fs.openWriter(deliveryFileName(sink), 'delivery', epoch, { create: true });
+    return new DeliveryLog(fs, writer, await readDelivery(fs, sink));
+  }
+
+  /** Not called again before it has resolved. @throws FENCED */
+  async write(change: Partial<DeliveryState>): Promise<void> {
+    const state = { ...this.state, ...change };
+    const entry = Buffer.from(`${JSON.stringify(state)}\n`);
+    const { length: bytes } = entry;
+    const { name } = this.#writer;
+    this.#untrimmed += bytes;
+    const before = this.#untrimmed < TRIM_BYTES ? null : (await this.#fs.stat(name)).length;
+    this.#seq += 1;
+    await this.#writer.append({ seq: this.#seq, parts: [entry] });
+    this.state = state;
+    if (before === null) return;
+    this.#untrimmed = 0;
+    // The entry before stays too, since `readDelivery` may have just taken the length.
+    await this.#fs.trim(name, before - 1);
+  }
+}

@@ -1,0 +1,247 @@
+/**
+ * Passes a sink's output log to its external destination, exactly once. It runs in the first task of
+ * the writing stage and has that task's epoch.
+ *
+ * Invariants
+ *   D1  The delivery log is opened, which fences older attempts, before the destination is.
+ *   D2  A batch is logged as pending before it is appended. So the destination is at the logged offset
+ *       or at the end of the pending batch; anything else means that it has lost or mixed up data.
+ *   D3  A pending batch changes only after the destination has rejected it, and so has written nothing.
+ *   D4  Rejected results are logged, then written as dead letters, and only then left out.
+ *   D5  The output log is trimmed only behind what the delivery log says has arrived.
+ */
+import {
+  type BatchLimits,
+  type BoundSink,
+  type Connection,
+  type ConnectorHost,
+  connect,
+  type Destination,
+  failed,
+  Outage,
+  REASON_CHARS_MAX,
+  RejectedRecords,
+  type Rejection,
+} from '../../connectors/index.ts';
+import { assert, type Fault, failpoint, orAborted, sleep, truncate } from '../../core/index.ts';
+import type { FileSystem } from '../../hydfs/index.ts';
+import { type JobSink, outputFileName } from '../../job/index.ts';
+import { textOfBytes } from '../../kernels/index.ts';
+import type { DeliveryLog } from './delivery-log.ts';
+import { Undelivered } from './undelivered.ts';
+
+/** Rejections that one log entry holds; the destination reports the others again. */
+const REJECTIONS_MAX = 2000;
+const TRIM_BYTES = 4 * 1024 * 1024;
+const TAB = 9;
+
+export interface DeliveryOptions {
+  readonly output: JobSink;
+  readonly bound: BoundSink;
+  readonly limits: BatchLimits;
+  readonly epoch: number;
+  readonly deliveryLog: DeliveryLog;
+  readonly fs: FileSystem;
+  readonly host: ConnectorHost;
+  /** The attempt is over. */
+  readonly signal: AbortSignal;
+  readonly waitsFor: (reason: Fault | null) => void;
+}
+
+export class Delivery {
+  readonly #options: DeliveryOptions;
+  readonly #log: DeliveryLog;
+  readonly #undelivered: Undelivered;
+  readonly #letters: RejectedRecords;
+  readonly #outage: Outage;
+  #mode: 'batching' | 'hurrying' | 'flushing' = 'batching';
+  /** Ends the current wait for results. */
+  #wake = new AbortController();
+  /** Records per batch: halved while a rejected record is searched for, doubled after each success. */
+  #records: number;
+  #trimmedTo = 0;
+
+  constructor(options: DeliveryOptions) {
+    const { output, bound, limits, epoch, deliveryLog, fs, host, signal, waitsFor } = options;
+    const { clock, log } = host;
+    this.#options = options;
+    this.#log = deliveryLog;
+    this.#undelivered = new Undelivered(fs, outputFileName(output), deliveryLog.state.delivered);
+    const writer = { job: output.id, id: bound.id, epoch };
+    this.#letters = new RejectedRecords({ fs, clock, stage: 'sink', ...writer });
+    this.#outage = new Outage({ clock, log, signal, show: waitsFor });
+    this.#records = limits.records;
+  }
+
+  /** Makes `run` resolve once the output log, as it is by then, has been delivered. */
+  flush(): void {
+    this.#mode = 'flushing';
+    this.#wake.abort();
+  }
+
+  /** From now on, no batch waits for more results. */
+  hurry(): void {
+    if (this.#mode !== 'batching') return;
+    this.#mode = 'hurrying';
+    this.#wake.abort();
+  }
+
+  /** Delivers until it is flushed, through any outage. @throws FENCED, CONNECTOR_FAILED */
+  async run(): Promise<void> {
+    await this.#writeLetters();
+    for (;;) {
+      let connection: Connection<Destination> | null = null;
+      try {
+        connection = await this.#connect();
+        return await this.#deliverTo(connection.opened);
+      } catch (error) {
+        await connection?.close();
+        await this.#outage.wait(error);
+      } finally {
+        await connection?.close();
+      }
+    }
+  }
+
+  async #connect(): Promise<Connection<Destination>> {
+    const { bound, epoch, host, signal } = this.#options;
+    // A zombie learns here that it was replaced, before it disturbs its successor at the destination.
+    await this.#log.write({});
+    const { remembered } = this.#log.state;
+    const remember = (value: unknown): Promise<void> => this.#log.write({ remembered: value });
+    return connect({ signal, log: host.log }, (own) =>
+      bound.side.open(bound.context(host, own), { epoch, remembered, remember }),
+    );
+  }
+
+  async #deliverTo(destination: Destination): Promise<void> {
+    await this.#recover(destination.delivered);
+    if (this.#log.state.pending === null) this.#outage.end();
+    for (;;) {
+      const to = this.#log.state.pending ?? (await this.#nextBatch());
+      if (to === null) return;
+      await this.#append(destination, to);
+      this.#outage.end();
+    }
+  }
+
+  /** D2. */
+  async #recover(held: number | null): Promise<void> {
+    const { delivered, pending } = this.#log.state;
+    if (held === null || held === delivered) return;
+    if (held === pending) return this.#arrived(pending);
+    await this.#log.write({}); // a successor may have got further: then this throws FENCED
+    throw failed(
+      this.#options.bound.endpoint,
+      `it records ${held} bytes of this job's results, but ${delivered} were delivered, so it was restored, replaced or edited; restore it, or remove the job's results from it and start over with --restart`,
+    );
+  }
+
+  /** Waits for results, and logs the next batch; null when delivery is flushed. */
+  async #nextBatch(): Promise<number | null> {
+    const { limits, host, signal } = this.#options;
+    let deadline: number | null = null;
+    for (;;) {
+      signal.throwIfAborted();
+      const mode = this.#mode;
+      this.#wake = new AbortController();
+      const wanted = { bytes: limits.bytes, records: this.#records };
+      const isFull = await this.#undelivered.fill(wanted);
+      const isEmpty = this.#undelivered.readTo === this.#log.state.delivered;
+      if (!isEmpty) deadline ??= host.clock.now() + limits.waitMs;
+      const left = deadline === null ? null : deadline - host.clock.now();
+      const isDue = left !== null && (left <= 0 || mode === 'hurrying');
+      if (isFull || isDue || mode === 'flushing') {
+        const pending = this.#undelivered.cut(wanted);
+        if (pending !== null) await this.#log.write({ pending });
+        return pending;
+      }
+      await this.#moreOutput(left);
+    }
+  }
+
+  /** Resolves when the output log grows, when the mode changes, at the end of the attempt, or after `ms`. */
+  async #moreOutput(ms: number | null): Promise<void> {
+    const { fs, output, host, signal: attempt } = this.#options;
+    const done = new AbortController();
+    const { signal } = done;
+    const grown = async (): Promise<void> => {
+      const from = this.#undelivered.readTo;
+      for await (const _ of fs.tail(outputFileName(output), { from, signal })) return;
+    };
+    const events = [grown(), ...(ms === null ? [] : [sleep(host.clock, ms, signal)])];
+    try {
+      await orAborted(orAborted(Promise.race(events), this.#wake.signal), attempt);
+    } finally {
+      done.abort();
+      await Promise.allSettled(events);
+    }
+  }
+
+  async #append(destination: Destination, to: number): Promise<void> {
+    const { delivered: from, results } = this.#log.state;
+    const lines = await this.#undelivered.before(to);
+    const skipped = new Set(this.#log.state.skipped);
+    const numbers = lines.map((_, i) => results + i).filter((number) => !skipped.has(number));
+    const records = numbers.map((number) => this.#recordOf(lines[number - results]));
+    this.#options.signal.throwIfAborted();
+    failpoint('delivery.before-append');
+    const rejections = await destination.append({ from, to, records });
+    failpoint('delivery.appended-not-logged');
+    if (rejections.length === 0) return this.#arrived(to);
+    assert(records.length > 0, 'a destination accepts an empty batch');
+    const known = records.length === 1 ? rejections : rejections.filter((r) => r.index !== null);
+    if (known.length > 0) return this.#reject(known, numbers);
+    this.#records = Math.ceil(lines.length / 2);
+    const pending = this.#undelivered.cut({ bytes: to - from, records: this.#records });
+    await this.#log.write({ pending }); // D3
+  }
+
+  /** With `keep: last`, a line of the output log starts with its key and a tab. */
+  #recordOf(line: Buffer): Buffer {
+    return this.#options.output.sink.keep === 'last' ? line.subarray(line.indexOf(TAB) + 1) : line;
+  }
+
+  /** D4. */
+  async #reject(rejections: readonly Rejection[], numbers: readonly number[]): Promise<void> {
+    const reasons = new Map(rejections.map(({ index, reason }) => [numbers[index ?? 0], reason]));
+    const letters = [...reasons].slice(0, REJECTIONS_MAX).map(([result, reason]) => {
+      assert(result !== undefined, 'a rejection names a record of its batch');
+      return { result, reason: truncate(reason, REASON_CHARS_MAX) };
+    });
+    const { skipped, rejected } = this.#log.state;
+    await this.#log.write({
+      skipped: [...skipped, ...letters.map(({ result }) => result)],
+      rejected: rejected + letters.length,
+      letters,
+    });
+    failpoint('delivery.rejected-not-written');
+    await this.#writeLetters();
+  }
+
+  async #writeLetters(): Promise<void> {
+    const { letters, rejected, pending, results } = this.#log.state;
+    if (letters.length === 0 || pending === null) return;
+    const lines = await this.#undelivered.before(pending);
+    const { url } = this.#options.bound.endpoint;
+    const records = letters.map(({ result, reason }) => {
+      const value = textOfBytes(this.#recordOf(lines[result - results]));
+      return { id: `${url}:${result}`, value, reason };
+    });
+    await this.#letters.write(records, rejected);
+    await this.#log.write({ letters: [] });
+  }
+
+  async #arrived(to: number): Promise<void> {
+    const { fs, output, limits } = this.#options;
+    const { length: count } = await this.#undelivered.before(to);
+    const results = this.#log.state.results + count;
+    const skipped = this.#log.state.skipped.filter((number) => number >= results);
+    await this.#log.write({ delivered: to, results, pending: null, skipped });
+    this.#undelivered.drop(count, to);
+    this.#records = Math.min(limits.records, 2 * this.#records);
+    if (to - this.#trimmedTo < TRIM_BYTES) return;
+    this.#trimmedTo = to;
+    await fs.trim(outputFileName(output), to); // D5
+  }
+}

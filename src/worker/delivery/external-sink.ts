@@ -1,0 +1,176 @@
+/**
+ * What a task of the writing stage does for an external sink, besides appending to its output log.
+ *
+ * 1. The first task runs the delivery. It finishes only when the other tasks have left their end
+ *    markers and everything has been delivered, so the job ends when delivery does.
+ * 2. Every task stops taking input while too much is undelivered, which bounds disk use in an outage.
+ */
+import {
+  type BatchLimits,
+  type BoundSink,
+  boundSink,
+  DEFAULT_BATCH,
+} from '../../connectors/index.ts';
+import { isFault, processEnvironment, sleep } from '../../core/index.ts';
+import { lengthOf } from '../../hydfs/index.ts';
+import {
+  isLastStage,
+  type JobSink,
+  outputFileName,
+  readRetries,
+  retriesFileName,
+  sinkAt,
+  tasksOf,
+  writerEndFileName,
+} from '../../job/index.ts';
+import type { PortEvents } from '../channels/output-port.ts';
+import type { TaskContext } from '../tasks/task-context.ts';
+import { Delivery } from './delivery.ts';
+import { DeliveryLog, readDelivery } from './delivery-log.ts';
+
+/** Undelivered bytes, beyond two batches, at which the tasks stop taking input. */
+const BACKLOG_BYTES = 32 * 1024 * 1024;
+/** How often the backlog is looked at, and the end markers that are missing. */
+const BACKLOG_MS = 200;
+const MARKER_MS = 50;
+
+type Wait = 'ahead' | 'begun' | 'done';
+
+export class ExternalSink {
+  /** True while the task must take no input (2). */
+  isBacklogged = false;
+  readonly #context: TaskContext;
+  readonly #events: PortEvents;
+  readonly #output: JobSink;
+  readonly #limits: BatchLimits;
+  readonly #stop = new AbortController();
+  readonly #work: Promise<void>[] = [];
+  /** These three are null in all but the first task. */
+  #log: DeliveryLog | null = null;
+  #delivery: Delivery | null = null;
+  #delivered: Promise<void> | null = null;
+  #end: Wait = 'ahead';
+  #pause: Wait = 'ahead';
+
+  private constructor(context: TaskContext, events: PortEvents, limits: BatchLimits) {
+    this.#context = context;
+    this.#events = events;
+    this.#output = sinkAt(context.plan, context.attempt.stage);
+    this.#limits = limits;
+  }
+
+  /** Null unless the task writes an external sink. The output log must exist. @throws FENCED */
+  static async open(context: TaskContext, events: PortEvents): Promise<ExternalSink | null> {
+    const { plan, attempt } = context;
+    const bound = isLastStage(plan, attempt.stage) ? boundSink(sinkAt(plan, attempt.stage)) : null;
+    if (bound === null) return null;
+    const limits = bound.side.batch?.(bound.endpoint) ?? DEFAULT_BATCH;
+    const sink = new ExternalSink(context, events, limits);
+    if (attempt.index === 0) await sink.#startDelivery(bound);
+    sink.#own(sink.#watchBacklog());
+    return sink;
+  }
+
+  /** Results that the destination has rejected; only the first task counts them. */
+  get counts(): { readonly rejected?: number } {
+    return this.#log === null ? {} : { rejected: this.#log.state.rejected };
+  }
+
+  /**
+   * Call it once the task's last result is in the output log. True when the task may finish;
+   * `progressed` is called when that changes.
+   */
+  end(): boolean {
+    if (this.#end === 'ahead') {
+      this.#end = 'begun';
+      this.#own(this.#finish());
+    }
+    return this.#end === 'done';
+  }
+
+  /** The same for a pause, which delivers what the output log has, for as long as the pause may take. */
+  pause(): boolean {
+    this.#delivery?.hurry();
+    if (this.#pause === 'ahead') this.#pause = 'begun';
+    return this.#delivery === null || this.#pause === 'done';
+  }
+
+  async close(): Promise<void> {
+    this.#stop.abort();
+    await Promise.all(this.#work);
+  }
+
+  async #startDelivery(bound: BoundSink): Promise<void> {
+    const { attempt, services, log, waitsFor } = this.#context;
+    const { fs, clock } = services;
+    const { epoch } = attempt;
+    const env = services.environmentOf?.(attempt.job) ?? processEnvironment();
+    this.#log = await DeliveryLog.open(fs, this.#output, epoch);
+    this.#delivery = new Delivery({
+      ...{ output: this.#output, bound, limits: this.#limits, epoch, deliveryLog: this.#log },
+      ...{ fs, host: { env, clock, log }, signal: this.#stop.signal, waitsFor },
+    });
+    this.#delivered = this.#delivery.run();
+    this.#own(this.#delivered);
+  }
+
+  #own(work: Promise<void>): void {
+    const failed = (error: unknown): void => {
+      if (!this.#stop.signal.aborted) this.#events.broken(error);
+    };
+    this.#work.push(work.catch(failed));
+  }
+
+  /** 2. */
+  async #watchBacklog(): Promise<void> {
+    const { fs, clock } = this.#context.services;
+    const { signal } = this.#stop;
+    const most = BACKLOG_BYTES + 2 * this.#limits.bytes;
+    for (let delivered = 0; !signal.aborted; await sleep(clock, BACKLOG_MS, signal)) {
+      const isPausing = this.#pause === 'begun';
+      const { length } = await fs.stat(outputFileName(this.#output));
+      if (this.#log !== null) delivered = this.#log.state.delivered;
+      else if (length - delivered > most) ({ delivered } = await readDelivery(fs, this.#output));
+      const isBacklogged = length - delivered > most;
+      const hasChanged = isBacklogged !== this.isBacklogged;
+      this.isBacklogged = isBacklogged;
+      if (isPausing && length <= delivered) this.#pause = 'done';
+      if (hasChanged || isPausing) this.#events.progressed();
+    }
+  }
+
+  /** 1. */
+  async #finish(): Promise<void> {
+    const { plan, attempt, services } = this.#context;
+    const { fs, clock } = services;
+    const { signal } = this.#stop;
+    const round = await this.#round();
+    const markerOf = (index: number): string => writerEndFileName(this.#output, index, round);
+    if (this.#delivery === null) await fs.create(markerOf(attempt.index), attempt.job);
+    else {
+      for (const { index } of tasksOf(plan, attempt.stage).slice(1)) {
+        while ((await lengthOf(fs, markerOf(index))) === null) {
+          await sleep(clock, MARKER_MS, signal);
+          signal.throwIfAborted();
+        }
+      }
+      this.#delivery.flush();
+      await this.#delivered;
+    }
+    this.#end = 'done';
+    this.#events.progressed();
+  }
+
+  /** How often `dlq retry` reopened the stage before this attempt: each time, its tasks end again. */
+  async #round(): Promise<number> {
+    const { attempt, services } = this.#context;
+    const key = `${attempt.stage}/${attempt.index}`;
+    try {
+      const entries = await readRetries(services.fs.read(retriesFileName(attempt.job)));
+      return entries.filter(({ tasks }) => key in tasks && tasks[key][0] < attempt.epoch).length;
+    } catch (error) {
+      if (isFault(error, 'FILE_MISSING')) return 0;
+      throw error;
+    }
+  }
+}
