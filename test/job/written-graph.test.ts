@@ -52,7 +52,7 @@ test('each sink gets one writing stage, which nothing else reads', (t) => {
 });
 
 test('the plan shows inputs, routing and the reason for each stage', (t) => {
-  const { stages } = explainPlan(parse(GRAPH));
+  const { stages } = explainPlan(parse(GRAPH), { sources: [], sinks: [] });
   t.deepEqual(
     stages.map(({ name, from, tasks, routing }) => `${from} > ${name} ${tasks} ${routing}`),
     [
