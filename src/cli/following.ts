@@ -14,7 +14,7 @@ import {
   readWarnings,
   sinksOf,
 } from '../job/index.ts';
-import { isResting, type JobView, limitOf, resultCount } from '../leader/index.ts';
+import { isResting, type JobView, limitOf, resultCount, sumCounts } from '../leader/index.ts';
 import { firstDeadLetter, type Service } from '../node/index.ts';
 import {
   FIRST_LINES_MAX,
@@ -212,17 +212,13 @@ export class Following {
       name: view.name,
       outcome: outcomes[view.state] ?? 'stopped',
       tuplesIn: sourceIn,
-      // an aggregate that answers with `filter` has counted its input
-      filtered: countOf(
-        view.stages.filter(({ kind }) => kind !== 'aggregate'),
-        'filtered',
-      ),
+      filtered: countOf(filteringStages(view), 'filtered'),
       tuplesOut: resultCount(view.stages) ?? 0,
       duplicatesDropped: sum('duplicates'),
       resent: sum('resent'),
       restarts: sum('restarts'),
       deadLetters,
-      counted: view.stages.flatMap(({ counts }) => countedIn(counts)),
+      counted: countedIn(sumCounts(view.stages.map(({ counts }) => counts))),
       firstFailure:
         letter === null
           ? null
@@ -278,6 +274,17 @@ export class Following {
     if (isResting(first.state) && endedAt !== null) return endedAt - submittedAt;
     return io.clock.now() - startedAt;
   }
+}
+
+/**
+ * An aggregate that answers with `filter` has counted its input. The parts of a Python file count as
+ * one stage, so the summary does not depend on how the file was planned.
+ */
+function filteringStages({ stages }: JobView): JobView['stages'] {
+  const stateful = stages
+    .filter(({ kind }) => kind === 'aggregate')
+    .map(({ name, part }) => part?.of ?? name);
+  return stages.filter(({ name, part }) => !stateful.includes(part?.of ?? name));
 }
 
 function countOf(stages: JobView['stages'], count: string): number {

@@ -9,12 +9,15 @@
  * follow the last input.
  */
 import {
+  describeWatermark,
   inputStages,
   isResting,
   type JobView,
   type Limit,
   limitOf,
   queuedFor,
+  recordsIn,
+  recordsOut,
   type StageView,
 } from '../leader/index.ts';
 import type { ProgressSnapshot, StageProgress } from './format/index.ts';
@@ -54,6 +57,7 @@ export function progressOf(view: JobView, sizes: SourceSizes, elapsedMs: number)
     },
     stages: shown,
     phase: view.state,
+    ...(view.watermark && { watermark: describeWatermark(view.watermark) }),
   };
 }
 
@@ -66,11 +70,20 @@ function doneBytes(bytes: number, total: number | null, finished: boolean): numb
 
 function progressOfStage(stage: StageView, lag: number): StageProgress {
   const { name, kind, counts, busy = 0, sharing } = stage;
-  const { in: taken = 0, out = 0, dead = 0, restarts = 0, marks = 0 } = counts;
+  const { dead = 0, restarts = 0 } = counts;
   const filtered = kind === 'aggregate' ? 0 : (counts.filtered ?? 0); // what it has counted is not lost
   const tasks = sharing === undefined ? {} : { tasks: sharing };
-  // rows without text, and lines that told the newest time, are no inputs
-  return { name, in: taken - marks, out, filtered, lag, dead, restarts, busy, ...tasks };
+  return {
+    name,
+    in: recordsIn(counts),
+    out: recordsOut(counts),
+    filtered,
+    lag,
+    dead,
+    restarts,
+    busy,
+    ...tasks,
+  };
 }
 
 function progressOfLimit(

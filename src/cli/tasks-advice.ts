@@ -6,8 +6,9 @@ export function tasksAdvice(stages: readonly StageView[], spec: JobSpec): string
   const limit = limitOf(stages);
   if (limit === null) return null;
   const { name, tasks, counts } = stages[limit.stage];
-  const { protocol, processes } = spec.stages[limit.stage - 1];
+  const { protocol, processes, part } = spec.stages[limit.stage - 1];
   if (protocol !== 'batch' || tasks > 1 || processes > 1 || counts.logged > 0) return null;
+  if (part?.plan.parallel === true) return null; // it was planned for several tasks already
   const count = limit.needed ?? 2;
   return `${name} is the bottleneck and runs in one process; a run with --tasks ${count} (\`tasks: ${count}\` in a job file) may be faster`;
 }

@@ -20,7 +20,7 @@ export const stageFaults = {
   STAGE_HAS_TIMES: {
     domain: 'user',
     exit: 2,
-    says: 'cannot scale {stage}, because a single task assigns the watermarks; run the command for {behind}, the stage that holds the windows',
+    says: 'cannot scale {stage}, because a single task must see its records in order; run the command for {behind}, the stage that is partitioned by key',
   },
   STAGE_PASSES_THROUGH: {
     domain: 'user',

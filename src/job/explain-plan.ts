@@ -4,6 +4,7 @@ import { inputNames } from './job-graph.ts';
 import { type JobPlan, planJob, producersOf, stageOf, stageSpecOf } from './job-plan.ts';
 import { sinksOf } from './job-sinks.ts';
 import type { FieldRef, JobSpec } from './job-spec.ts';
+import type { StagePart } from './stage-part.ts';
 
 export interface ExplainedStage {
   readonly name: string;
@@ -13,6 +14,9 @@ export interface ExplainedStage {
   readonly from: readonly string[];
   readonly tasks: number;
   readonly tasksMax: number;
+  /** For a part of a Python file: the written stage, how the part runs, and its steps. */
+  readonly part?: Pick<StagePart, 'of' | 'mode' | 'steps'>;
+  readonly processes: number;
   /** `single`: one task gets every record. `hash`: the key chooses the task. */
   readonly routing: 'single' | 'hash';
   /** The fields that become the key; none: records keep their key. */
@@ -79,7 +83,7 @@ export function explainPlan(spec: JobSpec, guarantees: Guarantees): ExplainedPla
 
 function explainStage(plan: JobPlan, stage: number): ExplainedStage {
   const { name, kind, tasks, tasksAtFirst } = stageOf(plan, stage);
-  const { run, protocol, keyBy, times } = stageSpecOf(plan, stage);
+  const { run, protocol, keyBy, processes, part } = stageSpecOf(plan, stage);
   const from = inputNames(plan.spec, stage);
   return {
     name,
@@ -88,15 +92,16 @@ function explainStage(plan: JobPlan, stage: number): ExplainedStage {
     from,
     tasks: tasksAtFirst,
     tasksMax: tasks,
+    ...(part && { part: { of: part.of, mode: part.mode, steps: part.steps } }),
+    processes,
     routing: tasks === 1 ? 'single' : 'hash',
-    // Its `keyBy` refers to the lines of the stage in front, which users never see.
-    keyBy: times === 'taken' ? [] : keyBy,
+    keyBy,
     reason: reasonFor(plan, stage, from),
   };
 }
 
 function reasonFor(plan: JobPlan, stage: number, from: readonly string[]): string {
-  const { protocol, times, type } = stageSpecOf(plan, stage);
+  const { protocol, part, type } = stageSpecOf(plan, stage);
   const inputs = from.join(' and ');
   const readsSources = producersOf(plan, stage).includes(0);
   if (protocol === 'none') {
@@ -104,12 +109,8 @@ function reasonFor(plan: JobPlan, stage: number, from: readonly string[]): strin
     if (readsSources) return 'sources do not write to sinks themselves';
     return `${inputs} has other readers, and a task commits either to its readers or to one sink`;
   }
-  if (times === 'given') {
-    return `one task must see every record to assign the watermarks of ${stageOf(plan, stage + 1).name}`;
-  }
-  if (times === 'taken')
-    return 'its windows are partitioned by key, after the watermarks are assigned';
-  if (from.length > 1) return `it merges ${inputs}`;
+  if (part?.reason) return part.reason;
+  if (producersOf(plan, stage).length > 1) return `it merges ${inputs}`;
   if (type === 'aggregate' && stageOf(plan, stage).tasks > 1) {
     return 'all records of a key must reach the task that holds its state';
   }

@@ -202,7 +202,11 @@ export {
   parsePositional,
 } from './positional.ts';
 export { POSITIONAL_FORM } from './positional-form.ts';
-export { FIRST_RELEASE_FEATURES, SECOND_RELEASE_FEATURES } from './released-features.ts';
+export {
+  FIRST_RELEASE_FEATURES,
+  SECOND_RELEASE_FEATURES,
+  withoutParts,
+} from './released-features.ts';
 export { type ResolvedDelivery, resolveDelivery } from './resolve-delivery.ts';
 export { type ResolvedKeys, resolveKeys, type StageGroups, stageGroups } from './resolve-keys.ts';
 export {

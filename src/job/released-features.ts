@@ -3,6 +3,7 @@
  * are what the job schemas of those commits accept, and never change.
  */
 import { CONTROL_LOG_FEATURE, TASK_LOG_FEATURE } from './features.ts';
+import type { JobSpec } from './job-spec.ts';
 
 function words(text: string): string[] {
   return text.trim().split(/\s+/);
@@ -43,3 +44,12 @@ export const SECOND_RELEASE_FEATURES: readonly string[] = [
   TASK_LOG_FEATURE,
   CONTROL_LOG_FEATURE,
 ];
+
+/** `spec` without what planning its Python files has added. Those releases can follow such a job, but not decode these fields. */
+export function withoutParts(spec: JobSpec): JobSpec {
+  return {
+    ...spec,
+    sources: spec.sources.map(({ declaredBy, splits, ...source }) => source),
+    stages: spec.stages.map(({ part, ...stage }) => stage),
+  };
+}

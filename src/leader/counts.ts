@@ -24,3 +24,13 @@ export function sumCounts(all: Iterable<Counts>): Counts {
   }
   return sum;
 }
+
+/** The records that were consumed, without watermark lines, markers and blank rows. */
+export function recordsIn(counts: Counts): number {
+  return (counts.in ?? 0) - (counts.marks ?? 0);
+}
+
+/** The records that were emitted, without watermark lines. */
+export function recordsOut(counts: Counts): number {
+  return (counts.out ?? 0) - (counts.sentMarks ?? 0);
+}

@@ -4,6 +4,7 @@
  * Shares are those of the last seconds: each second changes them by a part, so that people can read them.
  */
 import type { Counts } from '../control/index.ts';
+import type { WatermarkView } from './watermarks.ts';
 
 /** Over so much time a share is measured: less says little, because reports come in between. */
 const SPAN_MS = 1000;
@@ -35,6 +36,7 @@ export interface Gauge {
   taking: number;
   /** Bytes a second that a source gets. */
   arriving: number;
+  watermark?: WatermarkView | null;
   /** How many spans were measured. */
   spans: number;
   /** Where the present span began. */

@@ -23,6 +23,8 @@
  *    replaced.
  * 6. An order for an epoch that the node does not run changes nothing; so does one of an old term.
  */
+
+export { recordsIn, recordsOut, sumCounts } from './counts.ts';
 export type { Gauge, TimeShares } from './gauge.ts';
 export { EVENTS_KEPT } from './job-turn.ts';
 export {
@@ -57,3 +59,4 @@ export {
   viewJob,
 } from './views.ts';
 export { WATCH_MS } from './watchers.ts';
+export { describeWatermark, type WatermarkView } from './watermarks.ts';

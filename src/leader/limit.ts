@@ -3,7 +3,7 @@
  * than it does in a moment, or its producer is held back.
  */
 
-import { inputStages, queuedFor } from './stage-graph.ts';
+import { inputStages, queuedFor, sentTo } from './stage-graph.ts';
 import type { StageView } from './views.ts';
 
 /** A stage that works so much of the time does what it can. */
@@ -81,20 +81,18 @@ export function costOf({ time, speed = 0, sharing, tasks }: StageView): number |
  * read and still waits between them must not count, else a long queue would look like a filter.
  */
 export function tuplesOfOne(stages: readonly StageView[], stage: number): number {
-  const sent = [1];
+  if (stage === 0) return 1;
   const read = stages[0].counts.out ?? 0;
-  const share = ({ sourceRecords = read }: StageView): number =>
-    read === 0 ? 1 : sourceRecords / read;
-  const arriving = (to: number): number =>
-    inputStages(stages, to).reduce(
-      (sum, input) => sum + (input === 0 ? share(stages[to]) : sent[input]),
-      0,
-    );
-  for (const { counts } of stages.slice(1, stage)) {
-    const [tuples, taken] = [arriving(sent.length), counts.in ?? 0];
-    sent.push(taken === 0 ? tuples : (tuples * (counts.out ?? 0)) / taken);
+  const arriving = [1];
+  const sent = (from: number, to: number): number => {
+    if (from === 0) return read === 0 ? 1 : (stages[to].sourceRecords ?? read) / read;
+    const taken = stages[from].counts.in ?? 0;
+    return taken === 0 ? arriving[from] : (arriving[from] * sentTo(stages[from], to)) / taken;
+  };
+  for (let to = 1; to <= stage; to++) {
+    arriving.push(inputStages(stages, to).reduce((sum, from) => sum + sent(from, to), 0));
   }
-  return stage === 0 ? 1 : arriving(stage);
+  return arriving[stage];
 }
 
 /** `match is the bottleneck; it needs 5 tasks to keep up and has 4`; null without a limit. */

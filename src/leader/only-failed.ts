@@ -91,7 +91,7 @@ function deadInputs(job: JobTurn, stage: PlannedStage): number {
   const taken = sumOf(reported, 'in') - sumOf(reported, 'marks');
   const dead = sumOf(reported, 'dead');
   // a stream has results of what got through, and more dead letters than inputs when results fail
-  const hasResults = isStream(job, stage) && sumOf(reported, 'out') > 0;
+  const hasResults = isStream(job, stage) && sumOf(reported, 'out') > sumOf(reported, 'sentMarks');
   return taken === dead && !hasResults ? dead : 0;
 }
 

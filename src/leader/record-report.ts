@@ -3,12 +3,18 @@
  * is over by itself is let go all the same: its node keeps it until then.
  */
 import { stageSpecOf, taskName } from '../job/index.ts';
-import { type TaskReport, taskStateFromWire, wireFaultMessage } from '../wire/index.ts';
+import {
+  splitWatermark,
+  type TaskReport,
+  taskStateFromWire,
+  wireFaultMessage,
+} from '../wire/index.ts';
 import { measure } from './gauge.ts';
 import { type JobTurn, jobTurn } from './job-turn.ts';
 import type { AttemptPhase, AttemptRecord } from './state.ts';
 import { coresOf, letGo } from './tasks.ts';
 import type { Turn } from './turn.ts';
+import { watermarkView } from './watermarks.ts';
 
 /** The attempt is over without a fault of the job: somebody newer has its log, or it was ended. */
 const OVER: ReadonlySet<string> = new Set(['fenced', 'stopped']);
@@ -59,7 +65,8 @@ function isPhase(state: string): state is AttemptPhase {
 
 /** The attempt as `report` has it: the very same when all that is new are counts. */
 function withFacts(attempt: AttemptRecord, report: TaskReport, at: number): AttemptRecord {
-  const { counts, pids, operator, logFile, rate } = report;
+  const { pids, operator, logFile, rate } = report;
+  const { counts, watermark } = splitWatermark(report.counts);
   // An attempt that has not recovered knows nothing: what was known before still holds.
   const isCounted =
     COUNTED.has(taskStateFromWire(report.state)) || (report.state === 'failed' && counts.in > 0);
@@ -70,6 +77,7 @@ function withFacts(attempt: AttemptRecord, report: TaskReport, at: number): Atte
   attempt.gauge.rate = rate;
   const isWaiting = report.fault?.code === 'CONNECTOR_WAITING';
   attempt.gauge.outage = isWaiting ? report.fault.message : null;
+  attempt.gauge.watermark = watermark && watermarkView(watermark, at);
   const completedSlots = completedSlotsIn(counts);
   const same =
     [...completedSlots].every(

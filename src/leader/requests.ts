@@ -111,9 +111,10 @@ export class Requests {
       throw fault('JOB_STATE_REFUSED', { job: called, state, wish: 'scaled' });
     }
     const plan = planJob(job, decodeJobSpec(spec));
-    const stage = elasticStage(plan, name, tasks);
-    const outcome = await this.#options.propose({ kind: 'stage-tasks', job, stage, tasks });
-    if (!outcome.ok) throw fault('CONTROL_UNAVAILABLE', { reason: outcome.why });
+    for (const stage of stagesToScale(plan, name, tasks)) {
+      const outcome = await this.#options.propose({ kind: 'stage-tasks', job, stage, tasks });
+      if (!outcome.ok) throw fault('CONTROL_UNAVAILABLE', { reason: outcome.why });
+    }
   }
 
   async #move(job: string, to: JobState, wish: string): Promise<void> {
@@ -136,6 +137,13 @@ export class Requests {
   }
 }
 
+/** The name of a written Python stage stands for all of its keyed parts. */
+function stagesToScale(plan: JobPlan, name: string, tasks: number): number[] {
+  const keyed = plan.spec.stages.filter(({ part }) => part?.of === name && part.mode === 'keyed');
+  const names = keyed.length > 0 ? keyed.map((stage) => stage.name) : [name];
+  return names.map((each) => elasticStage(plan, each, tasks));
+}
+
 /** The stage called `name`, when `tasks` of its tasks may share its keys. */
 function elasticStage(plan: JobPlan, name: string, tasks: number): number {
   const stage = plan.stages.find((each) => each.index > 0 && each.name === name);
@@ -151,6 +159,14 @@ function elasticStage(plan: JobPlan, name: string, tasks: number): number {
   if (stageSpecOf(plan, stage.index).times === 'given') {
     throw fault('STAGE_HAS_TIMES', { stage: name, behind: stageOf(plan, stage.index + 1).name });
   }
+  const { part } = stageSpecOf(plan, stage.index);
+  const hasKeyed = plan.spec.stages.some(
+    (each) => each.part?.mode === 'keyed' && each.part.of === part?.of,
+  );
+  if (part !== undefined && part.mode !== 'keyed' && hasKeyed) {
+    throw fault('STAGE_HAS_TIMES', { stage: name, behind: part.of });
+  }
+  if (part?.mode === 'ordered') throw fault('STAGE_KEEPS_STATE', { stage: part.of });
   if (stage.kind === 'aggregate' && !canMoveState(plan, stage.index)) {
     throw fault('STAGE_KEEPS_STATE', { stage: name });
   }

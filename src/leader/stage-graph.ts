@@ -20,10 +20,15 @@ export function resultCount(stages: Stages): number | undefined {
   return known.length === 0 ? undefined : known.reduce((sum, count) => sum + count);
 }
 
+/** How many lines `producer` has sent to stage `stage`. A part with several outputs counts them by consumer. */
+export function sentTo({ counts }: Stages[number], stage: number): number {
+  return counts[`sent${stage}`] ?? counts.out ?? 0;
+}
+
 /** How many records have been sent to stage `stage` and not processed yet. */
 export function queuedFor(stages: Stages, stage: number): number {
   const sent = inputStages(stages, stage).map((input) => {
-    return (input === 0 ? stages[stage].sourceRecords : undefined) ?? stages[input].counts.out ?? 0;
+    return (input === 0 ? stages[stage].sourceRecords : undefined) ?? sentTo(stages[input], stage);
   });
   return Math.max(0, sent.reduce((sum, count) => sum + count, 0) - (stages[stage].counts.in ?? 0));
 }

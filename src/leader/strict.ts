@@ -8,7 +8,7 @@ export function strictFailure(job: JobTurn): string | null {
   const { plan, record } = job;
   if (plan.spec.strict !== true) return null;
   const counts = sumCounts(plan.tasks.map((task) => job.taskRecord(task)?.done ?? {}));
-  const dead = (counts.dead ?? 0) - record.retried;
+  const dead = (counts.dead ?? 0) + (counts.rejected ?? 0) - record.retried;
   const late = plan.spec.stages.flatMap((_, i) => {
     const counts = sumCounts(tasksOf(plan, i + 1).map((task) => job.taskRecord(task)?.done ?? {}));
     return droppedAsLate(plan, i + 1, counts);

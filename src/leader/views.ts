@@ -4,6 +4,7 @@ import { truncate } from '../core/index.ts';
 import {
   isElastic,
   producersOf,
+  type StagePart,
   senderTasks,
   stageOf,
   stageSpecOf,
@@ -20,6 +21,7 @@ import { hasOnlyFailed } from './only-failed.ts';
 import { operatorRemarks } from './operator-remarks.ts';
 import { holdersIn, tasksIn } from './rescale.ts';
 import type { AttemptPhase, JobEvent, JobRun, LeaderState } from './state.ts';
+import { lowestWatermark, type WatermarkView } from './watermarks.ts';
 
 /** Of a command line with long arguments, so much is shown. */
 const OPERATOR_CHARS_MAX = 256;
@@ -52,6 +54,10 @@ export interface StageView {
   readonly speed?: number;
   /** Of the sources: tuples a second that are appended, or due. Absent where all is there already. */
   readonly wanted?: number;
+  /** The part of a Python file that it runs; `of` is the stage as the user wrote it. */
+  readonly part?: Pick<StagePart, 'of' | 'mode' | 'steps'>;
+  /** The lowest of its unfinished tasks; absent if it has no steps in event time. */
+  readonly watermark?: WatermarkView;
 }
 
 export interface JobView {
@@ -77,6 +83,8 @@ export interface JobView {
   readonly retried?: number;
   /** The external systems that its tasks wait for, a sentence each; absent when there is none. */
   readonly outages?: readonly string[];
+  /** The lowest watermark of the stages that read its sources for event time. */
+  readonly watermark?: WatermarkView;
 }
 
 export interface TaskView {
@@ -103,6 +111,8 @@ export interface TaskView {
   readonly hasKeys?: boolean;
   /** The external system that it waits for, and why. */
   readonly outage?: string;
+  /** The steps that it runs, if it is a part of a Python file. */
+  readonly steps?: readonly string[];
   readonly logFile: string;
 }
 
@@ -127,6 +137,7 @@ export function viewJob(state: LeaderState, id: string): JobView | null {
   if (record === undefined) return null;
   const run = state.runs.get(id);
   const { job, name, reason, fingerprint, submittedAt, startedAt, endedAt } = record;
+  const stages = run === undefined ? [] : viewStages(state, record, run);
   return {
     job,
     name,
@@ -136,11 +147,12 @@ export function viewJob(state: LeaderState, id: string): JobView | null {
     submittedAt,
     startedAt,
     endedAt,
-    stages: run === undefined ? [] : viewStages(state, record, run),
+    stages,
     events: run?.events ?? [],
     ...viewRemarks(record, run),
     ...viewOutages(run),
     ...(record.retried === 0 ? {} : { retried: record.retried }),
+    ...(run === undefined || isResting(record.state) ? {} : jobWatermark(run, stages)),
   };
 }
 
@@ -152,6 +164,28 @@ function viewOutages(run: JobRun | undefined): Pick<JobView, 'outages'> {
 /** To users, a record that a source or destination rejected is a dead letter like any other. */
 function withRejected(counts: Counts): Counts {
   return counts.rejected ? { ...counts, dead: (counts.dead ?? 0) + counts.rejected } : counts;
+}
+
+/** A later part is held back by an earlier one; only the parts that read sources can name the cause. */
+function jobWatermark({ plan }: JobRun, stages: readonly StageView[]): Pick<JobView, 'watermark'> {
+  const timed = stages.filter(({ watermark }) => watermark !== undefined);
+  const first = timed.filter(({ stage }) => stageSpecOf(plan, stage).part?.inputs.length);
+  return lowestWatermark((first.length > 0 ? first : timed).map(({ watermark }) => watermark));
+}
+
+function viewPart(
+  { plan, attempts }: JobRun,
+  stage: number,
+  views: readonly TaskView[],
+): Pick<StageView, 'part' | 'watermark'> {
+  const part = stage === 0 ? undefined : stageSpecOf(plan, stage).part;
+  if (part === undefined) return {};
+  const open = views.filter(({ state }) => state !== 'done');
+  const watermarks = open.map(({ index }) => attempts.get(taskKey(stage, index))?.gauge.watermark);
+  return {
+    part: { of: part.of, mode: part.mode, steps: part.steps },
+    ...lowestWatermark(watermarks),
+  };
 }
 
 function viewRemarks(record: JobRecord, run: JobRun | undefined): Pick<JobView, 'remarks'> {
@@ -182,6 +216,7 @@ function viewStages(state: LeaderState, record: JobRecord, run: JobRun): StageVi
       ...{ stage, name, kind, tasks, done, counts, rate, ...load, ...shares },
       ...(time === null ? {} : { time, ...viewSpeed(gauges) }),
       ...(stage === 0 ? viewWanted(run, counts) : viewInputs(state, record, run, stage)),
+      ...viewPart(run, stage, views),
     };
   });
 }
@@ -270,6 +305,7 @@ function viewTask(state: LeaderState, { record, run, task }: TaskFacts): TaskVie
   const attempt = run.attempts.get(key);
   const past = run.past.get(key);
   const done = decided?.done ?? null;
+  const steps = run.plan.spec.stages[task.stage - 1]?.part?.steps;
   const idle = isLive(record.state) ? 'waiting' : 'ended';
   return {
     job: record.job,
@@ -295,6 +331,7 @@ function viewTask(state: LeaderState, { record, run, task }: TaskFacts): TaskVie
     busy: attempt?.gauge.busy ?? 0,
     ...(attempt?.gauge.time ? { time: attempt.gauge.time } : {}),
     ...(isElastic(run.plan, task.stage) ? { hasKeys: hasKeys(record, run, task) } : {}),
+    ...(steps && { steps }),
     logFile: attempt?.logFile || (past?.logFile ?? ''),
   };
 }

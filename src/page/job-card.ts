@@ -11,17 +11,21 @@ import { sinksOf } from '../job/index.ts';
 import {
   costOf,
   describeLimit,
+  describeWatermark,
   inputStages,
   isResting,
   type JobView,
   limitOf,
   queuedFor,
+  recordsIn,
+  recordsOut,
   resultCount,
   type StageView,
   type TaskView,
 } from '../leader/index.ts';
 import { type Backlog, backlogOf } from './backlog.ts';
 import { deadOf, type JobFacts } from './facts.ts';
+import { stepGraph } from './step-graph.ts';
 import type { FlowPart, JobCard, TaskRow } from './view.ts';
 
 /** A pipe with more than the work of half a second is worth a word. */
@@ -34,6 +38,7 @@ export function jobCard(facts: JobFacts, at: number): JobCard {
   const isLive = !isResting(view.state);
   const backlog = backlogOf(facts);
   const dead = deadOf(facts);
+  const steps = stepGraph(facts);
   const [flow = [], ...branches] = view.stages.length === 0 ? [] : rowsOf(facts, backlog, isLive);
   return {
     job: view.job,
@@ -41,10 +46,13 @@ export function jobCard(facts: JobFacts, at: number): JobCard {
     isLive,
     state: stateText(view, at),
     warning: warningOf(view, backlog, dead),
-    says: sentences(isLive ? liveTexts(facts, backlog) : endedTexts(view)),
+    says: sentences(
+      isLive ? [...liveTexts(facts, backlog), ...watermarkTexts(view)] : endedTexts(view),
+    ),
     dead,
     flow,
     ...(branches.length > 0 && { branches }),
+    ...(steps !== null && { steps }),
     tasks: tasks.map(taskRow),
   };
 }
@@ -79,6 +87,12 @@ function liveTexts({ view, spec }: JobFacts, backlog: Backlog): string[] {
   if (limit !== null) return [...leftTexts(backlog, ''), limit];
   if (isFollowed) return backlog.isBehind ? [] : ['Keeping up with the source'];
   return leftTexts(backlog, pace);
+}
+
+function watermarkTexts({ watermark }: JobView): string[] {
+  if (watermark === undefined) return [];
+  const text = describeWatermark(watermark);
+  return [text[0].toUpperCase() + text.slice(1)];
 }
 
 function leftTexts({ leftMs }: Backlog, pace: string): string[] {
@@ -146,7 +160,7 @@ function selectedSources(spec: JobFacts['spec'], stage: number): string | null {
 }
 
 function sinkEnd(writer: StageView, file: string, isLive: boolean): FlowPart[] {
-  const out = writer.counts.out ?? 0;
+  const out = recordsOut(writer.counts);
   const rate = isLive && writer.speed !== undefined ? outRate(writer) : '';
   const lines = [`${humanCount(out)} ${out === 1 ? 'result' : 'results'}`];
   return [
@@ -223,7 +237,7 @@ function cellOf(stage: StageView, isLimit: boolean, isLive: boolean): FlowPart {
     name,
     tasks: sharing ?? tasks,
     ...shares,
-    says: isLive ? cellText({ working, heldBack, syncing }) : `${shortCount(counts.in ?? 0)} in`,
+    says: isLive ? cellText({ working, heldBack, syncing }) : `${shortCount(recordsIn(counts))} in`,
     cost: cost === null || !isLive ? '' : `${costText(cost)}/record`,
     dead: counts.dead ?? 0,
     isLimit,
@@ -260,7 +274,7 @@ function taskRow(task: TaskView): TaskRow {
     rate: humanRate(rate),
     works: `${percent(task.time?.working ?? busy)}%`,
     starts: epoch,
-    taken: humanCount(counts.in ?? 0),
+    taken: humanCount(recordsIn(counts)),
     dead: counts.dead ?? 0,
   };
 }

@@ -1,5 +1,5 @@
 /** What a node counts, in the text format of Prometheus. Labels hold no task, process or tuple: those are too many. */
-import { releaseVersion } from '../core/index.ts';
+import { releaseVersion, systemClock } from '../core/index.ts';
 import type { MemberRow, NodeFigures, PointHealth, PointsRow } from '../node/index.ts';
 import type { Answering } from './places.ts';
 
@@ -27,7 +27,11 @@ export const METRICS_TYPE = 'text/plain; version=0.0.4; charset=utf-8';
 
 export async function metricsText({ service, cluster }: Answering): Promise<string> {
   const figures = await service.figures();
-  const metrics = [...workMetrics(figures), ...processMetrics(figures)];
+  const metrics = [
+    ...workMetrics(figures),
+    ...watermarkMetrics(figures, systemClock.wall()),
+    ...processMetrics(figures),
+  ];
   if (cluster !== null) {
     const [members, points, { leader }] = await Promise.all([
       cluster.members(),
@@ -120,6 +124,23 @@ function workMetrics({ stages, unread }: NodeFigures): Metric[] {
   ];
 }
 
+/** A stage has the lowest watermark of its tasks. Without one, it is infinitely far behind. */
+function watermarkMetrics(
+  { watermarks = [] }: Pick<NodeFigures, 'watermarks'>,
+  nowMs: number,
+): Metric[] {
+  const lowest = new Map<string, Sample>();
+  for (const { job, stage, at, heldBy } of watermarks) {
+    const lag =
+      at === null ? Number.POSITIVE_INFINITY : Math.max(0, nowMs - Math.floor(at / 1000)) / 1000;
+    const key = `${job}/${stage}`;
+    if (lag > (lowest.get(key)?.[1] ?? -1)) lowest.set(key, [{ job, stage, held_by: heldBy }, lag]);
+  }
+  const help =
+    'Wall clock minus the watermark; held_by names the source that holds the watermark back.';
+  return [gauge('rainstorm_watermark_lag_seconds', help, [...lowest.values()])];
+}
+
 function processMetrics({ diskFreeBytes, cpuSeconds, memoryBytes }: NodeFigures): Metric[] {
   const build = { version: releaseVersion() };
   return [
@@ -149,12 +170,19 @@ function gauge(name: string, help: string, samples: readonly Sample[]): Metric {
 }
 
 function textOf({ name, type, help, samples }: Metric): string {
-  const lines = samples.map(([labels, value]) => `${name}${labelsText(labels)} ${value}`);
+  const lines = samples.map(
+    ([labels, value]) =>
+      `${name}${labelsText(labels)} ${value === Number.POSITIVE_INFINITY ? '+Inf' : value}`,
+  );
   return [`# HELP ${name} ${help}`, `# TYPE ${name} ${type}`, ...lines, ''].join('\n');
 }
 
-/** Names of jobs and stages have letters, digits, dots, underscores and hyphens only. */
 function labelsText(labels: Labels): string {
-  const texts = Object.entries(labels).map(([name, value]) => `${name}="${value}"`);
+  const texts = Object.entries(labels).map(([name, value]) => `${name}="${escaped(value)}"`);
   return texts.length === 0 ? '' : `{${texts.join(',')}}`;
+}
+
+/** A label may hold the name of a file. */
+function escaped(value: string): string {
+  return value.replace(/[\\"]/g, '\\$&').replaceAll('\n', '\\n');
 }

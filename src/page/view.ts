@@ -50,7 +50,30 @@ export interface JobCard {
   readonly flow: readonly FlowPart[];
   /** Further rows for the edges of a graph that `flow` does not have; absent for a chain. */
   readonly branches?: readonly (readonly FlowPart[])[];
+  /** Absent for a job without Python steps. */
+  readonly steps?: StepGraph;
   readonly tasks: readonly TaskRow[];
+}
+
+/** The graph as the user wrote it: one box for each source, step and sink. */
+export interface StepGraph {
+  readonly boxes: readonly StepBox[];
+  /** The ids of a producer and a consumer. */
+  readonly edges: readonly (readonly [from: string, to: string])[];
+  /** The stages that run the steps. */
+  readonly groups: readonly { readonly id: string; readonly label: string }[];
+}
+
+export interface StepBox {
+  readonly id: string;
+  readonly name: string;
+  /** `source`, `sink`, or the kind of the step */
+  readonly kind: string;
+  readonly counts: string;
+  /** Empty when there is nothing to warn of. */
+  readonly warning: string;
+  /** The id of its group; null for a source or a sink. */
+  readonly group: string | null;
 }
 
 export type FlowPart =

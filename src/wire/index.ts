@@ -69,6 +69,7 @@ export type { TimeoutNow } from './messages/timeout-now.ts';
 export type { Vote } from './messages/vote.ts';
 export type { VoteRequest } from './messages/vote-request.ts';
 export type { Welcome } from './messages/welcome.ts';
+export { splitWatermark, type TaskWatermark, withWatermark } from './reported-watermark.ts';
 export { scanCbor } from './scan.ts';
 export {
   type StopMode,

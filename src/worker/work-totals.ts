@@ -49,13 +49,23 @@ export class WorkTotals {
     const kept = this.#stages.get(key) ?? { job, stage, totals: zeros(), at: now };
     this.#stages.set(key, kept);
     kept.at = now;
-    for (const name of counted) kept.totals[name] += Math.max(0, counts[name] - before[name]);
+    for (const name of counted)
+      kept.totals[name] += Math.max(0, recordCount(counts, name) - recordCount(before, name));
   }
 
   all(now: number): readonly StageTotals[] {
     for (const [key, { at }] of this.#stages) if (now - at > KEPT_MS) this.#stages.delete(key);
     return [...this.#stages.values()].map(({ job, stage, totals }) => ({ job, stage, ...totals }));
   }
+}
+
+/** Watermark lines and markers travel like records, but are none. */
+function recordCount(
+  counts: TaskCounts & { marks?: number; sentMarks?: number },
+  name: (typeof counted)[number],
+): number {
+  const marks = name === 'in' ? counts.marks : name === 'out' ? counts.sentMarks : 0;
+  return counts[name] - (marks ?? 0);
 }
 
 function zeros(): Totals {

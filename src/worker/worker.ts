@@ -53,7 +53,13 @@ import type {
   TaskStart,
   TaskStop,
 } from '../wire/index.ts';
-import { stopModeFromWire, taskStateToWire, toWireFault } from '../wire/index.ts';
+import {
+  stopModeFromWire,
+  type TaskWatermark,
+  taskStateToWire,
+  toWireFault,
+  withWatermark,
+} from '../wire/index.ts';
 import { ChannelHub, type Consumer, isChannelMessage } from './channels/channel-hub.ts';
 import type { ChannelPort } from './channels/output-port.ts';
 import { Peers } from './channels/peers.ts';
@@ -166,6 +172,14 @@ export class Worker {
       if (attempt.stage === 0) bytes.set(name, (bytes.get(name) ?? 0) + task.counts.unread);
     }
     return [...bytes].map(([job, unread]) => ({ job, bytes: unread }));
+  }
+
+  /** The watermark of each task that runs here and has one, with the names of its job and stage. */
+  get watermarks(): (TaskWatermark & Pick<StageTotals, 'job' | 'stage'>)[] {
+    return [...this.#running.values()].flatMap(({ attempt, plan, task }) => {
+      const place = { job: plan.spec.name, stage: stageOf(plan, attempt.stage).name };
+      return task.watermark && !hasEnded(task) ? { ...place, ...task.watermark } : [];
+    });
   }
 
   /** The keys that the tasks of a job get most often here. */
@@ -447,7 +461,7 @@ export class Worker {
       epoch,
       state: taskStateToWire(task.state),
       fault: problem === null ? null : toWireFault(problem),
-      counts: { ...task.counts },
+      counts: withWatermark({ ...task.counts }, task.watermark ?? null),
       pids: [...task.pids()],
       operator: truncate(task.operator, OPERATOR_CHARS_MAX),
       logFile: this.#options.taskLogPath(attempt),

@@ -39,13 +39,15 @@ function planLines({ name, exactlyOnce, sources, stages, sinks }: ExplainedPlan)
 }
 
 function stageLines(stage: ExplainedStage): string[] {
-  const { name, kind, run, from, tasks, tasksMax, routing, keyBy, reason } = stage;
+  const { name, kind, run, from, tasks, tasksMax, routing, keyBy, reason, part, processes } = stage;
+  const byDefault = part?.mode === 'keyed' ? 'the key of its stateful steps' : 'the record key';
   const key = keyBy.map((field) => (typeof field === 'number' ? `column ${field}` : field));
   return [
     `stage ${name}: ${kind}${run === null ? '' : `, runs ${run}`}`,
     `  from      ${from.join(', ')}`,
-    `  tasks     ${tasks}${tasksMax > tasks ? `, up to ${tasksMax}` : ''}`,
-    `  routing   ${routing === 'single' ? 'all records to one task' : `hash of ${key.join(', ') || 'the record key'}`}`,
+    ...(part?.steps.length ? [`  steps     ${part.steps.join(', ')}`] : []),
+    `  tasks     ${tasks}${tasksMax > tasks ? `, up to ${tasksMax}` : ''}${processes > 1 ? `, with ${processes} processes${tasks > 1 ? ' each' : ''}` : ''}`,
+    `  routing   ${routing === 'single' ? 'all records to one task' : `hash of ${key.join(', ') || byDefault}`}`,
     `  boundary  ${reason}`,
   ];
 }
@@ -62,9 +64,9 @@ function sinkLines({ name, stage, file, format, keep, again, guarantee }: Explai
 export const planCommand: Command = {
   usage: 'plan JOB.yaml',
   summary: 'show the stages and sinks of a job without running it',
-  help: `Prints each stage with its inputs, its tasks, how records are routed to them, and why it is a stage
-of its own. No source is read and no output is touched. Python files are imported so that they can
-describe their steps. A Python file takes the same arguments as with \`rainstorm run\`:
+  help: `Prints each stage with its inputs, its steps, its tasks, how records are routed to them, and why it is
+a stage of its own. No source is read and no output is touched. Python files are imported so that
+they can describe their steps. A Python file takes the same arguments as with \`rainstorm run\`:
 
   rainstorm plan revenue.py orders.csv --to revenue.jsonl`,
   flags: ['to', 'format', 'columns', 'types', 'tasks', 'spreadsheet', 'source', 'follow', 'json'],

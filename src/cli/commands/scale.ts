@@ -15,7 +15,7 @@ async function scale(line: CommandLine, io: Io): Promise<ExitCode> {
     throw fault('USAGE', { problem: `TASKS must be a whole number of at least 1, not ${text}` });
   }
   const view = await ask(line, io, (service) => scaled(service, { job, stage, tasks }, io));
-  const sharing = stageOf(view, stage)?.sharing ?? tasks;
+  const sharing = stagesOf(view, stage).at(0)?.sharing ?? tasks;
   const [shared, share] =
     sharing === 1
       ? ['1 task had', '1 task has']
@@ -34,19 +34,21 @@ async function scaled(
   io: Io,
 ): Promise<JobView> {
   let view = await service.scale(job, stage, tasks);
-  if (stageOf(view, stage)?.sharing !== tasks) {
+  if (stagesOf(view, stage).some(({ sharing }) => sharing !== tasks)) {
     await write(io.stderr, `Repartitioning the keys of ${stage} while the job keeps running\n`);
   }
   for await (const seen of service.watch(view.job)) {
     view = seen;
-    const now = stageOf(seen, stage);
-    if (now?.sharing === tasks && now.moving !== true) break;
+    if (stagesOf(seen, stage).every((now) => now.sharing === tasks && now.moving !== true)) break;
   }
   return view;
 }
 
-function stageOf({ stages }: JobView, name: string): StageView | undefined {
-  return stages.find((each) => each.stage > 0 && each.name === name);
+/** The name of a written Python stage stands for all of its keyed parts. */
+function stagesOf({ stages }: JobView, name: string): StageView[] {
+  return stages
+    .slice(1)
+    .filter((each) => each.name === name || (each.part?.of === name && each.part.mode === 'keyed'));
 }
 
 export const scaleCommand: Command = {
@@ -54,7 +56,8 @@ export const scaleCommand: Command = {
   summary: 'change the number of tasks of a stage while its job is running',
   help: `The stage's keys are repartitioned without stopping the job. Processing stays exactly-once, and the
 records of each key stay in order. A stage can have up to \`tasksMax\` tasks, as set in the job file.
-The state of a Python \`aggregate\` moves with its keys; other aggregates cannot be scaled.`,
+The state of a Python \`aggregate\` moves with its keys; other aggregates cannot be scaled. The name of a
+Python stage stands for all of its keyed parts; \`rainstorm plan\` lists the names of the parts.`,
   flags: [...REACH_FLAGS, 'json'],
   words: [3, 3],
   run: scale,

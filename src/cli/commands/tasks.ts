@@ -1,10 +1,17 @@
 /** `rainstorm tasks`: a column of its listing is a row of `taskColumns`. */
 import { isLive } from '../../control/index.ts';
-import { describeLimit, isResting, type JobView, type TaskView } from '../../leader/index.ts';
+import {
+  describeLimit,
+  isResting,
+  type JobView,
+  recordsIn,
+  recordsOut,
+  type TaskView,
+} from '../../leader/index.ts';
 import type { HotKeyView, Service } from '../../node/index.ts';
 import type { Command, ExitCode } from '../command.ts';
 import type { CommandLine } from '../command-line.ts';
-import { humanPercent, humanRate, visible } from '../format/index.ts';
+import { humanCount, humanPercent, humanRate, visible } from '../format/index.ts';
 import { type Io, write } from '../io.ts';
 import { countOf, printJson, printListing, type Shown } from './print.ts';
 import { ask, REACH_FLAGS } from './reach.ts';
@@ -19,8 +26,16 @@ const taskColumns: readonly Shown<TaskView>[] = [
     cell: ({ state, hasKeys }) => (state === 'running' && hasKeys === false ? 'no keys' : state),
   },
   { title: 'EPOCH', align: 'right', cell: ({ epoch }) => epoch },
-  { title: 'IN', align: 'right', cell: (task) => countOf(task, 'in') },
-  { title: 'OUT', align: 'right', cell: (task) => countOf(task, 'out') },
+  {
+    title: 'IN',
+    align: 'right',
+    cell: ({ counts }) => (counts.in === undefined ? null : humanCount(recordsIn(counts))),
+  },
+  {
+    title: 'OUT',
+    align: 'right',
+    cell: ({ counts }) => (counts.out === undefined ? null : humanCount(recordsOut(counts))),
+  },
   { title: 'RATE', align: 'right', cell: ({ rate }) => humanRate(rate) },
   {
     title: 'BUSY',
@@ -49,7 +64,8 @@ function stepCell({ title }: Shown<TaskView>, task: TaskView, step: string): str
 
 /** A task with the steps of its stream, which are one loop in its process. */
 function withSteps(task: TaskView): readonly ListedTask[] {
-  const steps = Object.keys(task.counts).flatMap((name) => /^(.+)\.in$/s.exec(name)?.[1] ?? []);
+  const steps =
+    task.steps ?? Object.keys(task.counts).flatMap((name) => /^(.+)\.in$/s.exec(name)?.[1] ?? []);
   return [null, ...steps].map((step) => ({ task, step }));
 }
 

@@ -29,6 +29,8 @@ export interface ProgressSnapshot {
   readonly stages: readonly StageProgress[];
   /** A word such as `running` or `draining`. */
   readonly phase: string;
+  /** How far event time has advanced, in words. */
+  readonly watermark?: string;
 }
 
 export interface StageProgress {
@@ -70,7 +72,12 @@ export function progressLine(
     return `${visible(stage.name)} ${[...numbers, ...more].join(', ')}`;
   });
   const facts = [head, share(snapshot), recordsText(source.tuples), ...rateTexts(source)];
-  return [facts.join(', '), ...stageTexts, [elapsed, ...etaTexts(etaMs)].join(', ')].join(' | ');
+  return [
+    facts.join(', '),
+    ...stageTexts,
+    ...watermarkTexts(snapshot),
+    [elapsed, ...etaTexts(etaMs)].join(', '),
+  ].join(' | ');
 }
 
 /** Lines that are redrawn on a terminal, none wider than it. */
@@ -92,7 +99,9 @@ export function progressLines(
   ].join('  ');
   return [
     barLine(head, facts, snapshot.source, terminal),
-    ...stageLines(stages).map((line) => terminal.style.dim(fitText(line, room))),
+    ...[...stageLines(stages), ...watermarkTexts(snapshot).map((text) => `  ${text}`)].map((line) =>
+      terminal.style.dim(fitText(line, room)),
+    ),
   ];
 }
 
@@ -160,6 +169,10 @@ function stageLines(stages: readonly StageProgress[]): string[] {
     );
     return `  ${cells.join('  ')}`.trimEnd();
   });
+}
+
+function watermarkTexts({ watermark }: ProgressSnapshot): string[] {
+  return watermark === undefined ? [] : [visible(watermark)];
 }
 
 function share({ source }: ProgressSnapshot): string {

@@ -1,4 +1,5 @@
 /** What a node counts of its own work, for metrics. */
+import type { TaskWatermark } from '../../wire/index.ts';
 import type { StageTotals } from '../../worker/index.ts';
 import { answer, type Requests } from './request.ts';
 
@@ -7,6 +8,8 @@ export interface NodeFigures {
   readonly stages: readonly StageTotals[];
   /** Bytes that sources read here have and were not read, by the name of the job. */
   readonly unread: readonly { readonly job: string; readonly bytes: number }[];
+  /** Of the tasks that run here; absent from earlier releases. */
+  readonly watermarks?: readonly (TaskWatermark & Pick<StageTotals, 'job' | 'stage'>)[];
   readonly cpuSeconds: number;
   readonly memoryBytes: number;
   readonly diskFreeBytes: number;

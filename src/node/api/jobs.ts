@@ -1,6 +1,12 @@
 /** What may be asked about jobs. */
 import { z } from 'zod';
-import { decodeJobSpec, type JobSpec, type LetterRanges, storedSpec } from '../../job/index.ts';
+import {
+  decodeJobSpec,
+  type JobSpec,
+  type LetterRanges,
+  storedSpec,
+  withoutParts,
+} from '../../job/index.ts';
 import type { JobView, StopMode, TaskView } from '../../leader/index.ts';
 import type { TraceStep, Verdict } from '../../verify/index.ts';
 import { manifestSchema, type PackageManifest } from './package-manifest.ts';
@@ -194,7 +200,12 @@ export const jobRequests = {
   logs: answer('logs', ['job', text]),
   readLog: items('read-log', ['vm', text], ['log', logPart]),
   // Without defaults, whose fields an older client may not know.
-  spec: { ...answer('spec', ['job', text]), write: storedSpec, read: decodeJobSpec },
+  spec: {
+    ...answer('job-spec', ['job', text]),
+    write: storedSpec,
+    read: decodeJobSpec,
+    former: { method: 'spec', write: (spec: JobSpec) => storedSpec(withoutParts(spec)) },
+  },
   sizes: list('job-sizes'),
   clean: answer('clean-job', ['job', text]),
 } satisfies Requests<JobService>;

@@ -52,6 +52,10 @@ export interface Request<P = readonly Param[] | z.ZodType> {
   readonly method: string;
   /** of a `list`: the name under which released programs ask for all of it, and answer, in one message */
   readonly whole?: string | undefined;
+  /** of an `answer`: the name under which released programs ask, and what they are sent */
+  readonly former?:
+    | { readonly method: string; readonly write: (result: never) => unknown }
+    | undefined;
   /** one after the other; or what the only argument has to be, which travels as it is */
   readonly params: P;
   /** Makes of the answer what the client gives; the answer itself unless given. */
@@ -119,6 +123,9 @@ export function methodsOf<S extends object>(
   const methods = Object.entries(requests as Rows).flatMap(([name, request]) => {
     const run = (args: readonly unknown[]): unknown => callOn(service(), name, args);
     const made = [[`${prefix}${request.method}`, methodOf(request, run)]] as [string, RpcMethod][];
+    const { former } = request;
+    if (former !== undefined)
+      made.push([`${prefix}${former.method}`, methodOf({ ...request, ...former }, run)]);
     if (request.whole === undefined) return made;
     const whole = methodOf({ ...request, kind: 'answer' }, run);
     return [...made, [`${prefix}${request.whole}`, whole] as const];
@@ -162,7 +169,11 @@ export function remote<S extends object>(requests: Requests<S>, rpc: RpcClient, 
   return made(requests, (_name, request) => {
     const method = `${prefix}${request.method}`;
     const whole = request.whole === undefined ? undefined : `${prefix}${request.whole}`;
-    return (...args) => ask(rpc, { ...request, method, whole }, args);
+    const former = request.former && {
+      ...request.former,
+      method: `${prefix}${request.former.method}`,
+    };
+    return (...args) => ask(rpc, { ...request, method, whole, former }, args);
   });
 }
 
@@ -201,7 +212,10 @@ function ask(rpc: RpcClient, request: Request, args: readonly unknown[]): unknow
     rpc.stream(method, params, last instanceof AbortSignal ? last : undefined);
   switch (kind) {
     case 'answer':
-      return rpc.call(method, params).then(read);
+      return rpc.call(method, params).then(read, (error: unknown) => {
+        if (request.former === undefined || !isFault(error, 'REQUEST_UNKNOWN')) throw error;
+        return rpc.call(request.former.method, params).then(read);
+      });
     case 'append':
       return appendAll(rpc, { method, params }, last as AppendData);
     case 'write':

@@ -11,6 +11,8 @@ import {
   supportedFeatures,
   TASK_LOG_FEATURE,
   usedFeatures,
+  withoutParts,
+  writtenStage,
 } from '../../job/index.ts';
 import { isStream } from '../../operator/index.ts';
 import type { JobService, SubmitClient, SubmitRequest } from '../api/index.ts';
@@ -42,6 +44,15 @@ export function checkClient(client: SubmitClient | undefined, spec: JobSpec): vo
   throw fault('CLIENT_TOO_OLD', { name: spec.name, features, version: releaseName() });
 }
 
+/**
+ * The scripts of a retry are numbered by written stage, which a client cannot tell from a spec without parts.
+ * @throws CLIENT_TOO_OLD
+ */
+export function checkRetryClient({ spec: sent }: SubmitRequest, { name, stages }: JobSpec): void {
+  if (writtenStage(sent.stages, sent.stages.length) === writtenStage(stages, stages.length)) return;
+  throw fault('CLIENT_TOO_OLD', { name, features: 'stages.part', version: releaseName() });
+}
+
 /** `jobs`, a plain object, as it is offered to other processes, which may be of any release. */
 export function forAnyRelease<S extends JobService>(jobs: S): S {
   return {
@@ -58,5 +69,7 @@ function forClient(spec: JobSpec): JobSpec {
 }
 
 function clientFeatures(spec: JobSpec): string[] {
-  return usedFeatures(forClient(spec)).filter((feature) => feature !== TASK_LOG_FEATURE);
+  return usedFeatures(withoutParts(forClient(spec))).filter(
+    (feature) => feature !== TASK_LOG_FEATURE,
+  );
 }

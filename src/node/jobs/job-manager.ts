@@ -53,7 +53,7 @@ import { prepareSinks } from './accept-sinks.ts';
 import { changedSetting } from './changed-settings.ts';
 import { checkMended, checkOperators } from './check-operators.ts';
 import { checkSources } from './checks.ts';
-import { checkClient } from './client-versions.ts';
+import { checkClient, checkRetryClient } from './client-versions.ts';
 import { connectorHost, inheritDelivered, releaseJob } from './external-systems.ts';
 import { JobDisk, readablePlan, removeFile } from './job-disk.ts';
 import { adoptPackage } from './job-package.ts';
@@ -362,6 +362,7 @@ export class JobManager implements JobService {
     checkControlLog(this.#options.leader.nodes(), 'retry dead letters');
     const { job, state } = this.#known.find(name);
     const plan = this.#known.planOf(job);
+    if (request.manifest !== undefined) checkRetryClient(request, plan.spec);
     const rivals = isResting(state) ? this.#known.rivals(plan.spec) : [];
     if (rivals.length > 0) throw destinationTaken(rivals[0]);
     const prepare = async (): Promise<void> => {

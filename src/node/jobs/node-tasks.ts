@@ -52,6 +52,7 @@ export class NodeTasks implements TaskHost {
     return {
       stages: this.#worker.totals,
       unread: this.#worker.unread,
+      watermarks: this.#worker.watermarks,
       cpuSeconds: (user + system) / 1e6,
       memoryBytes: process.memoryUsage.rss(),
       diskFreeBytes: await freeBytes(this.#dir.root),

@@ -5,14 +5,14 @@ import { join } from 'node:path';
 import { listFiles, locate } from '../../connectors/index.ts';
 import { type Clock, closingAfter, isFault, silentLog } from '../../core/index.ts';
 import { type FileSystem, LocalFileSystem } from '../../hydfs/index.ts';
-import type { JobSpec } from '../../job/index.ts';
+import { isPipe, type JobSpec } from '../../job/index.ts';
 import { bundledOperators, type OperatorCommand } from '../../operator/index.ts';
 import { nodeDisk } from '../../storage/index.ts';
 import { dataDir } from '../data-dir.ts';
 import { OperatorCommands, pythonEnvironments } from './operators.ts';
 import { type ResolvedJob, resolveStages } from './resolve-job.ts';
-import { isShort } from './resolve-order.ts';
-import { describeJob } from './streams/describe-job.ts';
+import { isShort, SHORT_RULE } from './resolve-order.ts';
+import { type DescribedJob, describeJob } from './streams/describe-job.ts';
 import type { InputFacts } from './streams/plan-streams.ts';
 
 const ID = 'preview';
@@ -37,24 +37,40 @@ export async function previewJob(spec: JobSpec, clock: Clock): Promise<ResolvedJ
       () => fs.close(),
       () => inputFacts(job.spec, fs),
     );
-    return await resolveStages(job, facts, clock);
+    const unknown = { sources: job.spec.sources, anyOrder: false };
+    const { spec: resolved, notes } = await resolveStages(job, facts ?? unknown, clock);
+    return { spec: resolved, notes: [...notes, ...notesOnOrder(job, facts)] };
   } finally {
     await operators.forget(ID);
     await rm(dir.root, { recursive: true, force: true });
   }
 }
 
-/** Only local files that exist are looked at; a plan may be made before its data is there. */
-async function inputFacts(spec: JobSpec, fs: FileSystem): Promise<InputFacts> {
-  const unknown = { sources: spec.sources, anyOrder: false };
-  if (spec.sources.some(({ file }) => locate(spec, file).kind !== 'local')) return unknown;
+/** The size of the input decides how some windows work, which the file itself does not show. */
+function notesOnOrder({ streams }: DescribedJob, facts: InputFacts | null): string[] {
+  if (!streams.some((stream) => stream?.sources.some(({ splits }) => splits === 'unless-short')))
+    return [];
+  const rule = `windows without late= stay open to the end, and accept records in any order, only if the input is ${SHORT_RULE}`;
+  if (facts === null) return [`${rule}; this is decided when the job starts`];
+  return [
+    facts.anyOrder
+      ? `${rule}; this input is`
+      : `${rule}; this input is not, so records for a closed window are late`,
+  ];
+}
+
+/** Null unless the sources are local files that exist: a plan may be made before its data is there. */
+async function inputFacts(spec: JobSpec, fs: FileSystem): Promise<InputFacts | null> {
+  if (spec.sources.some(({ file, follow }) => follow || isPipe(file)))
+    return { sources: spec.sources, anyOrder: false };
+  if (spec.sources.some(({ file }) => locate(spec, file).kind !== 'local')) return null;
   try {
     const sources = spec.sources.map(async (source) => {
       return { ...source, pattern: (await listFiles(spec, source, fs)) !== null };
     });
     return { sources: await Promise.all(sources), anyOrder: await isShort(spec, fs) };
   } catch (error) {
-    if (isFault(error, 'SOURCE_MISSING') || isFault(error, 'SOURCE_NO_MATCH')) return unknown;
+    if (isFault(error, 'SOURCE_MISSING') || isFault(error, 'SOURCE_NO_MATCH')) return null;
     throw error;
   }
 }

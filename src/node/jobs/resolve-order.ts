@@ -12,6 +12,9 @@ const SHORT_BYTES_MAX = 64 * 1024 * 1024;
 /** Files that are looked at. */
 const FILES_MAX = 200;
 
+/** What `isShort` tests, for messages. */
+export const SHORT_RULE = `at most ${SHORT_BYTES_MAX / 2 ** 20} MiB in at most ${FILES_MAX} files, read without \`follow\` or \`rate\``;
+
 /** True when the sources of `spec` are short enough for that. */
 export async function isShort(spec: JobSpec, fs: FileSystem): Promise<boolean> {
   if (spec.rate > 0 || spec.sources.some(comesSlowly)) return false;

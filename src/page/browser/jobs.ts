@@ -1,6 +1,7 @@
 import { type ComponentChild, h } from 'preact';
 import type { FlowPart, JobCard } from '../view.ts';
 import type { Show } from './link.ts';
+import { Steps } from './steps.ts';
 
 interface JobProps {
   readonly card: JobCard;
@@ -9,7 +10,7 @@ interface JobProps {
 
 /** A job as rows of sources, stages and sinks; a chain has one row. */
 export function JobSection({ card, show }: JobProps): ComponentChild {
-  const { job, name, state, warning, says, flow, branches = [], isLive } = card;
+  const { job, name, state, warning, says, flow, branches = [], steps, isLive } = card;
   return h(
     'section',
     { class: isLive ? 'job' : 'job ended' },
@@ -32,6 +33,7 @@ export function JobSection({ card, show }: JobProps): ComponentChild {
         row.map((part, i) => h('li', { key: i, class: part.kind }, h(Part, { part, card, show }))),
       ),
     ),
+    steps === undefined ? null : h(Steps, { steps, isOpen: isLive }),
   );
 }
 

@@ -67,6 +67,8 @@ export interface Task {
   readonly state: TaskState;
   readonly fault: Fault | null;
   readonly counts: TaskCounts;
+  /** Of a stage that runs steps in event time. */
+  readonly watermark?: { readonly at: number | null; readonly heldBy: string } | null;
   readonly operator: string;
   pids(): readonly number[];
   /** Called a few times a second, for values that change without an event. */

@@ -1,0 +1,136 @@
+/** The steps of a job's Python files as a graph, with the sources, other operators and sinks around them. */
+import { basename } from 'node:path';
+import { shortCount } from '../core/index.ts';
+import {
+  inputsOf,
+  isPipe,
+  type JobSpec,
+  type PartStep,
+  type StagePart,
+  sinksOf,
+  sourcesOfStage,
+} from '../job/index.ts';
+import { recordsIn, recordsOut, type StageView } from '../leader/index.ts';
+import type { JobFacts } from './facts.ts';
+import type { StepBox, StepGraph } from './view.ts';
+
+/** A box, and the ids of those that feed it. */
+type Linked = StepBox & { readonly from: readonly string[] };
+
+/** Null for a job without Python steps. */
+export function stepGraph({ view, spec, tasks }: JobFacts): StepGraph | null {
+  if (!spec?.stages.some(({ part }) => part?.details?.length) || view.stages.length === 0)
+    return null;
+  const ends = { warning: '', group: null };
+  const sources = spec.sources.map(({ file }, i): Linked => {
+    const read = tasks.find(({ stage, index }) => stage === 0 && index === i)?.counts.in ?? 0;
+    const name = isPipe(file) ? 'stdin' : basename(file);
+    return {
+      ...ends,
+      id: sourceId(i),
+      name,
+      kind: 'source',
+      counts: `${shortCount(read)} read`,
+      from: [],
+    };
+  });
+  const sinks = sinksOf({ id: view.job, spec }).map(({ sink: { file }, stage }): Linked => {
+    const name = isPipe(file) ? 'stdout' : basename(file);
+    const counts = `${shortCount(recordsOut(view.stages[stage].counts))} written`;
+    const from =
+      spec.stages[stage - 1].protocol === 'none'
+        ? feeding(spec, stage)
+        : outputIds(spec, stage, null);
+    return { ...ends, id: `sink ${stage}`, name, kind: 'sink', counts, from };
+  });
+  const steps = view.stages.slice(1).flatMap((stage) => boxesOf(spec, stage));
+  // A step that spans two parts is drawn in the later one.
+  const all = [...new Map([...sources, ...steps, ...sinks].map((box) => [box.id, box])).values()];
+  const groups = view.stages.filter(({ name }) => all.some(({ group }) => group === name));
+  return {
+    boxes: all.map(({ from, ...box }) => box),
+    edges: all.flatMap(({ id, from }) => [...new Set(from)].map((each) => [each, id] as const)),
+    groups: groups.map(({ name, tasks, sharing = tasks }) => ({
+      id: name,
+      label: `${name} ×${sharing}`,
+    })),
+  };
+}
+
+function boxesOf(spec: JobSpec, { stage, name, kind, counts }: StageView): Linked[] {
+  const { part, protocol } = spec.stages[stage - 1];
+  if (protocol === 'none') return [];
+  if (part === undefined) {
+    const flow = flowText(recordsIn(counts), recordsOut(counts));
+    return [
+      {
+        id: `stage ${name}`,
+        name,
+        kind,
+        counts: flow,
+        warning: '',
+        group: null,
+        from: feeding(spec, stage),
+      },
+    ];
+  }
+  return (part.details ?? []).map((step) => {
+    const late = counts[`${step.name}.late`] ?? 0;
+    return {
+      id: stepId(part, step),
+      name: step.name,
+      kind: step.kind,
+      counts: flowText(counts[`${step.name}.in`] ?? 0, counts[`${step.name}.out`] ?? 0),
+      warning: late === 0 ? '' : `${shortCount(late)} late`,
+      group: name,
+      from: step.inputs.flatMap((input) => idsNamed(spec, part, input)),
+    };
+  });
+}
+
+function flowText(taken: number, out: number): string {
+  return `${shortCount(taken)} in, ${shortCount(out)} out`;
+}
+
+function sourceId(source: number): string {
+  return `source ${source}`;
+}
+
+function stepId({ of }: StagePart, { name }: PartStep): string {
+  return `step ${of} ${name}`;
+}
+
+/** The boxes behind `name`, a step or a source of the Python file that `part` belongs to. */
+function idsNamed(spec: JobSpec, { of }: StagePart, name: string): string[] {
+  return spec.stages.flatMap(({ part, name: consumer }) => {
+    if (part?.of !== of) return [];
+    const step = part.details?.find((each) => each.name === name);
+    if (step !== undefined) return stepId(part, step);
+    const { numbers = [], stages = [] } = part.inputs.find(({ source }) => source === name) ?? {};
+    const producers = stages.map(
+      (each) => spec.stages.findIndex((stage) => stage.name === each) + 1,
+    );
+    return [
+      ...numbers.map(sourceId),
+      ...producers.flatMap((stage) => outputIds(spec, stage, consumer)),
+    ];
+  });
+}
+
+/** The boxes whose results stage `stage` sends to the stage `consumer`, or to its own sink. */
+function outputIds(spec: JobSpec, stage: number, consumer: string | null): string[] {
+  const { name, part } = spec.stages[stage - 1];
+  if (part === undefined) return [`stage ${name}`];
+  const outputs = part.outputs.filter(
+    ({ stages }) => consumer === null || stages.includes(consumer),
+  );
+  return outputs.flatMap(({ after }) => (after === undefined ? [] : idsNamed(spec, part, after)));
+}
+
+/** The boxes that feed stage `stage`, which is no part of a Python file. */
+function feeding(spec: JobSpec, stage: number): string[] {
+  const { name } = spec.stages[stage - 1];
+  return inputsOf(spec.stages, stage).flatMap((from) =>
+    from === 0 ? sourcesOfStage(spec, stage).map(sourceId) : outputIds(spec, from, name),
+  );
+}
