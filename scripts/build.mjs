@@ -1,11 +1,13 @@
 /**
- * Makes `dist/rainstorm.cjs`, the program as one script for Node 20 and newer. npm runs this before it
- * packs the project or installs it from a git URL, so the package has no dependencies of its own:
+ * Makes `dist/rainstorm.cjs`, the program as one script for Node 20 and newer, and beside it the client
+ * libraries of connectors. npm runs this before it packs the project or installs it from a git URL, so the package has no dependencies of its own:
  * everything that the script needs is in it, and stands under `devDependencies`.
  */
+
 import { lstatSync, mkdirSync, readlinkSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { installPackages, root, withComplaints } from './lib/setup.mjs';
+import { libraryFiles, writeLibraries } from './packaging/libraries.mjs';
 
 const NODE_MAJOR_MIN = 20;
 
@@ -19,7 +21,8 @@ await withComplaints(async () => {
   const worker = await bundle('src/kernels/pool-entry.ts', null, NODE_MAJOR_MIN);
   const texts = { ...embeddedTexts(), [WORKER]: worker, [NOTICES]: await notices(NODE_MAJOR_MIN) };
   mkdirSync(join(root, 'dist'), { recursive: true });
-  const text = await bundle('src/main.ts', texts, NODE_MAJOR_MIN);
+  await writeLibraries(join(root, 'dist', '/'), NODE_MAJOR_MIN);
+  const text = await bundle('src/main.ts', texts, NODE_MAJOR_MIN, { files: libraryFiles('') });
   writeFileSync(join(root, 'dist', 'rainstorm.cjs'), text);
   return 0;
 });

@@ -3,7 +3,8 @@
  *
  * 1. Optional native add-ons are replaced by modules that cannot be found; who asks for them copes.
  * 2. `src/core/embedded.ts` (and `#embedded`) is replaced by the texts given; with null the bundle
- *    behaves like the tree. Those named by `assets` stay outside, where only an executable has them.
+ *    behaves like the tree. Those named by `assets` stay outside, where only an executable has them;
+ *    those in `files` are read from a path, which is relative to the bundle unless it is absolute.
  * 3. With embedded texts, Piscina's workers are started from them (src/kernels/worker-shim.ts).
  * 4. Modules of Node.js that few commands use are loaded when something of them is used. A startup snapshot
  *    (launcher.cjs) cannot hold them.
@@ -25,6 +26,10 @@ const stubs = [
   '@napi-rs/nice',
   './crypto/build/Release/sshcrypto.node',
   'cbor-extract',
+  '@node-rs/crc32',
+  'pg-cloudflare',
+  'pg-native',
+  'protobufjs',
 ];
 const banner = [
   'const __import_meta = { url: require("node:url").pathToFileURL(__filename).href,',
@@ -44,7 +49,7 @@ const withResolvers = `Promise.withResolvers ??= function () {
  * @param {string} entry
  * @param {Readonly<Record<string, string>> | null} embedded
  * @param {number} nodeMajor
- * @param {{ assets?: readonly string[], plugins?: readonly import('esbuild').Plugin[], isTight?: boolean }} [more]
+ * @param {{ assets?: readonly string[], files?: Record<string, string>, plugins?: readonly import('esbuild').Plugin[], isTight?: boolean }} [more]
  */
 export async function bundle(entry, embedded, nodeMajor, more) {
   const built = await build(optionsFor([entry], embedded, nodeMajor, more));
@@ -65,7 +70,7 @@ function optionsFor(
   entries,
   embedded,
   nodeMajor,
-  { assets = [], plugins = [], isTight = false } = {},
+  { assets = [], files = {}, plugins = [], isTight = false } = {},
 ) {
   return {
     absWorkingDir: root,
@@ -74,6 +79,8 @@ function optionsFor(
     platform: 'node',
     format: 'cjs',
     target: `node${nodeMajor}`,
+    // The default entry reads a .wasm file beside it.
+    alias: { '@platformatic/wasm-utils': '@platformatic/wasm-utils/bundled' },
     legalComments: 'none',
     minifyWhitespace: isTight,
     lineLimit: isTight ? 400 : 0,
@@ -86,7 +93,7 @@ function optionsFor(
       stubbing,
       late,
       deferring,
-      embedding(embedded, assets),
+      embedding(embedded, assets, files),
       threading(embedded),
     ],
   };
@@ -153,23 +160,27 @@ const deferring = {
   },
 };
 
-const embedding = (embedded, assets) => ({
+const embedding = (embedded, assets, files) => ({
   name: 'embedded',
   setup(build) {
     build.onLoad({ filter: /[\\/]src[\\/]core[\\/]embedded\.ts$/ }, () => ({
       contents: [
         ...(assets.length === 0 ? [] : ["import { getAsset } from 'node:sea';"]),
-        `export const embedded = ${embedded === null ? null : objectOf(embedded, assets)};`,
+        `export const embedded = ${embedded === null ? null : objectOf(embedded, assets, files)};`,
       ].join('\n'),
       loader: 'js',
     }));
   },
 });
 
-function objectOf(embedded, assets) {
+function objectOf(embedded, assets, files) {
   const lines = Object.entries(embedded).map((entry) => entry.map(quoted).join(': '));
   const getters = assets.map(quoted).map((n) => `get ${n}() { return getAsset(${n}, 'utf8'); }`);
-  return `{ ${[...lines, ...getters].join(', ')} }`;
+  const readers = Object.entries(files).map(([name, file]) => {
+    const path = `require('node:path').resolve(__dirname, ${quoted(file)})`;
+    return `get ${quoted(name)}() { return require('node:fs').readFileSync(${path}, 'utf8'); }`;
+  });
+  return `{ ${[...lines, ...getters, ...readers].join(', ')} }`;
 }
 
 function quoted(text) {

@@ -1,7 +1,9 @@
 /** The licenses of everything that the program brings along. */
+
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { root } from '../lib/setup.mjs';
+import { libraryEntry, libraryNames } from './libraries.mjs';
 import { PAGE_ENTRY } from './page.mjs';
 
 /** The command `rainstorm licenses` asks for them by this name. */
@@ -17,7 +19,12 @@ const RULE = '-'.repeat(80);
 export async function notices(nodeMajor, runtime = null) {
   // it needs what the set-up installs
   const { bundledPackages } = await import('./bundle.mjs');
-  const entries = ['src/main.ts', 'src/kernels/pool-entry.ts', PAGE_ENTRY];
+  const entries = [
+    'src/main.ts',
+    'src/kernels/pool-entry.ts',
+    PAGE_ENTRY,
+    ...libraryNames().map(libraryEntry),
+  ];
   const used = await bundledPackages(entries, nodeMajor);
   return [
     readFileSync(join(root, 'LICENSE'), 'utf8').trimEnd(),

@@ -4,6 +4,7 @@
  * have to be taken out each time. `node --snapshot-blob PROGRAM.blob PROGRAM ...` goes on from the heap with the
  * loaded program, as the executable does, and saves half of a start again.
  */
+
 import { execFile } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -13,6 +14,7 @@ import { node24, root } from '../lib/setup.mjs';
 import { bundle, moduleText } from './bundle.mjs';
 import { startNode } from './compiled-code.mjs';
 import { embeddedTexts, WORKER } from './embedded-texts.mjs';
+import { libraryFiles, writeLibraries } from './libraries.mjs';
 
 const LAUNCHER = join(root, 'scripts', 'packaging', 'launcher.cjs');
 const WARM = join(root, 'scripts', 'packaging', 'warm.cjs');
@@ -32,7 +34,10 @@ sink: { file: out.txt }
 export async function writeProgram(path, nodeMajor, plugins = []) {
   const texts = await textsInside(nodeMajor);
   writeFileSync(`${path}.json`, JSON.stringify(texts));
-  const text = await bundle('src/main.ts', texts, nodeMajor, { plugins, isTight: true });
+  const { RAINSTORM_TEST_PROGRAM: made = '' } = process.env;
+  const files =
+    made === '' ? await writeLibraries(`${path}.`, nodeMajor) : libraryFiles(`${made}.`);
+  const text = await bundle('src/main.ts', texts, nodeMajor, { files, plugins, isTight: true });
   writeFileSync(`${path}.txt`, moduleText(text), 'latin1');
   await compileAll(`${path}.txt`, `${path}.bin`);
   writeFileSync(
