@@ -1,4 +1,6 @@
 /** Every connector to an external system. A new one needs its folder, a line here and a manual page. */
 import type { Connector } from './connector.ts';
+import { postgresConnector } from './postgres/postgres-connector.ts';
+import { sqliteConnector } from './sqlite/sqlite-connector.ts';
 
-export const connectors: readonly Connector[] = [];
+export const connectors: readonly Connector[] = [postgresConnector, sqliteConnector];

@@ -1,0 +1,59 @@
+/** Reads the definition of a table from the system catalogs. */
+import { quoteTable, type TableName } from './address.ts';
+import type { Connection } from './connection.ts';
+
+export interface TableColumn {
+  readonly name: string;
+  readonly type: number;
+  /** The type's name; for a domain, that of its base type. Arrays start with an underscore. */
+  readonly typeName: string;
+  readonly isArray: boolean;
+  readonly hasDefault: boolean;
+  readonly isGenerated: boolean;
+  readonly comment: string | null;
+}
+
+export interface TableDefinition extends TableName {
+  readonly oid: number;
+  /** `relkind`: `r` is an ordinary table, `p` a partitioned one. */
+  readonly kind: string;
+  readonly comment: string | null;
+  readonly hasRowSecurity: boolean;
+  readonly columns: readonly TableColumn[];
+}
+
+/** Null if there is no such table or view. */
+export async function describeTable(
+  connection: Connection,
+  name: TableName,
+): Promise<TableDefinition | null> {
+  const [found] = await connection.query(
+    `SELECT json_build_object(
+       'oid', c.oid::bigint, 'schema', n.nspname, 'table', c.relname, 'kind', c.relkind,
+       'comment', obj_description(c.oid, 'pg_class'), 'hasRowSecurity', row_security_active(c.oid),
+       'columns', ARRAY(
+         SELECT json_build_object(
+           'name', attname, 'type', atttypid::bigint, 'typeName', coalesce(base.typname, t.typname),
+           'comment', col_description(c.oid, attnum),
+           'isArray', t.typcategory = 'A', 'isGenerated', attgenerated <> '',
+           'hasDefault', atthasdef OR attidentity <> '' OR t.typdefault IS NOT NULL)
+         FROM pg_attribute JOIN pg_type t ON t.oid = atttypid
+           LEFT JOIN pg_type base ON base.oid = t.typbasetype
+         WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped ORDER BY attnum)
+     ) AS json
+     FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
+     WHERE c.oid = to_regclass($1) AND c.relkind IN ('r', 'p', 'v', 'm', 'f')`,
+    [quoteTable(name)],
+  );
+  return found === undefined ? null : JSON.parse(found.json);
+}
+
+/** Whether the SQL expression `condition` is true. */
+export async function holds(
+  connection: Connection,
+  condition: string,
+  values: readonly unknown[] = [],
+): Promise<boolean> {
+  const [{ holds }] = await connection.query(`SELECT ${condition} AS holds`, values);
+  return holds === 't';
+}

@@ -1,0 +1,121 @@
+/** Turns values in PostgreSQL's text format into JSON, for snapshots and changes alike. */
+import { JSON_NUMBER } from '../sql/row.ts';
+import type { Connection } from './connection.ts';
+
+export type ValueEncoder = (text: string) => string;
+
+/** The text formats that the encoders expect, whatever the server's defaults are. */
+export const OUTPUT_SETTINGS = `SET DateStyle = ISO; SET TimeZone = UTC; SET IntervalStyle = iso_8601;
+  SET extra_float_digits = 3; SET bytea_output = hex`;
+
+const TIMESTAMP = /^(\d{4}-\d\d-\d\d) (\d\d:\d\d:\d\d)(?:\.(\d+))?(\+00)?$/;
+
+const asString: ValueEncoder = (text) => JSON.stringify(text);
+/** JSON has no NaN or infinity, so they become strings. */
+const asNumber: ValueEncoder = (text) => (JSON_NUMBER.test(text) ? text : asString(text));
+/** A line break in JSON text can only be white space. */
+const asJson: ValueEncoder = (text) => text.replace(/[\r\n]/g, ' ');
+
+/** With six decimals or none, which `datetime.fromisoformat` of every Python reads. */
+const asTimestamp: ValueEncoder = (text) => {
+  const [match, date, time, fraction, zone] = TIMESTAMP.exec(text) ?? [];
+  if (match === undefined) return asString(text);
+  const micros = fraction === undefined ? '' : `.${fraction.padEnd(6, '0')}`;
+  return `"${date}T${time}${micros}${zone === undefined ? '' : '+00:00'}"`;
+};
+
+const NUMERIC = 1700;
+/** By type OID. Other types are strings. */
+const BUILT_IN: ReadonlyMap<number, ValueEncoder> = new Map([
+  [16, (text) => String(text === 't')],
+  ...[20, 21, 23, 26, 700, 701].map((oid) => [oid, asNumber] as const),
+  ...[114, 3802].map((oid) => [oid, asJson] as const),
+  ...[1114, 1184].map((oid) => [oid, asTimestamp] as const),
+]);
+
+/** Finds the encoder of each type, looking through domains and arrays. */
+export class ValueEncoders {
+  readonly #known = new Map(BUILT_IN);
+
+  constructor(decimals: 'string' | 'number' = 'string') {
+    this.#known.set(NUMERIC, decimals === 'number' ? asNumber : asString);
+  }
+
+  async of(type: number, connection: Connection): Promise<ValueEncoder> {
+    const encoder = this.#known.get(type) ?? (await this.#lookUp(type, connection));
+    this.#known.set(type, encoder);
+    return encoder;
+  }
+
+  async #lookUp(type: number, connection: Connection): Promise<ValueEncoder> {
+    const [found] = await connection.query<{ base: string; element: string; delimiter: string }>(
+      `SELECT typbasetype AS base, typelem AS element, typdelim AS delimiter FROM pg_type
+       WHERE oid = $1 AND (typtype = 'd' OR typinput = 'array_in'::regproc)`,
+      [type],
+    );
+    if (found === undefined) return asString;
+    if (found.base !== '0') return this.of(Number(found.base), connection);
+    const element = await this.of(Number(found.element), connection);
+    return (text) => arrayJson(text, found.delimiter, element);
+  }
+}
+
+/** Converts an array such as `{{1,NULL},{"a b",c}}`. Explicit bounds before it are dropped. */
+function arrayJson(text: string, delimiter: string, element: ValueEncoder): string {
+  let json = '';
+  for (let at = text.indexOf('{'); at < text.length; ) {
+    const first = text[at];
+    let end = at + 1;
+    if (first === '{') json += '[';
+    else if (first === '}') json += ']';
+    else if (first === delimiter) json += ',';
+    else if (first === '"') {
+      while (end < text.length && text[end] !== '"') end += text[end] === '\\' ? 2 : 1;
+      json += element(text.slice(at + 1, end).replace(/\\(.)/gs, '$1'));
+      end += 1;
+    } else {
+      while (end < text.length && text[end] !== delimiter && text[end] !== '}') end += 1;
+      const bare = text.slice(at, end);
+      json += bare === 'NULL' ? 'null' : element(bare);
+    }
+    at = end;
+  }
+  return json;
+}
+
+export interface EncodedColumn {
+  readonly name: string;
+  /** `"name":` */
+  readonly label: string;
+  readonly encode: ValueEncoder;
+}
+
+export async function encodedColumns<Column extends { name: string; type: number }>(
+  columns: readonly Column[],
+  encoders: ValueEncoders,
+  connection: Connection,
+): Promise<(Column & EncodedColumn)[]> {
+  const encoded = [];
+  for (const column of columns) {
+    const encode = await encoders.of(column.type, connection);
+    encoded.push({ ...column, label: `${JSON.stringify(column.name)}:`, encode });
+  }
+  return encoded;
+}
+
+/** A JSON object. Values that are neither strings nor null are left out. */
+export function rowJson(columns: readonly EncodedColumn[], values: readonly unknown[]): string {
+  let members = '';
+  for (const [i, { label, encode }] of columns.entries()) {
+    const value = values[i];
+    if (value !== null && typeof value !== 'string') continue;
+    members += `${members === '' ? '' : ','}${label}${value === null ? 'null' : encode(value)}`;
+  }
+  return `{${members}}`;
+}
+
+/** A record of a source with `envelope: true`; `before` and `after` are JSON. */
+export function changeJson(op: string, before: string, after: string, unchanged: string[] = []) {
+  const omitted = unchanged.length === 0 ? '' : `,"unchanged":${JSON.stringify(unchanged)}`;
+  return `{"op":"${op}","before":${before},"after":${after}${omitted}}`;
+}

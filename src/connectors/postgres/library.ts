@@ -1,0 +1,2 @@
+export { Client, DatabaseError, Query } from 'pg';
+export { from as copyFrom } from 'pg-copy-streams';

@@ -1,0 +1,51 @@
+/** PostgreSQL tables as sources and sinks: `postgres://USER@HOST/DATABASE/TABLE`. */
+import type { Connector, SourceConnector } from '../connector.ts';
+import { failed } from '../external/errors.ts';
+import { parseAddress, quoteTable } from './address.ts';
+import { describeTable } from './catalog.ts';
+import { Connection } from './connection.ts';
+import { postgresSink } from './postgres-sink.ts';
+import { checkFollowing, releaseSlot, slotNote } from './replication-slot.ts';
+import { type FoundTable, type PostgresSourceOptions, sourceOptions } from './source-options.ts';
+import { TableSource } from './table-source.ts';
+
+const source: SourceConnector<PostgresSourceOptions, FoundTable> = {
+  options: sourceOptions,
+
+  guarantee(endpoint) {
+    parseAddress(endpoint);
+    return 'exactly-once';
+  },
+
+  async check(context) {
+    const connection = await Connection.open(context);
+    try {
+      const table = await describeTable(connection, parseAddress(context));
+      if (table === null) {
+        throw failed(context, 'the table does not exist; check its name, case and schema');
+      }
+      await connection.query(`EXPLAIN SELECT * FROM ${quoteTable(table)}`);
+      if (context.spec.follow) {
+        await checkFollowing(context, connection, table);
+        context.note(slotNote(context));
+      }
+      return { schema: table.schema, table: table.table, oid: table.oid };
+    } finally {
+      connection.close();
+    }
+  },
+
+  open: (context, task) => TableSource.open(context, task),
+
+  async release(context) {
+    if (context.spec.follow) await releaseSlot(context);
+  },
+};
+
+export const postgresConnector: Connector = {
+  kind: 'postgres',
+  schemes: ['postgres', 'postgresql'],
+  secretVariables: ['PGPASSWORD'],
+  source,
+  sink: postgresSink,
+};

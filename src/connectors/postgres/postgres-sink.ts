@@ -1,0 +1,105 @@
+/** A PostgreSQL table as a sink. `sql/table-destination.ts` has the commit protocol. */
+import type { SinkSpec } from '../../job/index.ts';
+import type { ConnectorContext, SinkConnector } from '../connector.ts';
+import { failed } from '../external/errors.ts';
+import { nameList } from '../sql/statements.ts';
+import { openTableDestination, TABLE_BATCH } from '../sql/table-destination.ts';
+import { checkTableSink, keyColumns, PROGRESS_TABLE } from '../sql/table-settings.ts';
+import { type ConnectionOptions, connectionOptions, parseAddress, quoteTable } from './address.ts';
+import { describeTable, holds, type TableDefinition } from './catalog.ts';
+import { Connection, serverError } from './connection.ts';
+import { isOwnTable } from './own-table.ts';
+import { PostgresTable } from './postgres-table.ts';
+
+type Context = ConnectorContext<ConnectionOptions, SinkSpec>;
+
+/** The schema is fixed at submission, so that a changed search path cannot move the table. */
+export const postgresSink: SinkConnector<ConnectionOptions, { readonly schema: string }> = {
+  options: connectionOptions,
+  batch: () => TABLE_BATCH,
+
+  guarantee(endpoint) {
+    checkTableSink(endpoint, parseAddress(endpoint).table);
+    return 'exactly-once';
+  },
+
+  async check(context) {
+    keyColumns(context);
+    const connection = await Connection.open(context);
+    try {
+      return { schema: await checkTarget(context, connection) };
+    } finally {
+      connection.close();
+    }
+  },
+
+  async open(context, writer) {
+    const { table } = parseAddress(context);
+    const target = { schema: context.checked.schema, table, keys: keyColumns(context) };
+    const connection = await Connection.open(context, { epoch: writer.epoch });
+    const postgresTable = new PostgresTable(connection, target);
+    try {
+      await connection.endOlderSessions();
+      await postgresTable.createProgressTable();
+    } catch (error) {
+      connection.close();
+      throw error;
+    }
+    return openTableDestination(context, writer, postgresTable);
+  },
+};
+
+/** Returns the schema that has the table, or will get it. */
+async function checkTarget(context: Context, connection: Connection): Promise<string> {
+  if (await holds(connection, "current_setting('transaction_read_only')::boolean")) {
+    throw failed(context, 'the server is read-only; connect to the primary');
+  }
+  const address = parseAddress(context);
+  const table = await describeTable(connection, address);
+  const [found] = await connection.query(
+    `SELECT nspname AS schema, has_schema_privilege(oid, 'CREATE') AS creates FROM pg_namespace
+     WHERE nspname = coalesce(nullif($1, ''), current_schema())`,
+    [table?.schema ?? address.schema],
+  );
+  if (found === undefined) {
+    const problem = `the schema ${address.schema || 'in the search path'} does not exist`;
+    throw failed(context, `${problem}; create it, or name another one as SCHEMA.TABLE`);
+  }
+  const { schema, creates } = found;
+  const progress = await describeTable(connection, { schema, table: PROGRESS_TABLE });
+  if (creates === 'f' && (table === null || progress === null)) {
+    const problem = `the table ${table === null ? address.table : PROGRESS_TABLE} does not exist, and the user may not create it`;
+    throw failed(context, `${problem}; grant CREATE on the schema ${schema}, or create the table`);
+  }
+  if (progress !== null) {
+    const name = quoteTable(progress);
+    await connection.query(
+      `EXPLAIN INSERT INTO ${name} (writer) VALUES ('') ON CONFLICT (writer) DO UPDATE SET epoch = ${name}.epoch`,
+    );
+  }
+  if (table !== null) await checkTable(context, connection, table);
+  return schema;
+}
+
+async function checkTable(context: Context, connection: Connection, table: TableDefinition) {
+  const keys = keyColumns(context);
+  const names = table.columns.map(({ name }) => name);
+  const needed = isOwnTable(table) ? keys : [...keys, ...context.spec.columns];
+  const missing = needed.find((name) => !names.includes(name));
+  if (missing !== undefined) {
+    throw failed(context, `the table has no column '${missing}'; choose from ${names.join(', ')}`);
+  }
+  for (const privilege of keys.length === 0 ? ['INSERT'] : ['INSERT', 'UPDATE', 'SELECT']) {
+    if (await holds(connection, 'has_any_column_privilege($1::oid, $2)', [table.oid, privilege]))
+      continue;
+    throw failed(context, `the user lacks the ${privilege} privilege on the table; grant it`);
+  }
+  const onConflict = keys.length === 0 ? '' : `ON CONFLICT (${nameList(keys)}) DO NOTHING`;
+  await connection
+    .query(`EXPLAIN INSERT INTO ${quoteTable(table)} SELECT WHERE false ${onConflict}`)
+    .catch((error: unknown) => {
+      if (serverError(error)?.code !== '42P10') throw error;
+      const index = `a primary key or unique index on (${nameList(keys)})`;
+      throw failed(context, `\`keep: last\` needs ${index}; create one, or choose a new table`);
+    });
+}

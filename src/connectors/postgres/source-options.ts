@@ -1,0 +1,45 @@
+/** The options and positions of a PostgreSQL source. */
+import { z } from 'zod';
+import type { SourceSpec } from '../../job/index.ts';
+import type { CheckedContext, ConnectorContext } from '../connector.ts';
+import { connectionOptions, NAME_BYTES_MAX, type TableName } from './address.ts';
+
+export const sourceOptions = connectionOptions.extend({
+  envelope: z.boolean().optional().describe('true or false'),
+  decimals: z.enum(['string', 'number']).optional().describe('string or number'),
+  publication: z
+    .string()
+    .regex(/^[^\0\\]+$/)
+    .max(NAME_BYTES_MAX)
+    .optional()
+    .describe('the name of a publication'),
+});
+
+export type PostgresSourceOptions = z.output<typeof sourceOptions>;
+
+/** The table that submission found. Changes are matched by its OID, so it may be renamed later. */
+export interface FoundTable extends TableName {
+  readonly oid: number;
+}
+
+export type SourceContext = ConnectorContext<PostgresSourceOptions, SourceSpec>;
+export type CheckedSource = CheckedContext<PostgresSourceOptions, SourceSpec, FoundTable>;
+
+/** The unread part of the stored snapshot, as byte offsets in its file. */
+export interface SnapshotPosition {
+  readonly kind: 'snapshot';
+  readonly offset: number;
+  readonly end: number;
+  /** Where the changes after the snapshot start; null if they are not followed. */
+  readonly lsn: string | null;
+}
+
+export interface ChangePosition {
+  readonly kind: 'changes';
+  /** Every transaction whose commit record starts before this LSN has been read. */
+  readonly lsn: string;
+  /** How many changes of the next transaction have been read. */
+  readonly partial: { readonly commit: string; readonly count: number } | null;
+}
+
+export type TablePosition = { readonly kind: 'start' } | SnapshotPosition | ChangePosition;

@@ -1,0 +1,49 @@
+/** The SQL that PostgreSQL and SQLite share. Values are always parameters, and names are quoted. */
+import type { Row } from './row.ts';
+
+/** Consecutive rows that set the same columns, so that one statement can write them. */
+export interface RowGroup {
+  readonly columns: readonly string[];
+  readonly rows: readonly Row[];
+}
+
+export function quoteName(name: string): string {
+  return `"${name.replaceAll('"', '""')}"`;
+}
+
+export function nameList(names: readonly string[]): string {
+  return names.map(quoteName).join(', ');
+}
+
+/** What turns an INSERT of `columns` into an upsert; empty without `keys`. */
+export function conflictClause(columns: readonly string[], keys: readonly string[]): string {
+  if (keys.length === 0) return '';
+  const updates = columns
+    .filter((name) => !keys.includes(name))
+    .map((name) => `${quoteName(name)} = excluded.${quoteName(name)}`);
+  const action = updates.length === 0 ? 'NOTHING' : `UPDATE SET ${updates.join(', ')}`;
+  return ` ON CONFLICT (${nameList(keys)}) DO ${action}`;
+}
+
+/**
+ * Groups `rows` without reordering them.
+ * @param isAlwaysSet whether a column is set to NULL when a row lacks it, instead of being left out
+ */
+export function groupRows<Column extends { readonly name: string }>(
+  rows: readonly Row[],
+  columns: readonly Column[],
+  isAlwaysSet: (column: Column) => boolean,
+): RowGroup[] {
+  const optional = columns.filter((column) => !isAlwaysSet(column));
+  const groups: { columns: string[]; rows: Row[] }[] = [];
+  for (const row of rows) {
+    const last = groups.at(-1);
+    if (last && optional.every(({ name }) => row.has(name) === last.rows[0].has(name))) {
+      last.rows.push(row);
+    } else {
+      const set = columns.filter((column) => isAlwaysSet(column) || row.has(column.name));
+      groups.push({ columns: set.map(({ name }) => name), rows: [row] });
+    }
+  }
+  return groups;
+}

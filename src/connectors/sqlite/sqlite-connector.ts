@@ -1,0 +1,78 @@
+/** SQLite as a sink: `sqlite:PATH/TABLE`. It uses the SQLite that is built into Node.js. */
+import { constants } from 'node:fs';
+import { access, stat } from 'node:fs/promises';
+import { dirname, resolve } from 'node:path';
+import { z } from 'zod';
+import { reasonOf } from '../../core/index.ts';
+import type { Connector, SinkConnector } from '../connector.ts';
+import { failed, invalid } from '../external/errors.ts';
+import { checkNodeVersion } from '../external/library.ts';
+import { openTableDestination, TABLE_BATCH } from '../sql/table-destination.ts';
+import { checkTableSink, keyColumns } from '../sql/table-settings.ts';
+import { SqliteTable } from './sqlite-table.ts';
+
+/** Where `node:sqlite` needs no flag. */
+const NODE_VERSIONS = ['22.13', '23.4'];
+
+const sink: SinkConnector<object, { readonly path: string }> = {
+  options: z.strictObject({}),
+  batch: () => TABLE_BATCH,
+
+  guarantee(endpoint) {
+    checkTableSink(endpoint, parseAddress(endpoint).table);
+    return 'exactly-once';
+  },
+
+  async check(context) {
+    checkNodeVersion('sqlite', NODE_VERSIONS, process.versions.node);
+    keyColumns(context);
+    const { file, table } = parseAddress(context);
+    const path = resolve(context.baseDir, file);
+    if (await checkFile(context, path)) {
+      const existing = new SqliteTable(context, { path, table });
+      await existing.check().finally(() => existing.close());
+    }
+    return { path };
+  },
+
+  async open(context, writer) {
+    checkNodeVersion('sqlite', NODE_VERSIONS, process.versions.node);
+    const address = { path: context.checked.path, table: parseAddress(context).table };
+    return openTableDestination(context, writer, await SqliteTable.open(context, address));
+  },
+};
+
+export const sqliteConnector: Connector = { kind: 'sqlite', schemes: ['sqlite'], sink };
+
+/** The text is taken literally, like a file name. `sqlite:///a.db/t` is the same as `sqlite:/a.db/t`. */
+function parseAddress(endpoint: { readonly url: string }): { file: string; table: string } {
+  const [, file, table] = /^sqlite:(?:\/\/)?([^\0]+)\/([^/\0]+)$/i.exec(endpoint.url) ?? [];
+  if (table === undefined || /\.(?:db|sqlite3?)$/i.test(table)) {
+    throw invalid(
+      endpoint,
+      'the table is missing; write sqlite:FILE/TABLE, as in sqlite:out.db/revenue',
+    );
+  }
+  if (/^sqlite_/i.test(table)) {
+    throw invalid(endpoint, 'SQLite reserves names that start with sqlite_; choose another table');
+  }
+  return { file, table };
+}
+
+/** Checks that the database can be written, and returns whether it exists. */
+async function checkFile(endpoint: { readonly url: string }, path: string): Promise<boolean> {
+  const folder = dirname(path);
+  const unwritable = (name: string) => (error: unknown) => {
+    const problem = `cannot write to ${name} (${reasonOf(error)})`;
+    throw failed(endpoint, `${problem}; choose a file in an existing, writable folder`, error);
+  };
+  // SQLite keeps its journal beside the database.
+  await access(`${folder}/`, constants.W_OK).catch(unwritable(folder));
+  const found = await stat(path).catch((error: NodeJS.ErrnoException) =>
+    error.code === 'ENOENT' ? null : unwritable(path)(error),
+  );
+  if (found === null) return false;
+  if (!found.isFile()) throw failed(endpoint, `${path} is not a file; write sqlite:FILE/TABLE`);
+  await access(path, constants.W_OK).catch(unwritable(path));
+  return true;
+}

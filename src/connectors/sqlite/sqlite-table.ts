@@ -1,0 +1,210 @@
+/**
+ * Writes rows to a SQLite table. A table that it creates has columns without a type, because those
+ * store every value as it is given.
+ */
+import type { SinkSpec } from '../../job/index.ts';
+import type { ConnectorContext } from '../connector.ts';
+import { failed, unavailable } from '../external/errors.ts';
+import { type Field, NULL, type Row, RowRejected } from '../sql/row.ts';
+import { conflictClause, groupRows, nameList, quoteName } from '../sql/statements.ts';
+import { PROGRESS_COLUMNS, type SqlTable } from '../sql/table-destination.ts';
+import { keyColumns, OWN_TABLE_MARK, PROGRESS_TABLE } from '../sql/table-settings.ts';
+import { SqliteError, type SqliteRow, SqliteThread } from './sqlite-thread.ts';
+import { type Affinity, affinityOf, type SqliteValue, sqliteValue } from './sqlite-value.ts';
+
+const COLUMNS_MAX = 2000;
+/** SQLITE_BUSY, LOCKED, FULL and PROTOCOL. */
+const TEMPORARY_CODES = [5, 6, 13, 15];
+/** SQLITE_TOOBIG, CONSTRAINT and MISMATCH. */
+const REJECTING_CODES = [18, 19, 20];
+
+type Context = ConnectorContext<unknown, SinkSpec>;
+
+interface Address {
+  readonly path: string;
+  readonly table: string;
+}
+
+interface Column {
+  readonly name: string;
+  readonly affinity: Affinity;
+  readonly hasDefault: boolean;
+}
+
+export class SqliteTable implements SqlTable {
+  readonly progress = PROGRESS_TABLE;
+  readonly #context: Context;
+  readonly #thread: SqliteThread;
+  readonly #name: string;
+  readonly #keys: readonly string[];
+  /** By `folded` name. Empty if the table does not exist. */
+  #columns = new Map<string, Column>();
+  #isOwn = true;
+
+  constructor(context: Context, { path, table }: Address) {
+    this.#context = context;
+    this.#name = table;
+    this.#keys = keyColumns(context);
+    this.#thread = new SqliteThread(path);
+  }
+
+  /** Creates the database and its progress table if they are missing. */
+  static async open(context: Context, address: Address): Promise<SqliteTable> {
+    const table = new SqliteTable(context, address);
+    try {
+      const [{ page_count: pages }] = await table.query('PRAGMA page_count');
+      // In WAL mode, readers do not block the job. An existing database keeps its mode.
+      if (pages === 0) await table.query('PRAGMA journal_mode = WAL');
+      await table.query('PRAGMA synchronous = EXTRA');
+      await table.query(`CREATE TABLE IF NOT EXISTS ${PROGRESS_TABLE} ${PROGRESS_COLUMNS}`);
+      return table;
+    } catch (error) {
+      await table.close();
+      throw error;
+    }
+  }
+
+  /** Checks, without writing, that an existing table has the selected columns and a unique key. */
+  async check(): Promise<void> {
+    await this.describe();
+    if (this.#columns.size === 0) return;
+    const needed = [...this.#keys, ...(this.#isOwn ? [] : this.#context.spec.columns)];
+    const missing = needed.find((name) => !this.#columns.has(folded(name)));
+    const names = [...this.#columns.values()].map(({ name }) => name);
+    if (missing !== undefined) {
+      const problem = `the table has no column '${missing}'; choose from ${names.join(', ')}`;
+      throw failed(this.#context, problem);
+    }
+    // Without values, the statement is only compiled.
+    await this.#run(this.#insert(names), []).catch((error: unknown) => {
+      if (!String(error).includes('ON CONFLICT clause')) throw error;
+      const index = `a primary key or unique index on (${nameList(this.#keys)})`;
+      throw failed(
+        this.#context,
+        `\`keep: last\` needs ${index}; create one, or choose a new table`,
+      );
+    });
+  }
+
+  query(sql: string, values: readonly (string | number)[] = []): Promise<SqliteRow[]> {
+    const bound = values.map((value) => (typeof value === 'number' ? BigInt(value) : value));
+    // `$1` would be a named parameter, numbered by its first appearance.
+    const numbered = values.length === 0 ? sql : sql.replace(/\$(?=\d)/g, '?');
+    return this.#run(numbered, [bound]);
+  }
+
+  async begin(): Promise<void> {
+    await this.query('BEGIN IMMEDIATE');
+  }
+
+  async describe(): Promise<void> {
+    const columns = await this.query('SELECT * FROM pragma_table_info($1)', [this.#name]);
+    const [table] = await this.query(
+      'SELECT instr(sql, $2) AS mark FROM sqlite_schema WHERE name = $1 COLLATE NOCASE',
+      [this.#name, OWN_TABLE_MARK],
+    );
+    this.#isOwn = table?.mark !== 0;
+    this.#columns = new Map();
+    for (const { name, type, dflt_value: byDefault, pk } of columns) {
+      this.#columns.set(folded(String(name)), {
+        name: String(name),
+        affinity: affinityOf(String(type)),
+        hasDefault: byDefault !== null || pk !== 0,
+      });
+    }
+  }
+
+  accepts(field: string): boolean {
+    return this.#isOwn || this.#columns.has(folded(field));
+  }
+
+  async write(rows: readonly Row[]): Promise<void> {
+    if (this.#isOwn) await this.#addColumns(rows);
+    const isAlwaysSet = ({ hasDefault }: Column) =>
+      !hasDefault && (this.#isOwn || this.#keys.length === 0);
+    const columns = [...this.#columns.values()];
+    for (const group of groupRows(
+      rows.map((row) => this.#byColumn(row)),
+      columns,
+      isAlwaysSet,
+    )) {
+      const set = columns.filter(({ name }) => group.columns.includes(name));
+      const runs = group.rows.map((row) =>
+        set.map((column) => sqliteValue(row.get(column.name) ?? NULL, column)),
+      );
+      await this.#run(this.#insert(group.columns), runs, REJECTING_CODES);
+    }
+  }
+
+  close(): Promise<void> {
+    return this.#thread.close();
+  }
+
+  #insert(columns: readonly string[]): string {
+    const into = `INSERT INTO ${quoteName(this.#name)}`;
+    if (columns.length === 0) return `${into} DEFAULT VALUES`;
+    const values = columns.map(() => '?').join(', ');
+    return `${into} (${nameList(columns)}) VALUES (${values})${conflictClause(columns, this.#keys)}`;
+  }
+
+  /** The row with each field named exactly like its column. */
+  #byColumn(row: Row): Row {
+    if ([...row.keys()].every((name) => this.#columns.get(name)?.name === name)) return row;
+    const renamed = new Map<string, Field>();
+    for (const [name, field] of row) {
+      const column = this.#columns.get(folded(name))?.name ?? name;
+      if (renamed.has(column)) {
+        throw new RowRejected(`two fields are named '${name}' in SQLite, which ignores case`);
+      }
+      renamed.set(column, field);
+    }
+    return renamed;
+  }
+
+  async #addColumns(rows: readonly Row[]): Promise<void> {
+    const names = new Set<string>();
+    for (const row of rows) for (const name of row.keys()) names.add(name);
+    const added = new Map<string, string>();
+    for (const name of names) {
+      if (name.includes('\0')) throw new RowRejected('a field name contains a NUL character');
+      const key = folded(name);
+      if (!this.#columns.has(key) && !added.has(key)) added.set(key, name);
+    }
+    if (added.size === 0) return;
+    if (this.#columns.size + added.size > COLUMNS_MAX) {
+      throw new RowRejected(`the table would have more than ${COLUMNS_MAX} columns`);
+    }
+    const table = quoteName(this.#name);
+    if (this.#columns.size === 0) {
+      const key = this.#keys.length === 0 ? '' : `, PRIMARY KEY (${nameList(this.#keys)})`;
+      const columns = nameList([...added.values()]);
+      await this.query(`CREATE TABLE ${table} (/* ${OWN_TABLE_MARK} */ ${columns}${key})`);
+    } else {
+      for (const name of added.values()) {
+        await this.query(`ALTER TABLE ${table} ADD COLUMN ${quoteName(name)}`);
+      }
+    }
+    await this.describe();
+  }
+
+  async #run(
+    sql: string,
+    runs: readonly (readonly SqliteValue[])[],
+    rejecting: readonly number[] = [],
+  ): Promise<SqliteRow[]> {
+    try {
+      return await this.#thread.run(sql, runs);
+    } catch (error) {
+      if (!(error instanceof SqliteError)) throw error;
+      const { resultCode, message } = error;
+      if (rejecting.includes(resultCode)) throw new RowRejected(message);
+      if (TEMPORARY_CODES.includes(resultCode)) throw unavailable(this.#context, message, error);
+      throw failed(this.#context, `${message}; check the database file and the table`, error);
+    }
+  }
+}
+
+/** SQLite ignores the case of ASCII letters in names. */
+function folded(name: string): string {
+  return name.replace(/[A-Z]+/g, (letters) => letters.toLowerCase());
+}

@@ -1,0 +1,85 @@
+/**
+ * A SQLite connection in a worker thread. `node:sqlite` is synchronous, and a commit, a checkpoint or
+ * a locked database would otherwise stall every task of the node.
+ */
+import { once } from 'node:events';
+import { Worker } from 'node:worker_threads';
+import type { SqliteValue } from './sqlite-value.ts';
+
+/** How long a statement waits for another connection's lock. */
+const BUSY_TIMEOUT_MS = 2000;
+
+/** The thread's whole program. It is text, so that it needs no file beside the executable. */
+const PROGRAM = `
+const { parentPort, workerData } = require('node:worker_threads');
+let database;
+parentPort.on('message', (request) => {
+  if (request === 'close') {
+    database?.close();
+    return parentPort.close();
+  }
+  try {
+    if (database === undefined) {
+      const { DatabaseSync } = require('node:sqlite');
+      database = new DatabaseSync(workerData.path);
+      database.exec('PRAGMA busy_timeout = ${BUSY_TIMEOUT_MS}');
+    }
+    const statement = database.prepare(request.sql);
+    parentPort.postMessage({ rows: request.runs.flatMap((values) => statement.all(...values)) });
+  } catch ({ message, errcode }) {
+    parentPort.postMessage({ error: { message, errcode } });
+  }
+});`;
+
+export type SqliteRow = Readonly<Record<string, string | number | null>>;
+
+type Reply =
+  | { readonly rows: SqliteRow[] }
+  | { readonly error: { message: string; errcode?: number } };
+
+export class SqliteError extends Error {
+  /** SQLite's primary result code; 0 if the error came from Node.js. */
+  readonly resultCode: number;
+
+  constructor({ message, errcode = 0 }: Extract<Reply, { error: object }>['error']) {
+    super(message);
+    this.resultCode = errcode & 0xff;
+  }
+}
+
+export class SqliteThread {
+  readonly #worker: Worker;
+  readonly #ended = new AbortController();
+  readonly #exited: Promise<void>;
+
+  /** The first statement opens the database, and creates it if necessary. */
+  constructor(path: string) {
+    // Node.js 22 prints a warning that its SQLite module is experimental.
+    const execArgv = ['--no-warnings'];
+    this.#worker = new Worker(PROGRAM, { eval: true, workerData: { path }, execArgv });
+    this.#worker.on('error', (error) => this.#ended.abort(error));
+    this.#exited = new Promise((resolve) => {
+      this.#worker.once('exit', () => {
+        this.#ended.abort();
+        resolve();
+      });
+    });
+  }
+
+  /**
+   * Runs `sql` once for each list of values, up to the first error. Only one call may be pending.
+   * @throws SqliteError
+   */
+  async run(sql: string, runs: readonly (readonly SqliteValue[])[] = [[]]): Promise<SqliteRow[]> {
+    this.#worker.postMessage({ sql, runs });
+    const reply: Reply = (await once(this.#worker, 'message', { signal: this.#ended.signal }))[0];
+    if ('error' in reply) throw new SqliteError(reply.error);
+    return reply.rows;
+  }
+
+  /** Rolls back an open transaction. */
+  close(): Promise<void> {
+    this.#worker.postMessage('close');
+    return this.#exited;
+  }
+}

@@ -1,0 +1,79 @@
+/** A real PostgreSQL server on loopback, and psql as a client that shares no code with the connector. */
+import { execFile, spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { type AddressInfo, createServer } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { untilText } from '../../helpers/poll.ts';
+
+const SCRIPT = join(import.meta.dirname, '..', '..', 'servers', 'postgres.sh');
+const run = promisify(execFile);
+
+export const PASSWORD = 'test-secret';
+export const postgresMissing =
+  spawnSync(SCRIPT, ['check']).status === 0 ? null : 'PostgreSQL is not installed';
+
+/** A port of loopback that was free a moment ago. */
+export async function freePort(): Promise<number> {
+  const server = createServer().listen(0, '127.0.0.1');
+  await once(server, 'listening');
+  const { port } = server.address() as AddressInfo;
+  await once(server.close(), 'close');
+  return port;
+}
+
+export class PostgresServer {
+  dir = '';
+  port = 0;
+
+  async start(): Promise<void> {
+    this.dir ||= mkdtempSync(join(tmpdir(), 'rainstorm-postgres-'));
+    this.port ||= await freePort();
+    await run(SCRIPT, ['start', String(this.port), this.dir]);
+  }
+
+  /** Like a crash. */
+  async stop(): Promise<void> {
+    await run(SCRIPT, ['stop', this.dir]);
+  }
+
+  async remove(): Promise<void> {
+    if (this.dir === '') return;
+    await this.stop();
+    rmSync(this.dir, { recursive: true, force: true });
+  }
+
+  url(table: string, user = 'test'): string {
+    return `postgres://${user}@127.0.0.1:${this.port}/postgres/${encodeURIComponent(table)}`;
+  }
+
+  /** The rows that the statements return, with `|` between the columns and `NULL` for null. */
+  async sql(text: string): Promise<string[]> {
+    const options = { env: this.#env, maxBuffer: 2 ** 30 };
+    const { stdout } = await run('psql', [...this.#psqlArguments, '-c', text], options);
+    return stdout.split('\n').slice(0, -1);
+  }
+
+  /** Starts a transaction with `text`, and returns the function that commits it. */
+  async begin(text: string): Promise<() => Promise<void>> {
+    const psql = spawn('psql', this.#psqlArguments, { env: this.#env });
+    const closed = once(psql, 'close');
+    psql.stdin.write(`BEGIN; ${text}; SELECT 'begun';\n`);
+    await untilText(psql.stdout, /begun/, { what: 'the transaction to begin' });
+    return async () => {
+      psql.stdin.end('COMMIT;\n');
+      await closed;
+    };
+  }
+
+  get #psqlArguments(): string[] {
+    const address = ['-h', '127.0.0.1', '-p', String(this.port), '-U', 'test', '-d', 'postgres'];
+    return ['-XqAt', '-P', 'null=NULL', '-v', 'ON_ERROR_STOP=1', ...address];
+  }
+
+  get #env(): NodeJS.ProcessEnv {
+    return { PATH: process.env.PATH, PGPASSWORD: PASSWORD, PGCLIENTENCODING: 'UTF8', PGTZ: 'UTC' };
+  }
+}

@@ -1,0 +1,234 @@
+/** Drives a table sink as delivery does, and states what both databases must do. */
+import { randomBytes } from 'node:crypto';
+import type { ExecutionContext } from 'ava';
+import type { Connector, ConnectorContext } from '../../../src/connectors/connector.ts';
+import type { Destination, Rejection } from '../../../src/connectors/destination.ts';
+import { present, silentLog, systemClock } from '../../../src/core/index.ts';
+import type { SinkSpec } from '../../../src/job/index.ts';
+import { testUnless } from '../../helpers/skip.ts';
+
+export interface Settings {
+  readonly url: string;
+  readonly options?: object;
+  readonly env?: Readonly<Record<string, string>>;
+}
+
+/** The context of one source or sink of a new job. Its connections end with the test. */
+export function contextFor<Spec>(t: ExecutionContext, settings: Settings, spec: Spec) {
+  const { url, options = {}, env = {} } = settings;
+  const over = new AbortController();
+  t.teardown(() => over.abort());
+  const notes: string[] = [];
+  const context: ConnectorContext<object, Spec> = {
+    ...{ url, options, spec, env, id: `${randomBytes(16).toString('hex')}_k0`, jobName: 'My Job' },
+    ...{ baseDir: '/', clock: systemClock, log: silentLog, signal: over.signal },
+  };
+  return { ...context, notes, note: (sentence: string) => void notes.push(sentence) };
+}
+
+export interface Writer {
+  readonly destination: Destination;
+  /** Appends a batch after the previous one. */
+  append(...records: string[]): Promise<readonly Rejection[]>;
+  /** Appends until nothing is rejected; returns the reason for each rejected record. */
+  deliver(...records: string[]): Promise<Record<string, string>>;
+}
+
+/** Submits a sink, and returns the function that opens it for an attempt. */
+export async function submitSink(
+  t: ExecutionContext,
+  connector: Connector,
+  settings: Settings,
+  spec: Partial<SinkSpec> = {},
+): Promise<(epoch?: number) => Promise<Writer>> {
+  const sink = present(connector.sink, 'the connector has a sink');
+  const defaults = { format: 'value', columns: [], keep: 'all', keyBy: [], again: 'fail' } as const;
+  const context = contextFor(t, settings, { file: settings.url, ...defaults, ...spec });
+  sink.guarantee(context);
+  const checked = await sink.check(context);
+  let remembered: unknown = null;
+  const remember = async (value: unknown) => {
+    remembered = value;
+  };
+  return async (epoch = 1) => {
+    const destination = await sink.open({ ...context, checked }, { epoch, remembered, remember });
+    t.teardown(() => destination.close());
+    return writerFor(destination);
+  };
+}
+
+function writerFor(destination: Destination): Writer {
+  let from = destination.delivered ?? 0;
+  const append: Writer['append'] = async (...lines) => {
+    const records = lines.map((line) => Buffer.from(line));
+    const rejections = await destination.append({ from, to: from + 10, records });
+    if (rejections.length === 0) from += 10;
+    return rejections;
+  };
+  const deliver: Writer['deliver'] = async (...lines) => {
+    const rejections = await append(...lines);
+    if (rejections.length === 0) return {};
+    const reasons = rejections.map(({ index, reason }) => [lines[Number(index)], reason]);
+    const rest = lines.filter((_, i) => !rejections.some(({ index }) => index === i));
+    return { ...Object.fromEntries(reasons), ...(await deliver(...rest)) };
+  };
+  return { destination, append, deliver };
+}
+
+export interface Database {
+  submit(table: string, spec?: Partial<SinkSpec>): ReturnType<typeof submitSink>;
+  /** Through an independent client: rows with `|` between the columns, and `NULL` for null. */
+  sql(text: string): Promise<string[]>;
+}
+
+type Case = (t: ExecutionContext, database: Database) => Promise<void>;
+
+const cases: Readonly<Record<string, Case>> = {
+  async 'a successor continues after the last commit, and zombies and repeats write nothing'(
+    t,
+    db,
+  ) {
+    const open = await db.submit('once');
+    const first = await open(1);
+    await first.append('{"n":1}');
+    const repeat = { from: 0, to: 10, records: [Buffer.from('{"n":1}')] };
+    await t.throwsAsync(first.destination.append(repeat), { code: 'CONNECTOR_UNAVAILABLE' });
+    const zombie = await open(2);
+    const successor = await open(3);
+    t.is(successor.destination.delivered, 10);
+    await t.throwsAsync(zombie.append('{"n":2}'));
+    await t.throwsAsync(open(2), { code: 'FENCED' });
+    await successor.append('{"n":2}');
+    t.deepEqual(await db.sql('SELECT n FROM once ORDER BY n'), ['1', '2']);
+  },
+
+  async 'a writer that is still connected is fenced by the progress row alone'(t, db) {
+    const zombie = await (await db.submit('fenced'))(71);
+    await zombie.append('{"n":1}');
+    await db.sql('UPDATE rainstorm_progress SET epoch = 72 WHERE epoch = 71');
+    await t.throwsAsync(zombie.append('{"n":2}'), { code: 'FENCED' });
+    t.deepEqual(await db.sql('SELECT n FROM fenced'), ['1']);
+  },
+
+  async 'a lost progress row fails the job instead of repeating results'(t, db) {
+    const open = await db.submit('forgotten');
+    await (await open(81)).append('{"n":1}');
+    await db.sql('DELETE FROM rainstorm_progress WHERE epoch = 81');
+    await t.throwsAsync(open(82), { code: 'CONNECTOR_FAILED', message: /row .* is missing/ });
+  },
+
+  async 'a created table keeps later fields, large integers and long decimals'(t, db) {
+    const writer = await (await db.submit('exact'))();
+    await writer.append('{"id":1,"n":1,"later":null}');
+    const numbers = [
+      '1.5',
+      '9007199254740993',
+      '123456789012345678901234567890',
+      '0.12345678901234567890123',
+    ];
+    await writer.append(...numbers.map((n, i) => `{"id":${i + 2},"n":${n}}`));
+    await writer.append('{"at":"2026-03-01T12:00:00.000001+02:00","id":6,"later":2}');
+    t.deepEqual(await db.sql('SELECT n FROM exact WHERE id < 6 ORDER BY id'), ['1', ...numbers]);
+    t.deepEqual(await db.sql('SELECT at, later + 1, n FROM exact WHERE id = 6'), [
+      '2026-03-01T12:00:00.000001+02:00|3|NULL',
+    ]);
+  },
+
+  async 'names and values with SQL syntax in them stay text'(t, db) {
+    const [table, column] = [`it's "x"; $1 --`, `a") ?; 'b' $2 \\`];
+    const quoted = (name: string) => `"${name.replaceAll('"', '""')}"`;
+    const values = [`'); DROP TABLE x; --`, '\\N', '\\.', 'a\tb\\', '', '\ufeffKöln 🌧', 'a\r\nb'];
+    for (const spec of [{}, { keep: 'last', keyBy: [column] }] as const) {
+      const name = `${table}${'keep' in spec}`;
+      const writer = await (await db.submit(name, spec))();
+      const records = values.map((value, i) => JSON.stringify({ i, [column]: value }));
+      t.deepEqual(await writer.append(...records), []);
+      const rows = await db.sql(`SELECT ${quoted(column)} FROM ${quoted(name)} ORDER BY i`);
+      t.is(rows.join('\n'), values.join('\n'));
+    }
+  },
+
+  async 'a rejected record costs only itself, and nothing is written until it is removed'(t, db) {
+    await db.sql(
+      "CREATE TABLE checked (id integer PRIMARY KEY, n integer NOT NULL CHECK (n > 0), tag text DEFAULT 'none')",
+    );
+    const writer = await (await db.submit('checked'))();
+    const bad = {
+      '{"id":2,"n":-1}': /check constraint/i,
+      '{"id":1,"n":2}': /unique/i,
+      '{"id":3}': /not.null/i,
+      '{"id":4,"n":1,"extra":1}': /no column 'extra'/,
+      '{"id":5,"n":123456789012345678901234567890}': /out of range|would round/,
+      '{"id":6,"n":1,"tag":"\\ud800"}': /surrogate/,
+      '[1]': /JSON object/,
+      '{"id":': /JSON object/,
+      '{}': /no fields/,
+    };
+    const records = [
+      '{"id":1,"n":1}',
+      ...Object.keys(bad),
+      '{"id":9,"n":2.0,"tag":null,"extra":null}',
+    ];
+    t.is((await writer.append(...records)).length, Object.keys(bad).length);
+    t.deepEqual(await db.sql('SELECT count(*) FROM checked'), ['0']);
+    const reasons = await writer.deliver(...records);
+    for (const [record, reason] of Object.entries(bad)) t.regex(reasons[record], reason, record);
+    t.deepEqual(await db.sql('SELECT * FROM checked ORDER BY id'), ['1|1|none', '9|2|NULL']);
+  },
+
+  async 'an upsert replaces the whole row of a created table'(t, db) {
+    const writer = await (await db.submit('latest', { keep: 'last', keyBy: ['k', 'j'] }))();
+    await writer.append(
+      '{"k":"a","j":1,"n":1,"old":1}',
+      '{"k":"b","j":1,"n":1,"old":1}',
+      '{"k":"b","j":1,"n":2}',
+    );
+    const reasons = await writer.deliver(
+      '{"k":"a","j":1,"n":3}',
+      '{"k":null,"j":1}',
+      '{"k":"a","j":1.0,"n":4}',
+    );
+    t.deepEqual(Object.values(reasons), ["the key field 'k' is missing or null"]);
+    t.deepEqual(await db.sql('SELECT * FROM latest ORDER BY k'), ['a|1|4|NULL', 'b|1|2|NULL']);
+  },
+
+  async 'an upsert into an existing table changes only the fields of the record'(t, db) {
+    await db.sql(`CREATE TABLE shared (k text PRIMARY KEY, a integer CHECK (a > 0), b integer, note text);
+      INSERT INTO shared VALUES ('x', 9, 9, 'mine')`);
+    const writer = await (await db.submit('shared', { keep: 'last', keyBy: ['k'] }))();
+    await writer.append('{"k":"x","a":1,"b":1}', '{"k":"x","b":2}');
+    await writer.deliver('{"k":"y","a":5}', '{"k":"y","a":-1}');
+    t.deepEqual(await db.sql('SELECT * FROM shared ORDER BY k'), ['x|1|2|mine', 'y|5|NULL|NULL']);
+  },
+
+  async '`columns` selects fields, including nested ones'(t, db) {
+    const writer = await (await db.submit('selected', { columns: ['geo.city', 'id'] }))();
+    await writer.append('{"id":1,"other":2,"geo":{"city":"Bonn"}}');
+    t.deepEqual(await db.sql('SELECT * FROM selected'), ['Bonn|1']);
+  },
+
+  async 'settings that cannot work are refused at submission'(t, db) {
+    await db.sql('CREATE TABLE keyless (k text, n integer)');
+    const refusals: [string, Partial<SinkSpec>, RegExp][] = [
+      ['keyless', { keep: 'last', keyBy: ['k'] }, /needs a primary key or unique index on \("k"\)/],
+      ['keyless', { keep: 'last', keyBy: ['id'] }, /no column 'id'; choose from k, n/],
+      ['keyless', { columns: ['m'] }, /no column 'm'/],
+      ['new', { keep: 'last', keyBy: [0] }, /needs key columns/],
+      ['new', { format: 'csv' }, /format csv/],
+      ['rainstorm_progress', {}, /reserved/],
+    ];
+    for (const [table, spec, message] of refusals)
+      await t.throwsAsync(db.submit(table, spec), { message });
+  },
+};
+
+/** Declares the shared tests for one kind of database. */
+export function testTableSink(
+  name: string,
+  missing: string | null,
+  database: (t: ExecutionContext) => Database,
+): void {
+  for (const [title, body] of Object.entries(cases)) {
+    testUnless(missing, `${name}: ${title}`, (t) => body(t, database(t)));
+  }
+}

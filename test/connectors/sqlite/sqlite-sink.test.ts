@@ -1,0 +1,82 @@
+/** The SQLite sink, read back by Python. */
+import { existsSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { DatabaseSync } from 'node:sqlite';
+import test, { type ExecutionContext } from 'ava';
+import { sqliteConnector } from '../../../src/connectors/sqlite/sqlite-connector.ts';
+import { sleep, systemClock } from '../../../src/core/index.ts';
+import { tmpDir } from '../../helpers/tmp-dir.ts';
+import { type Database, submitSink, testTableSink } from '../sql/table-sink.ts';
+import { sqlite } from './python-client.ts';
+
+function database(t: ExecutionContext): Database & { path: string } {
+  const path = join(tmpDir(t), 'out.db');
+  return {
+    path,
+    submit: (table, spec) =>
+      submitSink(t, sqliteConnector, { url: `sqlite:${path}/${table}` }, spec),
+    sql: (text) => sqlite(path, text),
+  };
+}
+
+testTableSink('SQLite', null, database);
+
+test('SQLite stores each value with its own type', async (t) => {
+  const db = database(t);
+  const writer = await (await db.submit('typed'))();
+  const values = [
+    '7',
+    '"007"',
+    '0.1',
+    '1E3',
+    '1e999',
+    '-9223372036854775809',
+    'true',
+    '{"a": [1]}',
+  ];
+  await writer.append(...values.map((value) => `{"v":${value}}`));
+  t.deepEqual(await db.sql('SELECT typeof(v), v FROM typed'), [
+    ...['integer|7', 'text|007', 'real|0.1', 'real|1000.0', 'text|1e999'],
+    ...['text|-9223372036854775809', 'integer|1', 'text|{"a": [1]}'],
+  ]);
+  t.deepEqual(await db.sql('PRAGMA journal_mode'), ['wal']);
+});
+
+test('SQLite matches columns regardless of case, and rejects a record with both spellings', async (t) => {
+  const db = database(t);
+  const writer = await (await db.submit('cased'))();
+  const reasons = await writer.deliver('{"Name":"a"}', '{"name":"b","NAME":"c"}', '{"name":"d"}');
+  t.regex(Object.values(reasons).join(), /^two fields are named 'NAME'/);
+  t.deepEqual(await db.sql('SELECT * FROM cased'), ['a', 'd']);
+});
+
+test('a locked SQLite database is an outage, and waiting for it does not block the event loop', async (t) => {
+  const db = database(t);
+  const open = await db.submit('locked');
+  const writer = await open();
+  const other = new DatabaseSync(db.path);
+  t.teardown(() => other.close());
+  other.exec('BEGIN IMMEDIATE');
+  await t.throwsAsync(writer.append('{"n":1}'), {
+    code: 'CONNECTOR_UNAVAILABLE',
+    message: /locked/,
+  });
+  // Only this thread can release the lock, while the sink is waiting for it.
+  const reopened = open();
+  await sleep(systemClock, 100);
+  other.exec('COMMIT');
+  await (await reopened).append('{"n":1}');
+  t.deepEqual(await db.sql('SELECT n FROM locked'), ['1']);
+});
+
+test('a wrong SQLite path is refused at submission, which creates no file', async (t) => {
+  const dir = tmpDir(t);
+  writeFileSync(join(dir, 'notes.txt'), 'not a database\n'.repeat(100));
+  const submit = (rest: string) => submitSink(t, sqliteConnector, { url: `sqlite:${dir}/${rest}` });
+  await t.throwsAsync(submit('out.db'), { message: /the table is missing/ });
+  await t.throwsAsync(submit('nowhere/out.db/t'), { message: /cannot write to .*nowhere/ });
+  await t.throwsAsync(submit('notes.txt/t'), { message: /not a database/ });
+  await t.throwsAsync(submit('t'), { message: /is not a file/ });
+  await submit('out.db/t');
+  t.false(existsSync(join(dir, 'out.db')));
+});
