@@ -1,7 +1,8 @@
 /** Asks the Python files of a written job what they read, do and write. Each is started once for that. */
 import type { Clock } from '../../../core/index.ts';
-import type { JobSpec, StageSpec } from '../../../job/index.ts';
+import { type JobSpec, readsNewFiles, type StageSpec } from '../../../job/index.ts';
 import { describeStream, type OperatorCommand } from '../../../operator/index.ts';
+import { unsupported } from './connect-streams.ts';
 import { expandStreams, singlePartPlan } from './expand-streams.ts';
 import { isParallel } from './part-settings.ts';
 
@@ -36,6 +37,13 @@ export async function describeJob(
     written,
     streams.map((stream) => stream && singlePartPlan(stream)),
   );
+  const followed = spec.sources.find(({ follow }) => follow);
+  if (followed !== undefined && readsNewFiles(spec)) {
+    throw unsupported(
+      spec,
+      `\`again: new-files\` cannot be used while ${followed.file} is followed; remove it, because a job that follows its sources already reads new files`,
+    );
+  }
   return { written, commands, streams, spec };
 }
 
