@@ -66,6 +66,8 @@ export class OutputSlots {
   readonly #stage: number;
   /** By consumer stage. */
   readonly #routings = new Map<number, StageRouting>();
+  /** The newest tables of this attempt. Several stages may have one that is not in the log yet. */
+  readonly #taken = new Map<number, Uint16Array>();
   #routes: TupleRoutes;
 
   constructor({ plan, stage, ports, assigned }: OutputSlotsOptions) {
@@ -121,8 +123,12 @@ export class OutputSlots {
 
   /** Outputs that are made from now on are dealt by `change`; `turn` follows when those before them are placed. */
   take({ stage, table }: SlotChange): void {
-    const tables = new Map(this.#tables()).set(stage, table);
-    this.#routes = tupleRoutes(this.#plan, this.#stage, tables);
+    this.#taken.set(stage, table);
+    this.#routes = tupleRoutes(
+      this.#plan,
+      this.#stage,
+      new Map([...this.#tables(), ...this.#taken]),
+    );
   }
 
   /** What the log has to say when the outputs that are placed from now on go by `change`. */
