@@ -3,13 +3,16 @@
  * the time is over. Ends with 1 and the seed when something is lost, doubled or invented, or a job does
  * not end.
  *
- * `npm run soak:worker -- --seed N` runs one of them and tells its history.
+ * `npm run soak:worker -- --seed N` runs one of them and tells its history. With `--parts` first, all jobs are graphs
+ * with watermarks, a join and timers.
  */
 import { chaos } from '../test/sim/worker-chaos.ts';
 import { History } from '../test/sim/worker-history.ts';
-import { wishOf } from '../test/sim/worker-jobs.ts';
+import { parts, wishOf } from '../test/sim/worker-jobs.ts';
 
 const args = process.argv.slice(2);
+const flag = args[0] === '--parts' ? `${args.shift()} ` : '';
+const kindOf = flag === '' ? wishOf : (seed) => parts[(seed >> 2) % parts.length];
 if (args[0] === '--seed') await replay(Number(args[1]));
 else await soak(Number(args[0] ?? 60), Number(args[1] ?? 1));
 
@@ -21,11 +24,11 @@ async function soak(seconds, first) {
   let failed = 0;
   for (; process.hrtime.bigint() < end && failed < 10; seed++) {
     try {
-      const { counted } = await chaos(seed, { wish: wishOf(seed) });
+      const { counted } = await chaos(seed, { wish: kindOf(seed) });
       for (const [name, n] of Object.entries(counted)) sums[name] = (sums[name] ?? 0) + n;
     } catch (error) {
       failed += 1;
-      console.error(`seed ${seed}: ${error}\n  npm run soak:worker -- --seed ${seed}`);
+      console.error(`seed ${seed}: ${error}\n  npm run soak:worker -- ${flag}--seed ${seed}`);
       process.exitCode = 1;
     }
   }
@@ -38,7 +41,7 @@ async function soak(seconds, first) {
 
 async function replay(seed) {
   const history = new History();
-  const outcome = await chaos(seed, { wish: wishOf(seed), log: history.logOf }).catch((error) => {
+  const outcome = await chaos(seed, { wish: kindOf(seed), log: history.logOf }).catch((error) => {
     process.exitCode = 1;
     return error;
   });

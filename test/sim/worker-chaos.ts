@@ -44,6 +44,7 @@ export async function chaos(seed: number, options: ChaosOptions = {}): Promise<O
   const site = new Site({
     ...{ seed: random.u32(), nodes, program, log },
     ...(plant === undefined ? {} : { plant }),
+    ...(job.graph === undefined ? {} : { outputBytesMax: between(random, 50, 2000) }),
   });
   site.operators.deaths = options.wish?.deaths ?? 0;
   const user: SimUser = new SimUser(site, job, random);

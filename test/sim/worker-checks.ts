@@ -10,6 +10,7 @@
  * J6 At least once: as J1 and J4, but for repeats.
  */
 import type { JobRecord } from '../../src/control/index.ts';
+import { graphResults } from './graph-jobs.ts';
 import { Broken } from './raft-checks.ts';
 import { type Expected, expected, type SimJob } from './worker-jobs.ts';
 
@@ -26,6 +27,10 @@ export function judge(job: SimJob, ending: Ending): void {
   if (!job.follow) {
     const whole = job.sources.map(({ length }) => length);
     if (String(read) !== String(whole)) throw new Broken(`read ${read} lines of ${whole}`);
+  }
+  if (job.graph !== undefined) {
+    const events = job.sources.map((all, i) => all.slice(0, read[i]));
+    return compare('outputs', graphResults(job.graph, events), lines, true);
   }
   const right = expected(job, read);
   const plain = lines.map((line) => line.split('#')[0]);

@@ -8,7 +8,9 @@ import { between, type Random, unit } from '../../src/core/index.ts';
 import type { JobPlan } from '../../src/job/index.ts';
 import { parseJobFile, planJob } from '../../src/job/index.ts';
 import { evenSlots, slotOf } from '../../src/tuples/index.ts';
-import type { Program, Tuple } from './worker-operators.ts';
+import { type GraphShape, graphJob } from './graph-jobs.ts';
+import { countPart, joinPart, sourcePart } from './graph-parts.ts';
+import type { OpenProgram, Program, Tuple } from './worker-operators.ts';
 import { Counts, OpenWindows } from './worker-states.ts';
 
 export const JOB = 'job';
@@ -38,6 +40,8 @@ export interface SimJob {
   readonly isRestless: boolean;
   /** The script of `fussy` is mended on the way, and what it died of is taken in again. */
   readonly isMended: boolean;
+  /** It runs the parts of a graph instead of `stages`. */
+  readonly graph?: GraphShape;
 }
 
 function isStateful(run: Run): boolean {
@@ -143,7 +147,11 @@ function totals(counts: Counts): readonly Tuple[] {
   return counts.entries().map(([key, count]) => ({ key, value: `total:${count}` }));
 }
 
-export function programOf(name: string, isMended = false): (random: Random) => Program {
+const partPrograms = { left: sourcePart, right: sourcePart, join: joinPart, windows: countPart };
+
+export function programOf(name: string, isMended = false): OpenProgram {
+  if (name in partPrograms)
+    return (_, opening) => partPrograms[name as keyof typeof partPrograms](opening);
   return programs[isMended && name === 'fussy' ? 'pass' : (name as keyof typeof programs)];
 }
 
@@ -192,6 +200,7 @@ export interface Wish {
   /** How likely a process of an operator dies after a batch, before anything else is wrong. */
   readonly deaths?: number;
   readonly isMended?: boolean;
+  readonly graph?: GraphShape;
 }
 
 /** Jobs whose dead letters are taken in again. */
@@ -231,6 +240,14 @@ export const windows: Wish = {
   ...{ logsState: true, lines: [150], stages: ['clock', 'window'], isRestless: true, deaths: 0.05 },
 };
 
+/** Parts of a graph with event time: with fixed tasks, and with keys that move again and again. */
+export const parts: readonly Wish[] = [
+  { graph: 'join', deaths: 0.03 },
+  { graph: 'diamond' },
+  { graph: 'join', tasksMax: 3, isRestless: true, deaths: 0.03 },
+  { graph: 'diamond', tasksMax: 3, isRestless: true },
+];
+
 /**
  * The kind of job that `npm run soak:worker` makes of a seed: stages of some grow and shrink or have several
  * consumers and producers, others tell their state, which may go with its keys, or take
@@ -247,7 +264,25 @@ export function wishOf(seed: number): Wish {
 }
 
 export function jobOf(random: Random, wish: Wish = {}): SimJob {
-  const { tasksMax = 0, isRestless = false, isMended = false } = wish;
+  const { tasksMax = 0, isRestless = false, isMended = false, graph: shapeOfGraph } = wish;
+  if (shapeOfGraph !== undefined) {
+    const about = { follow: wish.follow ?? unit(random) < 0.25, tasksMax };
+    const made = graphJob(random, {
+      ...about,
+      id: JOB,
+      destination: DESTINATION,
+      shape: shapeOfGraph,
+    });
+    return {
+      ...made,
+      ...about,
+      stages: [],
+      exactlyOnce: true,
+      isRestless,
+      isMended,
+      graph: shapeOfGraph,
+    };
+  }
   const shape = (wish.stages ?? shapes[between(random, 0, shapes.length)]).map((stage, i) => {
     const [run, ...from] = typeof stage === 'string' ? [stage, i] : stage;
     return { run, from };

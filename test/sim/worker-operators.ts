@@ -12,13 +12,16 @@
 import { between, fault, type Random, unit } from '../../src/core/index.ts';
 import type {
   BatchAnswer,
+  BatchTags,
   DeadInput,
   InputBatch,
   LastAnswer,
   Operator,
   OperatorPoolOptions,
+  PartOpening,
   ReleasedStates,
 } from '../../src/operator/index.ts';
+import { tagsAfter } from '../../src/operator/index.ts';
 import type { SimProcess } from './hydfs-time.ts';
 import type { ChangelogState } from './worker-states.ts';
 
@@ -41,6 +44,16 @@ export interface Program {
   readonly state?: ChangelogState;
 }
 
+/** One process of a part of a graph, which answers whole batches. */
+export interface PartProgram {
+  batch(lines: readonly string[], tags: BatchTags): Pick<BatchAnswer, 'answers' | 'feedback'>;
+  end(tags: BatchTags): LastAnswer['outputs'][number];
+  readonly state?: ChangelogState;
+}
+
+/** Starts a process. Only a part has an `opening`. */
+export type OpenProgram = (random: Random, opening: PartOpening) => Program | PartProgram;
+
 export interface OperatorPace {
   /** Milliseconds for a batch. */
   batchMax: number;
@@ -51,8 +64,8 @@ export interface OperatorPace {
 }
 
 export interface SimOperatorOptions {
-  readonly pool: Pick<OperatorPoolOptions, 'rebuild' | 'restore' | 'command'>;
-  readonly open: (random: Random) => Program;
+  readonly pool: Pick<OperatorPoolOptions, 'rebuild' | 'restore' | 'command' | 'opening'>;
+  readonly open: OpenProgram;
   readonly process: SimProcess;
   readonly random: Random;
   readonly pace: OperatorPace;
@@ -60,7 +73,7 @@ export interface SimOperatorOptions {
 
 interface Ticket {
   readonly inputs: readonly Tuple[];
-  readonly marks: readonly string[] | undefined;
+  readonly tags: BatchTags | undefined;
   readonly answered: PromiseWithResolvers<BatchAnswer>;
 }
 
@@ -71,16 +84,17 @@ const UNHEARD_MS_MAX = 20;
 export class SimOperator implements Operator {
   readonly #options: SimOperatorOptions;
   readonly #queue: Ticket[] = [];
-  #program: Program;
+  #program: Program | PartProgram;
   #working: Promise<void> | null = null;
   #isDown = false;
   #closed = false;
-  readonly form = 'pairs';
+  readonly form: 'pairs' | 'records';
   restarts = 0;
 
   constructor(options: SimOperatorOptions) {
     this.#options = options;
-    this.#program = options.open(options.random);
+    this.#program = options.open(options.random, options.pool.opening);
+    this.form = 'batch' in this.#program ? 'records' : 'pairs';
   }
 
   async start(): Promise<void> {
@@ -91,15 +105,17 @@ export class SimOperator implements Operator {
   submit(batch: InputBatch): Promise<BatchAnswer> {
     if (this.#closed) return Promise.reject(this.#refusal());
     const answered = Promise.withResolvers<BatchAnswer>();
-    this.#queue.push({ inputs: tuplesOf(batch), marks: batch.tags?.marks, answered });
+    this.#queue.push({ inputs: tuplesOf(batch, this.form), tags: batch.tags, answered });
     this.#working ??= this.#work().catch(() => this.kill()); // its task knows what it could not read
     return answered.promise;
   }
 
-  async finish(): Promise<LastAnswer> {
+  async finish(tags: BatchTags = {}): Promise<LastAnswer> {
     await this.#working;
     if (this.#closed) throw this.#refusal();
     this.#closed = true;
+    if ('batch' in this.#program)
+      return { outputs: [this.#program.end(tags)], failed: [], sawAll: true };
     const tuples = this.#program.last?.() ?? [];
     const answers = Buffer.from(tuples.map((tuple) => answerOf([tuple])).join(''));
     const outputs = tuples.length === 0 ? [] : [{ answers, count: tuples.length }];
@@ -185,12 +201,18 @@ export class SimOperator implements Operator {
   }
 
   /** Answers the inputs [from, to) of a batch. */
-  #run({ inputs, marks }: Ticket, from: number, to: number): Omit<BatchAnswer, 'rest'> {
+  #run({ inputs, tags }: Ticket, from: number, to: number): Omit<BatchAnswer, 'rest'> {
     const dead: DeadInput[] = [];
     const program = this.#program;
+    if ('batch' in program) {
+      const lines = inputs.slice(from, to).map(({ value }) => value);
+      const answer = program.batch(lines, tagsAfter(tags, from) ?? {});
+      const changes = program.state && { changes: [Buffer.from(program.state.changes())] };
+      return { ...answer, ...changes, count: to - from, dead };
+    }
     const markCount = inputs.slice(from, to).filter((input) => program.isMark?.(input)).length;
     const answers = inputs.slice(from, to).map((input, i) => {
-      const outputs = program.answer(input, from + i === to - 1 ? marks : undefined);
+      const outputs = program.answer(input, from + i === to - 1 ? tags?.marks : undefined);
       if (outputs === null) dead.push({ index: from + i, reason: 'exited with 1', trace: '' });
       return answerOf(outputs ?? []);
     });
@@ -214,15 +236,15 @@ export class SimOperator implements Operator {
   /** Gives a fresh process what those before it have answered. */
   async rebuild(): Promise<void> {
     const { open, random, pool } = this.#options;
-    this.#program = open(random);
+    this.#program = open(random, pool.opening);
     const { rebuild, restore } = pool;
     for await (const { state } of restore?.() ?? []) {
       this.#program.state?.restore(Buffer.from(state).toString());
     }
-    if (rebuild === undefined) return;
+    if (rebuild === undefined || 'batch' in this.#program) return;
     for await (const batch of rebuild()) {
       if (this.#closed) return;
-      for (const input of tuplesOf(batch)) this.#program.answer(input);
+      for (const input of tuplesOf(batch, 'pairs')) this.#program.answer(input);
     }
   }
 
@@ -236,8 +258,9 @@ export class SimOperator implements Operator {
   }
 }
 
-function tuplesOf({ text, count }: InputBatch): Tuple[] {
+function tuplesOf({ text, count }: InputBatch, form: Operator['form']): Tuple[] {
   const lines = Buffer.from(text).toString().split('\n');
+  if (form === 'records') return lines.slice(0, count).map((value) => ({ key: '', value }));
   return Array.from({ length: count }, (_, i) => ({
     key: lines[2 * i].slice('key: '.length),
     value: lines[2 * i + 1].slice('value: '.length),

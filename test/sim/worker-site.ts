@@ -24,7 +24,7 @@ import { SimNetwork } from './hydfs-network.ts';
 import { SimProcess, SimTime } from './hydfs-time.ts';
 import { SimDisk } from './sim-disk.ts';
 import { RemoteFiles } from './worker-files.ts';
-import { type OperatorPace, type Program, SimOperator } from './worker-operators.ts';
+import { type OpenProgram, type OperatorPace, SimOperator } from './worker-operators.ts';
 
 const SERVER = 'server:1';
 /** Small, so that logs of a dozen records are trimmed. */
@@ -47,7 +47,9 @@ export interface SiteOptions {
   readonly seed: number;
   /** 0: the site is alone (Y1). */
   readonly nodes: number;
-  readonly program: (name: string) => (random: Random) => Program;
+  readonly program: (name: string) => OpenProgram;
+  /** Small where backpressure matters. */
+  readonly outputBytesMax?: number;
   readonly plant?: Plant;
   readonly log: (process: string, time: SimTime) => Logger;
 }
@@ -232,6 +234,7 @@ export class Site {
       resolveOperator: async (plan, stage) => commandOf(plan, stage),
       openOperator: (pool) => this.#operator(process, pool),
       checkpointRecords: this.#checkpointRecords,
+      outputBytesMax: this.#options.outputBytesMax,
       taskLogPath: () => '',
       groupsFile: '',
       node: id,

@@ -137,3 +137,66 @@ function slotOfKey(counted: string): number {
   const key = Buffer.from(counted.split(' ')[0]);
   return slotOf(key, 0, key.length);
 }
+
+/** A value for each key, which moves with its slot, and one shared value that stays with the task. */
+export class KeyedValues<T, Shared> implements ChangelogState {
+  shared: Shared;
+  readonly #values = new Map<string, T>();
+  readonly #changed = new Set<string>();
+  #keys: string[] | null = null;
+
+  constructor(shared: Shared) {
+    this.shared = shared;
+  }
+
+  get(key: string): T | undefined {
+    return this.#values.get(key);
+  }
+
+  /** Null removes the key. */
+  set(key: string, value: T | null): void {
+    if (JSON.stringify(value) !== JSON.stringify(this.#values.get(key))) this.#changed.add(key);
+    if (value === null) this.#values.delete(key);
+    else this.#values.set(key, value);
+  }
+
+  entries(): readonly (readonly [string, T])[] {
+    return [...this.#values];
+  }
+
+  changes(): string {
+    const text = this.#text([...this.#changed], this.shared);
+    this.#changed.clear();
+    return text;
+  }
+
+  restore(changes: string): void {
+    const [shared, values] = JSON.parse(changes) as [Shared | null, [string, T | null][]];
+    this.shared = shared ?? this.shared;
+    for (const [key, value] of values) {
+      if (value === null) this.#values.delete(key);
+      else this.#values.set(key, value);
+    }
+  }
+
+  part(): string {
+    const isFirst = this.#keys === null;
+    this.#keys ??= [...this.#values.keys()];
+    const keys = this.#keys.splice(0, PART_KEYS / 2);
+    if (isFirst || keys.length > 0) return this.#text(keys, this.shared);
+    this.#keys = null;
+    return '';
+  }
+
+  release(slots: readonly number[]): string {
+    const leaving = [...this.#values.keys()].filter((key) => slots.includes(slotOfKey(key)));
+    const part = leaving.slice(0, PART_KEYS / 2);
+    const text = part.length === 0 ? '' : this.#text(part, null);
+    for (const key of part) this.set(key, null);
+    return text;
+  }
+
+  #text(keys: readonly string[], shared: Shared | null): string {
+    return JSON.stringify([shared, keys.map((key) => [key, this.#values.get(key) ?? null])]);
+  }
+}

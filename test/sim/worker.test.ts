@@ -3,13 +3,14 @@
  * power cuts, deaths, pauses and lost frames; `npm run soak:worker` lives through more of them.
  */
 import test from 'ava';
+import { graphBugs } from './graph-bugs.ts';
 import { moveBugs } from './move-bugs.ts';
 import { retryBugs } from './retry-bugs.ts';
 import { slotBugs } from './slot-bugs.ts';
 import { stateBugs } from './state-bugs.ts';
 import { type Bug, bugs } from './worker-bugs.ts';
 import { type ChaosOptions, chaos, type Outcome } from './worker-chaos.ts';
-import { elastic, graphs, mended, moving, windows, withChangelog } from './worker-jobs.ts';
+import { elastic, graphs, mended, moving, parts, windows, withChangelog } from './worker-jobs.ts';
 
 /** One or two of each kind of job; from this one on they meet all kinds of faults. */
 const SEED_FIRST = 17;
@@ -19,6 +20,7 @@ const ELASTIC_SEEDS = 5;
 const STATE_SEEDS = 2;
 const MOVING_SEEDS = 3;
 const WINDOW_SEEDS = 2;
+const PART_SEEDS = 4;
 const MENDED_SEEDS = 6;
 const SEEDS_PER_BUG = 400;
 /** Of wall time; a busy machine takes its time. */
@@ -100,6 +102,21 @@ test.serial('windows close as they would in one task while their keys go to othe
   t.true(tables >= WINDOW_SEEDS, `keys have moved ${tables} times`);
 });
 
+test.serial(
+  'joins, timers and windows give the results of one task while parts are rescaled',
+  async (t) => {
+    t.timeout(TEST_MS);
+    let tables = 0;
+    for (let seed = 1; seed <= PART_SEEDS; seed++) {
+      const { counted } = await chaos(seed, { wish: parts[seed % parts.length] }).catch((error) => {
+        throw new Error(`seed ${seed}: ${error}`, { cause: error });
+      });
+      tables += counted.tables;
+    }
+    t.true(tables >= PART_SEEDS / 2, `keys have moved ${tables} times`);
+  },
+);
+
 test.serial('it does so when what died is taken in again by a mended script', async (t) => {
   t.timeout(TEST_MS);
   let retries = 0;
@@ -127,7 +144,7 @@ async function problemOf(seed: number, options: ChaosOptions): Promise<string | 
   );
 }
 
-const planted = { ...bugs, ...slotBugs, ...stateBugs, ...moveBugs, ...retryBugs };
+const planted = { ...bugs, ...slotBugs, ...stateBugs, ...moveBugs, ...retryBugs, ...graphBugs };
 for (const [name, bug] of Object.entries<Bug>(planted)) {
   test.serial(`the simulator of jobs notices when ${name}`, async (t) => {
     t.timeout(TEST_MS);

@@ -114,6 +114,12 @@ export class InputQueue {
     this.#open = this.#openLanes();
   }
 
+  /** Whether backpressure on `producer` could keep any of `others` from sending (Q4). */
+  canStall(producer: number, others: readonly number[]): boolean {
+    const { components = [] } = this.#rules;
+    return others.some((other) => components[other] === components[producer]);
+  }
+
   /**
    * The next blocks to run, up to `BATCH_BYTES` and `tuplesMax` tuples together; a block with more tuples than that
    * is taken piece by piece. A text block is taken alone, if it can be taken whole.
@@ -163,15 +169,14 @@ export class InputQueue {
 
   /** Applies the order of sequences (Q2) and the pauses (Q4). */
   #openLanes(): readonly Lane[] {
-    const { sequences = [], components = [] } = this.#rules;
+    const { sequences = [] } = this.#rules;
     const isLive = (producer: number): boolean => !this.#lanes[producer].hasEnded;
     const later = new Set(sequences.flatMap((sequence) => sequence.filter(isLive).slice(1)));
     const due = [...this.#lanes.keys()].filter((producer) => !later.has(producer));
     const paused = new Set(this.#paused);
     const awaited = due.filter((producer) => isLive(producer) && !paused.has(producer));
-    const reached = new Set(awaited.map((producer) => components[producer]));
     const isHeld = (producer: number): boolean =>
-      paused.has(producer) && awaited.length > 0 && !reached.has(components[producer]);
+      paused.has(producer) && awaited.length > 0 && !this.canStall(producer, awaited);
     return due.filter((producer) => !isHeld(producer)).map((producer) => this.#lanes[producer]);
   }
 }

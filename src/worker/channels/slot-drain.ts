@@ -49,7 +49,7 @@ export class SlotDrain {
   }
 
   /** A producer has switched to a table, and earlier input has not taken effect yet. */
-  get isTurning(): boolean {
+  isTurning(): boolean {
     return this.#heard.some(({ version }) => version > this.#drained);
   }
 

@@ -96,7 +96,7 @@ export class StageSlots {
 
   /** A change of the slot table waits for input from every producer. */
   get isTurning(): boolean {
-    return this.#options.drain.isTurning;
+    return this.#options.drain.isTurning();
   }
 
   /** Nothing keeps the task from ending when its inputs have. */

@@ -10,7 +10,8 @@
  *   T4  The task is finished when every producer's end is durable, then what the operator answered
  *       after the end of its input, and every output is acknowledged by its receiver.
  *   T6  What an operator answers at the end counts when it is known to stand for all inputs: those of a
- *       stateful one are kept; another one must have had them all in this attempt.
+ *       stateful one are kept; another one must have had them all in this attempt. That of an ordered part
+ *       depends on no input.
  *   T7  A pause lasts a moment: what has arrived is worked off for `DRAIN_MS`, then only what the
  *       operator has been given is awaited, for `GIVEN_MS`. The rest is for the next attempt.
  *   T8  Where states go with the keys of a stage, a batch waits for those that it needs, and the end for what the task
@@ -19,7 +20,7 @@
  *       also after a failure or a fence.
  */
 import { type Fault, failpoint, fault } from '../../core/index.ts';
-import { type TaskRetries, taskName } from '../../job/index.ts';
+import { stageSpecOf, type TaskRetries, taskName } from '../../job/index.ts';
 import type { InputFeedback, Operator, OperatorCommand, Watermark } from '../../operator/index.ts';
 import { Inbox } from '../channels/inbox.ts';
 import type { InputBatch as InboxBatch } from '../channels/input-queue.ts';
@@ -381,7 +382,8 @@ export class StageTask implements Task {
   #isBackpressured(outputs: TaskOutputs): boolean {
     let kept = 0;
     for (const port of outputs.ports) kept += port.keptBytes;
-    if (kept > OUTPUT_BYTES_MAX || this.#external?.isBacklogged === true) return true;
+    const { outputBytesMax = OUTPUT_BYTES_MAX } = this.#context.services;
+    if (kept > outputBytesMax || this.#external?.isBacklogged === true) return true;
     const now = this.#context.services.clock.now();
     return this.#pace !== null && this.#pace.room(sentTo(outputs.ports), now) === 0;
   }
@@ -405,7 +407,9 @@ export class StageTask implements Task {
     await outputs.moves?.arrive(); // T8
     const last = await operator.finish(pipeline.endTags);
     const { plan, attempt } = this.#context;
-    const knowsAll = outputs.rebuildsFrom !== null || (outputs.recovered.isFresh && last.sawAll);
+    const isOrdered = stageSpecOf(plan, attempt.stage).part?.mode === 'ordered';
+    const knowsAll =
+      isOrdered || outputs.rebuildsFrom !== null || (outputs.recovered.isFresh && last.sawAll);
     if (last.outputs.length + last.failed.length > 0 && !knowsAll) {
       throw fault('OPERATOR_END_PARTIAL', { task: taskName(plan, attempt) });
     }

@@ -37,6 +37,8 @@ export interface TaskServices {
   openOperator?(options: OperatorPoolOptions): Operator;
   /** Records of a task log between two checkpoints; default `CHECKPOINT_RECORDS`, less in simulations. */
   readonly checkpointRecords?: number;
+  /** Unacknowledged output at which a stage task stops taking input; simulations make it small. */
+  readonly outputBytesMax?: number;
   /** Path of the log file of a task: its operator's stderr and what happened to it. */
   taskLogPath(attempt: Attempt): string;
   /** File that lists live operator process groups. */
