@@ -26,6 +26,10 @@ export interface PartOpening {
   };
   /** By producer index. */
   readonly inputs: readonly OpenedInput[];
+  /** The file's sources that are followed or read a pipe, whichever part reads them. */
+  readonly unbounded: readonly string[];
+  /** Those of them that are followed. */
+  readonly followed: readonly string[];
 }
 
 /** Whether the part's results come in sections instead of plain lines. */

@@ -3,8 +3,10 @@ import { present } from '../../core/index.ts';
 import {
   isPipe,
   type JobPlan,
+  type SourceSpec,
   type StagePart,
   sourcesReaching,
+  stageNamed,
   stageOf,
   stageSpecOf,
   type TaskRef,
@@ -22,13 +24,36 @@ export function partOpening(plan: JobPlan, stage: number): PartOpening | undefin
   const inputs = producerTasks(plan, stage).map((from, producer) =>
     unread.includes(producer) ? null : openedInput(plan, part, from),
   );
-  return { part: { name: part.name, plan: part.plan, outputs }, inputs };
+  return {
+    part: { name: part.name, plan: part.plan, outputs },
+    inputs,
+    unbounded: sourcesFedBy(plan, part, isUnbounded),
+    followed: sourcesFedBy(plan, part, ({ follow }) => follow),
+  };
+}
+
+function isUnbounded({ follow, file }: SourceSpec): boolean {
+  return follow || isPipe(file);
+}
+
+/** The sources of the Python file of `part` that get records from a source of the job which `matches`. */
+function sourcesFedBy(
+  plan: JobPlan,
+  { of }: StagePart,
+  matches: (source: SourceSpec) => boolean,
+): string[] {
+  const { spec } = plan;
+  const inputs = spec.stages.flatMap(({ part }) => (part?.of === of ? part.inputs : []));
+  const fed = inputs.filter(({ numbers, stages }) => {
+    const upstream = stages.flatMap((name) => sourcesReaching(spec, stageNamed(plan, name)));
+    return [...numbers, ...upstream].some((source) => matches(spec.sources[source]));
+  });
+  return [...new Set(fed.map(({ source }) => source))];
 }
 
 function openedInput(plan: JobPlan, part: StagePart, from: TaskRef): OpenedInput {
   const { spec } = plan;
-  const isBounded = (source: number): boolean =>
-    !spec.sources[source].follow && !isPipe(spec.sources[source].file);
+  const isBounded = (source: number): boolean => !isUnbounded(spec.sources[source]);
   const { name } = stageOf(plan, from.stage);
   const upstream = from.stage === 0 ? undefined : stageSpecOf(plan, from.stage).part;
   if (upstream?.of === part.of) return { part: upstream.name };
