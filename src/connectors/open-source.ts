@@ -4,6 +4,7 @@ import { FollowedSource } from './files/followed-source.ts';
 import { isFollowedLog, sourceLocation } from './locations.ts';
 import { readInputList } from './sets/input-list.ts';
 import { LogSet } from './sets/log-set.ts';
+import { MergedSet } from './sets/merged-set.ts';
 import { SetSource } from './sets/set-source.ts';
 import type { Source, SourceOptions } from './source.ts';
 import type { TextPlace } from './text/text-identity.ts';
@@ -18,8 +19,12 @@ export async function openSource(options: SourceOptions): Promise<Source> {
   const bound = isExternal(plan.spec.sources[index]) ? boundSource(plan, index) : null;
   if (bound !== null) return ExternalSource.open(bound, options);
   const location = sourceLocation(plan, index);
-  if (location.kind !== 'local' || !isFollowedLog(plan, index)) return reopenSource(options);
-  if (plan.spec.sources[index].pattern === true) return LogSet.open(options);
+  const { pattern, splits } = plan.spec.sources[index];
+  if (location.kind !== 'local' || !isFollowedLog(plan, index)) {
+    if (pattern !== true || splits === undefined) return reopenSource(options);
+    return new MergedSet(options, await readInputList(plan, index, options.fs));
+  }
+  if (pattern === true) return LogSet.open(options);
   return isBehind(options) ? reopenSource(options) : FollowedSource.open(location.path, options);
 }
 

@@ -15,6 +15,9 @@ export interface SourceIdentity {
   readonly whole?: number;
 }
 
+/** For the position of a source that has several files. */
+export const NO_FILE: SourceIdentity = { size: 0, modifiedMs: 0, inode: 0 };
+
 export interface SourceInput {
   /** What people call it. */
   readonly name: string;

@@ -21,7 +21,8 @@ import type { Splits } from './splits.ts';
 
 /**
  * A place in a source, in the words of its connector: plain data that CBOR can carry. Only the
- * connector reads it.
+ * connector reads it, with one exception for a source that is not replayable: a position with `isPartial: true` lists
+ * only some `places`. The next attempt gets it with the places of earlier positions in front, back to a whole one.
  */
 export type SourcePosition = object;
 
@@ -45,6 +46,19 @@ export interface SourceRecords {
   readonly split?: string;
   /** Of a connector: what it has read but cannot turn into records. They become dead letters. */
   readonly rejected?: readonly RejectedRecord[];
+}
+
+/** Consecutive steps as one. */
+export function joinRecords(steps: readonly SourceRecords[]): SourceRecords {
+  const sum = (of: (step: SourceRecords) => number): number =>
+    steps.reduce((total, step) => total + of(step), 0);
+  return {
+    kind: 'records',
+    count: sum(({ count }) => count),
+    bytes: sum(({ bytes }) => bytes),
+    blocks: steps.flatMap(({ blocks }) => blocks),
+    missing: steps[0].missing.map((_, i) => sum(({ missing }) => missing[i])),
+  };
 }
 
 export type SourceStep =

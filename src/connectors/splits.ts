@@ -24,6 +24,8 @@ export interface Piece {
 
 interface Split {
   readonly name: string;
+  /** what the last notice about it said */
+  said: 'nothing' | 'open' | 'drained';
   newest: number;
   /** `newest` before the last piece was read */
   before: number;
@@ -36,8 +38,9 @@ export class Splits {
   readonly #all = new Map<string, Split>();
   /** Splits that are not drained. */
   readonly #ready = new Set<Split>();
-  readonly #changes = new Map<string, 'drained' | 'ended'>();
-  readonly #opened = new Set<string>();
+  /** Since the last notice. */
+  readonly #changed = new Set<Split>();
+  readonly #ended = new Set<string>();
   /** The rest of the round, last first. */
   #queue: Split[] = [];
   #round = 0;
@@ -50,14 +53,14 @@ export class Splits {
     if (this.#ready.has(split)) return;
     this.#all.set(name, split);
     this.#ready.add(split);
-    this.#changes.delete(name);
-    this.#opened.add(name);
+    this.#ended.delete(name);
+    this.#changed.add(split);
   }
 
   /** The split was read to its current end. Call `open` when it has more, before `take` next returns. */
   drain(name: string): void {
     const split = this.#all.get(name);
-    if (split !== undefined && this.#ready.delete(split)) this.#changes.set(name, 'drained');
+    if (split !== undefined && this.#ready.delete(split)) this.#changed.add(split);
   }
 
   /** The split is finished or deleted. `position` must already say so. */
@@ -66,7 +69,7 @@ export class Splits {
     if (split === undefined) return;
     this.#all.delete(name);
     this.#ready.delete(split);
-    this.#changes.set(name, 'ended');
+    this.#ended.add(name);
   }
 
   /** Null when nothing may be read now: `take` then returns `waiting`, and the task calls it again in time. */
@@ -81,8 +84,9 @@ export class Splits {
 
   // The rest is for the source task.
 
-  get hasDrained(): boolean {
-    return this.#ready.size < this.#all.size;
+  /** A split is drained, or there is none. */
+  get mayBeIdle(): boolean {
+    return this.#ready.size === 0 || this.#ready.size < this.#all.size;
   }
 
   /** `next` returned null only because it waits for the consumer (2). */
@@ -106,13 +110,27 @@ export class Splits {
     this.#isBlocked = false;
   }
 
-  /** What has changed since the last call. */
-  takeChanges(): Required<Pick<SplitNotice, 'opened' | 'ended' | 'drained'>> {
-    const changes = { opened: [...this.#opened], ended: [] as string[], drained: [] as string[] };
-    for (const [name, change] of this.#changes) changes[change].push(name);
-    this.#opened.clear();
-    this.#changes.clear();
-    return changes;
+  /** What has changed since the last call. @param read the split whose records go with the notice */
+  takeChanges(read?: string): Pick<SplitNotice, 'opened' | 'ended' | 'drained'> {
+    const opened: string[] = [];
+    const drained: string[] = [];
+    const ended = [...this.#ended];
+    const split = read === undefined ? undefined : this.#all.get(read);
+    if (split !== undefined) this.#changed.add(split);
+    for (const each of this.#changed) {
+      const isReady = this.#ready.has(each);
+      const wasDrained = each.said === 'drained' && each !== split;
+      if (each.said === 'nothing' || (wasDrained && isReady)) opened.push(each.name);
+      if (!isReady && !wasDrained && this.#all.get(each.name) === each) drained.push(each.name);
+      each.said = isReady ? 'open' : 'drained';
+    }
+    this.#changed.clear();
+    this.#ended.clear();
+    return {
+      ...(opened.length > 0 && { opened }),
+      ...(ended.length > 0 && { ended }),
+      ...(drained.length > 0 && { drained }),
+    };
   }
 
   #startRound(): void {
@@ -135,5 +153,5 @@ export class Splits {
 }
 
 function unread(name: string): Split {
-  return { name, newest: UNKNOWN, before: UNKNOWN, round: 0, bytes: 0 };
+  return { name, said: 'nothing', newest: UNKNOWN, before: UNKNOWN, round: 0, bytes: 0 };
 }

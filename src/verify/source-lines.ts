@@ -35,15 +35,26 @@ export async function sourceLines(options: SourceLinesOptions): Promise<SourceAg
   const isSet = plan.spec.sources[sourceIndex].pattern === true;
   if (isSet && isFollowedLog(plan, sourceIndex)) return 'its files were followed concurrently';
   const { identity, position, stopAt, slots = [] } = options.state;
+  const { splits, follow } = plan.spec.sources[sourceIndex];
+  // files that were merged by time can only be counted whole
+  const isMerged = isSet && splits !== undefined;
+  if (isMerged && (follow || stopAt !== null || slots.length > 0))
+    return 'its files were merged by time';
   const beginning = { identity, offset: 0, crc: 0 };
   const logged = { ...position, identity };
+  const withMarkers = (placed: readonly number[]): number[] =>
+    placed.map((count, i) => count + (position.markers?.[i] ?? 0));
   const kernels = new KernelPool({ threads: 0, log: silentLog });
   try {
     const counter = new RecordCounter(options, kernels);
+    if (isMerged) {
+      await counter.count(beginning, null);
+      return { lines: counter.lines, placed: withMarkers(counter.placed) };
+    }
     const read = await counter.count(beginning, logged);
     if (counter.lines !== position.line) return 'its records have changed';
     if (hasCrc(position) && read.crc !== position.crc) return 'the part that was read has changed';
-    if (slots.length > 0) counter.placed = position.placed;
+    counter.placed = slots.length > 0 ? position.placed : withMarkers(counter.placed);
     await counter.count(logged, stopAt === null ? null : { ...stopAt, identity });
     return { lines: counter.lines, placed: counter.placed };
   } catch (error) {

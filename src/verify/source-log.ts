@@ -52,7 +52,8 @@ export class SourceLog {
   #check(state: SourceState, where: string): void {
     const { position, identity, stopAt } = state;
     this.#findings.examined('inputs', 'source positions');
-    const sent = position.placed.reduce((sum, count) => sum + count, 0);
+    const { placed, markers = [] } = position;
+    const sent = placed.reduce((sum, count, i) => sum + count - (markers[i] ?? 0), 0);
     this.#findings.expect('counts', sent === position.line * this.#consumerStages, () => {
       return `${where}: ${position.line} lines were read but ${sent} records were sent`;
     });

@@ -19,7 +19,7 @@ export { decodeSinkMeta, encodeSinkMeta, type SinkMeta } from './commits/sink-co
 export type { TaskCounts } from './counts.ts';
 export { readDelivery } from './delivery/delivery-log.ts';
 export { SourceRoutes } from './sources/source-routes.ts';
-export type { SourceState } from './sources/source-state.ts';
+export { readSourceLog, type SourceState } from './sources/source-state.ts';
 export type { TaskServices, TaskState } from './tasks/task-context.ts';
 export type { StageTotals } from './work-totals.ts';
 export { Worker, type WorkerLoad, type WorkerOptions } from './worker.ts';

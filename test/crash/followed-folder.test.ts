@@ -95,8 +95,6 @@ class LogFolder {
     void running.ended.then(() => {
       isDead = true;
     });
-    // Not covered: a log that is rotated while the job is being submitted can lose its earlier lines.
-    await until(() => isDead || this.read().length > 0, { what: 'the first line' });
     while (!isDead) {
       this.change();
       await sleep(systemClock, between(this.#random, TICK_MS, 60));

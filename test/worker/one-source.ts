@@ -2,7 +2,7 @@
 import type { ExecutionContext } from 'ava';
 import { type Clock, seededRandom, silentLog } from '../../src/core/index.ts';
 import { type FileSystem, LocalFileSystem } from '../../src/hydfs/index.ts';
-import { parseJobFile, planJob } from '../../src/job/index.ts';
+import { type JobSpec, parseJobFile, planJob } from '../../src/job/index.ts';
 import { decodeRecord, KernelPool } from '../../src/kernels/index.ts';
 import { nodeDisk } from '../../src/storage/index.ts';
 import { evenSlots } from '../../src/tuples/index.ts';
@@ -26,6 +26,8 @@ sink: { file: 'hydfs:out' }
 interface SourceOptions {
   /** the job file */
   readonly text?: string;
+  /** the job, in place of `text` */
+  readonly spec?: JobSpec;
   readonly clock?: Clock;
   readonly epoch?: number;
 }
@@ -33,11 +35,16 @@ interface SourceOptions {
 /** A source task over the file `in`, and the only port it has. */
 export async function startSource(
   fs: FileSystem,
-  { text = job, clock = stillClock, epoch = 1 }: SourceOptions = {},
+  {
+    text = job,
+    spec = parseJobFile(text, 'job.yaml', '/'),
+    clock = stillClock,
+    epoch = 1,
+  }: SourceOptions = {},
 ): Promise<[SourceTask, ChannelPort]> {
   const connected = Promise.withResolvers<ChannelPort>();
   const task = new SourceTask({
-    plan: planJob('j', parseJobFile(text, 'job.yaml', '/')),
+    plan: planJob('j', spec),
     attempt: { job: 'j', stage: 0, index: 0, epoch },
     services: {
       fs,

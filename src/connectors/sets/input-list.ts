@@ -22,6 +22,7 @@ import type { SetFile } from '../text/text-source.ts';
 import { jsonLines, readJsonLines } from './json-lines.ts';
 import { listFiles } from './list-files.ts';
 import { firstLogs } from './log-list.ts';
+import { namesNow } from './log-names.ts';
 import { SMALL_BYTES } from './read-ahead.ts';
 import type { Content, SeenFile, SeenFiles } from './seen-files.ts';
 
@@ -43,6 +44,15 @@ export interface SetPlace {
   /** records of the files in front of it */
   readonly recordsBefore: number;
 }
+
+/** How far one file of a merged set was read; only its number when it has ended. */
+export type FilePlace = readonly [
+  file: number,
+  records?: number,
+  offset?: number,
+  crc?: number,
+  bytesRead?: number,
+];
 
 export interface ListedFile extends Omit<SetFile, 'number' | 'content'> {
   /** with `again: new-files`, as is `isCut`: see `ReadBefore` */
@@ -102,7 +112,7 @@ export async function resolveInputLists(
     const name = inputsFileName(id, index);
     if (((await lengthOf(fs, name)) ?? 0) > 0) continue;
     const files = isFollowedLog({ id, spec }, index)
-      ? await firstLogs(spec, several ?? [source.file])
+      ? await firstLogs(spec, several ?? [source.file], () => namesNow(spec, source, fs))
       : several === null
         ? await lookAtLog({ spec, fs, seen }, source.file)
         : await lookAt({ spec, fs, seen }, several);
@@ -181,10 +191,18 @@ export async function filesRead(
   const { file: last = at === null ? Number.POSITIVE_INFINITY : 0, recordsBefore = 0 } =
     position as Partial<SetPlace>;
   const files = (await readInputList(plan, index, fs)) as readonly (SetFile & ListedFile)[];
+  const { places }: { readonly places?: readonly FilePlace[] } = position;
+  const merged = places && new Map(places.map((place) => [place[0], place]));
+  const placeOf = (file: number): FilePlace | undefined => {
+    if (merged !== undefined) return merged.get(file);
+    if (file === last) return [file, line - recordsBefore];
+    return file < last ? [file] : undefined;
+  };
   return files.flatMap(({ name, identity, text, number, isSeen }) => {
-    if (text === undefined || isSeen === true || number > last) return [];
-    const records = line - recordsBefore;
-    return [{ name, identity, ...text, ...(number === last ? { records } : {}) }];
+    const place = placeOf(number);
+    if (text === undefined || isSeen === true || place === undefined) return [];
+    const [, records] = place;
+    return [{ name, identity, ...text, ...(records === undefined ? {} : { records }) }];
   });
 }
 

@@ -7,7 +7,7 @@
  *   L2  Of two places of a log the one in a later line counts, and that in a position before both. Lines that no
  *       position knows of are taken back when the list is opened: what they count may be in no log.
  */
-import { assert } from '../../core/index.ts';
+import { assert, isFault } from '../../core/index.ts';
 import type { FileWriter } from '../../hydfs/index.ts';
 import { inputsFileName, type JobSpec } from '../../job/index.ts';
 import type { FollowedPosition } from '../files/followed-source.ts';
@@ -49,23 +49,48 @@ export type LogLine = Pick<ListedLog, 'name'> & Partial<Omit<ListedLog, 'number'
 /**
  * The logs among the files that a job begins with. Each begins with its present file, or with the oldest one where
  * rotated files are among `names` as well.
- * @throws SOURCE_MISSING, SOURCE_UNREADABLE
+ * @param listAgain the files that match now: a log may be rotated after `names` was made and before it is examined
+ * @throws SOURCE_UNREADABLE
  */
 export async function firstLogs(
   spec: JobSpec,
   names: readonly string[],
+  listAgain: () => Promise<readonly string[]>,
 ): Promise<readonly LogLine[]> {
+  const changedAt = new Map<string, number>();
+  for (const name of logsAmong(names).logs) {
+    const file = await logFileAt(pathOf(spec, name));
+    if (file === null) continue;
+    await checkReadable(file.path);
+    changedAt.set(name, file.modifiedMs);
+  }
+  const { logs, whole } = logsAmong([...names, ...(await listAgain())]);
+  return logs.map((name) => {
+    const modifiedMs = whole.has(name) ? undefined : changedAt.get(name);
+    return { name, after: modifiedMs === undefined ? 0 : modifiedMs - 1 };
+  });
+}
+
+/** `whole`: the logs that also have rotated files among `names`. */
+function logsAmong(names: readonly string[]): {
+  logs: string[];
+  whole: ReadonlySet<string | undefined>;
+} {
   const all = new Set(names);
   const logOf = (name: string): string | undefined => rotatedFrom(name, (log) => all.has(log));
-  const whole = new Set(names.map(logOf));
-  const lines: LogLine[] = [];
-  for (const name of names) {
-    if (logOf(name) !== undefined) continue;
-    await (await openLocalInput(pathOf(spec, name))).close(); // says what is wrong with it
-    const file = whole.has(name) ? null : await logFileAt(pathOf(spec, name));
-    lines.push({ name, after: file === null ? 0 : file.modifiedMs - 1 });
+  return {
+    logs: [...all].filter((name) => logOf(name) === undefined),
+    whole: new Set(names.map(logOf)),
+  };
+}
+
+/** A log that is missing for a moment is being rotated. */
+async function checkReadable(path: string): Promise<void> {
+  try {
+    await (await openLocalInput(path)).close();
+  } catch (error) {
+    if (!isFault(error, 'SOURCE_MISSING')) throw error;
   }
-  return lines;
 }
 
 function pathOf(spec: Pick<JobSpec, 'baseDir' | 'names'>, name: string): string {

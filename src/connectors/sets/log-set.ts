@@ -5,14 +5,24 @@
  *   S1  A log is open while it gets lines. When many are open, those that rest longest are closed, and their
  *       places are written into the list (`log-list.ts`), so a position is short however many logs there are.
  *   S2  A log that rests is looked at from time to time, and opened again when its file has changed.
+ *   S3  For event time each log is a split, across its rotations, and `Splits` chooses the next piece. A log that
+ *       waits for its turn may be closed too. A split ends when its log has been missing for `DELETED_MS`.
  */
-import { type Clock, mapConcurrent, type Timer } from '../../core/index.ts';
+import { type Clock, mapConcurrent, present, type Timer } from '../../core/index.ts';
 import { FILE_LINES_MAX } from '../../tuples/index.ts';
 import { FolderIndex } from '../files/folder-index.ts';
 import { FollowedSource } from '../files/followed-source.ts';
 import { type LogFile, logFileAt } from '../files/log-folder.ts';
 import { fileLocation } from '../locations.ts';
-import type { Source, SourceOptions, SourceRecords, SourceStep } from '../source.ts';
+import {
+  joinRecords,
+  type Source,
+  type SourceOptions,
+  type SourceRecords,
+  type SourceStep,
+} from '../source.ts';
+import { NO_FILE } from '../source-input.ts';
+import { Splits } from '../splits.ts';
 import {
   type FileLook,
   type ListedLog,
@@ -34,8 +44,10 @@ const LOOK_MS = 500;
 /** Looking takes at most this part of the time, however many files there are. */
 const LOOK_SHARE = 0.2;
 const LOOKS_AT_ONCE = 32;
-/** The source as a whole has no file. */
-const NO_FILE = { size: 0, modifiedMs: 0, inode: 0 };
+/** A log that is missing for so long was deleted, not rotated. */
+const DELETED_MS = 5000;
+/** Length of a record before any has been seen. */
+const RECORD_BYTES_GUESS = 128;
 
 interface OpenLog {
   readonly number: number;
@@ -46,6 +58,7 @@ interface OpenLog {
 export class LogSet implements Source {
   readonly name: string;
   readonly isReplayable = false;
+  readonly splits: Splits | undefined;
   readonly #options: SourceOptions;
   readonly #clock: Clock;
   readonly #list: LogList;
@@ -58,6 +71,10 @@ export class LogSet implements Source {
   readonly #unlisted: Set<number>;
   /** Logs that may have more, in the order of their turns. */
   readonly #ready: Set<number>;
+  /** Since when logs have been missing (S3). */
+  readonly #missing = new Map<number, number>();
+  /** Logs of the list that were reported as splits. */
+  #reported = 0;
   #current: OpenLog | null = null;
   #turnBytes = 0;
   #bytes: number;
@@ -67,6 +84,7 @@ export class LogSet implements Source {
 
   private constructor(options: SourceOptions, list: LogList, from: LogSetPosition | null) {
     this.name = options.plan.spec.sources[options.index].file;
+    this.splits = options.plan.spec.sources[options.index].splits && new Splits();
     this.#options = options;
     this.#clock = options.clock;
     this.#list = list;
@@ -104,7 +122,17 @@ export class LogSet implements Source {
 
   async take(_first: number, most: number): Promise<SourceStep> {
     if (this.#options.until !== null) return { kind: 'end' }; // what is in front of it is in the log of the task
-    if (this.#isLookDue) await this.#look();
+    const { splits } = this;
+    do {
+      if (this.#isLookDue) await this.#look();
+      const step = await (splits ? this.#takePiece(splits, most) : this.#takeInTurn(most));
+      if (step !== null) return step;
+    } while (this.#isLookDue); // its timer found the set busy, and will not fire again
+    this.#isWaiting = true;
+    return { kind: 'waiting' };
+  }
+
+  async #takeInTurn(most: number): Promise<SourceRecords | null> {
     const steps: SourceRecords[] = [];
     let [count, bytes] = [0, 0];
     while (count < most && bytes < STEP_BYTES && (this.#current !== null || this.#ready.size > 0)) {
@@ -114,9 +142,24 @@ export class LogSet implements Source {
       count += step.count;
       bytes += step.bytes;
     }
-    if (steps.length > 0) return { kind: 'records', count, bytes, ...joined(steps) };
-    this.#isWaiting = true;
-    return { kind: 'waiting' };
+    return steps.length > 0 ? joinRecords(steps) : null;
+  }
+
+  /** S3. */
+  async #takePiece(splits: Splits, most: number): Promise<SourceRecords | null> {
+    for (let piece = splits.next(); piece !== null; piece = splits.next()) {
+      const { split, bytes } = piece;
+      const log = await this.#use(
+        present(this.#list.named(split), 'a split is a listed log').number,
+      );
+      const recordBytes = log.source.bytesRead / log.records;
+      const guess = Number.isFinite(recordBytes) ? Math.max(1, recordBytes) : RECORD_BYTES_GUESS;
+      const step = await this.#takeFrom(log, Math.min(most, Math.ceil(bytes / guess)));
+      if (step !== null) return { ...step, split };
+      this.#ready.delete(log.number);
+      splits.drain(split);
+    }
+    return null;
   }
 
   /** What was given is in the log of the task: the files may change. */
@@ -131,16 +174,12 @@ export class LogSet implements Source {
   async #takeNext(most: number): Promise<SourceRecords | null> {
     this.#current ??= await this.#openNext();
     const log = this.#current;
-    const first = log.records % FILE_LINES_MAX; // a log may run for years
-    const step = await log.source.take(first, Math.min(most, FILE_LINES_MAX - first));
-    if (step.kind !== 'records') {
+    const step = await this.#takeFrom(log, most);
+    if (step === null) {
       this.#current = null;
       return null;
     }
-    log.records += step.count;
-    this.#bytes += step.bytes;
     this.#turnBytes += step.bytes;
-    this.#unlisted.add(log.number);
     if (this.#turnBytes >= TURN_BYTES) {
       this.#ready.add(log.number);
       this.#current = null;
@@ -148,11 +187,25 @@ export class LogSet implements Source {
     return step;
   }
 
+  async #takeFrom(log: OpenLog, most: number): Promise<SourceRecords | null> {
+    const first = log.records % FILE_LINES_MAX; // a log may run for years
+    const step = await log.source.take(first, Math.min(most, FILE_LINES_MAX - first));
+    if (step.kind !== 'records') return null;
+    log.records += step.count;
+    this.#bytes += step.bytes;
+    this.#unlisted.add(log.number);
+    return step;
+  }
+
   /** The log whose turn comes next. */
-  async #openNext(): Promise<OpenLog> {
+  #openNext(): Promise<OpenLog> {
     const [number] = this.#ready;
     this.#ready.delete(number);
     this.#turnBytes = 0;
+    return this.#use(number);
+  }
+
+  async #use(number: number): Promise<OpenLog> {
     const open = this.#open.get(number);
     const log = open ?? (await this.#openLog(this.#list.logs[number]));
     this.#open.delete(number);
@@ -170,7 +223,7 @@ export class LogSet implements Source {
       plan: { ...plan, spec: { ...plan.spec, sources } },
       from: log.place ?? beginning,
       arrived: () => {
-        this.#ready.add(number);
+        this.#mayHaveMore(number);
         this.#wake();
       },
     };
@@ -183,17 +236,22 @@ export class LogSet implements Source {
   async #closeResting(used: number): Promise<void> {
     const resting = [...this.#open.values()]
       .filter(({ number, source }) => {
-        return source.isReadToEnd && number !== used && !this.#ready.has(number);
+        const isClosable = this.#ready.has(number) ? this.splits !== undefined : source.isReadToEnd;
+        return isClosable && number !== used;
       })
       .slice(0, OPEN_MAX / 2);
+    await this.#closeLogs(resting);
+  }
+
+  async #closeLogs(logs: readonly OpenLog[]): Promise<void> {
     await this.#list.append(
-      resting.map(({ number }) => ({
+      logs.map(({ number }) => ({
         name: this.#list.logs[number].name,
         ...this.#placeOf(number),
-        seen: this.#seen.get(number) ?? null,
+        seen: this.#ready.has(number) ? null : (this.#seen.get(number) ?? null),
       })),
     );
-    for (const { number, source } of resting) {
+    for (const { number, source } of logs) {
       this.#open.delete(number);
       this.#unlisted.delete(number);
       await source.close();
@@ -216,7 +274,13 @@ export class LogSet implements Source {
     const found = mapConcurrent(each(logs), LOOKS_AT_ONCE, async (log) => {
       return { log, file: await logFileAt(log.path) };
     });
-    for await (const { log, file } of found) this.#compare(log, file);
+    const added = this.#list.logs.slice(this.#reported).filter(({ isRotated }) => !isRotated);
+    this.#reported = this.#list.logs.length;
+    for (const { name } of added) this.splits?.open(name);
+    for await (const { log, file } of found) {
+      if (this.splits !== undefined) await this.#updateSplit(this.splits, log, file);
+      this.#compare(log, file);
+    }
     const pause = Math.max(LOOK_MS, (this.#clock.now() - started) / LOOK_SHARE);
     this.#timer = this.#clock.timer(pause, () => {
       this.#isLookDue = true;
@@ -236,7 +300,32 @@ export class LogSet implements Source {
       this.#seen.set(number, { inode, size, modifiedMs });
     }
     if (open !== undefined && (!isSame || !open.source.isReadToEnd)) open.source.look();
-    if (open === undefined && file !== null && !isSame) this.#ready.add(number);
+    if (open === undefined && file !== null && !isSame) this.#mayHaveMore(number);
+  }
+
+  #mayHaveMore(number: number): void {
+    this.#ready.add(number);
+    this.splits?.open(this.#list.logs[number].name);
+  }
+
+  /** S3. */
+  async #updateSplit(
+    splits: Splits,
+    { number, name }: ListedLog,
+    file: LogFile | null,
+  ): Promise<void> {
+    if (file !== null) this.#missing.delete(number);
+    else if (!this.#missing.has(number)) {
+      this.#missing.set(number, this.#clock.now());
+      this.#mayHaveMore(number); // in its rotated files
+    }
+    if (this.#ready.has(number)) return;
+    splits.drain(name);
+    const since = this.#missing.get(number);
+    if (since === undefined || this.#clock.now() - since < DELETED_MS) return;
+    const open = this.#open.get(number);
+    if (open !== undefined) await this.#closeLogs([open]);
+    if (!this.#ready.has(number)) splits.end(name);
   }
 
   async #findNew(): Promise<void> {
@@ -272,14 +361,6 @@ export class LogSet implements Source {
     this.#isWaiting = false;
     this.#options.arrived();
   }
-}
-
-function joined(steps: readonly SourceRecords[]): Pick<SourceRecords, 'blocks' | 'missing'> {
-  const [{ missing }] = steps;
-  return {
-    blocks: steps.flatMap(({ blocks }) => blocks),
-    missing: missing.map((_, i) => steps.reduce((sum, step) => sum + step.missing[i], 0)),
-  };
 }
 
 async function* each<T>(items: readonly T[]): AsyncGenerator<T> {

@@ -2,8 +2,8 @@
  * Several files as one source: those of a folder or a pattern, one after the other in the order of their
  * names. Records are numbered in each file, and their keys and ids name it.
  *
- * When the source is followed, files of HyDFS are added that appear later. Each is read when it has stayed as it is
- * from one look to the next, since others may still be writing it. Local logs are followed by `log-set.ts`.
+ * When the source is followed, files of HyDFS are added that appear later (`new-files.ts`).
+ * Local logs are followed by `log-set.ts`.
  */
 import { isFault, type Timer } from '../../core/index.ts';
 import { fileLocation } from '../locations.ts';
@@ -12,12 +12,9 @@ import type { SourceInput } from '../source-input.ts';
 import type { TextPosition } from '../text/text-identity.ts';
 import { type SetFile, TextSource } from '../text/text-source.ts';
 import { findAgain } from './find-again.ts';
-import { addToInputList, type ListedFile, lookAt, type SetPlace } from './input-list.ts';
-import { namesNow } from './log-names.ts';
+import type { SetPlace } from './input-list.ts';
+import { LOOK_MS, NewFiles } from './new-files.ts';
 import { ReadAhead } from './read-ahead.ts';
-
-/** How often new files are looked for. */
-const LOOK_MS = 1000;
 
 /** `SourcePosition` of this connector: that of the present file, and which one it is. */
 type SetPosition = TextPosition & SetPlace;
@@ -41,8 +38,7 @@ export class SetSource implements Source {
   /** The present file was the same one from its first to its last record: it may be removed. */
   #isConfirmed = false;
   #timer: Timer | null = null;
-  /** New files as they were at the last look. */
-  #fresh = new Map<string, string>();
+  readonly #newFiles: NewFiles;
 
   private constructor(
     options: SourceOptions,
@@ -50,6 +46,7 @@ export class SetSource implements Source {
     { ahead, current, place }: SetParts,
   ) {
     this.#ahead = ahead;
+    this.#newFiles = new NewFiles(options);
     this.name = options.plan.spec.sources[options.index].file;
     this.#options = options;
     this.#files = files;
@@ -145,27 +142,8 @@ export class SetSource implements Source {
 
   async #findMore(): Promise<boolean> {
     if (!this.#isFollowed) return false;
-    const { plan, index, fs } = this.#options;
-    const resting = await this.#restingFiles();
-    if (resting.length === 0) return false;
-    this.#files = await addToInputList(plan, index, { files: resting, fs });
+    this.#files = await this.#newFiles.addTo(this.#files);
     return this.#next >= 0;
-  }
-
-  /** Files that are not in the list and have not changed since the last look. */
-  async #restingFiles(): Promise<readonly ListedFile[]> {
-    const { plan, index, fs } = this.#options;
-    const { file } = plan.spec.sources[index];
-    const names = await namesNow(plan.spec, { file }, fs);
-    const known = new Set(this.#files.map(({ name }) => name));
-    const found = await lookAt(
-      { spec: plan.spec, fs },
-      names.filter((name) => !known.has(name)),
-    );
-    const looks = new Map(found.map((each) => [each.name, JSON.stringify(each.identity)]));
-    const before = this.#fresh;
-    this.#fresh = looks;
-    return found.filter(({ name }) => before.get(name) === looks.get(name));
   }
 }
 
@@ -217,7 +195,7 @@ async function openListed(
 }
 
 /** Where a file is that was rotated since it was listed; otherwise `error` stands. */
-async function moved(
+export async function moved(
   { plan }: Pick<SourceOptions, 'plan'>,
   file: SetFile,
   error: unknown,

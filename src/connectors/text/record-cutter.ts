@@ -58,6 +58,10 @@ export class RecordCutter {
     return this.#buffer.end;
   }
 
+  readAtATime(bytes: number): void {
+    this.#buffer.readAtATime(bytes);
+  }
+
   /**
    * Up to `most` records from number `first` on; null when the text that is there has no whole one.
    * @throws SOURCE_LINE_TOO_LONG, SOURCE_QUOTE_OPEN, and what reading the source throws

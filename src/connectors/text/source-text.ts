@@ -21,6 +21,7 @@ import { isParquet, PARQUET_SIGNATURE_BYTES, ParquetText } from '../parquet/parq
 import type { SourceInput } from '../source-input.ts';
 
 const RAW_BYTES = 256 * 1024;
+const RAW_BYTES_MIN = 4096;
 const NOTHING = new Uint8Array(0);
 const MARK_BYTES = 3;
 
@@ -139,9 +140,9 @@ class RawFile {
   }
 
   /** Memory for the next read at `offset`. */
-  room(offset: number): Uint8Array<ArrayBuffer> {
+  room(offset: number, wanted = RAW_BYTES): Uint8Array<ArrayBuffer> {
     const left = this.end === null ? RAW_BYTES : Math.max(1, this.end - offset);
-    return unsetBytes(Math.min(RAW_BYTES, left));
+    return unsetBytes(Math.min(RAW_BYTES, left, Math.max(RAW_BYTES_MIN, wanted)));
   }
 
   /** The first bytes, at most `count`. */
@@ -217,7 +218,7 @@ class DecodedText implements TextReader {
     for (;;) {
       this.#pass(Math.min(this.#left.length, offset - this.#at));
       if (this.#left.length > 0) break;
-      if (!(await this.#decode())) return 0;
+      if (!(await this.#decode(offset - this.#at + into.length))) return 0;
     }
     const taken = this.#left.subarray(0, into.length);
     into.set(taken);
@@ -254,8 +255,8 @@ class DecodedText implements TextReader {
     this.#at += count;
   }
 
-  /** Puts the next text into `#left`; false when there is none now. */
-  async #decode(): Promise<boolean> {
+  /** Puts the next text into `#left`; false when there is none now. Reads about `wanted` bytes at a time. */
+  async #decode(wanted: number): Promise<boolean> {
     for (;;) {
       const text = await this.#decoder.take();
       if (text !== null) {
@@ -267,7 +268,7 @@ class DecodedText implements TextReader {
         this.#end = this.#at;
         return false;
       }
-      const raw = this.#file.room(this.#given);
+      const raw = this.#file.room(this.#given, wanted);
       const got = await this.#file.read(raw, this.#given);
       this.#given += got;
       if (got > 0) this.#decoder.push(raw.subarray(0, got));

@@ -9,7 +9,7 @@ const LINE_BYTES = LINE_BYTES_MAX + 2;
 
 export class TextBuffer {
   readonly #source: Pick<SourceText, 'read'>;
-  readonly #readBytes: number;
+  #readBytes: number;
   #memory: Uint8Array;
   #start = 0;
   #length = 0;
@@ -40,6 +40,17 @@ export class TextBuffer {
   /** Offset in the source behind the last buffered byte. */
   get end(): number {
     return this.#offset + this.#length;
+  }
+
+  /** Changes how much `fill` reads, and frees memory that is far more than that needs. */
+  readAtATime(bytes: number): void {
+    this.#readBytes = bytes;
+    const needed = Math.max(bytes, this.#length);
+    if (this.#memory.length <= 2 * needed) return;
+    const memory = unsetBytes(needed);
+    memory.set(this.bytes);
+    this.#memory = memory;
+    this.#start = 0;
   }
 
   /** The first `count` bytes are done with. */

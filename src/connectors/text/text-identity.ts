@@ -110,7 +110,8 @@ export async function checkUnchanged(question: UnchangedQuestion): Promise<void>
   }
 }
 
-async function crcOfEnds(input: SourceInput, size: number): Promise<number> {
+/** CRC-32 of the first and last bytes up to `size`. */
+export async function crcOfEnds(input: SourceInput, size: number): Promise<number> {
   const bytes = new Uint8Array(END_BYTES);
   let crc = 0;
   for (const from of [0, Math.max(0, size - END_BYTES)]) {

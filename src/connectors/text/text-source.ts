@@ -57,7 +57,7 @@ export interface SetFile {
   readonly isSeen?: boolean;
   /** what another run has read of it */
   readonly seen?: Beginning;
-  /** its bytes, when they were read already */
+  /** its bytes, when they were read already or the set opens them itself */
   readonly content?: SourceInput | null;
 }
 
@@ -76,7 +76,7 @@ export class TextSource implements Source {
   readonly isReplayable = true;
   readonly #options: SourceOptions;
   readonly #follow: boolean;
-  /** null: all of the input was read already */
+  /** null: the input was given as `content` */
   readonly #location: FileLocation | null;
   readonly #input: SourceInput;
   readonly #text: SourceText;
@@ -178,6 +178,11 @@ export class TextSource implements Source {
     return { kind: 'records', count, bytes: text.length, blocks, missing };
   }
 
+  /** From now on, one `take` reads about so much. */
+  readAtATime(bytes: number): void {
+    this.#records.readAtATime(bytes);
+  }
+
   /** Passes what another run has read; gives the number of its records. */
   async pass(beginning: Beginning): Promise<number> {
     const { limit } = this.#records;
@@ -234,6 +239,7 @@ export class TextSource implements Source {
   #learnLater(): void {
     const { inode, whole } = this.#position.identity;
     if (this.#follow || inode === HYDFS_INODE || whole !== undefined) return;
+    if (this.#location === null) return; // thousands of those may be open
     this.#learning = this.#options.clock.timer(LEARN_AFTER_MS, () => {
       this.#learned = this.#learnContent().catch(() => undefined); // `take` fails with the same error
     });
@@ -274,6 +280,7 @@ export class TextSource implements Source {
     records.limit = this.#text.end;
     if (records.limit === null) {
       await this.#checkGrows();
+      this.#timer?.cancel();
       this.#timer = this.#options.clock.timer(GROWTH_MS, this.#options.arrived);
       return { kind: 'waiting' };
     }

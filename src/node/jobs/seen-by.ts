@@ -2,6 +2,7 @@ import { filesRead, readSeen, type SeenFile } from '../../connectors/index.ts';
 import type { JobState } from '../../control/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
 import { type JobPlan, tasksOf, walFileName } from '../../job/index.ts';
+import { readSourceLog } from '../../worker/index.ts';
 import { lastState } from './resume-points.ts';
 
 /**
@@ -18,7 +19,9 @@ export async function seenBy(
   for (const task of tasksOf(plan, 0)) {
     const last = state === 'stopped' ? await lastState(fs, walFileName(task)) : null;
     const stoppedAt = last?.stopAt ?? last?.position ?? { line: 0 };
-    const at = state === 'stopped' ? stoppedAt : null;
+    const isMerged = last !== null && plan.spec.sources[task.index].splits !== undefined;
+    const whole = isMerged ? (await readSourceLog(fs, walFileName(task), 0)).state : null;
+    const at = state === 'stopped' ? { ...stoppedAt, ...whole?.progress.position } : null;
     seen.push(...(await filesRead(plan, task.index, { fs, at })));
   }
   return seen;

@@ -1,11 +1,11 @@
 /** What has become of the files of an unfinished job since it began to read them. */
-import { openInput, reopenSource, sourceLocation } from '../../connectors/index.ts';
+import { openInput, openSource, sourceLocation } from '../../connectors/index.ts';
 import { isFault, silentLog, systemClock } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
 import { isPipe, type JobPlan, taskName, walFileName } from '../../job/index.ts';
 import { KernelPool } from '../../kernels/index.ts';
 import type { JobView } from '../../leader/index.ts';
-import { SourceRoutes, type SourceState } from '../../worker/index.ts';
+import { readSourceLog, SourceRoutes, type SourceState } from '../../worker/index.ts';
 import { hasResults } from '../results/export.ts';
 import { lastState } from './resume-points.ts';
 import { streamReader } from './streams/source-readers.ts';
@@ -47,16 +47,22 @@ export async function hasLostSource(
   try {
     for await (const { index, state: begun } of filesOf(fs, plan)) {
       if (!hasFailedAt(index)) continue;
-      const { position, identity, slots = [] } = begun;
+      const { slots = [] } = begun;
+      const { state: logged } = await readSourceLog(
+        fs,
+        walFileName({ job: plan.id, stage: 0, index }),
+        0,
+      );
       try {
-        const source = await reopenSource({
+        const source = await openSource({
           ...{ plan, index, fs, kernels, clock: systemClock, log: silentLog },
           routes: new SourceRoutes(plan, index, slots).routes,
-          from: { ...position, identity },
+          from: logged?.progress.position ?? null,
           until: null,
           arrived: () => undefined,
         });
-        await source.close();
+        // files that are merged by time are opened only when they are read
+        await (source.splits === undefined ? source.close() : source.confirm());
       } catch (error) {
         if (isFault(error, 'SOURCE_CHANGED')) return true;
         throw error;

@@ -5,8 +5,8 @@
  * Invariants
  *   O1  A batch is sent when it is durable. So what was sent once is sent again by every later attempt,
  *       whatever has become of the source, and nothing is taken from it twice.
- *   O2  Each record says everything about the source. A successor begins with the newest one that every
- *       consumer has acknowledged (`log-meta.ts`), and sends what is behind it again.
+ *   O2  A record says everything about the source, unless its position is partial. A successor begins with the
+ *       newest whole one that every consumer has acknowledged (`log-meta.ts`), and sends what is behind it again.
  */
 import { failpoint } from '../../core/index.ts';
 import type { FileSystem, FileWriter } from '../../hydfs/index.ts';
@@ -14,7 +14,12 @@ import { encodeRecord, type WalOutput } from '../../kernels/index.ts';
 import type { SlotAssignment } from '../channels/tuple-routes.ts';
 import { encodeLogMeta } from '../commits/log-meta.ts';
 import type { SourceBatch, SourceLog } from './source-log.ts';
-import { encodeSourceState, type SourceLogState, type SourceProgress } from './source-state.ts';
+import {
+  encodeSourceState,
+  isPartial,
+  type SourceLogState,
+  type SourceProgress,
+} from './source-state.ts';
 
 /** The log before the newest acknowledged record is freed after so much. */
 const TRIM_BYTES = 4 * 1024 * 1024;
@@ -80,7 +85,9 @@ export class OutputLog implements SourceLog {
 
   async record({ outputs, progress, bytes }: SourceBatch): Promise<void> {
     this.current = progress;
-    this.#sent.push({ placed: progress.placed, offset: this.#length });
+    if (!isPartial(progress.position)) {
+      this.#sent.push({ placed: progress.placed, offset: this.#length });
+    }
     this.pendingBytes += bytes;
     failpoint('source.before-log');
     await this.#append(outputs);

@@ -4,7 +4,8 @@ import { openSource, type Source, type SourceRecords } from '../../connectors/in
 import { failpoint, spareBytes } from '../../core/index.ts';
 import type { FileWriter } from '../../hydfs/index.ts';
 import { consumerTasks, walFileName } from '../../job/index.ts';
-import type { WalOutput } from '../../kernels/index.ts';
+import type { RoutedBlock, WalOutput } from '../../kernels/index.ts';
+import { isMarker } from '../../tuples/index.ts';
 import { ChannelPort, type PortEvents } from '../channels/output-port.ts';
 import { OutputSlots, type SlotChange } from '../channels/output-slots.ts';
 import { decodeLogMeta } from '../commits/log-meta.ts';
@@ -15,6 +16,7 @@ import { OutputLog } from './output-log.ts';
 import { Pacer, sourceRates } from './pacer.ts';
 import { PositionLog } from './position-log.ts';
 import type { SourceLog } from './source-log.ts';
+import { SourceNotices } from './source-notices.ts';
 import { SourceRoutes } from './source-routes.ts';
 import { readSourceLog, type SourceLogState } from './source-state.ts';
 
@@ -54,10 +56,13 @@ export async function openSourceSide(
   const source = await openSourceAt(context, { known, routes, arrived, signal: over.signal });
   events.own(() => source.close());
   const state = known ?? beginningOf(context, source);
-  const log = await openLog(context, { source, writer, from, state });
+  const { index } = attempt;
+  const hasSplits = plan.spec.sources[index].splits !== undefined;
+  // notices depend on timing, so they cannot be made again
+  const isReplayable = source.isReplayable && !hasSplits;
+  const log = await openLog(context, { isReplayable, writer, from, state });
   if (known === null) await log.begin();
   const { placed } = state.progress;
-  const { isReplayable } = source;
   const ports = openPorts(context, { placed, outputs, isReplayable }, events);
   const slots = new OutputSlots({ plan, stage: attempt.stage, ports, assigned: state.slots });
   events.own(() => {
@@ -65,7 +70,8 @@ export async function openSourceSide(
   });
   const pacer = new Pacer(clock, sourceRates(plan.spec)[attempt.index]);
   const { broken } = events;
-  return new SourceSide({ source, log, ports, slots, routes, pacer, outputs, broken });
+  const notices = hasSplits ? new SourceNotices({ plan, index, source, ports }) : null;
+  return new SourceSide({ source, notices, log, ports, slots, routes, pacer, outputs, broken });
 }
 
 interface SourceStart {
@@ -98,7 +104,7 @@ function beginningOf({ plan, attempt }: TaskContext, { position }: Source): Sour
 }
 
 interface LogParts {
-  readonly source: Source;
+  readonly isReplayable: boolean;
   readonly writer: FileWriter;
   readonly from: number;
   readonly state: SourceLogState;
@@ -106,10 +112,10 @@ interface LogParts {
 
 async function openLog(
   { services: { fs } }: TaskContext,
-  { source, writer, from, state }: LogParts,
+  { isReplayable, writer, from, state }: LogParts,
 ): Promise<SourceLog> {
   const { length } = await fs.stat(writer.name);
-  return source.isReplayable
+  return isReplayable
     ? new PositionLog({ fs, writer, length, state })
     : new OutputLog({ fs, writer, length, from, state });
 }
@@ -139,6 +145,7 @@ function openPorts(
 
 interface SourceSideParts {
   readonly source: Source;
+  readonly notices: SourceNotices | null;
   readonly log: SourceLog;
   readonly ports: readonly ChannelPort[];
   readonly slots: OutputSlots;
@@ -150,6 +157,8 @@ interface SourceSideParts {
 
 export class SourceSide {
   readonly source: Source;
+  /** Null unless the source is read for event time. */
+  readonly notices: SourceNotices | null;
   readonly log: SourceLog;
   readonly ports: readonly ChannelPort[];
   readonly slots: OutputSlots;
@@ -163,6 +172,7 @@ export class SourceSide {
   constructor(parts: SourceSideParts) {
     const { source, log, ports, slots, routes, pacer, outputs, broken } = parts;
     this.source = source;
+    this.notices = parts.notices;
     this.log = log;
     this.ports = ports;
     this.slots = slots;
@@ -204,7 +214,23 @@ export class SourceSide {
   }
 
   /** Numbers the records, and sends them when the log allows it. */
-  send({ blocks, count: records, missing, bytes }: SourceRecords): void {
+  send(step: SourceRecords): void {
+    this.#send(this.notices?.withRecords(step, this.log.current.line) ?? step.blocks, step);
+  }
+
+  /** The source is waiting: sends what there is to say about its splits, unless the end may have been sent. */
+  sendMarkers(): void {
+    const { notices, log } = this;
+    if (notices === null || log.isOver || log.stopAt !== null) return;
+    const markers = notices.whileWaiting(log.current.line);
+    const missing = log.current.missing?.map(() => 0) ?? [];
+    if (markers.length > 0) this.#send(markers, { count: 0, missing, bytes: 0 });
+  }
+
+  #send(
+    blocks: readonly RoutedBlock[],
+    { count: records, missing, bytes }: Pick<SourceRecords, 'count' | 'missing' | 'bytes'>,
+  ): void {
     const { ports, log, source } = this;
     const outputs = blocks.map(({ consumer, count, bytes: block }) => {
       return { consumer, firstSeq: ports[consumer].place(count), count, block };
@@ -215,6 +241,7 @@ export class SourceSide {
       line: before.line + records,
       placed: ports.map((port) => port.placedSeq),
       missing: missing.map((count, i) => (before.missing?.[i] ?? 0) + count),
+      ...(this.notices !== null && { markers: this.#markersAfter(blocks) }),
     };
     const logged = log.record({ outputs, progress, bytes });
     if (logged === null) return this.#deliver(outputs);
@@ -223,6 +250,12 @@ export class SourceSide {
       this.#deliver(outputs);
     });
     this.sent.catch(this.#broken);
+  }
+
+  #markersAfter(blocks: readonly RoutedBlock[]): readonly number[] {
+    const markers = [...(this.log.current.markers ?? this.ports.map(() => 0))];
+    for (const { consumer, bytes } of blocks) if (isMarker(bytes)) markers[consumer] += 1;
+    return markers;
   }
 
   #deliver(outputs: readonly WalOutput[]): void {

@@ -14,6 +14,19 @@ export interface SourceProgress {
   readonly placed: readonly number[];
   /** for each field of the first stage's `keyBy`, how many of the records lacked it */
   readonly missing?: readonly number[];
+  /** per channel, how many of its numbers were marker blocks */
+  readonly markers?: readonly number[];
+}
+
+/** What the task knows of a position (`SourcePosition`). */
+interface PartialPosition {
+  readonly isPartial?: boolean;
+  readonly places?: readonly unknown[];
+}
+
+/** Whether a position can only be read together with those before it. */
+export function isPartial(position: PartialPosition): boolean {
+  return position.isPartial === true;
 }
 
 /** A place as it is stored; the identity of the source stands beside it. */
@@ -60,8 +73,8 @@ export function encodeSourceState(state: SourceLogState): SourceState {
 function decodeSourceState(state: SourceState): SourceLogState {
   const { identity, position, stopAt, reach = 0, slots = [], over: isOver = false } = state;
   const place = (at: StoredPlace): SourceProgress => {
-    const { line, placed, missing, ...rest } = at;
-    const known = missing === undefined ? {} : { missing };
+    const { line, placed, missing, markers, ...rest } = at;
+    const known = { ...(missing && { missing }), ...(markers && { markers }) };
     return { position: { identity, ...rest }, line, placed, ...known };
   };
   const end = stopAt === null ? null : place(stopAt);
@@ -70,8 +83,9 @@ function decodeSourceState(state: SourceState): SourceLogState {
 
 function stored({ position, ...progress }: SourceProgress): StoredPlace {
   const { identity: _, offset, crc, ...more } = position as TextPosition;
-  const { line, placed, missing } = progress;
-  return { offset, line, placed, crc, ...(missing === undefined ? {} : { missing }), ...more };
+  const { line, placed, missing, markers } = progress;
+  const known = { ...(missing && { missing }), ...(markers && { markers }) };
+  return { offset, line, placed, crc, ...known, ...more };
 }
 
 /** What is in the log of a source task. */
@@ -89,12 +103,20 @@ export async function readSourceLog(
 ): Promise<StoredSourceLog> {
   let state: SourceState | null = null;
   const outputs: WalOutput[] = [];
+  let places: (readonly unknown[])[] = [];
   const { trimmedTo } = await fs.stat(name);
   for await (const entry of fs.entries(name, { fromOffset: Math.max(from, trimmedTo) })) {
     if (entry.kind !== 'append') continue;
     const record = decodeRecord(entry.data);
     state = record.state as SourceState;
+    const position = state.position as PartialPosition;
+    if (!isPartial(position)) places = [];
+    places.push(position.places ?? []);
     if (entry.offset > from) outputs.push(...record.outputs);
+  }
+  if (state !== null && isPartial(state.position as PartialPosition)) {
+    const whole = { ...state.position, isPartial: false, places: places.flat() };
+    state = { ...state, position: whole };
   }
   return { state: state === null ? null : decodeSourceState(state), outputs };
 }

@@ -21,6 +21,7 @@
  *       its place is logged before anything goes by it. So every attempt deals a record to the same task: that
  *       one may have ended, and to another one the record would be new. When the end was logged, no table is taken.
  *   F7  In front of stages that can grow, about a second's work waits (`queue-pace.ts`).
+ *   F8  No marker follows the end: that a source with splits has ended is logged before the end is sent.
  */
 import { type Fault, failpoint, type Timer } from '../../core/index.ts';
 import { feedsElastic, type SlotChange } from '../channels/output-slots.ts';
@@ -69,6 +70,8 @@ export class SourceTask implements Task {
   #endsGiven = false;
   #asked: 'nothing' | 'pause' | 'drain' = 'nothing';
   #timer: Timer | null = null;
+  /** Asks a waiting source again, for a clock tick. */
+  #tick: Timer | null = null;
   /** By stage, the newest slot table that the leader has told of. */
   readonly #announced = new Map<number, SlotChange>();
   #isTurning = false;
@@ -148,14 +151,12 @@ export class SourceTask implements Task {
 
   async start(): Promise<void> {
     this.#life.own(() => this.#timer?.cancel());
+    this.#life.own(() => this.#tick?.cancel());
     try {
       this.#life.enter({ kind: 'recovering' });
       const live = await openSourceSide(this.#context, {
         own: (release) => this.#life.own(release),
-        arrived: () => {
-          this.#isWaiting = false;
-          this.#resume();
-        },
+        arrived: () => this.#arrived(),
         progressed: () => this.#resume(),
         broken: (error) => this.#life.fail(error),
       });
@@ -203,6 +204,11 @@ export class SourceTask implements Task {
     });
   }
 
+  #arrived(): void {
+    this.#isWaiting = false;
+    this.#resume();
+  }
+
   /** The one place that decides what happens next; called after every event. */
   #resume(): void {
     const { phase } = this.#life;
@@ -234,6 +240,7 @@ export class SourceTask implements Task {
     if (this.#hasEnded) return this.#endStream(live);
     if (this.#isReading || this.#isWaiting || this.#timer !== null) return;
     if (live.queuedBytes > SOURCE_QUEUE_BYTES) return; // F4
+    if (live.notices?.isBlocked === true) return;
     const room = this.#pace?.room(sentTo(ports), now) ?? Number.MAX_SAFE_INTEGER;
     if (room === 0) return; // F7
     this.#isReading = true;
@@ -290,6 +297,8 @@ export class SourceTask implements Task {
     const due = pacer.due();
     if (due === 0) return this.#wakeIn(pacer.wait());
     const most = Math.min(due, room, live.recordsAlike, await this.#allowed(live));
+    this.#tick?.cancel();
+    live.notices?.asking(this.#context.services.clock.wall());
     const step = await source.take(log.current.line, most);
     if (this.#life.phase.kind !== 'running') return;
     if (step.kind === 'records') {
@@ -297,11 +306,20 @@ export class SourceTask implements Task {
       this.#countRead(live);
       return pacer.emitted(step.count);
     }
+    if (step.kind === 'waiting') live.sendMarkers();
+    if (step.kind === 'waiting' && source.splits?.isBlocked === true) return;
     this.#sawEnd = true;
     this.#unread = 0;
-    if (step.kind === 'waiting') this.#isWaiting = true;
+    if (step.kind === 'waiting') this.#wait(live);
     else if (step.kind === 'unfinished') this.#isUnfinished = true;
     else this.#hasEnded = true;
+  }
+
+  #wait({ notices }: SourceSide): void {
+    this.#isWaiting = true;
+    const delayMs = notices?.tickInMs ?? null;
+    if (delayMs === null) return;
+    this.#tick = this.#context.services.clock.timer(delayMs, () => this.#arrived());
   }
 
   /** F5. */
@@ -343,7 +361,7 @@ export class SourceTask implements Task {
       Promise.all([
         live.source.confirm(),
         live.sent,
-        ...(feedsElastic(this.#context) ? [live.log.finish()] : []),
+        ...(feedsElastic(this.#context) || live.notices !== null ? [live.log.finish()] : []), // F6, F8
       ]).then(() => {
         for (const port of live.ports) port.end();
         this.#endsGiven = true;

@@ -1,0 +1,38 @@
+/**
+ * Finds the files that appear in a followed folder or pattern that is not local. Each is listed when it has stayed
+ * the same from one look to the next, since others may still be writing it.
+ */
+import type { SourceOptions } from '../source.ts';
+import type { SetFile } from '../text/text-source.ts';
+import { addToInputList, lookAt } from './input-list.ts';
+import { namesNow } from './log-names.ts';
+
+/** How often new files are looked for. */
+export const LOOK_MS = 1000;
+
+export class NewFiles {
+  readonly #options: SourceOptions;
+  /** New files as they were at the last look. */
+  #fresh = new Map<string, string>();
+
+  constructor(options: SourceOptions) {
+    this.#options = options;
+  }
+
+  /** The stored list, which was `files`, after adding the new ones. */
+  async addTo(files: readonly SetFile[]): Promise<readonly SetFile[]> {
+    const { plan, index, fs } = this.#options;
+    const { file } = plan.spec.sources[index];
+    const names = await namesNow(plan.spec, { file }, fs);
+    const known = new Set(files.map(({ name }) => name));
+    const found = await lookAt(
+      { spec: plan.spec, fs },
+      names.filter((name) => !known.has(name)),
+    );
+    const looks = new Map(found.map((each) => [each.name, JSON.stringify(each.identity)]));
+    const before = this.#fresh;
+    this.#fresh = looks;
+    const resting = found.filter(({ name }) => before.get(name) === looks.get(name));
+    return resting.length === 0 ? files : addToInputList(plan, index, { files: resting, fs });
+  }
+}

@@ -1,0 +1,132 @@
+/**
+ * Attaches split notices and clock ticks to the blocks of a source that is read for event time.
+ *
+ * Invariants
+ *   N1  A change of a split is logged in the same entry as the position that includes it.
+ *   N2  `now` is the time at which the source was asked, and a split counts as drained only if the source still
+ *       said so afterwards. Time spent in backpressure or recovery therefore never looks like silence.
+ *   N3  Only Python parts that keep order get notices and markers. Other consumers see plain blocks.
+ */
+import { type Source, type SourceRecords, Splits } from '../../connectors/index.ts';
+import { type JobPlan, sourceReaders, stageSpecOf } from '../../job/index.ts';
+import type { RoutedBlock } from '../../kernels/index.ts';
+import { markerBlock, type SplitNotice, withNotice } from '../../tuples/index.ts';
+import type { ChannelPort } from '../channels/output-port.ts';
+
+const TICK_MS = 1000;
+
+export interface SourceNoticesOptions {
+  readonly plan: JobPlan;
+  /** of the source */
+  readonly index: number;
+  readonly source: Source;
+  readonly ports: readonly ChannelPort[];
+}
+
+export class SourceNotices {
+  readonly #source: Source;
+  readonly #index: number;
+  /** For a source that has no `splits` of its own, and so is a single split. */
+  readonly #sole = new Splits();
+  readonly #soleSplit: string;
+  readonly #ticks: boolean;
+  readonly #ports: readonly ChannelPort[];
+  /** For each port that gets notices (N3), the sequence number of its last record. */
+  readonly #lastSeqs = new Map<number, number>();
+  /** The wall clock when the source was last asked, and in the last notice. */
+  #askedAt = 0;
+  #stampedAt = Number.NEGATIVE_INFINITY;
+
+  constructor({ plan, index, source, ports }: SourceNoticesOptions) {
+    this.#source = source;
+    this.#index = index;
+    this.#ports = ports;
+    this.#ticks = plan.spec.sources[index].splits?.ticks === true;
+    this.#soleSplit = plan.spec.sources[index].file;
+    const readers = sourceReaders(plan.spec.stages, index);
+    for (const [consumer, port] of ports.entries()) {
+      const mode = stageSpecOf(plan, port.toStage).part?.mode ?? 'stateless';
+      if (mode === 'stateless' || !readers.includes(port.toStage)) continue;
+      this.#lastSeqs.set(consumer, 0);
+      port.hinted = (newest) => {
+        for (const [split, time] of newest) this.#splits.hint(split, time);
+      };
+    }
+  }
+
+  /** The source has records, but needs the consumers' hints to choose among them. */
+  get isBlocked(): boolean {
+    if ([...this.#lastSeqs].every(([consumer, seq]) => this.#ports[consumer].ackedSeq >= seq)) {
+      this.#splits.acknowledged();
+    }
+    return this.#splits.isBlocked;
+  }
+
+  /** When to ask a waiting source again for the next tick; null without ticks. */
+  get tickInMs(): number | null {
+    if (!this.#ticks) return null;
+    const left = this.#stampedAt + TICK_MS - this.#askedAt;
+    return left > 0 ? Math.min(left, TICK_MS) : TICK_MS;
+  }
+
+  /** Call before each `take` (N2). */
+  asking(wall: number): void {
+    this.#askedAt = Math.floor(wall);
+  }
+
+  /** The blocks of `step` with their notices, and the markers that follow them. They must be sent next. */
+  withRecords({ blocks, split = this.#soleSplit }: SourceRecords, line: number): RoutedBlock[] {
+    if (this.#source.splits === undefined) this.#sole.open(split);
+    const { opened, ...closing } = this.#splits.takeChanges(split);
+    const stamp = this.#stamp();
+    const seqs = new Map<number, number>();
+    const noticed = blocks.map((block) => {
+      const { consumer, count, bytes } = block;
+      if (!this.#lastSeqs.has(consumer)) return block;
+      const before = seqs.get(consumer);
+      seqs.set(consumer, (before ?? this.#ports[consumer].placedSeq) + count);
+      const notice = { split, ...(before === undefined && opened && { opened }), ...stamp };
+      return { ...block, bytes: withNotice(bytes, notice) };
+    });
+    for (const [consumer, seq] of seqs) this.#lastSeqs.set(consumer, seq);
+    this.#splits.sent();
+    const markers = [...this.#lastSeqs.keys()].flatMap((consumer) => {
+      // a step may have had no records for it, such as only a header
+      const notice = { ...(!seqs.has(consumer) && opened && { opened }), ...closing };
+      return isEmpty(notice) ? [] : [this.#marker(consumer, { ...notice, ...stamp }, line)];
+    });
+    return [...noticed, ...markers];
+  }
+
+  /** The markers to send after the source answered `waiting`: for changes of splits, or as a tick. */
+  whileWaiting(line: number): RoutedBlock[] {
+    if (this.#source.isReachable === false) return [];
+    if (this.#source.splits === undefined) {
+      this.#sole.open(this.#soleSplit);
+      this.#sole.drain(this.#soleSplit);
+    }
+    const changes = this.#splits.takeChanges();
+    const isDue = this.#ticks && Math.abs(this.#askedAt - this.#stampedAt) >= TICK_MS;
+    if (isEmpty(changes) && !(isDue && this.#splits.mayBeIdle)) return [];
+    const notice = { ...changes, ...this.#stamp() };
+    return [...this.#lastSeqs.keys()].map((consumer) => this.#marker(consumer, notice, line));
+  }
+
+  /** A connector that reconnects may replace its own. */
+  get #splits(): Splits {
+    return this.#source.splits ?? this.#sole;
+  }
+
+  #stamp(): Pick<SplitNotice, 'now'> {
+    this.#stampedAt = this.#askedAt;
+    return this.#ticks ? { now: this.#askedAt } : {};
+  }
+
+  #marker(consumer: number, notice: SplitNotice, line: number): RoutedBlock {
+    return { consumer, count: 1, bytes: markerBlock(notice, { source: this.#index, line }) };
+  }
+}
+
+function isEmpty(notice: SplitNotice): boolean {
+  return Object.keys(notice).length === 0;
+}
