@@ -3,9 +3,14 @@ import { mkdirSync, readdirSync, readlinkSync, rmSync, writeFileSync } from 'nod
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import test, { type ExecutionContext } from 'ava';
+import { openSource } from '../../src/connectors/index.ts';
+import { silentLog } from '../../src/core/index.ts';
 import type { FileSystem } from '../../src/hydfs/index.ts';
+import { KernelPool } from '../../src/kernels/index.ts';
+import { until } from '../helpers/poll.ts';
 import { RotatedLog } from '../helpers/rotated-log.ts';
 import { tmpDir } from '../helpers/tmp-dir.ts';
+import { stillClock } from '../hydfs/helpers.ts';
 import { filesWith, sourceStates } from './one-source.ts';
 import { acceptSource, SplitReader } from './split-reader.ts';
 
@@ -239,3 +244,30 @@ for (const how of ['rename', 'copyAndTruncate', 'compress'] as const) {
     t.deepEqual(reader.records.get('in/a.log'), ['line 0', 'line 1']);
   });
 }
+
+test('a log of a folder that grows and is rotated between two reads is read to the end of its new file', async (t) => {
+  const { fs, dir } = await setUp(t);
+  const log = new RotatedLog(join(dir, 'in/a.log'), 'steps');
+  log.append();
+  const plan = { id: 'j', spec: await acceptSource(fs, dir, 'file: in, follow: true') };
+  let hasArrived = false;
+  const source = await openSource({
+    ...{ plan, index: 0, fs, clock: stillClock, log: silentLog, from: null, until: null, epoch: 1 },
+    kernels: new KernelPool({ threads: 0, log: silentLog }),
+    routes: { consumers: 1, slots: new Uint16Array(1024), keyBy: [] },
+    arrived: () => {
+      hasArrived = true;
+    },
+  });
+  t.teardown(() => source.close());
+  const readAll = async (): Promise<number> => {
+    const step = await source.take(0, 100);
+    return step.kind === 'records' ? step.count + (await readAll()) : 0;
+  };
+  t.is(await readAll(), 1);
+  log.append();
+  log.rename();
+  log.append();
+  await until(() => hasArrived, { what: 'the change to be noticed' });
+  t.is(await readAll(), 2);
+});

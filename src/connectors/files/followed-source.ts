@@ -31,6 +31,7 @@ export class FollowedSource implements Source {
   readonly isReplayable = false;
   readonly #log: FollowedLog;
   readonly #watch: FileWatch;
+  readonly #polls: boolean;
   readonly #hasEnded: boolean;
   readonly #arrived: () => void;
   /** The log may have changed since it was read to its end. */
@@ -46,6 +47,7 @@ export class FollowedSource implements Source {
     this.#log = log;
     this.#hasEnded = until !== null; // all records in front of that place are in the log of the task
     this.#arrived = arrived;
+    this.#polls = isAlone;
     this.#watch = new FileWatch(clock, () => this.look(), isAlone);
   }
 
@@ -135,7 +137,8 @@ export class FollowedSource implements Source {
       const cut = await this.#log.take(first, most);
       this.#watch.follow(this.name, this.#log.growing);
       if (cut === null) continue;
-      if (!this.#log.isReadToEnd) this.#isDirty = true; // else the watch tells of more
+      // Without polling, nothing would report that the file that was just read had been rotated before.
+      if (!this.#log.isReadToEnd || !this.#polls) this.#isDirty = true;
       const { count, blocks, missing, text } = cut;
       return { kind: 'records', count, bytes: text.length, blocks, missing };
     }
