@@ -8,7 +8,13 @@
  *     run goes on: in its own process, or in that of the next owner.
  */
 
-import { destinationFileName, forgetPiped, locateSink, PipedInput } from '../connectors/index.ts';
+import {
+  destinationFileName,
+  forgetPiped,
+  locateSink,
+  PipedInput,
+  retainedBy,
+} from '../connectors/index.ts';
 import { isFault, randomId, reasonOf, sleep, systemRandom } from '../core/index.ts';
 import { isPipe, type JobSpec, planJob, readsNewFiles, sinkSpecs, sinksOf } from '../job/index.ts';
 import { openResults, type ResultWriter, type RunService, type Submitted } from '../node/index.ts';
@@ -138,7 +144,13 @@ export class LocalRun {
     const view = await Promise.race([following.watch(job), broken, this.#readerLeft()]);
     if (view === null) return this.#giveUp(service, job);
     await results.finish(view.state === 'finished' || view.state === 'stopped');
-    await following.conclude(view, first);
+    try {
+      await following.conclude(view, first);
+    } finally {
+      const canResume = view.state === 'suspended' || view.state === 'failed';
+      const retained = canResume ? retainedBy({ id: job, spec: this.#stored }) : [];
+      for (const note of retained) await this.#say(note);
+    }
     this.#isFinished = view.state === 'finished';
     if (view.state === 'suspended') return this.#rest();
     if (this.#retry === null) return 0;

@@ -44,6 +44,8 @@ export interface ConnectorContext<Options, Spec> extends Endpoint<Options, Spec>
    */
   readonly id: string;
   readonly jobName: string;
+  /** True for a job on a cluster, whose tasks may run on any node. */
+  readonly isOnCluster?: boolean;
   /** What relative paths are relative to. */
   readonly baseDir: string;
   /** The environment of this node, for conventions such as `PGPASSWORD`. */
@@ -88,6 +90,8 @@ interface Side<Options, Spec, Checked> {
 
 export interface SourceConnector<Options = unknown, Checked = unknown>
   extends Side<Options, SourceSpec, Checked> {
+  /** What `release` would remove, if keeping it costs the system something, and how to remove it. */
+  retains?(context: Endpoint<Options, SourceSpec> & { id: string; jobName: string }): string | null;
   /**
    * For a source of files: the first one, from which submission detects the encoding, delimiter and
    * header. Without it, or with null, each record is one line of UTF-8 (`external/route-lines.ts`).

@@ -16,7 +16,13 @@ export {
   type Destination,
   type Rejection,
 } from './destination.ts';
-export { checkConnectors, guaranteesOf, release, sampleOf } from './external/check-connectors.ts';
+export {
+  checkConnectors,
+  guaranteesOf,
+  release,
+  retainedBy,
+  sampleOf,
+} from './external/check-connectors.ts';
 export {
   type BoundSink,
   boundSink,

@@ -27,6 +27,11 @@ export const connectorFaults = {
     exit: 1,
     says: 'the {connector} connector needs Node.js {needed}, and this is {version}; upgrade Node.js, or use the RainStorm executable, which includes it',
   },
+  DATABASE_ELSEWHERE: {
+    domain: 'environment',
+    exit: 1,
+    says: "the job's SQLite database {path} is not on {here}; restore the file or start the node on {host}, and run the job again",
+  },
   DESTINATION_DELIVERED: {
     domain: 'user',
     exit: 2,

@@ -127,10 +127,11 @@ const PASSING: ReadonlySet<string> = new Set([
 ]);
 
 /**
- * Faults of one node: it lacks a program, or the space for what the job brought. Each node of the cluster
+ * Faults of one node: it lacks a program, a database file, or the space for what the job brought. Each node of the cluster
  * is tried once; when none can, the job fails with what the last one said.
  */
 const OF_THE_NODE: ReadonlySet<string> = new Set([
+  'DATABASE_ELSEWHERE',
   'OPERATOR_NOT_EXECUTABLE',
   'OPERATOR_NOT_FOUND',
   'PACKAGE_UNWRITABLE',

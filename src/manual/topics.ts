@@ -13,6 +13,8 @@ export const topics = {
   'job-files': 'every key of a YAML job file',
   sources: 'CSV, JSON, encodings, compression, folders, followed logs and stdin',
   sinks: 'output formats, repeated and incremental runs, stdout',
+  postgres: 'PostgreSQL tables as sinks, and as sources of rows and changes',
+  sqlite: 'SQLite tables as sinks',
   parquet: 'reading and writing Parquet; column types',
   operators: 'operators in any language, Unix filters and bundled operators',
   clusters: 'deployment, fault tolerance, security, HyDFS and upgrades',

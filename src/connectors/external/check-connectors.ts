@@ -90,7 +90,7 @@ export async function checkConnectors(
     Promise.all(spec.sources.map(checkSource)),
     Promise.all(sinksOf(job).map(checkSink)),
   ]);
-  return { spec: withSinks({ ...spec, sources }, sinks), notes };
+  return { spec: withSinks({ ...spec, sources }, sinks), notes: [...notes, ...retainedBy(job)] };
 }
 
 function withChecked<Spec extends Pick<SourceSpec, 'connector'>>(spec: Spec, value: unknown): Spec {
@@ -114,6 +114,15 @@ export async function sampleOf(
   };
   const sampling = bound.side.sample(bound.context(host, stop.signal));
   return withTimeout(sampling, { clock: host.clock, ms: CALL_MS, late });
+}
+
+/** What the sources of a job keep in external systems while it can still resume. */
+export function retainedBy(job: Job): string[] {
+  return job.spec.sources.flatMap((_, i) => {
+    const bound = boundSource(job, i);
+    const named = bound && { ...bound.endpoint, id: bound.id, jobName: job.spec.name };
+    return (named && bound.side.retains?.(named)) ?? [];
+  });
 }
 
 /** Has a connector remove what it keeps for the job. Returns a warning if that fails. */

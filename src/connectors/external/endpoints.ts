@@ -83,7 +83,7 @@ function referencedVariables(value: unknown): string[] {
 }
 
 function bind<Side extends SourceConnector | SinkConnector, Spec extends SourceSpec | SinkSpec>(
-  { spec: { name: jobName, baseDir } }: Job,
+  { spec: { name: jobName, baseDir, names } }: Job,
   { side, spec, id }: { readonly side: Side; readonly spec: Spec; readonly id: string },
 ): Bound<Side, Spec> {
   const { options, checked } = present(spec.connector, 'a URL is tagged with its connector');
@@ -91,7 +91,8 @@ function bind<Side extends SourceConnector | SinkConnector, Spec extends SourceS
   return {
     ...{ side, endpoint, id },
     context: ({ env, clock, log }, signal) => {
-      return { ...endpoint, id, jobName, baseDir, checked, env, clock, log, signal };
+      const isOnCluster = names === 'hydfs';
+      return { ...endpoint, id, jobName, isOnCluster, baseDir, checked, env, clock, log, signal };
     },
   };
 }

@@ -35,9 +35,16 @@ export class ChangeDecoder {
   #partial: { readonly commit: Lsn; readonly count: number } | null;
   /** The transaction that the server is sending, and how many of its changes have arrived. */
   #open: { readonly commit: Lsn; readonly xid: number; count: number } | null = null;
+  readonly #warn: (message: string) => Promise<void>;
   #hasWarned = false;
 
-  constructor(context: CheckedSource, control: Connection, { lsn, partial }: ChangePosition) {
+  constructor(
+    context: CheckedSource,
+    control: Connection,
+    { lsn, partial }: ChangePosition,
+    warn: (message: string) => Promise<void>,
+  ) {
+    this.#warn = warn;
     this.#context = context;
     this.#control = control;
     this.#encoders = new ValueEncoders(context.options.decimals);
@@ -151,11 +158,12 @@ export class ChangeDecoder {
     }
   }
 
-  #skipDeletion(): null {
-    if (!this.#hasWarned) {
-      this.#context.log.warn('deleted rows are skipped; set `envelope: true` to receive them');
-    }
+  async #skipDeletion(): Promise<null> {
+    if (this.#hasWarned) return null;
     this.#hasWarned = true;
+    await this.#warn(
+      `rows of ${this.#context.url} have been deleted, which plain rows cannot show; to receive deletions, use rainstorm.changes() or the option \`envelope\``,
+    );
     return null;
   }
 }

@@ -22,6 +22,7 @@ export interface StreamEvents {
   /** `take` may have something new. */
   arrived(): void;
   failed(error: unknown): void;
+  warn(message: string): Promise<void>;
 }
 
 export class ChangeStream {
@@ -66,7 +67,7 @@ export class ChangeStream {
     this.#events = events;
     this.#taken = from;
     this.serverLsn = serverLsn;
-    this.#decoder = new ChangeDecoder(context, sessions.control, from);
+    this.#decoder = new ChangeDecoder(context, sessions.control, from, events.warn);
     const publication = quoteName(publicationName(context)).replaceAll("'", "''");
     this.#inbox = sessions.data.frames(
       `START_REPLICATION SLOT ${slotName(context)} LOGICAL ${from.lsn} (proto_version '1', publication_names '${publication}')`,

@@ -25,10 +25,7 @@ const source: SourceConnector<PostgresSourceOptions, FoundTable> = {
         throw failed(context, 'the table does not exist; check its name, case and schema');
       }
       await connection.query(`EXPLAIN SELECT * FROM ${quoteTable(table)}`);
-      if (context.spec.follow) {
-        await checkFollowing(context, connection, table);
-        context.note(slotNote(context));
-      }
+      if (context.spec.follow) await checkFollowing(context, connection, table);
       return { schema: table.schema, table: table.table, oid: table.oid };
     } finally {
       connection.close();
@@ -36,6 +33,8 @@ const source: SourceConnector<PostgresSourceOptions, FoundTable> = {
   },
 
   open: (context, task) => TableSource.open(context, task),
+
+  retains: (context) => (context.spec.follow ? slotNote(context) : null),
 
   async release(context) {
     if (context.spec.follow) await releaseSlot(context);

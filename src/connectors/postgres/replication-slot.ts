@@ -21,8 +21,10 @@ const SERVER_VERSION_MIN = 13;
 const DROP_RETRY_MS = 50;
 const START_OVER = 'start over with --restart';
 
+type SlotOwner = Pick<SourceContext, 'url' | 'jobName' | 'id'>;
+
 /** Also the name of the job's own publication. It has only the characters that a slot allows. */
-export function slotName({ jobName, id }: Pick<SourceContext, 'jobName' | 'id'>): string {
+export function slotName({ jobName, id }: SlotOwner): string {
   return `rainstorm_${jobName
     .toLowerCase()
     .replace(/[^a-z0-9]/g, '_')
@@ -187,10 +189,10 @@ export async function releaseSlot(context: SourceContext): Promise<void> {
   }
 }
 
-export function slotNote(context: SourceContext): string {
-  const cost =
-    'the server retains its log for this job, also while the job is interrupted or failed';
-  return `following ${context.url} needs a replication slot: ${cost}; stopping or cancelling the job drops the slot, and so does: ${cleanupSql(context)}`;
+export function slotNote(context: SlotOwner): string {
+  const slot = `the job keeps the replication slot ${slotName(context)} for ${context.url}`;
+  const cost = "the server's log grows while the job is not running";
+  return `${slot}, so ${cost}; \`rainstorm stop ${context.jobName} --now\` ends the job and drops the slot`;
 }
 
 function cleanupSql(context: SourceContext): string {

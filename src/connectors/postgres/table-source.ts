@@ -158,6 +158,7 @@ export class TableSource implements Source {
     const stream = await ChangeStream.open(this.#context, sessions, from, {
       arrived: this.#task.arrived,
       failed: (error) => this.#fail(error),
+      warn: async (message) => this.#task.warn?.({ topic: `changes ${this.name}`, message }),
     });
     if (this.#closed.signal.aborted) stream.close();
     else this.#enter({ kind: 'changes', stream });

@@ -1,9 +1,10 @@
 /** SQLite as a sink: `sqlite:PATH/TABLE`. It uses the SQLite that is built into Node.js. */
-import { constants } from 'node:fs';
+import { constants, existsSync } from 'node:fs';
 import { access, stat } from 'node:fs/promises';
+import { hostname } from 'node:os';
 import { dirname, resolve } from 'node:path';
 import { z } from 'zod';
-import { reasonOf } from '../../core/index.ts';
+import { fault, reasonOf } from '../../core/index.ts';
 import type { Connector, SinkConnector } from '../connector.ts';
 import { failed, invalid } from '../external/errors.ts';
 import { checkNodeVersion } from '../external/library.ts';
@@ -14,7 +15,7 @@ import { SqliteTable } from './sqlite-table.ts';
 /** Where `node:sqlite` needs no flag. */
 const NODE_VERSIONS = ['22.13', '23.4'];
 
-const sink: SinkConnector<object, { readonly path: string }> = {
+const sink: SinkConnector<object, { readonly path: string; readonly host: string }> = {
   options: z.strictObject({}),
   batch: () => TABLE_BATCH,
 
@@ -32,12 +33,19 @@ const sink: SinkConnector<object, { readonly path: string }> = {
       const existing = new SqliteTable(context, { path, table });
       await existing.check().finally(() => existing.close());
     }
-    return { path };
+    const host = hostname();
+    if (context.isOnCluster) context.note(`${context.url} is written to ${path} on ${host}`);
+    return { path, host };
   },
 
   async open(context, writer) {
     checkNodeVersion('sqlite', NODE_VERSIONS, process.versions.node);
-    const address = { path: context.checked.path, table: parseAddress(context).table };
+    const { path, host } = context.checked;
+    // Only the machine that submission named creates the database. Later, any that has the file will do.
+    const isHere =
+      writer.remembered === null ? !context.isOnCluster || host === hostname() : existsSync(path);
+    if (!isHere) throw fault('DATABASE_ELSEWHERE', { path, host, here: hostname() });
+    const address = { path, table: parseAddress(context).table };
     return openTableDestination(context, writer, await SqliteTable.open(context, address));
   },
 };

@@ -92,7 +92,7 @@ async function submit(t: ExecutionContext, table: string, settings: Record<strin
   };
   const ofSlot = (columns: string) =>
     sql(`SELECT ${columns} FROM pg_replication_slots WHERE slot_name = '${slot}'`);
-  return { open, release, slot, ofSlot, notes: context.notes };
+  return { open, release, slot, ofSlot };
 }
 
 const ids = (from: number, to: number) =>
@@ -167,7 +167,6 @@ testSource(
     await t.throwsAsync(job.open(null, 1), { code: 'FENCED' });
     await sql(insert('busy', 61, 61));
     t.deepEqual(await reader.read(1), ids(61, 61));
-    t.regex(job.notes.join(), new RegExp(`pg_drop_replication_slot\\('${job.slot}'\\)`));
     await job.release();
     t.deepEqual(await job.ofSlot('1'), []);
     t.deepEqual(await sql("SELECT 1 FROM pg_publication_tables WHERE tablename = 'busy'"), []);

@@ -18,12 +18,11 @@ export function contextFor<Spec>(t: ExecutionContext, settings: Settings, spec: 
   const { url, options = {}, env = {} } = settings;
   const over = new AbortController();
   t.teardown(() => over.abort());
-  const notes: string[] = [];
   const context: ConnectorContext<object, Spec> = {
     ...{ url, options, spec, env, id: `${randomBytes(16).toString('hex')}_k0`, jobName: 'My Job' },
     ...{ baseDir: '/', clock: systemClock, log: silentLog, signal: over.signal },
   };
-  return { ...context, notes, note: (sentence: string) => void notes.push(sentence) };
+  return { ...context, note: () => undefined };
 }
 
 export interface Writer {

@@ -1,0 +1,78 @@
+/** Whole jobs from one table into another, through the command line. */
+import test from 'ava';
+import { Place } from '../../e2e/helpers/place.ts';
+import { until } from '../../helpers/poll.ts';
+import { testUnless } from '../../helpers/skip.ts';
+import { PASSWORD, PostgresServer, postgresMissing } from './server.ts';
+
+const server = new PostgresServer();
+
+test.before(() => (postgresMissing === null ? server.start() : undefined));
+test.after.always(() => server.remove());
+
+const REVENUE = `
+from decimal import Decimal
+import rainstorm
+
+orders = rainstorm.jsonl()
+
+@orders.aggregate(key='country', emit='each')
+def revenue(order, total=Decimal(0)):
+    return total + Decimal(order['amount'])
+
+orders.run()
+`;
+
+testUnless(
+  postgresMissing,
+  'a followed table survives a server crash and a suspension, and its slot ends with the job',
+  async (t) => {
+    const order = (country: string, amount: string) =>
+      server.sql(`INSERT INTO orders (country, amount) VALUES (${country}, ${amount})`);
+    const untilRevenue = (rows: string) =>
+      until(
+        async () => {
+          if ((await server.sql("SELECT to_regclass('revenue')"))[0] === 'NULL') return false;
+          return (await server.sql('SELECT * FROM revenue ORDER BY country')).join() === rows;
+        },
+        { what: `the revenue ${rows}` },
+      );
+    const leftovers = () =>
+      server.sql(
+        'SELECT slot_name FROM pg_replication_slots UNION ALL SELECT pubname FROM pg_publication',
+      );
+    await server.sql('CREATE TABLE orders (id serial PRIMARY KEY, country text, amount numeric)');
+    await order("'DE'", '12345678901234567890.01');
+    const place = new Place(t);
+    place.write('revenue.py', REVENUE);
+    const secret = `password.file=${place.write('password', PASSWORD)}`;
+    const run = ['run', 'revenue.py', `${server.url('orders')}?${secret}`, '--follow'];
+    run.push('--to', `${server.url('revenue')}?keep=last&${secret}`);
+
+    const first = place.start(run);
+    t.teardown(() => first.interrupt());
+    await untilRevenue('DE|12345678901234567890.01');
+    await server.stop();
+    await until(() => first.stderr().includes('waiting for postgres://'), {
+      what: 'the reason for the pause',
+    });
+    await server.start();
+    await order('NULL', '1');
+    await order("'DE'", '0.01');
+    await untilRevenue('DE|12345678901234567890.02');
+    first.interrupt();
+    const suspended = await first.ended;
+    const [slot] = await leftovers();
+    t.regex(suspended.stderr, /the key field 'country' is missing or null/);
+    t.regex(suspended.stderr, new RegExp(`is suspended.*keeps the replication slot ${slot}`, 's'));
+
+    await order("'FR'", '2');
+    const second = place.start(run);
+    t.teardown(() => second.interrupt());
+    await untilRevenue('DE|12345678901234567890.02,FR|2');
+    second.interrupt();
+    await second.ended;
+    await place.done(t, ['stop', 'revenue', '--now']);
+    t.deepEqual(await leftovers(), []);
+  },
+);
