@@ -24,6 +24,8 @@ export interface LogOfMany {
   /** its number in tuple ids */
   readonly number: number;
   readonly neighbours: LogNeighbours;
+  /** text that is read at a time, when that is less than usual */
+  readonly readBytes?: number | undefined;
 }
 
 export class FollowedSource implements Source {
@@ -174,5 +176,14 @@ function recordsOf(
   const { sources } = plan.spec;
   const formatOf = (source: SourceSpec) => sourceFormat(plan.spec, index, source);
   const fileNumber = ofMany?.number;
-  return { source: sources[index], formatOf, sourceIndex: index, fileNumber, kernels, routes };
+  const readBytes = ofMany?.readBytes;
+  return {
+    source: sources[index],
+    formatOf,
+    sourceIndex: index,
+    fileNumber,
+    readBytes,
+    kernels,
+    routes,
+  };
 }

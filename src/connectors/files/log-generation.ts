@@ -35,6 +35,8 @@ export interface LogRecords {
   readonly sourceIndex: number;
   /** its number, where the source has several logs */
   readonly fileNumber?: number | undefined;
+  /** text that is read at a time, when that is less than usual */
+  readonly readBytes?: number | undefined;
   readonly kernels: KernelPool;
   readonly routes: TupleRoutes;
 }
@@ -190,7 +192,7 @@ export class LogGeneration {
 
   /** Null while the file has too little to tell how it is written. */
   async #openReader(): Promise<Reader | null> {
-    const { kernels, routes, sourceIndex, fileNumber, formatOf } = this.#options.records;
+    const { kernels, routes, sourceIndex, fileNumber, readBytes, formatOf } = this.#options.records;
     const source = await this.#sourceSpec();
     this.#isFormatUnknown = source === null && (await this.#file.identity()).size > 0;
     if (source === null) return null;
@@ -203,6 +205,7 @@ export class LogGeneration {
       file: source.file,
       sourceIndex,
       fileNumber,
+      readBytes,
       routes,
     });
     return { text, cutter };

@@ -228,7 +228,9 @@ export class LogSet implements Source {
       },
     };
     const neighbours = this.#neighbours;
-    const source = await FollowedSource.open(path, options, { number, neighbours });
+    // with more splits than open logs, each is opened for one small piece
+    const readBytes = this.splits && this.#ready.size > OPEN_MAX ? STEP_BYTES / 2 : undefined;
+    const source = await FollowedSource.open(path, options, { number, neighbours, readBytes });
     return { number, source, records: log.records };
   }
 
