@@ -102,6 +102,23 @@ test('merged tables keep their records and ids through restarts', async (t) => {
   for (const [id, value] of await reader.someIds()) t.regex(id, RegExp(`^in/.*:${timeOf(value)}$`));
 });
 
+test('a merge that is acknowledged record by record resumes from partial positions', async (t) => {
+  const { fs, dir } = await setUp(t);
+  const lines = Array.from({ length: 10 }, (_, time) => `${time}`);
+  const files = new Map(Array.from({ length: 60 }, (_, i) => [`in/${i}`, lines]));
+  for (const name of files.keys()) writeFileSync(join(dir, name), text(lines));
+  const reader = await start(
+    t,
+    new SplitReader(fs, await acceptSource(fs, dir, 'file: in, rate: 20')),
+  );
+  for (let count = 100; count < 600; count += 70) {
+    await reader.until(`${count} records`, () => reader.count >= count);
+    await reader.restart();
+  }
+  await reader.until('the end', () => reader.hasEnded);
+  t.deepEqual(reader.records, files);
+});
+
 for (const how of ['rename', 'copyAndTruncate', 'compress', 'overwrite'] as const) {
   test(`a file that is being merged is never mixed with another: ${how}`, async (t) => {
     const { fs, dir } = await setUp(t);
