@@ -79,6 +79,35 @@ test.serial('a graph is scaled, suspended, resumed and stopped', async (t) => {
   t.regex((await place.run(['verify', 'job'])).stdout, /PROVED/);
 });
 
+test.serial('a stage ends with its own sources while another source is followed', async (t) => {
+  const place = withStreams(t);
+  const sources = [
+    { name: 'events', file: 'events.jsonl', follow: true },
+    { name: 'rows', file: 'rows.csv' },
+    { name: 'later', file: 'later.csv' },
+  ];
+  const stages = [
+    stream('who', 'events', { run: 'events.py' }),
+    stream('totals', ['rows', 'later']),
+  ];
+  const sinks = stages.map(({ name }) => ({ name, from: name, file: `${name}.jsonl` }));
+  const words = place.job({ sources, stages, sinks });
+  const first = place.start(words);
+  await place.untilLines(2, 'totals.jsonl');
+  first.interrupt();
+  t.like(await first.ended, { code: 0 });
+  appendFileSync(place.path('events.jsonl'), '{"who":"Bo"}\n');
+  const running = place.start(words);
+  await place.untilLines(2, 'who.jsonl');
+  t.deepEqual(place.lines('totals.jsonl').sort(), [
+    '{"city": "Oslo", "count": 75}',
+    '{"city": "Rome", "count": 25}',
+  ]);
+  await place.done(t, ['stop', 'job']);
+  t.like(await running.ended, { code: 0 });
+  t.regex((await place.run(['verify', 'job'])).stdout, /PROVED/);
+});
+
 test.serial('each sink applies its own `again`, also after `clean`', async (t) => {
   const place = new Place(t);
   const run = async (text: string): Promise<string> => {
@@ -264,11 +293,6 @@ const refusals: Record<string, Partial<JobText>> = {
   'needs the results of same in order': {
     stages: [{ ...same, tasksMax: 2 }],
     sinks: both(['same', 'source'], { keep: 'last' }),
-  },
-  'the aggregate totals reads only finite files': {
-    sources: [rows, { name: 'log', file: 'events.jsonl', follow: true }],
-    stages: [stream('totals', 'rows')],
-    sinks: both(['totals', 'log'], { format: 'value' }),
   },
   'the sinks out and linked write to the same file': {
     sinks: [...both(['same']), { name: 'linked', file: 'here/out.txt' }],

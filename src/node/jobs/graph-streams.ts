@@ -3,14 +3,11 @@ import { fault } from '../../core/index.ts';
 import {
   canonicalJson,
   inputsOf,
-  isPipe,
   type JobSpec,
   sourceReaders,
-  sourcesReaching,
   upstreamOf,
 } from '../../job/index.ts';
 import type { StreamDescription } from '../../operator/index.ts';
-import { mayNeverEnd } from './moving-states.ts';
 
 /** By stage, counted from 0; null where the operator is no stream. */
 export type Streams = readonly (StreamDescription | null)[];
@@ -68,24 +65,6 @@ export function windowsAfter(spec: JobSpec, streams: Streams, stage: number): st
     );
   }
   return after?.name ?? null;
-}
-
-/**
- * A stage's input ends when all sources of the job have ended, even those that it does not read.
- * @throws GRAPH_UNSUPPORTED when that would hold back the final results of an aggregate indefinitely
- */
-export function checkEnds(spec: JobSpec): void {
-  const endless = spec.sources.find(mayNeverEnd);
-  const waiting = spec.stages.find(({ type }, i) => {
-    const sources = sourcesReaching(spec, i + 1).map((source) => spec.sources[source]);
-    return type === 'aggregate' && !sources.some(mayNeverEnd);
-  });
-  if (endless === undefined || waiting === undefined) return;
-  const source = isPipe(endless.file) ? 'stdin' : endless.file;
-  throw unsupported(
-    spec,
-    `the aggregate ${waiting.name} reads only finite files, but its input would not end before ${source} does; run the two branches as separate jobs`,
-  );
 }
 
 export function unsupported({ name }: JobSpec, problem: string): Error {

@@ -6,7 +6,7 @@
 import { type JobSpec, type SourceSpec, type StageSpec, withTimesStages } from '../../job/index.ts';
 import type { describeStream, StreamDescription } from '../../operator/index.ts';
 import type { StreamTable } from '../../records/index.ts';
-import { checkEnds, readingStreams, type Streams, windowsAfter } from './graph-streams.ts';
+import { readingStreams, type Streams, windowsAfter } from './graph-streams.ts';
 import { movingStates } from './moving-states.ts';
 import { readAs } from './streams/source-readers.ts';
 
@@ -53,7 +53,6 @@ export function resolveStreams(
   const readers = spec.sources.map((source, i) => readerOf(source, reading[i]));
   const exactlyOnce = spec.exactlyOnce || streams.some((stream) => stream && ownStateOf(stream));
   const resolved = { ...spec, stages: withTimesStages(stages), sources, exactlyOnce };
-  checkEnds(resolved);
   return { spec: resolved, notes, readers, streams };
 }
 
