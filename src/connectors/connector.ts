@@ -97,15 +97,18 @@ export interface SourceConnector<Options = unknown, Checked = unknown>
    * header. Without it, or with null, each record is one line of UTF-8 (`external/route-lines.ts`).
    */
   sample?(context: CheckedContext<Options, SourceSpec, Checked>): Promise<SourceInput | null>;
-  /** Without it, the engine reads the URL as it reads files. */
-  open?(
-    context: CheckedContext<Options, SourceSpec, Checked>,
-    task: SourceOptions,
-  ): Promise<Source>;
+  /** True for a source that never ends by itself; it is followed without being told to. */
+  isEndless?(options: Options): boolean;
+  /** True for a source that is one file. Submission stores what `download` yields, and `open` is not used. */
+  isDownload?(options: Options): boolean;
+  download?(context: ConnectorContext<Options, SourceSpec>): AsyncIterable<Uint8Array>;
+  open(context: CheckedContext<Options, SourceSpec, Checked>, task: SourceOptions): Promise<Source>;
 }
 
 export interface SinkConnector<Options = unknown, Checked = unknown>
   extends Side<Options, SinkSpec, Checked> {
+  /** True if it encodes files itself, and so can take `format: parquet`. */
+  readonly writesFiles?: boolean;
   /** Default: `DEFAULT_BATCH`. */
   batch?(endpoint: Endpoint<Options, SinkSpec>): BatchLimits;
   /** Fences every lower epoch, then reads the progress. @throws FENCED if a higher epoch has opened */

@@ -41,14 +41,13 @@ export function locateSink({
   return locate(spec, sink.file);
 }
 
-/** Where source number `source` is read: what comes through a pipe was stored before. */
+/** Where source number `source` is read: what comes through a pipe or is downloaded was stored before. */
 export function sourceLocation(
   { id, spec }: Pick<JobPlan, 'id' | 'spec'>,
   source: number,
 ): FileLocation {
   const location = locate(spec, spec.sources[source].file);
-  assert(location.kind !== 'url', 'a source that is read as a file has a file name');
-  if (location.kind !== 'pipe') return location;
+  if (location.kind !== 'pipe' && location.kind !== 'url') return location;
   return { kind: 'hydfs', name: pipedInputFileName(id, source) };
 }
 

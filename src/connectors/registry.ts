@@ -1,6 +1,8 @@
 /** Every connector to an external system. A new one needs its folder, a line here and a manual page. */
+
 import type { Connector } from './connector.ts';
+import { httpConnector } from './http/http-connector.ts';
 import { postgresConnector } from './postgres/postgres-connector.ts';
 import { sqliteConnector } from './sqlite/sqlite-connector.ts';
 
-export const connectors: readonly Connector[] = [postgresConnector, sqliteConnector];
+export const connectors: readonly Connector[] = [httpConnector, postgresConnector, sqliteConnector];

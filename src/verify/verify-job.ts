@@ -9,7 +9,7 @@
  * 4. A job at work is looked at as it was at one moment (see `cut.ts`).
  */
 
-import { destinationFileName } from '../connectors/index.ts';
+import { destinationFileName, isExternal } from '../connectors/index.ts';
 import { isLive, type JobRecord, taskKey } from '../control/index.ts';
 import { isFault } from '../core/index.ts';
 import type { FileSystem } from '../hydfs/index.ts';
@@ -311,7 +311,7 @@ class Verification {
       findings: this.#findings,
       file,
       newest: this.#newest(task),
-      isOneFile: !source.follow && source.pattern !== true && source.connector === undefined,
+      isOneFile: !source.follow && source.pattern !== true && !isExternal(source),
       consumerStages: sourceReaders(this.#plan.spec.stages, task.index).length,
     });
     await log.read(this.#fs);

@@ -38,6 +38,8 @@ export interface TaskCounts extends MissingCounts, SlotVersions, StreamCounts, T
   dead: number;
   /** records that an external source or sink has rejected; they are dead letters too */
   rejected?: number;
+  /** results that an external sink has taken */
+  delivered?: number;
   /** records that an external source has and that were not read */
   unreadRecords?: number;
   /** input tuples dropped because they had been taken before, since this attempt started */

@@ -1,5 +1,7 @@
 /** What the engine asks of connectors outside of tasks: guarantees, checks, samples and releases. */
+
 import { reasonOf, withTimeout } from '../../core/index.ts';
+import type { FileSystem } from '../../hydfs/index.ts';
 import {
   type Guarantees,
   type JobPlan,
@@ -20,6 +22,7 @@ import {
   isExternal,
 } from './endpoints.ts';
 import { invalid, unavailable } from './errors.ts';
+import { storeDownload } from './store-download.ts';
 
 /** All checks run at once, so that a submission fails within ten seconds. */
 const CALL_MS = 8000;
@@ -39,6 +42,12 @@ export function guaranteesOf(spec: JobSpec): Guarantees {
     }),
     sinks: sinksOf(job).map((output) => {
       const bound = boundSink(output);
+      if (bound !== null && !bound.side.writesFiles && output.sink.format === 'parquet') {
+        throw invalid(
+          bound.endpoint,
+          'it does not store files, so it cannot take Parquet; use another format',
+        );
+      }
       const own = bound?.side.guarantee(bound.endpoint) ?? 'exactly-once';
       return spec.exactlyOnce ? own : weaker;
     }),
@@ -61,7 +70,7 @@ function refuseFileSettings({ side, endpoint }: BoundSource, job: JobSpec): void
  * @throws CONNECTOR_INVALID, CONNECTOR_UNAVAILABLE, CONNECTOR_FAILED, SECRET_MISSING
  */
 export async function checkConnectors(
-  job: Job,
+  job: Job & { readonly fs: FileSystem },
   host: ConnectorHost,
 ): Promise<{ readonly spec: JobSpec; readonly notes: readonly string[] }> {
   const { spec } = job;
@@ -74,7 +83,8 @@ export async function checkConnectors(
     const checked = await limited(bound, host, (signal) =>
       bound.side.check({ ...bound.context(host, signal), note }),
     );
-    return withChecked(isExternal(source) ? { ...source, pattern: false } : source, checked);
+    await storeDownload(job, i, host);
+    return withChecked({ ...source, pattern: false }, checked);
   };
   const checkSink = async (output: JobSink): Promise<SinkSpec> => {
     const bound = boundSink(output);

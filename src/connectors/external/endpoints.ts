@@ -62,9 +62,10 @@ export function boundSink(output: JobSink): BoundSink | null {
   return bind(output, { side, spec: output.sink, id: `${output.id}_k${index}` });
 }
 
-/** True if a connector delivers the records of `source`; false if they are read from files. */
+/** True if a connector delivers the records of `source`; false if they are read from files or a stored download. */
 export function isExternal(source: SourceSpec): boolean {
-  return connectorOf(source)?.source?.open !== undefined;
+  const side = connectorOf(source)?.source;
+  return side !== undefined && !side.isDownload?.(side.options.parse(source.connector?.options));
 }
 
 /** The environment variables that hold the secrets of a job's connectors. */

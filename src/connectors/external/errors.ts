@@ -10,6 +10,12 @@ export function unavailable({ url }: Named, reason: string, cause?: unknown): Fa
   return fault('CONNECTOR_UNAVAILABLE', { url, reason }, cause);
 }
 
+/** The same, when the system has said how long to wait. */
+export function unavailableFor({ url }: Named, reason: string, pauseMs: number): Fault {
+  const parameters = { url, reason, pauseMs };
+  return fault('CONNECTOR_UNAVAILABLE', parameters);
+}
+
 /** A failure that needs a person, such as a wrong password. `problem` says why, and what to do. */
 export function failed({ url }: Named, problem: string, cause?: unknown): Fault {
   return fault('CONNECTOR_FAILED', { url, problem }, cause);

@@ -8,7 +8,7 @@
  *       letters, so only the newest durable position can hold letters that are missing.
  *   X3  The end is durable before the connector is released, and no attempt opens it after that.
  */
-import { orAborted, present, processEnvironment } from '../../core/index.ts';
+import { orAborted, processEnvironment } from '../../core/index.ts';
 import type {
   RejectedRecord,
   Source,
@@ -213,7 +213,7 @@ export class ExternalSource implements Source {
     };
     const task = { ...this.#task, from: this.position.at, until: null, arrived };
     const open = (signal: AbortSignal): Promise<Source> =>
-      present(side.open?.(context(this.#host, signal), task), 'an external source can be opened');
+      side.open(context(this.#host, signal), task);
     for (;;) {
       try {
         this.#connection = await connect({ signal: this.#signal, log: task.log }, open);

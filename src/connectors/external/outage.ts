@@ -3,6 +3,7 @@ import { type Clock, type Fault, fault, isFault, type Logger, sleep } from '../.
 
 const FIRST_PAUSE_MS = 100;
 const LONGEST_PAUSE_MS = 5000;
+const ASKED_PAUSE_MS_MAX = 300_000;
 
 export interface OutageOptions {
   readonly clock: Clock;
@@ -30,14 +31,14 @@ export class Outage {
   async wait(error: unknown): Promise<void> {
     const { clock, log, signal, show } = this.#options;
     if (!isFault(error, 'CONNECTOR_UNAVAILABLE') || signal.aborted) throw error;
-    const { url, reason } = error.parameters;
+    const { url, reason, pauseMs = 0 } = error.parameters;
     const waiting = fault('CONNECTOR_WAITING', { url, reason });
     if (waiting.message !== this.#shown) log.warn(waiting.message);
     this.#shown = waiting.message;
     show(waiting);
     const pause = Math.min(LONGEST_PAUSE_MS, FIRST_PAUSE_MS * 2 ** this.#tries);
     this.#tries += 1;
-    await sleep(clock, pause, signal);
+    await sleep(clock, Math.max(pause, Math.min(Number(pauseMs), ASKED_PAUSE_MS_MAX)), signal);
     signal.throwIfAborted();
   }
 

@@ -59,9 +59,11 @@ function tagged<Spec extends SourceSpec | SinkSpec>(spec: Spec, role: Role): Spe
   if (settings.again === 'replace') {
     throw invalid({ url }, 'delivered results are never replaced; remove `again: replace`');
   }
+  const isEndless = role === 'source' && connector.source?.isEndless?.(schema.parse(options));
   return {
     ...spec,
     ...picked(common.parse(settings), Object.keys(settings), true),
+    ...(isEndless && { follow: true }),
     file: url,
     connector: { ...spec.connector, kind: connector.kind, options },
   };

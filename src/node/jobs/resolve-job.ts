@@ -105,7 +105,7 @@ export async function resolveJob(
   const { readers } = planned;
   checkStorable(planned.spec);
   const host = connectorHost(options, id);
-  const { spec, notes: connectorNotes } = await withChecks({ id, ...planned }, streams, host);
+  const { spec, notes: connectorNotes } = await withChecks({ id, fs, ...planned }, streams, host);
   const bundled = bundledOf(spec, commands);
   const keys = resolveKeys(spec, bundled);
   const { exactlyOnce, notes: deliveryNotes } = resolveDelivery(spec);
@@ -155,14 +155,14 @@ export async function resolveJob(
 
 /** The job after its connectors have checked their systems. Sinks are checked with their final keys. */
 async function withChecks(
-  { id, spec }: { readonly id: string; readonly spec: JobSpec },
+  { id, spec, fs }: Pick<ResolveSourceOptions, 'id' | 'spec' | 'fs'>,
   streams: OpenedJob['streams'],
   host: ConnectorHost,
 ): Promise<ResolvedJob> {
   const sinks = sinkSpecs(spec);
   if ([...spec.sources, ...sinks].every(({ connector }) => !connector)) return { spec, notes: [] };
   const keyed = await resolveSinks(spec, streams, async () => null);
-  const { spec: checked, notes } = await checkConnectors({ id, spec: keyed }, host);
+  const { spec: checked, notes } = await checkConnectors({ id, spec: keyed, fs }, host);
   const tagged = sinkSpecs(checked).map(({ connector }, i) => ({
     ...sinks[i],
     ...(connector && { connector }),

@@ -71,9 +71,11 @@ export class ExternalSink {
     return sink;
   }
 
-  /** Results that the destination has rejected; only the first task counts them. */
-  get counts(): { readonly rejected?: number } {
-    return this.#log === null ? {} : { rejected: this.#log.state.rejected };
+  /** Results that the destination has taken and rejected; only the first task counts them. */
+  get counts(): { readonly delivered?: number; readonly rejected?: number } {
+    if (this.#log === null) return {};
+    const { results, rejected, skipped } = this.#log.state;
+    return { delivered: results - rejected + skipped.length, rejected };
   }
 
   /**

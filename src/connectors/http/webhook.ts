@@ -1,0 +1,65 @@
+/**
+ * Posts each batch to a URL. The receiver stores no progress, so a request whose answer is lost is
+ * sent again, with the same body and the same `Idempotency-Key`.
+ */
+import type { ConnectorContext } from '../connector.ts';
+import type { DeliveryBatch, Destination, Rejection } from '../destination.ts';
+import { failed, unavailable, unavailableFor } from '../external/errors.ts';
+import type { Client } from './client.ts';
+import type { HttpSinkOptions } from './options.ts';
+
+/** These blame the content; any other refusal would hit every result alike. */
+const REJECTED: readonly number[] = [400, 413, 422];
+/** 409 is the answer to a key whose first request is still being processed. */
+const RETRIED: readonly number[] = [408, 409, 425, 429];
+const LINE_FEED = Buffer.from('\n');
+
+type Context = ConnectorContext<HttpSinkOptions, unknown>;
+
+export class Webhook implements Destination {
+  readonly delivered = null;
+  readonly #context: Context;
+  readonly #client: Client;
+
+  constructor(context: Context, client: Client) {
+    this.#context = context;
+    this.#client = client;
+  }
+
+  async append({ from, to, records }: DeliveryBatch): Promise<readonly Rejection[]> {
+    if (records.length === 0) return [];
+    const context = this.#context;
+    const isSingle = context.options.batch === 1;
+    const body = isSingle ? records[0] : Buffer.concat(records.flatMap((r) => [r, LINE_FEED]));
+    const json = isSingle ? 'application/json' : 'application/x-ndjson';
+    const headers = {
+      'content-type': records.every(isJson) ? json : 'text/plain; charset=utf-8',
+      'idempotency-key': `${context.id}-${from}-${to}`,
+    };
+    const response = await this.#client.send({ method: 'POST', headers, body });
+    const { statusCode = 0 } = response;
+    const answer = `it answered ${await this.#client.describe(response)}`;
+    if (statusCode >= 200 && statusCode < 300) return [];
+    if (REJECTED.includes(statusCode)) return [{ index: null, reason: answer }];
+    if (statusCode < 500 && !RETRIED.includes(statusCode)) {
+      throw failed(context, `${answer}; check the URL and the credentials, and run the job again`);
+    }
+    const seconds = Number(response.headers['retry-after']);
+    throw seconds > 0
+      ? unavailableFor(context, answer, seconds * 1000)
+      : unavailable(context, answer);
+  }
+
+  async close(): Promise<void> {
+    this.#client.close();
+  }
+}
+
+function isJson(record: Buffer): boolean {
+  try {
+    JSON.parse(record.toString());
+    return true;
+  } catch {
+    return false;
+  }
+}

@@ -1,0 +1,64 @@
+/** The connector soak; see `scripts/soak-connectors.mjs`. */
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import { seededRandom } from '../../../src/core/index.ts';
+import { Cluster } from '../../cluster/cluster.ts';
+import { Workshop } from '../../crash/program.ts';
+import { killedRuns, type Scenario, storeNumbers, zombieRun } from './scenarios.ts';
+import type { OpenTarget, SoakTarget } from './target.ts';
+
+const [wanted = '', runs = '30', firstSeed = '1'] = process.argv.slice(2);
+const [folder, variant = ''] = wanted.split(':');
+const plug = join(import.meta.dirname, '..', folder, 'soak.ts');
+const totals = new Map<string, number>();
+
+function count(what: string, by = 1): void {
+  totals.set(what, (totals.get(what) ?? 0) + by);
+}
+
+/** @throws unless the destination has each of the ids from 0 to `sent` exactly once */
+async function compare({ target, name }: Scenario, sent: number): Promise<void> {
+  const ids = await target.read(name);
+  const distinct = new Set(ids.filter((id) => Number.isInteger(id) && id >= 0 && id < sent));
+  const [lost, surplus] = [sent - distinct.size, ids.length - distinct.size];
+  const result = `${name}: ${sent} records, ${lost} lost, ${surplus} duplicated or foreign`;
+  if (sent === 0 || lost > 0 || surplus > 0) throw new Error(result);
+  console.log(result);
+  count('records', sent);
+}
+
+async function soak(target: SoakTarget, workshop: Workshop): Promise<void> {
+  const program = await workshop.build();
+  const cluster = await Cluster.make([], null, { env: target.env });
+  try {
+    await cluster.grow(3);
+    await cluster.voters(3);
+    await cluster.whole();
+    await storeNumbers(cluster);
+    for (let seed = Number(firstSeed); seed < Number(firstSeed) + Number(runs); seed++) {
+      const local = { target, count, random: seededRandom(seed), name: `local_${seed}` };
+      await compare(local, await killedRuns(local, program, cluster.dir));
+      const spread = { ...local, name: `cluster_${seed}` };
+      await compare(spread, await zombieRun(spread, cluster));
+    }
+  } finally {
+    await cluster.close();
+  }
+}
+
+if (folder === '' || !existsSync(plug)) {
+  console.error('usage: npm run soak:connectors -- NAME [RUNS [FIRST_SEED]], where NAME has a');
+  console.error('file test/connectors/NAME/soak.ts');
+  process.exit(2);
+}
+const { openTarget }: { openTarget: OpenTarget } = await import(plug);
+const target = await openTarget(variant);
+const workshop = new Workshop();
+try {
+  await soak(target, workshop);
+} finally {
+  workshop.close();
+  await target.close();
+}
+const summary = [...totals].map(([what, total]) => `${total} ${what}`).join(', ');
+console.log(`${wanted}: ${runs} runs passed (${summary}); 0 lost, 0 duplicated`);
