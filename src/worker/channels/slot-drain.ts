@@ -53,11 +53,14 @@ export class SlotDrain {
     return this.#heard.some(({ version }) => version > this.#drained);
   }
 
-  /** The newest table by which any of these inputs came. The end of a producer follows its turn. */
+  /**
+   * The newest table by which any of these inputs may have come. The end of a producer follows its turn. Only the
+   * newest turn is known, so input before it counts as sent by the table before that.
+   */
   versionOf(inputs: readonly Pick<ConsumedInput, 'producer' | 'lastSeq' | 'ended'>[]): number {
     return inputs.reduce((newest, { producer, lastSeq, ended }) => {
       const { version, after } = this.#heard[producer];
-      return lastSeq > after || ended ? Math.max(newest, version) : newest;
+      return Math.max(newest, lastSeq > after || ended ? version : version - 1);
     }, 1);
   }
 
