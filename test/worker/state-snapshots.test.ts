@@ -1,11 +1,11 @@
 /** A log with the changes of an operator's state: snapshots keep it short, and a successor gets the state back. */
 import test, { type ExecutionContext } from 'ava';
-import { seededRandom, silentLog } from '../../src/core/index.ts';
+import { fault, seededRandom, silentLog } from '../../src/core/index.ts';
 import { type FileSystem, type FileWriter, LocalFileSystem } from '../../src/hydfs/index.ts';
 import { parseJobFile, planJob, statesFileName, walFileName } from '../../src/job/index.ts';
 import { decodeRecord } from '../../src/kernels/index.ts';
 import { nodeDisk } from '../../src/storage/index.ts';
-import type { StateSnapshots } from '../../src/worker/state/state-snapshots.ts';
+import { appendsFrom, type StateSnapshots } from '../../src/worker/state/state-snapshots.ts';
 import type { TaskContext } from '../../src/worker/tasks/task-context.ts';
 import { openOutputs, type TaskOutputs } from '../../src/worker/tasks/task-outputs.ts';
 import { until } from '../helpers/poll.ts';
@@ -200,4 +200,23 @@ test('a snapshot that is completed after the last batch adds nothing to the log'
   const records = await Array.fromAsync(fs.entries(walFileName(task)));
   const last = records.findLast(({ kind }) => kind === 'append');
   t.is(last && decodeRecord(last.data).kind, 'batch');
+});
+
+test('a restore survives a trim up to its snapshot, but not one beyond it', async (t) => {
+  const readAfterTrim = async (trimmedTo: number): Promise<number[]> => {
+    let reads = 0;
+    const fs = {
+      stat: async () => ({ trimmedTo }),
+      async *entries() {
+        reads += 1;
+        if (reads === 1) throw fault('FILE_TRIMMED', { from: 100, name: 'wal', trimmedTo });
+        yield { kind: 'append', offset: 100 };
+      },
+    };
+    const offsets: number[] = [];
+    for await (const { offset } of appendsFrom(fs, 'wal', 100)) offsets.push(offset);
+    return offsets;
+  };
+  t.deepEqual(await readAfterTrim(100), [100]);
+  await t.throwsAsync(readAfterTrim(101), { code: 'FILE_TRIMMED' });
 });

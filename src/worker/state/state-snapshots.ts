@@ -15,8 +15,8 @@
  *   N4  One is due when the log behind the last one takes as long to read as it does, so a state is written twice at
  *       most, and not before that is worth a moment.
  */
-import { failpoint } from '../../core/index.ts';
-import type { FileSystem, FileWriter } from '../../hydfs/index.ts';
+import { failpoint, isFault } from '../../core/index.ts';
+import type { FileEntry, FileSystem, FileWriter } from '../../hydfs/index.ts';
 import { statesFileName, walFileName } from '../../job/index.ts';
 import { decodeRecord } from '../../kernels/index.ts';
 import type { KeptState, Operator } from '../../operator/index.ts';
@@ -100,8 +100,7 @@ export class StateSnapshots {
       yield { state };
     }
     const fromOffset = snapshot?.offset ?? 0;
-    for await (const entry of fs.entries(walFileName(context.attempt), { fromOffset })) {
-      if (entry.kind !== 'append' || entry.offset < fromOffset) continue;
+    for await (const entry of appendsFrom(fs, walFileName(context.attempt), fromOffset)) {
       for (const state of decodeRecord(entry.data).changes ?? []) yield { state };
     }
   }
@@ -153,6 +152,32 @@ export class StateSnapshots {
     this.#seq += 1;
     this.#length += part.length;
     return this.#options.writer.append({ seq: this.#seq, parts: [part] });
+  }
+}
+
+/**
+ * The appends of a log from byte `from` on, while the log may be trimmed up to that byte. Seeking reads the segments
+ * before it, so it starts again if a trim removes one of them.
+ */
+export async function* appendsFrom(
+  fs: Pick<FileSystem, 'entries' | 'stat'>,
+  name: string,
+  from: number,
+): AsyncGenerator<FileEntry> {
+  for (let hasBegun = false, seenTrim = -1; ; ) {
+    try {
+      for await (const entry of fs.entries(name, { fromOffset: from })) {
+        if (entry.kind !== 'append' || entry.offset < from) continue;
+        hasBegun = true;
+        yield entry;
+      }
+      return;
+    } catch (error) {
+      if (hasBegun || !isFault(error, 'FILE_TRIMMED')) throw error;
+      const { trimmedTo } = await fs.stat(name);
+      if (trimmedTo > from || trimmedTo === seenTrim) throw error;
+      seenTrim = trimmedTo;
+    }
   }
 }
 
