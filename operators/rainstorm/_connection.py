@@ -20,15 +20,17 @@ from time import monotonic
 from ._bytecode import kept_bytecode
 from ._encoding import Unreadable
 from ._results import encode
+from .graph.description import describe
+from .graph.nodes import GraphError
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from types import FrameType
     from typing import Any
 
-    from ._stream import Stream
+    from .graph.graph import Graph
 
-VERSION = 1
+VERSION = 2
 DESCRIPTOR = 'RAINSTORM_FD'
 SIZES = struct.Struct('<II')
 # How long the thread that reads may have to wait for its turn: much less than a batch takes.
@@ -86,39 +88,42 @@ class Connection:
             self.wrote = monotonic()
 
 
-def serve(stream: Stream, caller: FrameType) -> None:
+def serve(graph: Graph, caller: FrameType) -> None:
     """Called by `run()` when the engine has started this process. Returns when all is done, so that the rest of the file runs as
     under Python alone."""
     descriptor = os.environ.pop(DESCRIPTOR, None)
     if descriptor is None:
-        sys.exit('rainstorm run supports one run() call per file; move the second stream to its own file')
+        sys.exit('rainstorm run supports one run() call per file; write each stream with to(), and call rainstorm.run() once')
     connection = Connection(int(descriptor))
     try:
-        connection.write('stream', version=VERSION, source=stream.form().described(), steps=stream.described())
+        connection.write('stream', version=VERSION, **describe(graph))
     except (BrokenPipeError, ConnectionResetError):
         sys.exit(0)  # the engine has gone
     with kept_bytecode():
-        from ._batches import RetryUnsafeError
-        from ._grouping import GroupingChangedError
-        from ._journal import NoData
-        from ._run import YOUNG_OBJECTS
-        from ._worker import Worker
+        from .hosts import YOUNG_OBJECTS
+        from .hosts.worker import Worker
+        from .runtime.context import RetryUnsafeError, UnsupportedError
+        from .state.codec import UnserializableStateError
+        from .state.store import IncompatibleStateError
     gc.set_threshold(YOUNG_OBJECTS, 20, 20)
     sys.setswitchinterval(SWITCH_SECONDS)
     for file in (sys.stdout, sys.stderr):
         if isinstance(file, io.TextIOWrapper):
             file.reconfigure(line_buffering=True)
-    worker = Worker(stream, connection, partial(does_more, caller))
+    worker = Worker(graph, connection, partial(does_more, caller))
     try:
         worker.serve()
-    except NoData as error:
+    except UnserializableStateError as error:
         connection.write('refused', step=error.step, reason=error.reason)
         sys.exit(str(error))
-    except GroupingChangedError as error:
+    except IncompatibleStateError as error:
         connection.write('refused', step=error.step, reason=error.reason, cause='grouping')
         sys.exit(1)
     except RetryUnsafeError as error:
         connection.write('refused', step='', reason=str(error), cause='retry')
+        sys.exit(1)
+    except (UnsupportedError, GraphError) as error:
+        connection.write('refused', step='', reason=str(error), cause='graph')
         sys.exit(1)
     except Unreadable as error:
         connection.write('refused', step='', reason=str(error))

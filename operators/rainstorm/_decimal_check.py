@@ -18,7 +18,6 @@ if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
     from typing import Any
 
-    from ._dealt import Dealt
     from ._pieces import Piece
 
 # Records at the start of the input that are kept as evidence, in addition to the current batch.
@@ -39,16 +38,16 @@ class DecimalCheck:
         """`decimal` is the option: '.', or the columns that it already covers."""
         self.has_points = decimal == '.'
         self.declared = () if isinstance(decimal, str) else decimal or ()
-        self.sample: list[Piece | Dealt] = []
+        self.sample: list[Piece] = []
         self.sampled = 0
-        self.latest: Piece | Dealt | None = None
+        self.latest: Piece | None = None
         self.columns: dict[str, list[str]] | None = None
         self.numeric: dict[str, bool] = {}
         # A value that failed, by its column, while the data does not yet show the column's format.
         self.suspects: dict[str, str] = {}
         self.have_points: set[str] = set()
 
-    def watch(self, piece: Piece | Dealt) -> None:
+    def watch(self, piece: Piece) -> None:
         """Notes the records that are processed next. They may confirm an earlier suspicion."""
         if piece is self.latest:
             return
@@ -59,7 +58,7 @@ class DecimalCheck:
         for column, value in list(self.suspects.items()):
             self.judge(column, value, is_earlier=True)
 
-    def failed(self, error: Exception, record: object, piece: Piece | Dealt | None, index: int | None) -> None:
+    def failed(self, error: Exception, record: object, piece: Piece | None, index: int | None) -> None:
         """Raises DecimalCommaError if a column with decimal commas explains `error`.
 
         `record` is what the step received; it came from record `index` of `piece`, if that is known.

@@ -35,10 +35,6 @@ while True:
     except Exception as error:
         failed(error, r)
 """
-# The same for records that come with their keys and times (`_dealt.py`).
-DEALT = PLAIN.replace('for r in', 'for k, t, r in')
-# The same where they also have the newest time up to them (`_times.py`).
-TIMED = PLAIN.replace('for r in', 'for k, t, n, r in')
 
 
 class Loop:

@@ -15,9 +15,9 @@ if TYPE_CHECKING:
     from types import TracebackType
     from typing import Any
 
-    from ._aggregate import Aggregate
-    from ._chain import Failure
     from ._steps import Step
+    from .graph.nodes import Node
+    from .runtime.context import Failure
 
 OWN = os.path.dirname(os.path.abspath(__file__)) + os.sep
 LIBRARY = os.path.dirname(os.__file__) + os.sep
@@ -28,7 +28,11 @@ counters: Counter[str] = Counter()
 
 
 def count(name: str, by: int = 1) -> None:
-    """Add `by` to a counter that appears in the run summary, as in `rainstorm.count('no postcode')`."""
+    """Add `by` to a counter that appears in the run summary.
+
+    >>> import rainstorm
+    >>> rainstorm.count('no postcode')
+    """
     counters[name] += by
 
 
@@ -160,7 +164,6 @@ class Report:
     def __init__(self) -> None:
         self.source = ''
         self.causes: Counter[tuple[str, str]] = Counter()
-        self.late: dict[Aggregate, int] = {}
 
     def failed(self, failure: Failure) -> None:
         place = Place(failure)
@@ -170,24 +173,22 @@ class Report:
             return
         text = cause_of(failure)
         step = '' if place.file or not place.role or place.role in text else f' ({place.role})'
-        where = f'{self.source}, line {failure.line}' if failure.line else 'a derived record'
+        source, line = self.source, failure.line
+        if isinstance(failure.origin, tuple):
+            source, line_of, index = failure.origin
+            line = line_of(index)
+        where = f'{source}, line {line}' if line else 'a derived record'
         say(f'{where}: {text}{step}\n{place.source()}  record: {shown(failure.record)}')
 
-    def came_late(self, aggregate: Aggregate, record: Any) -> None:
-        self.late[aggregate] = self.late.get(aggregate, 0) + 1
-        if aggregate.on_late is not None:
-            aggregate.on_late(record)
-
-    def end(self, records: int) -> None:
+    def end(self, records: int, dropped: dict[Node, int]) -> None:
         failed = sum(self.causes.values())
         if failed:
             causes = ', '.join(f'{number} x {kind}' + (f' ({place})' if place else '')
                                for (kind, place), number in self.causes.most_common(CAUSES))
             say(f'{failed} of {records} records failed: {causes}')
-        for aggregate, number in self.late.items():
-            if aggregate.on_late is None:
-                say(f'{aggregate.name}: {number} late {"record was" if number == 1 else "records were"} dropped; '
-                    'raise late= to wait longer, or handle them with on_late=')
+        for step, number in dropped.items():
+            say(f'{step.label}: {number} late {"record was" if number == 1 else "records were"} dropped; '
+                f'raise late= to wait longer, or handle them with {"on_late=" if step.kind == "aggregate" else "late()"}')
         if counters:
             say('counted: ' + ', '.join(f'{name} {number}' for name, number in counters.items()))
 

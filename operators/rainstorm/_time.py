@@ -79,6 +79,13 @@ class TimeReader:
             raise out_of_range(value)
         return at
 
+    def read_any(self, value: Any) -> int:
+        """Like `read`, but a time in the form that results have is accepted whatever `time_format` is."""
+        try:
+            return self.read(value)
+        except ValueError:
+            return TimeReader(self.name).read(value)
+
     def of_text(self, text: str) -> int:
         if self.format is not None:
             try:

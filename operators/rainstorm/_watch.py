@@ -28,6 +28,9 @@ if TYPE_CHECKING:
     Namespace = dict[str, Any]
     Place = tuple[str, Read, Optional[Write]]
 
+# Up to this size, checking after every call costs little, and state is known before the next call can fail.
+CHEAP_CHECK_REFERENCES = 10_000
+
 
 class Variable:
     """A named place that holds a value, with a snapshot of how it was at first."""

@@ -11,7 +11,7 @@ import zipfile
 from pathlib import Path
 
 HERE = Path(__file__).resolve().parent.parent
-FILES = [*sorted(HERE.glob('rainstorm/*.py')), HERE / 'rainstorm/py.typed', HERE / 'rainstorm_fields.py']
+FILES = [*sorted(HERE.glob('rainstorm/**/*.py')), HERE / 'rainstorm/py.typed', HERE / 'rainstorm_fields.py']
 
 
 def setting(name):

@@ -50,7 +50,8 @@ function commit() {
 /** The bundled operators, and the package that users import. */
 function pythonFiles() {
   return ['operators', 'operators/rainstorm'].flatMap((folder) => {
-    const names = readdirSync(join(root, folder)).filter((name) => name.endsWith('.py'));
+    const all = readdirSync(join(root, folder), { recursive: folder !== 'operators' });
+    const names = all.filter((name) => name.endsWith('.py'));
     return names.sort().map((name) => `${folder}/${name}`);
   });
 }

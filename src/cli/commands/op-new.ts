@@ -13,9 +13,9 @@ import { printResult } from './print.ts';
 
 /** What the package imports: a script of that name would be found instead. */
 export const NEEDED_MODULES = new Set(
-  `ast atexit base64 codecs collections compression copy dataclasses datetime decimal dis
-  functools gzip heapq importlib io json keyword linecache logging math opcode operator os pickle
-  rainstorm re resource signal stat struct traceback types typing warnings zlib`.split(/\s+/),
+  `ast atexit base64 binascii bisect codecs collections compression copy csv dataclasses datetime decimal dis
+  functools glob gzip heapq importlib io json keyword linecache logging math numbers opcode operator os pickle
+  queue rainstorm re resource signal stat struct threading traceback types typing warnings zlib`.split(/\s+/),
 );
 
 const SAMPLE_BYTES = 256 * 1024;

@@ -6,41 +6,36 @@ change, are therefore saved before each call and restored after a failure. If th
 
 from __future__ import annotations
 
-from ._origins import inexact
-from ._report import counters
+from .._report import counters
+from .._watch import CHEAP_CHECK_REFERENCES
+from .chunk import SCATTERED, TOGETHER
+from .context import RetryUnsafeError, UnsupportedError
+from .operator import Operator
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Sequence
+    from collections.abc import Sequence
     from typing import Any
 
-    from ._snapshot import Snapshot
-    from ._steps import Batch
-    from ._watch import Variable, Watch
+    from .._snapshot import Snapshot
+    from .._steps import Batch
+    from .._watch import Variable, Watch
+    from ..graph.nodes import Map
+    from .chunk import Chunk
+    from .context import Context
+    from .operator import Failed
 
 # Saving more references than this before every call would take longer than most calls.
 SAVED_REFERENCES_MAX = 100_000
-# Up to this size, checking after every call costs little, and state is known before the next call can fail.
-CHEAP_CHECK_REFERENCES = 10_000
 # Two equal values of these types may be one object, so their identity says nothing about their origin.
 _SHARED = frozenset((str, bytes, int, float, bool, type(None), tuple, frozenset))
 
 
-class RetryUnsafeError(BaseException):
-    """A batch function raised and cannot be called again. It ends the run, whatever the user's code catches."""
-
-
-class Batches:
-    """The link of a chain for one batch step. `input_origins` gives the origins of the records that it is running."""
-
-    counts = ()
-
-    def __init__(self, step: Batch, watch: Watch, input_origins: Callable[[], Sequence[int] | None]) -> None:
+class Batches(Operator):
+    def __init__(self, context: Context, node: Map, step: Batch, watch: Watch) -> None:
+        super().__init__(context, node)
         self.step = step
-        self.roles = {0: step.name}
-        self.cursor: Iterator[Any] = iter(())
         self._watch = watch
-        self._input_origins = input_origins
         self._state: list[Variable] = []  # the variables that the function changes
         self._others: dict[Variable, Snapshot] = {}  # those that only other steps have changed, before this run
         self._too_large = ''  # the name of a variable of `_state` that cannot be saved
@@ -49,8 +44,38 @@ class Batches:
         self._records: list[Any] = []
         self._calls: list[tuple[int, int, list[Any]]] = []  # the range and results of each successful call
 
-    def run(self, records: Iterator[Any], failed: Callable[[Exception, Any], None]) -> list[Any]:
-        self._records, self._calls = list(records), []
+    def push(self, side: int, chunk: Chunk) -> None:
+        failed: list[Failed] = []
+        results = self._run(chunk, failed)
+        records, calls = self._records, self._calls
+        if chunk.times is not None:
+            results, picks = self._stamped(results)
+            output = chunk.derive(results, lambda: picks, SCATTERED)
+        else:
+            output = chunk.derive(results, list, TOGETHER)
+            output.trace(lambda: None if chunk.origins is None else _trace(records, calls, chunk.origins))
+        if failed:
+            kept = self.report(chunk, failed, {0: self.step.name}, None if chunk.times is not None else output)
+            output = output if kept is None else output.select(kept)
+        self.count(self.node, len(records), len(output.values))
+        self.emit(output)
+
+    def _stamped(self, results: list[Any]) -> tuple[list[Any], list[int]]:
+        """The results in the order of the records whose times they inherit, and the indexes of those records."""
+        picks = _trace(self._records, self._calls, range(len(self._records)))
+        first = 0
+        for start, end, made in self._calls:
+            if made and picks[first] < 0 and len(made) != end - start and self.node.is_timed:
+                raise UnsupportedError(
+                    f'{self.step.name} returned {len(made)} new values for {end - start} records, so their event times '
+                    'are unknown; return one result per record and filter afterwards, or call timed() after this step'
+                )
+            first += len(made)
+        order = sorted(range(len(results)), key=lambda index: max(picks[index], ~picks[index]))
+        return [results[index] for index in order], [max(picks[index], ~picks[index]) for index in order]
+
+    def _run(self, chunk: Chunk, failed: list[Failed]) -> list[Any]:
+        self._records, self._calls = list(chunk.values), []
         total = len(self._records)
         size = self.step.size or total or 1
         ranges = [(start, min(start + size, total)) for start in range(0, total, size)][::-1]
@@ -68,11 +93,11 @@ class Batches:
                 if ranges and (is_cheap or self._is_first_call):
                     self._check()
                 self._is_first_call = False
+                self.context.beats += 1
             except Exception as error:
                 unrestored = self._roll_back(saved)
                 if inputs is None:
-                    self.cursor = iter(range(end, total))
-                    failed(error, self._records[start])
+                    failed.append((start, error, self._records[start]))
                     continue
                 if inputs.has_changed() and not inputs.restore():
                     unrestored = 'its records'
@@ -80,44 +105,18 @@ class Batches:
                     raise RetryUnsafeError(self._explain(error, unrestored)) from error
                 counters.clear()
                 counters.update(counted)
-                middle = self._middle(start, end)
+                middle = _middle(chunk, start, end)
                 ranges += [(middle, end), (start, middle)]
         self._check()
         return [result for _, _, results in self._calls for result in results]
 
-    def finish(self) -> Iterator[list[Any]]:
-        return iter(())
-
-    def trace(self, origins: Sequence[int]) -> list[int]:
-        """The origin of each result, given those of the inputs."""
-        traced: list[int] = []
-        for start, end, results in self._calls:
-            own = origins[start:end]
-            by_identity = {id(record): origin for record, origin in zip(self._records[start:end], own)}
-            if own[0] == own[-1] and own.count(own[0]) == len(own):
-                traced += [own[0]] * len(results)
-            elif all(id(result) in by_identity and type(result) not in _SHARED for result in results):
-                traced += [by_identity[id(result)] for result in results]
-            else:
-                traced += map(inexact, own if len(results) == len(own) else [own[-1]] * len(results))
-        return traced
-
-    def untraced(self, origins: Sequence[int]) -> set[int]:
-        """The origins of the inputs that went into results whose own origin is unknown."""
-        traced, found, first = self.trace(origins), set[int](), 0
+    def untraced(self, origins: Sequence[int], output: Chunk) -> set[int]:
+        traced, found, first = output.origins or (), set[int](), 0
         for start, end, results in self._calls:
             if results and traced[first] < 0:
                 found.update(origins[start:end])
             first += len(results)
         return found
-
-    def _middle(self, start: int, end: int) -> int:
-        """Where to split a list: between two source records if possible, so that each keeps its results together."""
-        origins, middle = self._input_origins(), (start + end) // 2
-        if origins is None:
-            return middle
-        cuts = (*range(middle, start, -1), *range(middle + 1, end))
-        return next((cut for cut in cuts if origins[cut - 1] != origins[cut]), middle)
 
     def _check(self) -> dict[Variable, Snapshot]:
         """The variables that the function has changed for the first time, with their contents at the last check."""
@@ -156,3 +155,31 @@ class Batches:
             f'record, because changes to {state} cannot be undone; catch the exception in the function, use size=1, '
             'or wrap a cache in rainstorm.unwatched()'
         )
+
+
+def _trace(records: list[Any], calls: list[tuple[int, int, list[Any]]], origins: Sequence[Any]) -> list[Any]:
+    """The origin of each result, given those of the records. A function may return anything for its list."""
+    traced: list[Any] = []
+    for start, end, results in calls:
+        own = origins[start:end]
+        by_identity = {id(record): origin for record, origin in zip(records[start:end], own)}
+        if own[0] == own[-1] and own.count(own[0]) == len(own):
+            traced += [own[0]] * len(results)
+        elif all(id(result) in by_identity and type(result) not in _SHARED for result in results):
+            traced += [by_identity[id(result)] for result in results]
+        else:
+            traced += map(_inexact, own if len(results) == len(own) else [own[-1]] * len(results))
+    return traced
+
+
+def _inexact(origin: Any) -> int | None:
+    return min(origin, ~origin) if isinstance(origin, int) else None
+
+
+def _middle(chunk: Chunk, start: int, end: int) -> int:
+    """Where to split a list: between two source records if possible, so that each keeps its results together."""
+    origins, middle = chunk.origins, (start + end) // 2
+    if origins is None:
+        return middle
+    cuts = (*range(middle, start, -1), *range(middle + 1, end))
+    return next((cut for cut in cuts if origins[cut - 1] != origins[cut]), middle)

@@ -2,15 +2,15 @@
 
 from __future__ import annotations
 
-from ._memory import NOTHING, changes_of
-from ._warnings import warn
+from .._memory import NOTHING, changes_of
+from .._warnings import warn
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from ._steps import Step
-    from ._watch import Watch
+    from .._steps import Step
+    from .._watch import Watch
 
 # Checking this many references adds about ten milliseconds to every batch.
 LARGE_REFERENCES = 500_000

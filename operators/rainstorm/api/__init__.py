@@ -1,0 +1,1 @@
+"""What users call. It builds the graph and starts a host."""

@@ -1,0 +1,175 @@
+"""The functions that create streams and timers."""
+
+from __future__ import annotations
+
+from .._files import Format
+from .._steps import Transform
+from ..graph.nodes import Map, Source, Union
+from ..graph.timers import TimerRequest
+from .running import declare
+from .stream import Stream, node_of
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+    from os import PathLike
+    from typing import Any, Optional
+    from typing import Union as Either
+
+    Path = Optional[Either[str, PathLike[str]]]
+
+
+def _stream(source: Source) -> Stream:
+    stream = source.stream = Stream(source)
+    declare(source)
+    if source.form.kind == 'jsonl':
+        from .._json_lines import record
+
+        stream._append(Map(source, Transform(record), is_hidden=True))
+    return stream
+
+
+def lines(
+    path: Path = None, *, follow: bool = False, encoding: str | None = None, skip: int = 0, name: str | None = None
+) -> Stream:
+    """Return a stream whose records are lines, as strings without line endings.
+
+    Args:
+        path: A file, folder, pattern or URL. Without it, the source reads the files on the command line, or stdin.
+        follow: Wait for more at the end, until the job is stopped.
+        encoding: The character encoding. By default, UTF-8, UTF-16, Windows-1252 and Mac OS Roman are detected.
+        skip: The number of lines to skip at the start of each file.
+        name: The name for `--source` and `test`. By default, that of the stream's variable.
+
+    Example:
+        >>> import rainstorm
+        >>> rainstorm.lines(skip=1).test('title', 'first')
+        ['first']
+    """
+    return _stream(Source(Format('lines', encoding, skip), path, follow, name))
+
+
+def csv(
+    path: Path = None,
+    *,
+    follow: bool = False,
+    delimiter: str | None = None,
+    header: bool | Sequence[str] | None = None,
+    skip: int = 0,
+    decimal: str | Sequence[str] | None = None,
+    encoding: str | None = None,
+    name: str | None = None,
+) -> Stream:
+    """Return a stream whose records are CSV rows. Fields are strings: `order.price` or `order['price']`.
+
+    Args:
+        path: See `lines`, also for `follow`, `encoding` and `name`.
+        delimiter: The field delimiter. By default, `,`, `;`, `|` and tab are detected.
+        header: True if the first row names the columns; False if it is a record, which names them `'0'`, `'1'`, ...;
+            or a list of names. By default, the first row is the header unless it looks like the rows below it.
+        skip: The number of lines to skip before the header. By default, a title above it is detected and skipped.
+        decimal: `','` rewrites 1.234,56 to 1234.56 and 1.234 to 1234; a list of columns does so only in those.
+            `'.'` leaves numbers unchanged, even if a job file says `format: csv`.
+
+    Example:
+        >>> import rainstorm
+        >>> rainstorm.csv(decimal=',').test('item;price', 'tea;2,50')
+        [{'item': 'tea', 'price': '2.50'}]
+    """
+    from .._table import Dialect
+
+    return _stream(Source(Format('csv', encoding, skip, Dialect(delimiter, header, decimal)), path, follow, name))
+
+
+def jsonl(
+    path: Path = None,
+    *,
+    follow: bool = False,
+    encoding: str | None = None,
+    skip: int = 0,
+    envelope: bool = False,
+    name: str | None = None,
+) -> Stream:
+    """Return a stream whose records are parsed JSON values: lines of a file, Kafka messages, table or Parquet rows.
+
+    Args:
+        path: See `lines`, also for `follow`, `encoding`, `skip` and `name`.
+        envelope: For Kafka, records have the message's `key`, `value`, `headers`, `time`, `partition` and `offset`.
+
+    Example:
+        >>> import rainstorm
+        >>> rainstorm.jsonl().test('{"id": 1}')
+        [{'id': 1}]
+    """
+    return _stream(Source(Format('jsonl', encoding, skip), path, follow, name, envelope))
+
+
+def changes(path: Path = None, *, follow: bool = False, name: str | None = None) -> Stream:
+    """Return a stream of the changes to a PostgreSQL table, as dictionaries with `op`, `before` and `after`.
+
+    Args:
+        path: The URL of the table. See `lines` for the other arguments.
+
+    Example:
+        >>> import rainstorm
+        >>> rainstorm.changes().test({'op': 'insert', 'before': None, 'after': {'id': 1}})
+        [{'op': 'insert', 'before': None, 'after': {'id': 1}}]
+    """
+    return jsonl(path, follow=follow, envelope=True, name=name)
+
+
+def union(*streams: Stream, name: str | None = None) -> Stream:
+    """Return a new stream with the records of all `streams`.
+
+    Timed streams are merged by time, with ties in argument order. Untimed bounded streams follow one another, and
+    unbounded ones are taken as they arrive. Timed and untimed streams cannot be mixed.
+
+    Args:
+        streams: Two or more streams.
+        name: The name of the step.
+
+    Example:
+        >>> import rainstorm
+        >>> old, new = rainstorm.lines('old.txt'), rainstorm.lines('new.txt')
+        >>> rainstorm.union(old, new).test(old=['a'], new=['b'])
+        ['a', 'b']
+    """
+    return Stream(Union([node_of(stream, 'union()') for stream in streams], name))
+
+
+def timer(when: Any, *, name: str | None = None) -> TimerRequest:
+    """Return a value that a `process` function yields to set, replace or cancel its key's timer.
+
+    Args:
+        when: A duration from the current record or timer, an absolute time, or None to cancel the timer.
+        name: Distinguishes several timers of one key.
+
+    Example:
+        >>> import rainstorm
+        >>> def silent(timer, state):
+        ...     yield f'{timer.key} is silent at {timer.at}'
+        >>> beats = rainstorm.jsonl().timed('at')
+        >>> @beats.process(key='host', on_timer=silent)
+        ... def watch(beat, state=None):
+        ...     yield rainstorm.timer('1min')
+        >>> beats.test({'host': 'db', 'at': '2026-03-01T10:00:00Z'}, until='2026-03-01T10:05:00Z')
+        ['db is silent at 2026-03-01T10:01:00Z']
+    """
+    return TimerRequest(when, name)
+
+
+def Message(value: Any = None, *, key: Any = None, headers: Any = None, time: Any = None) -> dict[str, Any]:
+    """Return a result that a Kafka sink writes with its own key, headers and timestamp.
+
+    Args:
+        value: The message's value. None makes a tombstone.
+        key: Its key.
+        headers: A dictionary, or a list of name and value pairs.
+        time: Its timestamp.
+
+    Example:
+        >>> import rainstorm
+        >>> rainstorm.Message(key='a', value=None)['$message']['key']
+        'a'
+    """
+    return {'$message': {'key': key, 'value': value, 'headers': headers, 'time': time}}

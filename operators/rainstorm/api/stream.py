@@ -1,0 +1,482 @@
+"""The `Stream` class."""
+
+from __future__ import annotations
+
+import sys
+
+from .._steps import GENERATOR, Batch, Filter, Spread, Step, Transform
+from ..graph.aggregate import Aggregate
+from ..graph.graph import Graph, reachable
+from ..graph.keyed import Join, Process, Unique
+from ..graph.nodes import Map, Node, Sink
+from ..graph.time import ARRIVAL, Late, Timed
+from .running import declare, start
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterable, Mapping, Sequence
+    from os import PathLike
+    from typing import Any, Literal, TypeVar, overload
+
+    from .._steps import Field
+    from .._time import Duration
+    from ..graph.keys import KeyOption
+    from ..graph.time import Arrival
+
+    Function = TypeVar('Function', bound=Callable[..., Any])
+else:
+
+    def overload(fn):
+        return fn
+
+
+class Stream:
+    """A sequence of records. Create one with `lines()`, `csv()` or `jsonl()`.
+
+    A step changes its stream in place, and a decorator returns the plain function. A stream that is joined, united,
+    branched or written contributes its records as they are at that line. Durations are strings such as '5min', or
+    timedeltas. The state of a step is stored under its name, which is its function's unless `name=` is given.
+    """
+
+    def __init__(self, node: Node) -> None:
+        node.attach()
+        self._node = node
+        self._timed: Timed | None = None
+
+    def _append(self, node: Node) -> Stream:
+        node.attach()
+        self._node = node
+        return self
+
+    def _decorator(self, fn: Any, make: Callable[[Any], Node]) -> Any:
+        def add(fn: Function) -> Function:
+            self._append(make(fn))
+            return fn
+
+        return add if fn is None else add(fn)
+
+    @overload
+    def filter(self, fn: Function) -> Function: ...
+    @overload
+    def filter(self, *, stateful: bool = False) -> Callable[[Function], Function]: ...
+
+    def filter(self, fn: Any = None, *, stateful: bool = False) -> Any:
+        """Keep the records for which the function returns a true value.
+
+        Args:
+            fn: Called as `fn(record)`.
+            stateful: True if the function keeps its own state, such as a set of ids. The job then runs in one process
+                and recovers that state by replaying its input.
+
+        Returns:
+            The function, unchanged.
+
+        Example:
+            >>> import rainstorm
+            >>> logs = rainstorm.lines()
+            >>> @logs.filter
+            ... def is_error(line):
+            ...     return 'ERROR' in line
+            >>> logs.test('INFO up', 'ERROR down')
+            ['ERROR down']
+        """
+        return self._decorator(fn, lambda fn: Map(self._node, Filter(fn, stateful)))
+
+    @overload
+    def transform(self, fn: Function) -> Function: ...
+    @overload
+    def transform(self, *, stateful: bool = False) -> Callable[[Function], Function]: ...
+
+    def transform(self, fn: Any = None, *, stateful: bool = False) -> Any:
+        """Map each record to a new one. Return None to drop it, or yield to emit several.
+
+        Args:
+            fn: Called as `fn(record)`.
+            stateful: True if the function keeps its own state; see `filter`.
+
+        Returns:
+            The function, unchanged.
+
+        Example:
+            >>> import rainstorm
+            >>> text = rainstorm.lines()
+            >>> @text.transform
+            ... def words(line):
+            ...     yield from line.split()
+            >>> text.test('to be')
+            ['to', 'be']
+        """
+
+        def make(fn: Any) -> Node:
+            return Map(self._node, (Spread if Step(fn).flags & GENERATOR else Transform)(fn, stateful))
+
+        return self._decorator(fn, make)
+
+    @overload
+    def batch(self, fn: Function) -> Function: ...
+    @overload
+    def batch(self, *, size: int | None = None, stateful: bool = False) -> Callable[[Function], Function]: ...
+
+    def batch(self, fn: Any = None, *, size: int | None = None, stateful: bool = False) -> Any:
+        """Map a list of records to a list of results: for NumPy, models and bulk lookups.
+
+        Batch sizes vary; do not rely on where a batch ends. If the function raises, it is called again on smaller
+        lists to find the bad record. Before a step that needs event time, return one result for each record, in order,
+        or some of the records themselves.
+
+        Args:
+            fn: Called as `fn(records)`.
+            size: The largest number of records in a list.
+            stateful: True if the function keeps its own state; see `filter`.
+
+        Returns:
+            The function, unchanged.
+
+        Example:
+            >>> import rainstorm
+            >>> names = rainstorm.lines()
+            >>> @names.batch(size=100)
+            ... def lengths(batch):
+            ...     return [len(name) for name in batch]
+            >>> names.test('Oslo', 'Paris')
+            [4, 5]
+        """
+        return self._decorator(fn, lambda fn: Map(self._node, Batch(fn, size, stateful)))
+
+    @overload
+    def aggregate(self, fn: Function) -> Function: ...
+    @overload
+    def aggregate(
+        self,
+        *,
+        key: KeyOption = None,
+        time: Field | None = None,
+        time_format: str | None = None,
+        every: Duration | None = None,
+        last: Duration | None = None,
+        gap: Duration | None = None,
+        late: Duration | None = None,
+        idle: Duration | None = None,
+        ttl: Duration | None = None,
+        emit: Literal['end', 'each'] = 'end',
+        merge: Callable[[Any, Any], Any] | None = None,
+        on_late: Callable[[Any], object] | None = None,
+        stateful: bool = False,
+        name: str | None = None,
+        was: str | None = None,
+    ) -> Callable[[Function], Function]: ...
+
+    def aggregate(self, fn: Any = None, **options: Any) -> Any:
+        """Fold the records of each key, or of each key and window, into a state.
+
+        A result is a dictionary with the key fields, a window's `start` and `end`, and the state under the step's name.
+
+        Args:
+            fn: `fn(record, state=initial)` returns the new state.
+            key: A field name, a list of names or a function. Without it there is one global state.
+            every: The length of a tumbling window. With `last`, the interval between sliding windows.
+            last: The length of a sliding window, as in `last='1h', every='5min'`.
+            gap: The period of inactivity that ends a session window.
+            ttl: Emit and forget a key that has had no record for this long. Needs a timed stream.
+            emit: 'end' emits when the window closes or the input ends; 'each' emits after every record.
+            time: For windows on a stream without `timed`: the field or function that gives the event time.
+            time_format: With `time`, its strptime pattern.
+            late: With `time`, how far the watermark trails the highest event time.
+            idle: With `time`, how long a silent source may keep windows open.
+            on_late: With `time`, a function that receives each record whose windows have all closed.
+            merge: With `gap` and `emit='each'`, combines two states when an out-of-order record joins two sessions.
+            stateful: True if the function also keeps state outside its second parameter; see `filter`.
+            name: The name of the step.
+            was: Its earlier name, whose stored state it takes over.
+
+        Returns:
+            The function, unchanged.
+
+        Example:
+            >>> import rainstorm
+            >>> orders = rainstorm.jsonl()
+            >>> @orders.aggregate(key='country')
+            ... def revenue(order, total=0):
+            ...     return total + order['price']
+            >>> orders.test({'country': 'FR', 'price': 2}, {'country': 'FR', 'price': 3})
+            [{'country': 'FR', 'revenue': 5}]
+        """
+        return self._decorator(fn, lambda fn: Aggregate(self._node, fn, **options))
+
+    def timed(
+        self,
+        time: Field | Arrival,
+        late: Duration | None = None,
+        idle: Duration | None = None,
+        *,
+        time_format: str | None = None,
+        name: str | None = None,
+    ) -> Stream:
+        """Give the stream event time, and sort it by that time.
+
+        Each file or partition has a watermark: its newest time minus `late`. A record below it is late, and goes only
+        to `late()`. The others wait until the watermarks of all files have passed them.
+
+        Args:
+            time: The field or function that gives the event time, or `rainstorm.ARRIVAL` for the time of reading.
+            late: How far out of order records may be. By default they must be in order.
+            idle: After a source has been silent for this long, its watermark follows the wall clock.
+            time_format: A strptime pattern for `time`, such as '%d/%m/%Y %H:%M'.
+            name: The name of the step.
+
+        Returns:
+            This stream.
+
+        Example:
+            >>> import rainstorm
+            >>> clicks = rainstorm.jsonl().timed('at', late='10s')
+            >>> clicks.test({'at': '2026-03-01T10:00:05Z'}, {'at': '2026-03-01T10:00:01Z'})
+            [{'at': '2026-03-01T10:00:01Z'}, {'at': '2026-03-01T10:00:05Z'}]
+        """
+        self._timed = Timed(self._node, time, None if time is ARRIVAL else late, idle, time_format, name)
+        return self._append(self._timed)
+
+    def late(self) -> Stream:
+        """Return a new, untimed stream of the records that `timed` rejected.
+
+        Example:
+            >>> import rainstorm
+            >>> clicks = rainstorm.jsonl().timed('at', late='10s')
+            >>> clicks.late().test({'at': '2026-03-01T10:05:00Z'}, {'at': '2026-03-01T10:00:00Z'})
+            [{'at': '2026-03-01T10:00:00Z'}]
+        """
+        if self._timed is None:
+            raise Node('late', ()).error('late() needs a stream on which timed() was called')
+        return Stream(Late(self._timed))
+
+    def branch(self) -> Stream:
+        """Return a new stream with its own copy of each record.
+
+        Example:
+            >>> import rainstorm
+            >>> words = rainstorm.lines()
+            >>> loud = words.branch()
+            >>> _ = loud.transform(str.upper)
+            >>> words.test('hi'), loud.test('hi')
+            (['hi'], ['HI'])
+        """
+        other = Stream.__new__(Stream)
+        other._node, other._timed = self._node, self._timed
+        return other
+
+    def join(
+        self,
+        other: Stream,
+        key: KeyOption = None,
+        *,
+        other_key: KeyOption = None,
+        before: Duration | None = None,
+        after: Duration | None = None,
+        every: Duration | None = None,
+        latest: bool = False,
+        name: str | None = None,
+        was: str | None = None,
+    ) -> Callable[[Function], Function]:
+        """Combine each record with the records of `other` that have the same key.
+
+        The decorated `fn(record, match)` returns or yields results. With a default for `match` it is a left join, and
+        with defaults for both parameters a full outer join. Without a time option, `other` is a lookup table that is
+        read to its end first. The time options need `timed` on both streams.
+
+        Args:
+            other: The stream to match with.
+            key: A field name, a list of names or a function. A key of None matches nothing.
+            other_key: The key of `other`, if it differs.
+            before: Match records up to this much earlier. With `latest`, the age limit of the match.
+            after: Match records up to this much later.
+            every: Match records in the same tumbling window of this length.
+            latest: Match only the newest record at or before the record's time.
+            name: The name of the step.
+            was: Its earlier name, whose stored state it takes over.
+
+        Returns:
+            A decorator.
+
+        Example:
+            >>> import rainstorm
+            >>> orders, shops = rainstorm.jsonl(), rainstorm.jsonl('shops.jsonl')
+            >>> @orders.join(shops, key='shop', other_key='id')
+            ... def located(order, shop=None):
+            ...     return shop['city'] if shop else 'unknown'
+            >>> orders.test(orders=[{'shop': 1}, {'shop': 2}], shops=[{'id': 1, 'city': 'Oslo'}])
+            ['Oslo', 'unknown']
+        """
+        right = node_of(other, 'join()')
+        made: Callable[[Function], Function] = self._decorator(
+            None, lambda fn: Join(self._node, right, fn, key, other_key, before, after, every, latest, name, was)
+        )
+        return made
+
+    @overload
+    def process(self, fn: Function) -> Function: ...
+    @overload
+    def process(
+        self,
+        *,
+        key: KeyOption = None,
+        on_timer: Callable[..., Any] | None = None,
+        ttl: Duration | None = None,
+        name: str | None = None,
+        was: str | None = None,
+    ) -> Callable[[Function], Function]: ...
+
+    def process(
+        self,
+        fn: Any = None,
+        *,
+        key: KeyOption = None,
+        on_timer: Callable[..., Any] | None = None,
+        ttl: Duration | None = None,
+        name: str | None = None,
+        was: str | None = None,
+    ) -> Any:
+        """Run a function with state and timers for each key.
+
+        A call that raises emits nothing and sets no timer. A key whose state equals the initial one and that has no
+        timer takes no space.
+
+        Args:
+            fn: `fn(record, state=initial)` yields results and `rainstorm.timer()` values, and returns the new state.
+            key: A field name, a list of names or a function. Without it there is one global state.
+            on_timer: `on_timer(timer, state)` is called when a timer fires, and yields and returns like `fn`.
+            ttl: Forget a key and its timers when it has had no record for this long.
+            name: The name of the step.
+            was: Its earlier name, whose stored state it takes over.
+
+        Returns:
+            The function, unchanged.
+
+        Example:
+            >>> import rainstorm
+            >>> readings = rainstorm.jsonl()
+            >>> @readings.process(key='meter')
+            ... def used(reading, previous=None):
+            ...     if previous is not None:
+            ...         yield reading['total'] - previous
+            ...     return reading['total']
+            >>> readings.test({'meter': 'a', 'total': 10}, {'meter': 'a', 'total': 14})
+            [4]
+        """
+        return self._decorator(fn, lambda fn: Process(self._node, fn, key, on_timer, ttl, name, was))
+
+    def unique(
+        self, key: KeyOption, ttl: Duration | None = None, *, name: str | None = None, was: str | None = None
+    ) -> Stream:
+        """Keep only the first record of each key.
+
+        Args:
+            key: A field name, a list of names or a function.
+            ttl: Forget a key this long after the record that was kept. Needs a timed stream.
+            name: The name of the step.
+            was: Its earlier name, whose stored state it takes over.
+
+        Returns:
+            This stream.
+
+        Example:
+            >>> import rainstorm
+            >>> rainstorm.jsonl().unique('id').test({'id': 1, 'try': 1}, {'id': 1, 'try': 2})
+            [{'id': 1, 'try': 1}]
+        """
+        return self._append(Unique(self._node, key, ttl, name, was))
+
+    def to(
+        self,
+        path: str | PathLike[str],
+        *,
+        format: Literal['json', 'jsonl', 'csv', 'parquet'] | None = None,
+        columns: Sequence[str] | None = None,
+        keep: Literal['all', 'last'] | None = None,
+        key: str | Sequence[str] | None = None,
+        types: Mapping[str, str] | None = None,
+        spreadsheet: bool = False,
+    ) -> Stream:
+        """Write the stream, as it is at this line, to a file or URL. `rainstorm.run()` then runs the job.
+
+        Args:
+            path: The destination. Its extension chooses the format; the default is JSON Lines.
+            format: The format, whatever the extension.
+            columns: The fields to write as columns, in this order.
+            keep: 'last' keeps only the newest result of each key.
+            key: The fields that identify a result for `keep='last'`. By default, those of the last aggregate.
+            types: For Parquet, the types of columns, as in `{'price': 'decimal(9,2)'}`.
+            spreadsheet: For CSV, write cells that a spreadsheet would run as formulas as text.
+
+        Returns:
+            This stream.
+
+        Example:
+            >>> import rainstorm
+            >>> orders = rainstorm.lines().to('archive.txt')
+            >>> orders.test('a test writes no file')
+            ['a test writes no file']
+        """
+        if keep not in (None, 'all', 'last'):
+            raise ValueError(f"keep= must be 'all' or 'last', not {keep!r}")
+        given = {'format': format, 'columns': _names(columns), 'keep': keep, 'keyBy': _names(key)}
+        options = {**given, 'types': types and dict(types), 'spreadsheet': spreadsheet}
+        sink = Sink(self._node, path, {name: value for name, value in options.items() if value})
+        sink.attach()
+        declare(sink)
+        return self
+
+    def run(self, *files: str) -> None:
+        """Run the graph that this stream is part of, and write this stream to stdout or `--to`.
+
+        Does nothing if the calling file is imported, for example by a test.
+
+        Args:
+            files: Under plain Python, the files for the source without a path, instead of those on the command line or
+                stdin. Under `rainstorm run`, the command or the job file chooses the input.
+
+        Example:
+            >>> import rainstorm
+            >>> rainstorm.lines().run()
+        """
+        caller = sys._getframe(1)
+        if caller.f_globals.get('__name__') != '__main__':
+            return
+        connected = reachable([self._node], lambda node: (*node.inputs, *node.readers))
+        start(caller, [*(node for node in connected if isinstance(node, Sink)), Sink(self._node, None, {})], files)
+
+    def test(self, *records: Any, until: Any = None, **sources: Iterable[Any]) -> list[Any]:
+        """Run the steps that lead to this stream on some records, and write to no destination.
+
+        Records are input lines (for CSV, starting with the header) or dictionaries. The first exception in a step is
+        raised.
+
+        Args:
+            records: The records of the only source.
+            until: Advance the watermarks to this time instead of ending the input.
+            sources: The records of each source, under the name of its variable.
+
+        Returns:
+            The results of this stream.
+
+        Example:
+            >>> import rainstorm
+            >>> clicks = rainstorm.jsonl().timed('at')
+            >>> @clicks.aggregate(every='1min')
+            ... def count(click, n=0):
+            ...     return n + 1
+            >>> clicks.test({'at': '2026-03-01T10:00:05Z'}, until='2026-03-01T10:00:30Z')
+            []
+        """
+        from ..hosts.testing import run_test
+
+        return run_test(Graph([Sink(self._node, None, {})], sys._getframe(1).f_locals), records, sources, until)
+
+
+def node_of(stream: Stream, role: str) -> Node:
+    if not isinstance(stream, Stream):
+        raise TypeError(f'{role} needs a stream, such as rainstorm.csv(path), not {stream!r}')
+    return stream._node
+
+
+def _names(names: str | Sequence[str] | None) -> list[str]:
+    return [names] if isinstance(names, str) else list(names or ())

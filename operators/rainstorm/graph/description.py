@@ -1,0 +1,89 @@
+"""The graph and its parts as the engine receives them (native-proto/batch.md)."""
+
+from __future__ import annotations
+
+from .nodes import Node, Sink, Source
+from .planner import Part, plan
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+    from typing import Any
+
+    from .graph import Graph
+
+
+def describe(graph: Graph) -> dict[str, Any]:
+    return {
+        'source': graph.sources[0].form.described(),
+        'sources': [_source(graph, source) for source in graph.sources],
+        'steps': [_step(graph, node) for node in graph.steps],
+        'sinks': [_sink(graph, sink) for sink in graph.sinks],
+        'plan': describe_parts(graph, plan(graph)),
+    }
+
+
+def describe_parts(graph: Graph, parts: Sequence[Part]) -> list[dict[str, Any]]:
+    return [
+        {
+            'name': part.name,
+            'mode': part.mode,
+            'stateful': any(node.is_stateful for node in part.nodes) or bool(part.inputs),
+            'reason': part.reason,
+            'steps': [graph.names[node] for node in part.nodes if not node.is_hidden],
+            'sources': [graph.names[node] for node in part.nodes if isinstance(node, Source)],
+            'outputs': describe_outputs(graph, part),
+        }
+        for part in parts
+    ]
+
+
+def describe_outputs(graph: Graph, part: Part) -> list[dict[str, str]]:
+    return [
+        {'kind': 'sink', 'name': graph.names[output]} if isinstance(output, Sink) else {'kind': 'part', 'name': output.name}
+        for output in part.outputs
+    ]
+
+
+def _source(graph: Graph, source: Source) -> dict[str, Any]:
+    return {
+        'name': graph.names[source],
+        'path': source.path,
+        'follow': source.follow,
+        'options': {**source.form.described(), **({'envelope': True} if source.envelope else {})},
+        'columns': list(graph.columns_needed(source)) if source.form.dialect else [],
+        'splits': graph.splits_mode(source),
+        'ticks': any(clock.needs_ticks for clock in graph.clocks_of(source)),
+    }
+
+
+def _step(graph: Graph, node: Node) -> dict[str, Any]:
+    # A join lists its own stream first, as the user wrote it.
+    inputs = node.inputs[::-1] if node.kind == 'join' else node.inputs
+    described = {
+        **node.described(),
+        'name': graph.names[node],
+        'inputs': [graph.names[_visible(upstream)] for upstream in inputs],
+        'line': node.line,
+    }
+    if any(consumer.kind == 'late' for consumer, _ in graph.consumers[node]):
+        described['handlesLate'] = True
+    return described
+
+
+def _sink(graph: Graph, sink: Sink) -> dict[str, Any]:
+    steps: list[int] = []
+    node = _visible(sink.inputs[0])
+    while not isinstance(node, Source):
+        steps.insert(0, graph.steps.index(node))
+        if len(node.inputs) > 1:
+            break
+        node = _visible(node.inputs[0])
+    source = graph.names[node] if isinstance(node, Source) else None
+    return {'name': graph.names[sink], 'path': sink.path, 'options': sink.options, 'steps': steps, 'source': source}
+
+
+def _visible(node: Node) -> Node:
+    while node.is_hidden and node.inputs:
+        node = node.inputs[0]
+    return node

@@ -1,0 +1,143 @@
+"""A complete graph: the nodes that lead to some sinks, their unique names, and what follows from their connections."""
+
+from __future__ import annotations
+
+from .nodes import Map, Node, Sink, Source, Union, keeps_records
+from .time import Timed
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterable, Mapping, Sequence
+
+    from .._steps import Step
+
+
+class Graph:
+    """`variables` are further places, besides each source's module, where the name of a source may be found."""
+
+    def __init__(self, sinks: Sequence[Sink], variables: Mapping[str, object] | None = None) -> None:
+        self.nodes = reachable(sinks, lambda node: node.inputs)
+        self.consumers: dict[Node, list[tuple[Node, int]]] = {node: [] for node in self.nodes}
+        for node in self.nodes:
+            for side, upstream in enumerate(node.inputs):
+                self.consumers[upstream].append((node, side))
+        self.sources = [node for node in self.nodes if isinstance(node, Source)]
+        self.sinks = [node for node in self.nodes if isinstance(node, Sink)]
+        self.steps = [node for node in self.nodes if not node.is_hidden]
+        for source in self.sources:
+            _name_after_variable(source, variables or {})
+        others = [node for node in self.nodes if node.is_hidden and not isinstance(node, (Source, Sink))]
+        self.names = {**_unique([*self.steps, *self.sources, *others], ' '), **_unique(self.sinks, '-')}
+        # Adding a stateless step of the same name must not change where state is stored.
+        self.state_names = _unique([node for node in self.nodes if node.is_stateful], ' ')
+        for source in self.sources:
+            if source.form.dialect is not None:
+                source.form.dialect.needed.update(self.columns_needed(source))
+
+    def check(self, declared: Iterable[Node] = ()) -> None:
+        """Raise GraphError unless the graph can run. `declared` are further nodes that must be part of it."""
+        for node in reachable([*self.nodes, *declared], lambda node: (*node.inputs, *node.readers)):
+            if node not in self.consumers and not node.readers:
+                what = f'the stream {node.label}' if isinstance(node, Source) else f'the output of {node.label}'
+                raise node.error(f'{what} goes nowhere; write it with to(), use it in another stream, or remove it')
+        unnamed = [source for source in self.sources if source.path is None]
+        if len(unnamed) > 1:
+            raise unnamed[1].error('only one source can read the files on the command line; give this one a path')
+        paths = [sink.path for sink in self.sinks]
+        for place, sink in enumerate(self.sinks):
+            if sink.path in paths[:place]:
+                raise sink.error(f'two streams are written to {sink.path}; combine them with rainstorm.union()')
+        self.check_lookups([source for source in self.sources if source.follow])
+
+    def check_lookups(self, followed: Sequence[Source]) -> None:
+        for node in self.nodes if followed else ():
+            if node.kind == 'join' and not node.uses_time and set(followed) & set(self.upstream(node.inputs[0])):
+                raise node.unbounded_error()  # type: ignore[attr-defined]
+
+    def user_steps(self) -> list[Step]:
+        return [step for node in self.nodes for step in node.steps()]
+
+    def upstream(self, node: Node) -> list[Node]:
+        """The node and everything that leads to it."""
+        return reachable([node], lambda each: each.inputs)
+
+    def sole_consumer(self, node: Node) -> Node | None:
+        consumers = self.consumers[node]
+        return consumers[0][0] if len(consumers) == 1 else None
+
+    def has_rows(self, node: Node) -> bool:
+        """Whether the node's output consists of the rows of a CSV source."""
+        while keeps_records(node):
+            node = node.inputs[0]
+        return isinstance(node, Source) and node.form.dialect is not None
+
+    def columns_needed(self, node: Node) -> dict[str, str]:
+        """The columns that steps read from the node's output by name, each with one such step."""
+        needed: dict[str, str] = {}
+        for consumer, side in self.consumers[node]:
+            if keeps_records(consumer):
+                needed.update(self.columns_needed(consumer))
+            step = consumer.step if isinstance(consumer, Timed) else consumer.label
+            needed.update(dict.fromkeys(consumer.columns(side), step))
+        return needed
+
+    def split_sources(self, timed: Timed) -> list[Source]:
+        """The sources whose splits each get a watermark in `timed`, in the order that breaks ties.
+
+        Empty if a stateful step in between has already put the records in one order.
+        """
+
+        def sources_of(node: Node, is_exclusive: bool) -> list[Source] | None:
+            is_exclusive = is_exclusive and len(self.consumers[node]) == 1
+            if isinstance(node, Source):
+                return [node]
+            if isinstance(node, Map) and not (timed.is_hidden and node.step.is_stateful):
+                return sources_of(node.inputs[0], is_exclusive)
+            if not isinstance(node, Union) or node.is_timed or not is_exclusive:
+                return None
+            sides = [sources_of(side, True) for side in node.inputs]
+            found = [source for side in sides for source in side or ()]
+            return found if all(sides) and len(set(found)) == len(found) else None
+
+        return sources_of(timed.inputs[0], True) or []
+
+    def clocks_of(self, source: Source) -> list[Timed]:
+        return [node for node in self.nodes if isinstance(node, Timed) and source in self.split_sources(node)]
+
+    def splits_mode(self, source: Source) -> str | None:
+        """Whether the source's files are merged by time: 'always', 'unless-short' or None."""
+        clocks = self.clocks_of(source)
+        if not clocks:
+            return None
+        return 'unless-short' if all(clock.waits_if_short for clock in clocks) else 'always'
+
+
+def reachable(first: Iterable[Node], neighbours: Callable[[Node], Iterable[Node]]) -> list[Node]:
+    """`first` and all nodes that can be reached from them, with inputs before their consumers."""
+    found = set(first)
+    pending = list(found)
+    while pending:
+        new = set(neighbours(pending.pop())) - found
+        found |= new
+        pending += new
+    return sorted(found, key=lambda node: node.number)
+
+
+def _unique(nodes: Sequence[Node], separator: str) -> dict[Node, str]:
+    names: dict[Node, str] = {}
+    for node in nodes:
+        name, number = node.label, 1
+        while name in names.values():
+            number += 1
+            name = f'{node.label}{separator}{number}'
+        names[node] = name
+    return names
+
+
+def _name_after_variable(source: Source, variables: Mapping[str, object]) -> None:
+    if source.is_named:
+        return
+    for name, value in (*source.namespace.items(), *variables.items()):
+        if value is source.stream:
+            source.label, source.is_named = name, True
+            return

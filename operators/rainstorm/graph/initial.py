@@ -1,0 +1,69 @@
+"""The initial state of `aggregate` and `process`: the default of the function's second parameter."""
+
+from __future__ import annotations
+
+from .._steps import code_of
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from typing import Any, NoReturn
+
+FLAT = frozenset((int, float, str, bool, bytes, type(None)))
+
+
+class InitialState:
+    def __init__(self, fn: Any, step: str) -> None:
+        self.step = step
+        defaults = defaults_of(fn)
+        if 1 not in defaults:
+            raise TypeError(
+                f'{step} needs a second parameter whose default value is the initial state, '
+                f'as in def {step}(record, total=0)'
+            )
+        self.value = defaults[1]
+        self.is_constant = _is_constant(self.value)
+
+    def new(self) -> Any:
+        """The state of a new key."""
+        if self.is_constant:
+            return self.value
+        if type(self.value) in (dict, list, set) and not self.value:
+            return type(self.value)()
+        from copy import deepcopy
+
+        return deepcopy(self.value)
+
+    def next(self, state: Any, returned: Any) -> Any:
+        """The state after a call. A function may change a container in place and return nothing."""
+        if returned is not None or self.value is None:
+            return returned
+        if self.is_constant:
+            self.refuse_none()
+        return state
+
+    def refuse_none(self) -> NoReturn:
+        raise TypeError(f'{self.step} returned None; it must return the new state')
+
+    def equals(self, state: Any) -> bool:
+        try:
+            return state is self.value or type(state) is type(self.value) and bool(state == self.value)
+        except (TypeError, ValueError):  # arrays have no truth value
+            return False
+
+
+def defaults_of(fn: Any) -> dict[int, Any]:
+    """The default values of a function's positional parameters, by position."""
+    code = code_of(fn)
+    if code is None:
+        return {}
+    is_method = hasattr(fn, '__self__')
+    while not getattr(fn, '__defaults__', None) and hasattr(fn, '__wrapped__'):
+        fn = fn.__wrapped__
+    defaults = getattr(fn, '__defaults__', None) or ()
+    return dict(enumerate(defaults, code.co_argcount - len(defaults) - is_method))
+
+
+def _is_constant(value: Any) -> bool:
+    if type(value) in (tuple, frozenset):
+        return all(map(_is_constant, value))
+    return type(value) in FLAT

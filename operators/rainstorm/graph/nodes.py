@@ -1,0 +1,179 @@
+"""The nodes of a graph: sources, sinks, stateless steps and unions. Options are checked when a node is created."""
+
+from __future__ import annotations
+
+import os
+import sys
+from itertools import count
+
+from .._steps import Filter, name_of
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Callable, Sequence
+    from typing import Any
+
+    from .._files import Format
+    from .._steps import Step
+    from .keys import Key
+
+_PACKAGE = os.path.dirname(os.path.dirname(__file__)) + os.sep
+_numbers = count()
+
+
+class GraphError(ValueError):
+    """A mistake in the way that streams are connected."""
+
+
+class Node:
+    """One vertex. Nodes are numbered as they are created, so inputs come first and cycles cannot be written."""
+
+    kind = ''
+    is_stateful = False
+    is_hidden = False  # the user did not write it, so it has no counts
+    keys: Sequence[Key] = ()  # for each input of a keyed step
+    was: str | None = None
+
+    def __init__(self, label: str, inputs: Sequence[Node]) -> None:
+        self.number = next(_numbers)
+        self.label = label
+        self.inputs = list(inputs)
+        self.is_timed = any(node.is_timed for node in inputs)
+        self.readers: list[Node] = []
+        frame: Any = sys._getframe(1)
+        while frame.f_back is not None and frame.f_code.co_filename.startswith(_PACKAGE):
+            frame = frame.f_back
+        self.file: str = frame.f_code.co_filename
+        self.line: int = frame.f_lineno
+        self.namespace: dict[str, Any] = frame.f_globals
+
+    def attach(self) -> None:
+        """Make the node known to its inputs, once its options have been accepted."""
+        for node in self.inputs:
+            node.readers.append(self)
+
+    @property
+    def is_keyed(self) -> bool:
+        return bool(self.keys) and not self.keys[0].is_global
+
+    @property
+    def uses_time(self) -> bool:
+        """Whether the step itself reads the event times of its inputs."""
+        return False
+
+    def functions(self) -> list[Callable[..., Any]]:
+        """All of the user's functions that the node calls."""
+        return [key.function for key in self.keys if key.function is not None]
+
+    def steps(self) -> list[Step]:
+        """The user's main functions, which may keep state of their own."""
+        return []
+
+    def columns(self, side: int) -> tuple[str, ...]:
+        """The columns that the node needs if input `side` is a CSV file."""
+        return (self.keys[side].fields or ()) if self.keys else ()
+
+    def signature(self) -> str:
+        """How state is grouped. Stored state with another signature is refused."""
+        return self.keys[0].signature() if self.keys else self.kind
+
+    def described(self) -> dict[str, Any]:
+        return {'kind': self.kind}
+
+    def error(self, message: str) -> GraphError:
+        return GraphError(f'{os.path.basename(self.file)}, line {self.line}: {message}')
+
+
+class Source(Node):
+    """`path` is None for the source that reads the command line's files or stdin."""
+
+    kind = 'source'
+    is_hidden = True
+
+    def __init__(
+        self, form: Format, path: str | os.PathLike[str] | None, follow: bool, name: str | None, envelope: bool = False
+    ) -> None:
+        self.path = None if path is None else _checked_path(path)
+        super().__init__(name or _stem(self.path) or 'input', ())
+        self.form = form
+        self.follow = follow
+        self.envelope = envelope
+        self.is_named = name is not None
+        self.stream: object = None  # the variable that holds this object names the source
+
+
+class Sink(Node):
+    """`path` is None for the sink that writes to stdout or `--to`."""
+
+    kind = 'sink'
+    is_hidden = True
+
+    def __init__(self, stream: Node, path: str | os.PathLike[str] | None, options: dict[str, Any]) -> None:
+        self.path = None if path is None else _checked_path(path)
+        super().__init__(_stem(self.path) or 'output', [stream])
+        self.options = options
+
+
+class Map(Node):
+    """A filter, transform or batch step."""
+
+    def __init__(self, stream: Node, step: Step, is_hidden: bool = False) -> None:
+        super().__init__(step.name, [stream])
+        self.step = step
+        self.kind = step.kind
+        self.is_hidden = is_hidden
+
+    def functions(self) -> list[Callable[..., Any]]:
+        return self.step.functions()
+
+    def steps(self) -> list[Step]:
+        return [self.step]
+
+    def described(self) -> dict[str, Any]:
+        return self.step.described()
+
+
+class Union(Node):
+    kind = 'union'
+    is_stateful = True
+
+    def __init__(self, streams: Sequence[Node], name: str | None) -> None:
+        super().__init__(name or 'union', streams)
+        if len(streams) < 2:
+            raise self.error('union() needs at least two streams')
+        if len({node.is_timed for node in streams}) > 1:
+            untimed = next(place for place, node in enumerate(streams) if not node.is_timed) + 1
+            raise self.error(
+                f'cannot unite timed and untimed streams: stream {untimed} has no event time; '
+                'call timed() on it before union()'
+            )
+
+    @property
+    def uses_time(self) -> bool:
+        return self.is_timed
+
+    def signature(self) -> str:
+        return f'{len(self.inputs)} {"timed" if self.is_timed else "untimed"} inputs'
+
+
+def keeps_records(node: Node) -> bool:
+    """Whether the node passes on its input records themselves."""
+    return isinstance(node.step, Filter) if isinstance(node, Map) else node.kind in ('timed', 'late', 'unique')
+
+
+def label_of(fn: Any, name: str | None) -> str:
+    if name is not None and not (isinstance(name, str) and name):
+        raise TypeError(f'name= must be a non-empty string, not {name!r}')
+    return name or name_of(fn)
+
+
+def _checked_path(path: str | os.PathLike[str]) -> str:
+    text = os.fspath(path) if isinstance(path, (str, os.PathLike)) else None
+    if not isinstance(text, str) or not text:
+        raise TypeError(f'a path must be a non-empty string, not {path!r}')
+    return text
+
+
+def _stem(path: str | None) -> str:
+    name = os.path.basename((path or '').partition('?')[0].rstrip('/')).partition('.')[0]
+    return ''.join(char for char in name if char.isascii() and (char.isalnum() or char in '-_')).strip('-_')

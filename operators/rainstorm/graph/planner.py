@@ -1,0 +1,130 @@
+"""Cuts a graph into parts, each of which runs as one stage. `plan` is a pure function.
+
+Without parallelism, the whole graph is one part. Otherwise:
+
+1. Each source starts a part, in which several processes can run the stateless steps that follow it.
+2. Each keyed step starts a part whose tasks share its keys.
+3. A step that needs all records in order runs in a part with one task, together with its input if possible.
+4. A stateless step stays in the part of its input.
+"""
+
+from __future__ import annotations
+
+from .graph import Graph, reachable
+from .nodes import Map, Node, Sink, Source
+from .time import Timed
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Collection
+
+
+
+class Part:
+    """`mode` is 'stateless' (any tasks), 'ordered' (one task, any processes), 'serial' (one process) or 'keyed'."""
+
+    def __init__(self, name: str, mode: str, reason: str = '') -> None:
+        self.name = name
+        self.mode = mode
+        self.reason = reason  # why the graph is cut before this part
+        self.nodes: list[Node] = []
+        self.outputs: list[Part | Sink] = []
+        self.inputs: list[Part] = []
+
+
+def plan(graph: Graph, parallel: bool = False, split_sources: Collection[str] = ()) -> list[Part]:
+    """The parts, with producers before their consumers. `split_sources` have several splits, or clock ticks."""
+    is_stateful = any(node.is_stateful for node in graph.nodes)
+    if parallel and is_stateful:
+        placed = _place(graph, split_sources)
+    else:
+        placed = dict.fromkeys(graph.nodes, Part('main', 'serial' if is_stateful else 'stateless'))
+    return connect(graph, placed)
+
+
+def connect(graph: Graph, placed: dict[Node, Part]) -> list[Part]:
+    """Fill in the nodes, inputs and outputs of the parts that the nodes are placed in."""
+    for node in graph.nodes:
+        part = placed[node]
+        part.nodes.append(node)
+        if isinstance(node, Sink):
+            part.outputs.append(node)
+        for producer in (placed[upstream] for upstream in node.inputs):
+            if producer is not part and producer not in part.inputs:
+                part.inputs.append(producer)
+                producer.outputs.append(part)
+    parts = list(dict.fromkeys(placed[node] for node in graph.nodes))
+    for place, part in enumerate(parts):
+        while any(other.name == part.name for other in parts[:place]):
+            part.name += '-2'
+    return parts
+
+
+def _place(graph: Graph, split_sources: Collection[str]) -> dict[Node, Part]:
+    placed = _place_sources(graph, split_sources)
+    for node in graph.nodes:
+        if node in placed:
+            continue
+        inputs = {placed[upstream] for upstream in node.inputs}
+        first = placed[node.inputs[0]]
+        name = graph.state_names.get(node, node.label)
+        if node.is_keyed:
+            placed[node] = Part(name, 'keyed', f'the tasks of {node.label} share its records by key')
+        elif len(inputs) > 1:
+            placed[node] = Part(name, 'serial', f'{node.label} merges streams from different stages')
+        elif node.is_stateful and first.mode != 'serial':
+            if isinstance(node, Timed):
+                reason = f'the watermark of {node.step} depends on all records'
+                placed[node] = Part(f'{node.step}-time' if node.is_hidden else name, 'serial', reason)
+            else:
+                placed[node] = Part(name, 'serial', f'{node.label} needs all records in order')
+        elif node.kind == 'batch' and first.mode == 'keyed' and _leads_to_state(graph, node):
+            placed[node] = Part(name, 'serial', f'later steps depend on the order of the results of {node.label}')
+        else:
+            placed[node] = first
+    return placed
+
+
+def _place_sources(graph: Graph, split_sources: Collection[str]) -> dict[Node, Part]:
+    """A step that tracks the splits of some sources runs in their process, and so does everything in between."""
+    groups = {source: [source] for source in graph.sources}
+    clocks = [node for node in graph.nodes if isinstance(node, Timed)]
+    tracking: set[Source] = set()
+    for clock in clocks:
+        sources = graph.split_sources(clock)
+        if len(sources) > 1 or any(graph.names[source] in split_sources for source in sources):
+            tracking.update(sources)
+            group = [source for source in graph.sources if any(source in groups[one] for one in sources)]
+            groups.update(dict.fromkeys(group, group))
+    placed: dict[Node, Part] = {}
+    for source in graph.sources:
+        first = groups[source][0]
+        is_serial = source in tracking or _has_nothing_to_share(graph, source)
+        name = 'read' if first.path is None else f'read-{graph.names[first]}'
+        placed[source] = placed.get(first) or Part(name, 'serial' if is_serial else 'ordered')
+    return placed
+
+
+def _has_nothing_to_share(graph: Graph, node: Node) -> bool:
+    """Whether a step with one task follows before any step of the user's, so that a cut would only cost time."""
+    consumers = [consumer for consumer, _ in graph.consumers[node]]
+    if any(isinstance(consumer, Map) and consumer.is_hidden for consumer in consumers):
+        return _has_nothing_to_share(graph, consumers[0])
+    return any(each.is_stateful and not each.is_keyed and len(each.inputs) == 1 for each in consumers)
+
+
+def _leads_to_state(graph: Graph, node: Node) -> bool:
+    return any(each.is_stateful or _leads_to_state(graph, each) for each, _ in graph.consumers[node])
+
+
+def can_pause(graph: Graph, node: Node, side: int) -> bool:
+    """Whether a stage may stop reading one input of `node` without a deadlock across stages.
+
+    Backpressure then reaches the sources of that input, so no other step may be waiting for their records.
+    """
+    upstream = graph.upstream(node.inputs[side])
+
+    def others(each: Node) -> list[Node]:
+        return [consumer for consumer, at in graph.consumers[each] if (consumer, at) != (node, side)]
+
+    return all(len(each.inputs) < 2 or each in upstream for each in reachable(upstream, others))

@@ -1,0 +1,121 @@
+"""Event time: the `timed` step and its stream of late records."""
+
+from __future__ import annotations
+
+from .._bytecode import kept_bytecode
+from .._steps import write_fields
+from .nodes import Node
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Callable
+    from typing import Any
+
+    from .._loop import Loop
+    from .._steps import Field
+    from .._time import Duration
+
+_CACHED_TIMES = frozenset((str, int))
+
+
+class Arrival:
+    """The type of `rainstorm.ARRIVAL`."""
+
+    def __repr__(self) -> str:
+        return 'rainstorm.ARRIVAL'
+
+
+ARRIVAL = Arrival()
+
+
+def microseconds(step: str, option: str, value: Duration | None, is_positive: bool = False) -> int:
+    """The length of a duration option; 0 if it is not set."""
+    if value is None:
+        return 0
+    with kept_bytecode():
+        from .._time import duration
+
+    length = duration(value)
+    if length < 0 or is_positive and length == 0:
+        raise ValueError(f'{step}: {option}= {"must be above zero" if is_positive else "cannot be negative"}')
+    return length
+
+
+def seconds(length: int) -> str:
+    return f'{length / 1_000_000:.15g} s'
+
+
+class Timed(Node):
+    """Assigns event times and a watermark, and sorts the stream.
+
+    `owner` is the name of an aggregate that was given `time=`. Such a node is hidden and rejects no record: the
+    aggregate counts a record as long as its window is open.
+    """
+
+    kind = 'timed'
+    is_stateful = True
+
+    def __init__(
+        self,
+        stream: Node,
+        time: Field | Arrival,
+        late: Duration | None,
+        idle: Duration | None,
+        time_format: str | None,
+        name: str | None = None,
+        owner: str | None = None,
+        limits: tuple[int, ...] = (),
+    ) -> None:
+        super().__init__(f'the time of {owner}' if owner else name or 'timed', [stream])
+        with kept_bytecode():
+            from .._time import TimeReader
+
+        self.step = owner or self.label
+        if not (isinstance(time, (str, Arrival)) or callable(time)):
+            raise TypeError(f'{self.step}: the time must be a field name, a function or rainstorm.ARRIVAL, not {time!r}')
+        self.time = time
+        self.is_timed = True
+        self.is_hidden = owner is not None
+        self.late = microseconds(self.step, 'late', late)
+        self.idle = microseconds(self.step, 'idle', idle, is_positive=True)
+        self.reader = TimeReader(self.step, time_format, *limits)
+        self.sorts = True
+        self.waits_if_short = False  # the watermark stands still until the end of a short input
+        self.sorts_if_short = False
+
+    @property
+    def needs_ticks(self) -> bool:
+        return bool(self.idle) or self.time is ARRIVAL
+
+    def functions(self) -> list[Callable[..., Any]]:
+        return [self.time] if callable(self.time) else []
+
+    def columns(self, side: int) -> tuple[str, ...]:
+        return (self.time,) if isinstance(self.time, str) else ()
+
+    def write(self, loop: Loop, is_row: bool) -> None:
+        """Add the lines that assign the event time to `t`."""
+        role = f'the time of {self.step}'
+        if isinstance(self.time, Arrival):
+            loop.add('t = 0')
+            return
+        if isinstance(self.time, str):
+            write_fields(loop, 't', (self.time,), is_row, role)
+        else:
+            loop.add(f't = {loop.call(self.time)}', role)
+        cached, read = loop.bind(self.reader.cached), loop.bind(self.reader.read)
+        if is_row and isinstance(self.time, str):
+            loop.add(f't = {cached}(t)', role)
+        else:
+            loop.add(f't = {cached}(t) if {loop.bind(type)}(t) in {loop.bind(_CACHED_TIMES)} else {read}(t)', role)
+
+
+class Late(Node):
+    """The records that a `Timed` node rejects."""
+
+    kind = 'late'
+    is_hidden = True
+
+    def __init__(self, timed: Timed) -> None:
+        super().__init__(f'late records of {timed.label}', [timed])
+        self.is_timed = False

@@ -1,0 +1,88 @@
+"""Describes failed records to the engine, which makes dead letters of them (native-proto/batch.md)."""
+
+from __future__ import annotations
+
+from .._report import Place, cause_of, shown
+from .._results import text_of
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Collection
+    from typing import Any
+
+    from ..runtime.context import Failure
+
+# Further failures of one record are added to its trace only up to this length.
+TRACE_CHARS_MAX = 64 * 1024
+
+
+class Letters:
+    """The failures since the last answer. Those of one input record share a letter."""
+
+    def __init__(self, keeping_failures: Collection[str], can_retry: bool) -> None:
+        self._keeping_failures = keeping_failures  # the steps whose state may have changed before they raised
+        self._can_retry = can_retry
+        self._letters: dict[object, dict[str, Any]] = {}
+        self._retries: dict[object, list[Any] | None] = {}
+
+    def add(self, failure: Failure, answered: int, blanks: int, is_opaque: bool, delimiters: dict[int, str]) -> None:
+        """`answered` records of the batch were in earlier answers. `is_opaque`: the input line means nothing to users."""
+        place = Place(failure)
+        record = None if failure.line is None else failure.line - answered
+        origin = failure.origin if isinstance(failure.origin, tuple) else None
+        letter = {'record': record, 'step': place.role, 'reason': cause_of(failure), 'trace': place.trace()}
+        letter['value'] = shown(failure.record)
+        if origin is not None:
+            index, line, raw = origin
+            letter['origin'] = {'input': index, 'line': line, 'text': _source_text(raw, delimiters.get(index, ','))}
+        elif record is None or is_opaque:
+            letter['text'] = _readable(failure.record)
+        if record is not None or origin is not None:
+            if not failure.is_whole and not is_opaque:
+                letter['partly'] = True
+            elif place.role in self._keeping_failures:
+                letter['reachedState'] = True
+        if blanks:
+            letter['blanks'] = blanks
+        identity = origin[:2] if origin else object() if record is None else record
+        first = self._letters.setdefault(identity, letter)
+        if first is not letter and len(first['trace']) < TRACE_CHARS_MAX:
+            first['trace'] += letter['trace']
+        if not failure.is_whole and self._can_retry:
+            retries = self._retries.setdefault(identity, [])
+            self._retries[identity] = None if retries is None or failure.retry is None else [*retries, failure.retry]
+
+    def take(self) -> list[dict[str, Any]]:
+        for identity, retries in self._retries.items():
+            if retries and (line := _retry_line(retries)):
+                self._letters[identity]['retry'] = line
+        letters = list(self._letters.values())
+        self._letters, self._retries = {}, {}
+        return letters
+
+
+def _retry_line(retries: list[Any]) -> str | None:
+    """None if a record cannot be serialized, which leaves its letter without a way to retry it."""
+    from binascii import b2a_base64
+
+    from .._pickled import dumps
+
+    try:
+        return b2a_base64(dumps(retries), newline=False).decode()
+    except Exception:
+        return None
+
+
+def _readable(record: Any) -> str:
+    try:
+        return text_of(record)
+    except Exception:
+        return repr(record)
+
+
+def _source_text(raw: Any, delimiter: str) -> str:
+    """A source record as its file has it: a line, or the fields of a CSV row."""
+    if isinstance(raw, str):
+        return raw
+    special = {delimiter[0], '"', '\r', '\n'}
+    return delimiter.join(field if special.isdisjoint(field) else '"' + field.replace('"', '""') + '"' for field in raw)

@@ -1,0 +1,112 @@
+"""Sets up the part of a graph that an `open` frame asks for."""
+
+from __future__ import annotations
+
+from .._batch import lines_in
+from .._rows import row_of
+from ..graph.description import describe_outputs
+from ..graph.planner import plan
+from ..runtime.builder import Builder
+from ..runtime.context import Context, Input
+from ..state.store import IncompatibleStateError
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterator
+    from typing import Any
+
+    from .._pieces import Piece
+    from ..graph.graph import Graph
+    from ..graph.nodes import Sink, Source
+    from ..runtime.context import Failure
+    from ..runtime.operator import Operator
+
+    MakeSink = Callable[[Context, Sink], Operator]
+
+
+def open_part(graph: Graph, head: dict[str, Any], failed: Callable[[Failure], None], sink: MakeSink) -> Builder:
+    """Raises IncompatibleStateError if the file has been edited so that the job's stages no longer fit it."""
+    wanted = head['part']
+    sources = _sources_by_name(graph, head)
+    split_sources = [graph.names[sources[name]] for name in wanted['plan']['splitSources'] if name in sources]
+    parts = plan(graph, wanted['plan']['parallel'], split_sources)
+    part = next((each for each in parts if each.name == wanted['name']), None)
+    outputs = [{'kind': output['kind'], 'name': output['name']} for output in wanted['outputs']]
+    if part is None or describe_outputs(graph, part) != outputs:
+        raise IncompatibleStateError(wanted['name'], 'the stages or sinks of the file have changed')
+    inputs = [_input(described or {}, sources) for described in head['inputs']]
+    for source in graph.sources:
+        if source in part.nodes and all(one.source is not source for one in inputs):
+            raise IncompatibleStateError(graph.names[source], 'the source has been added')
+    graph.check_lookups([sources[name] for name in head.get('followed', ()) if name in sources])
+    context = Context(
+        graph,
+        inputs,
+        failed,
+        is_counted=True,
+        is_logged=head.get('state', False),
+        is_short=head.get('anyOrder', False),
+        unbounded=[sources[name] for name in head.get('unbounded', ()) if name in sources],
+    )
+    return Builder(context, parts, part, lambda node: sink(context, node))
+
+
+def _sources_by_name(graph: Graph, head: dict[str, Any]) -> dict[str, Source]:
+    """By the names that the job has stored. The variable of one source may have been renamed since."""
+    sources = {graph.names[source]: source for source in graph.sources}
+    stored = {described['source'] for described in head['inputs'] if described and 'source' in described}
+    if len(sources) == 1:
+        stored.update(head['part']['plan']['splitSources'], head.get('unbounded', ()))
+    unknown, unused = stored - sources.keys(), sources.keys() - stored
+    if len(unknown) == len(unused) == 1:
+        sources[unknown.pop()] = sources[unused.pop()]
+    return sources
+
+
+def _input(described: dict[str, Any], sources: dict[str, Source]) -> Input:
+    if 'source' not in described:
+        return Input(part=described.get('part'))
+    if described['source'] not in sources:
+        raise IncompatibleStateError(described['source'], 'the source has been removed')
+    return Input(described['name'], sources[described['source']])
+
+
+def reader_of(records: dict[str, Any], source: Source | None) -> Callable[[str], Piece]:
+    """What turns the text of a batch into records. Each knows its index in the batch instead of a line."""
+    dialect = None if source is None else source.form.dialect
+    if records['format'] != 'csv':
+        return lines_in if dialect is None else _json_rows_in
+    from .._table import Dialect, TableReader
+
+    reader = TableReader(dialect or Dialect(), 'the source')
+    reader.delimiter, reader.decimals = records['delimiter'], records.get('decimals', ())
+    reader.name_columns(tuple(records['names']))
+    reader.has_backslashes = False  # the engine has already rewritten them
+    reader.header = records.get('repeated', [])
+
+    def rows_in(text: str) -> Piece:
+        piece = reader.take(text, True)
+        assert piece is not None
+        piece.line_of = int
+        return piece
+
+    return rows_in
+
+
+def _json_rows_in(text: str) -> Piece:
+    """Rows that another stage has written as JSON objects."""
+    piece = lines_in(text)
+    piece.made = _json_rows
+    piece.records = _json_rows(piece.cursor)
+    return piece
+
+
+def _json_rows(lines: Iterator[str]) -> Iterator[Any]:
+    return map(_row_of_json, lines)
+
+
+def _row_of_json(line: str) -> Any:
+    from json import loads
+
+    record = loads(line)
+    return row_of(tuple(record), record.values()) if isinstance(record, dict) else record

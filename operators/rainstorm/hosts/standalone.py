@@ -1,0 +1,161 @@
+"""Runs a graph without the engine: `python3 file.py < data`, or `python3 file.py data.csv more.csv`.
+
+Only results go to stdout. Its descriptor is taken away first, so that anything else that prints, including a C library
+or a child process, writes to stderr.
+"""
+
+from __future__ import annotations
+
+import gc
+import os
+import sys
+from stat import S_ISREG
+
+from .._encoding import Unreadable
+from .._report import Report, name_of_stdin, say, silent_steps
+from .._warnings import warn
+from ..graph.planner import plan
+from ..runtime.builder import Builder
+from ..runtime.context import Context, Input, RetryUnsafeError, UnsupportedError
+from ..runtime.runner import Runner
+from ..runtime.sinks import LineSink
+from . import YOUNG_OBJECTS
+from .feeder import feed
+from .inputs import OPEN_FILES_MAX, files_of, read_file, read_stdin
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+    from typing import BinaryIO
+
+    from .._pieces import Piece
+    from ..graph.graph import Graph
+    from ..graph.nodes import Sink, Source
+    from .feeder import Reader
+    from .outputs import OutputFile
+
+INTERRUPTED = 130
+PIPE_CLOSED = 141
+# The engine has the same limit (`src/node/jobs/resolve-order.ts`).
+SHORT_BYTES = 64 * 1024 * 1024
+STDIN = '-'
+
+_stdout: list[int] = []  # its descriptor, once it has been taken away
+
+
+def run(graph: Graph, files: Sequence[str]) -> None:
+    """Exits with 1 if the run fails, or if records failed and there is no result."""
+    if files and files[0] in ('-h', '--help'):
+        about = getattr(sys.modules['__main__'], '__doc__', None)
+        print(f'usage: python3 {sys.argv[0]} [FILE ...]     with no FILE, reads stdin', about or '', sep='\n\n')
+        sys.exit(0)
+    gc.set_threshold(YOUNG_OBJECTS, 20, 20)
+    out = _take_stdout()
+    outputs: dict[Sink, OutputFile] = {}
+    try:
+        paths = _paths(graph, files)
+        for sink in graph.sinks:
+            if sink.path is not None:
+                outputs[sink] = _open_output(sink, [path for _, path in paths])
+        has_only_failed = _process(graph, paths, {sink: output.file for sink, output in outputs.items()}, out)
+        for output in outputs.values() if not has_only_failed else ():
+            output.commit()
+        out.close()
+    except (Unreadable, RetryUnsafeError, UnsupportedError) as error:
+        sys.exit(str(error))
+    except KeyboardInterrupt:
+        sys.exit(INTERRUPTED)
+    except BrokenPipeError:  # as after `| head`
+        os.dup2(os.open(os.devnull, os.O_WRONLY), out.fileno())  # its buffer is flushed at exit
+        sys.exit(PIPE_CLOSED)
+    finally:
+        for output in outputs.values():
+            output.close()
+    if has_only_failed:
+        sys.exit(1)
+
+
+def _take_stdout() -> BinaryIO:
+    if not _stdout:
+        sys.stdout.flush()
+        _stdout.append(os.dup(1))
+        os.dup2(2, 1)
+        sys.stdout = sys.stderr
+    return open(os.dup(_stdout[0]), 'wb')
+
+
+def _paths(graph: Graph, files: Sequence[str]) -> list[tuple[Source, str]]:
+    if files and all(source.path is not None for source in graph.sources):
+        raise Unreadable(f'cannot read {files[0]}: every source of {sys.argv[0]} has a path of its own')
+    for source in graph.sources:
+        if source.follow:
+            warn('follow', 'plain Python reads a followed source only to its present end; use `rainstorm run` to follow it')
+    return [
+        (source, path)
+        for source in graph.sources
+        for given in ((files or [STDIN]) if source.path is None else [source.path])
+        for path in files_of(given)
+    ]
+
+
+def _open_output(sink: Sink, inputs: Sequence[str]) -> OutputFile:
+    from .outputs import OutputFile
+
+    if os.path.realpath(sink.path or '') in map(os.path.realpath, inputs):
+        raise Unreadable(f'cannot write {sink.path}: it is also an input of the job')
+    return OutputFile(sink)
+
+
+def _process(graph: Graph, paths: Sequence[tuple[Source, str]], files: dict[Sink, BinaryIO], out: BinaryIO) -> bool:
+    """True if records failed and there is no result."""
+    report, written = Report(), 0
+    inputs = [Input(name_of_stdin() if path == STDIN else path, source) for source, path in paths]
+    sizes = [_size(path) for _, path in paths]
+    context = Context(
+        graph,
+        inputs,
+        report.failed,
+        is_short=None not in sizes and sum(filter(None, sizes)) <= SHORT_BYTES,
+        unbounded=[source for (source, _), size in zip(paths, sizes) if size is None],
+    )
+
+    def sink(node: Sink) -> LineSink:
+        def write(number: int, lines: bytes) -> None:
+            nonlocal written
+            written += number
+            files.get(node, out).write(lines)
+            out.flush()
+
+        return LineSink(context, node, write)
+
+    def reader(source: Source, path: str, name: str) -> Reader:
+        if path != STDIN:
+            return read_file(path, source.form, len(paths) > OPEN_FILES_MAX and bool(graph.clocks_of(source)))
+        return read_stdin(name, source.form, any(clock.needs_ticks for clock in graph.clocks_of(source)))
+
+    def before(index: int, piece: Piece) -> None:
+        name = report.source = inputs[index].name
+        context.detach = lambda at: None if at < 0 else (name, piece.line_of, at)
+
+    parts = plan(graph)
+    runner = Runner(Builder(context, parts, parts[0], sink))
+    readers = [reader(source, path, one.name) for (source, path), one in zip(paths, inputs)]
+    records = feed(runner, readers, lambda index: True, before)
+    handled = {node.inputs[0] for node in graph.nodes if node.kind == 'late'}
+    dropped = {node: n for node, n in context.late.items() if node not in handled and not getattr(node, 'on_late', None)}
+    report.end(records, dropped)
+    for name in silent_steps(graph.user_steps()) if records and not written else ():
+        say(
+            f'{name} returns nothing, so it dropped every record; make its function `return` the new record, '
+            'or True or False if it is a filter'
+        )
+    return bool(report.causes) and written == 0
+
+
+def _size(path: str) -> int | None:
+    """None unless it is a regular file. A missing file is reported when it is read."""
+    try:
+        found = os.stat(0 if path == STDIN else path)
+    except OSError:
+        return None
+    return found.st_size if S_ISREG(found.st_mode) else None

@@ -1,0 +1,349 @@
+"""Runs one part of a graph under the engine. native-proto/batch.md has the protocol.
+
+1. Answers have the order of the frames.
+2. A batch is processed in slices that each take a moment, judging by the previous ones. A function that takes a second
+   is therefore answered record by record, and a fast one pays nothing.
+3. Another thread reports the progress of a slow slice.
+"""
+
+from __future__ import annotations
+
+from _thread import start_new_thread
+from _weakref import ref
+from time import monotonic, sleep
+
+from .._batch import Batch
+from .._bytecode import kept_bytecode
+from .._report import counters, silent_steps
+from .._warnings import take_warnings
+from .._watch import CHEAP_CHECK_REFERENCES, Watch
+from ..graph.aggregate import Aggregate
+from ..graph.description import describe_parts
+from ..graph.planner import Part, plan
+from ..runtime.chunk import FOREVER, NEVER
+from ..runtime.context import Failure
+from ..runtime.runner import Runner
+from ..runtime.sinks import LineSink
+from ..state.codec import Codec
+from .letters import Letters
+from .opening import open_part, reader_of
+from .state_guard import StateGuard
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Callable, Collection, Iterator
+    from typing import Any, Protocol
+
+    from .._pieces import Piece
+    from ..graph.graph import Graph
+    from ..graph.nodes import Node, Sink
+    from ..runtime.context import Context
+    from ..runtime.operator import Operator
+    from ..state.store import Changes
+
+    Head = dict[str, Any]
+
+    class Connection(Protocol):
+        wrote: float
+
+        def read(self) -> tuple[Head, bytes] | None: ...
+        def write(self, kind: str, data: bytes = b'', **members: Any) -> None: ...
+
+
+PART_SECONDS = 0.2
+ALIVE_SECONDS = 1.0
+# What a slice should take; the very first one has a single record.
+SLICE_SECONDS = 0.05
+GROWTH = 8
+# Records that may wait for another input before the inputs that run ahead are paused.
+WAITING_RECORDS = 10_000
+# Results are sent in frames of about this size at the end of the input.
+LAST_PART_BYTES = 1 << 20
+# The engine's position stands still at the end of a producer. Each end gets a position of its own in between.
+ENDS_PER_POSITION = 1 << 16
+LAST_POSITION = 1 << 68
+
+
+class Worker:
+    def __init__(self, graph: Graph, connection: Connection, does_more: Callable[[], bool] = lambda: False) -> None:
+        self.graph = graph
+        self.connection = connection
+        self.does_more = does_more  # whether the file has code after `run()`
+        self.has_ended = False
+        self.done: Callable[[], int] | None = None  # how many records of the batch are through
+        self._lines: dict[Node, list[bytes]] = {}  # by sink, the results that have not been sent
+        self._results: dict[Node, int] = {}
+        self._is_ending = False
+        self._slice_records = 1
+        self._answered = 0  # records of the batch that earlier answers covered
+        self._marks = 0
+        self._is_opaque = False
+        self._blanks: Collection[int] = ()  # the indexes of the batch's blank rows
+        self._blanks_at_end = 0  # of the previous batch
+        self._overhead = 0.0  # seconds of the watch that have been reported
+        self._watermark: Head | None = None
+        self._snapshot: Iterator[Changes] | None = None
+        self._leaving: Iterator[tuple[int, Changes]] | None = None
+
+    def serve(self) -> None:
+        """Handle frames until the socket closes."""
+        start_new_thread(send_heartbeats, (ref(self),))
+        while frame := self.connection.read():
+            head, data = frame
+            handle = getattr(self, f'on_{head["kind"]}', None)
+            if handle is None:
+                raise ValueError(f'the engine sent a frame of unknown kind {head["kind"]!r}')
+            handle(head, data)
+
+    def on_inspect(self, _: Head, __: bytes) -> None:
+        from .._memory import memory_of
+
+        found = ((step, memory_of(step.fn, step.kind == 'aggregate')) for step in self.graph.user_steps())
+        self.connection.write('inspected', changes=[[step.name, variable] for step, variable in found if variable])
+
+    def on_plan(self, head: Head, _: bytes) -> None:
+        parts = plan(self.graph, head['parallel'], head['splitSources'])
+        self.connection.write('planned', parts=describe_parts(self.graph, parts))
+
+    def on_open(self, head: Head, _: bytes) -> None:
+        graph, self.codec = self.graph, Codec()
+        is_current = 'part' in head
+        if is_current:
+            builder = open_part(graph, head, self._failed, self._sink)
+        else:
+            with kept_bytecode():
+                from ..format2 import open_chain
+
+            builder, self.codec = open_chain(graph, head, self._failed, self._sink)
+        self.built, self.context = builder, builder.context
+        formats = [(one or {}).get('records', {'format': 'lines'}) for one in head.get('inputs', [head])]
+        self._readers = [reader_of(form, one.source) for form, one in zip(formats, self.context.inputs)]
+        self._delimiters = {index: form['delimiter'] for index, form in enumerate(formats) if 'delimiter' in form}
+        self.watch = self.context.watch = Watch(fn for node in builder.part.nodes for fn in node.functions())
+        self._guard = StateGuard(graph.user_steps(), self.watch)
+        keeping = {node.label for node in graph.steps if isinstance(node, Aggregate) and node.keeps_failures()}
+        self._letters = Letters(keeping, is_current)
+        self.runner = Runner(builder)
+
+    def on_restore(self, _: Head, data: bytes) -> None:
+        self.context.store.apply(self.codec.decode(data))
+
+    def on_snapshot(self, _: Head, __: bytes) -> None:
+        self._snapshot = self._snapshot or self.context.store.snapshot()
+        for part in self._snapshot:
+            if data := self.codec.encode(part):
+                self.connection.write('snapshot', data)
+                return
+        self._snapshot = None
+        self.connection.write('snapshot')
+
+    def on_release(self, head: Head, _: bytes) -> None:
+        store = self.context.store
+        self._leaving = self._leaving or store.release(head['shares'], self.codec.slot_of)
+        share, states = next(self._leaving, (0, {}))
+        if not states:
+            self._leaving = None
+        changes = self.codec.encode(store.changes())
+        self.connection.write('released', self.codec.encode_moved(states) + changes, share=share, state=len(changes))
+
+    def on_batch(self, head: Head, data: bytes) -> None:
+        self._answered, self._blanks = 0, ()
+        self.built.route(head)
+        index = -1 if head.get('retry') or head.get('retried') else head.get('input', 0)
+        notice, records = head.get('notice'), head['records']
+        self.done = self.runner.done
+        self._locate(head)
+        self.runner.notify(index, notice or {}, False)
+        if head.get('retry'):
+            self._retry(head, data)
+        elif head.get('marker'):
+            self._marks += records
+        else:
+            self._work(head, Batch(data, records, self._readers[head.get('input', 0)]))
+        if notice is not None:
+            self.runner.notify(index, notice, True)
+        if head.get('ended'):
+            self.runner.end_input(index)
+        self._answer(records - self._answered)
+        self.done = None
+        self._blanks_at_end = self._blanks_before(records)
+
+    def on_end(self, head: Head, _: bytes) -> None:
+        self.built.route(head)
+        self._is_ending, self._answered, self._blanks = True, 0, ()
+        self.context.position = LAST_POSITION
+        self.done = self.runner.done
+        self.runner.finish()
+        self.done = None
+        self._answer(0)
+        silent = silent_steps(self.graph.user_steps())
+        members: Head = {'silent': silent} if silent else {}
+        if self.does_more():
+            members['more'] = True
+        self.connection.write('ended', **members)
+        self.has_ended = True
+
+    def _locate(self, head: Head, done: int = 0) -> None:
+        """Set the position of what follows the first `done` records of the batch."""
+        self.runner.refresh()
+        offset = len(self.runner.ended) if head.get('ended') else ENDS_PER_POSITION - 1
+        self.context.position = (head.get('position', 0) + done) * ENDS_PER_POSITION + offset
+
+    def _work(self, head: Head, batch: Batch) -> None:
+        """Process a batch. If that takes long, all but the last part of it are answered on the way."""
+        records, index = head['records'], head.get('input', 0)
+        self._is_opaque = self.context.inputs[index].source is None
+        self._blanks = batch.piece.blanks  # a CSV batch is one piece
+        self.context.detach = lambda at: _origin(index, head.get('line'), batch.piece, at)
+        self.done = lambda: batch.done(self.runner.done)
+        part = begin = self._busy_time()
+        before = batch.left()
+        while before:
+            self._locate(head, records - before)
+            size = min(before, self._slice_records)
+            if self._is_opaque:
+                self._marks += self.runner.receive(index, batch.next_piece(), size)
+            else:
+                self.runner.take(index, batch.next_piece(), size, head.get('retried', False))
+            now, after = self._busy_time(), batch.left()
+            fitting = int((before - after) * SLICE_SECONDS * self._stretch() / max(now - begin, 1e-6))
+            self._slice_records = max(1, min(fitting, GROWTH * max(before - after, self._slice_records)))
+            begin, before = now, after
+            if now - part >= PART_SECONDS * self._stretch() and after:
+                self._answer(records - after - self._answered)
+                part = now
+
+    def _retry(self, head: Head, data: bytes) -> None:
+        from ..runtime.exchange import decode_lines
+
+        self._is_opaque = True
+        for index, saved in enumerate(decode_lines(data.decode().splitlines())):
+            self._locate(head, index)
+            if not self.runner.retry(saved):
+                error = LookupError(f'cannot retry the record, because the step {saved[0][0]} has been changed or removed')
+                for retry in saved:
+                    failure = Failure(error, retry[2][0], {})
+                    failure.line, failure.retry = index, retry
+                    self._failed(failure)
+
+    def _busy_time(self) -> float:
+        """A clock that stands still while variables are checked, since smaller slices would not make that faster."""
+        return monotonic() - self.watch.seconds
+
+    def _stretch(self) -> float:
+        """How much longer slices and parts must be, so that checking variables does not take most of the time."""
+        return max(1, self.watch.check_seconds / SLICE_SECONDS)
+
+    def _sink(self, context: Context, node: Sink) -> Operator:
+        def write(number: int, lines: bytes) -> None:
+            self._lines.setdefault(node, []).append(lines)
+            self._results[node] = self._results.get(node, 0) + number
+            if self._is_ending and sum(map(len, self._lines[node])) >= LAST_PART_BYTES:
+                data, members = self._output()
+                self.connection.write('results', b''.join(data), records=0, **members)
+
+        return LineSink(context, node, write)
+
+    def _failed(self, failure: Failure) -> None:
+        blanks = 0 if failure.line is None else self._blanks_before(failure.line)
+        self._letters.add(failure, self._answered, blanks, self._is_opaque, self._delimiters)
+
+    def _blanks_before(self, index: int) -> int:
+        """How many blank rows directly precede an index in the batch."""
+        first = index
+        while first - 1 in self._blanks:
+            first -= 1
+        return index - first + (0 if first else self._blanks_at_end)
+
+    def _output(self) -> tuple[list[bytes], Head]:
+        """The lines since the last answer, in sections if the part has several outputs or feeds another part."""
+        sections: list[tuple[int, int, int, list[bytes]]] = []
+        outputs, sent_marks = self.built.part.outputs, 0
+        for index, output in enumerate(outputs):
+            if isinstance(output, Part):
+                port = self.built.ports[output.name]
+                sections += [(index, task, len(lines), lines) for task, lines in port.lines.items() if lines]
+                sent_marks += port.marks
+                port.lines, port.marks = {}, 0
+            elif output in self._lines:
+                sections.append((index, 0, self._results.pop(output), self._lines.pop(output)))
+        data: list[bytes] = []
+        for index, task, number, lines in sections:
+            if self.built.has_sections:
+                data.append(b'%d %d %d %d\n' % (index, task, number, sum(map(len, lines))))
+            data += lines
+        members: Head = {'results': sum(section[2] for section in sections)}
+        return data, {**members, 'sentMarks': sent_marks} if sent_marks else members
+
+    def _answer(self, records: int) -> None:
+        context, names = self.context, self.graph.names
+        self.runner.refresh()
+        for outlet in self.built.outlets:
+            outlet.flush()
+        data, members = self._output()
+        members.update(records=records, counts=[context.counts[node] for node in self.graph.steps])
+        context.counts = {node: [0, 0] for node in self.graph.nodes}
+        if own_state := self._guard.state():
+            members['ownState'] = own_state
+        if self.watch.size > CHEAP_CHECK_REFERENCES:
+            members['overheadMs'] = round(1000 * (self.watch.seconds - self._overhead))
+            self._overhead = self.watch.seconds
+        if context.store.is_logged and not self._is_ending:
+            changes = context.store.changes()
+            if not own_state:  # otherwise the engine recovers by replaying the input
+                data.append(self.codec.encode(changes))
+                members['state'] = len(data[-1])
+        optional = {
+            'marks': self._marks + sum(self._answered <= index < self._answered + records for index in self._blanks),
+            'failed': self._letters.take(),
+            'late': {names[node]: number for node, number in context.late.items()},
+            'counters': dict(counters),
+            'warnings': take_warnings(),
+            **(self._event_time() if self.built.has_hints and not self._is_ending else {}),
+        }
+        members.update((name, value) for name, value in optional.items() if value)
+        self.connection.write('results', b''.join(data), **members)
+        self._answered += records
+        self._marks = 0
+        context.late.clear()
+        counters.clear()
+
+    def _event_time(self) -> Head:
+        """What the engine needs in order to read the inputs evenly, and to show which one is behind."""
+        newest: dict[int, dict[str, int]] = {}
+        for clock in self.built.clocks:
+            for (index, split), time in clock.changed.items():
+                if split is not None:
+                    known = newest.setdefault(index, {})
+                    known[split] = min(time, known.get(split, time))
+            clock.changed.clear()
+        members: Head = {'paused': sorted(self.runner.paused(WAITING_RECORDS)), 'newest': newest}
+        running = [clock for clock in self.built.clocks if clock.watermark < FOREVER]
+        if running:
+            clock = min(running, key=lambda each: each.watermark)
+            index, split = clock.held_by if clock.held_by and clock.tracked else (min(clock.all_inputs()), None)
+            held_by = split or self.context.inputs[index].name or clock.node.step
+            watermark = {'at': None if clock.watermark == NEVER else clock.watermark, 'heldBy': held_by}
+            if watermark != self._watermark:
+                members['watermark'] = self._watermark = watermark
+        return members
+
+
+def _origin(index: int, first_line: int | None, piece: Piece, at: int) -> tuple[int, int, Any] | None:
+    return None if first_line is None or at < 0 else (index, first_line + piece.line_of(at), piece.origins[at])
+
+
+def send_heartbeats(worker_ref: ref[Worker]) -> None:
+    """Holds no reference to the worker while it sleeps: that would keep the script's files from being flushed at exit."""
+    while True:
+        sleep(ALIVE_SECONDS)
+        worker = worker_ref()
+        if worker is None:
+            return
+        done, connection = worker.done, worker.connection
+        if done is not None and monotonic() - connection.wrote >= ALIVE_SECONDS:
+            try:
+                connection.write('alive', records=max(0, done()))
+            except OSError:
+                return  # the engine has gone
+        del worker, done, connection

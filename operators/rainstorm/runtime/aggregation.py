@@ -1,0 +1,265 @@
+"""Runs `aggregate` with totals or with tumbling and sliding windows, fused with the stateless steps around it.
+
+The loop's variables are the record `r`, its key `k`, its event time `t`, the stream's time `n`, its rank `q`, the
+start `a` of a window and the state `s`. A window is closed once `n` reaches its end, whether or not its results have
+been emitted, so results do not depend on where chunks end. Totals are the window None, which closes with the input.
+"""
+
+from __future__ import annotations
+
+from heapq import heapify, heappop, heappush
+from itertools import islice
+
+from .._copies import copier, copy_of
+from .._loop import PLAIN, Loop
+from .._steps import dictionary
+from ..graph.initial import FLAT
+from .chunk import CHUNK_RECORDS, END, FOREVER, Chunk
+from .fused import FusedLoop, count_steps, plain_steps
+from .operator import StatefulOperator
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Callable, Sequence
+    from typing import Any
+
+    from .._inlined import Inliner
+    from ..graph.aggregate import Aggregate
+    from ..graph.nodes import Map
+    from .context import Context
+
+    States = tuple[dict[Any, Any], Callable[..., Any]]  # where the loop writes states, and how it reads them
+
+MISSING = object()
+OPENED = 'opened'  # with a window's start: the table of the time and rank at which each key entered it
+
+
+def result_fields(node: Aggregate, state: str, start: str = '', end: str = '') -> dict[str, str]:
+    """The expressions of a result's fields, from the key `k`, a state and the bounds of its window."""
+    names = node.key.names()
+    fields = {name: f'k[{place}]' if len(names) > 1 else 'k' for place, name in enumerate(names)}
+    if node.has_windows:
+        fields.update(start=start, end=end)
+    return {**fields, node.label: state}
+
+
+def result_maker(node: Aggregate) -> Callable[..., dict[str, Any]]:
+    """Returns `result(key, state, start, end)`."""
+    source = f"lambda k, s, a='', b='': {dictionary(result_fields(node, 's', 'a', 'b'))}"
+    made: Callable[..., dict[str, Any]] = eval(source)
+    return made
+
+
+def drop_late(operator: StatefulOperator, node: Aggregate, record: Any, time: int, watermark: int) -> None:
+    operator.context.late[node] += 1
+    if node.on_late is not None:
+        node.on_late(record)
+    else:
+        from .clock import warn_of_late
+
+        warn_of_late(node.label, time, watermark + (node.clock.late if node.clock else 0))
+
+
+class Aggregation(StatefulOperator):
+    """`before` and `after` are fused stateless steps. Only running results without times can have steps after them."""
+
+    node: Aggregate
+
+    def __init__(self, context: Context, node: Aggregate, before: Sequence[Map], after: Sequence[Map]) -> None:
+        super().__init__(context, node)
+        graph, first = context.graph, [*before, node][0]
+        self.name = graph.names[first]
+        self.before, self.after = before, after
+        self.has_lines = first.inputs[0].kind == 'source' and not graph.has_rows(first.inputs[0])
+        self.has_rows = graph.has_rows(node.inputs[0])
+        self.result = result_maker(node)
+        self.starts: list[int] = []  # a heap of the open windows
+        self.is_open: set[int] = set()
+        self.loop = FusedLoop(self, self._write)
+        if node.every:
+            from .._time import iso
+
+            self.iso = iso
+
+    def rebuild(self) -> None:
+        super().rebuild()
+        self.starts = [name for name in self.state.tables if isinstance(name, int)]
+        self.is_open = set(self.starts)
+        heapify(self.starts)
+
+    def push(self, side: int, chunk: Chunk) -> None:
+        self.catch_up(chunk)
+        needs_time = self.node.every or self.is_ranked
+        columns = {
+            'k': chunk.keys,
+            'n': chunk.times if needs_time else None,
+            't': chunk.events if self.node.every else None,
+            'q': chunk.ranks if self.is_ranked else None,
+        }
+        results: list[Any] = []
+        left: list[int] = []
+        given = {name: column for name, column in columns.items() if column is not None}
+        reached, failed = self.loop.run(chunk, given, results.append, left)
+        count_steps(self, [*self.before, self.node, *self.after], [*reached, len(results)])
+        if failed:
+            self.report(chunk, failed, self.loop.roles)
+        if results:
+            last = len(chunk.values) - 1
+            output = chunk.derive(results, lambda: [last - one for one in left])
+            self.emit(Chunk(results, output.times, output.ranks))
+
+    def advance(self, side: int, watermark: int) -> None:
+        last = self.node.last
+        while self.starts and self.starts[0] + last <= watermark:
+            start = heappop(self.starts)
+            self.is_open.remove(start)
+            self._close(start, start + last - 1, self.iso(start), self.iso(start + last))
+        if watermark == FOREVER and not self.node.every:
+            self._close(None, END)
+        self.forward(watermark)
+
+    def _close(self, start: int | None, time: int, *bounds: str) -> None:
+        states = self.state.close(start)
+        if self.node.is_running:
+            return
+        items = iter(states.items())
+        opened = None
+        if self.is_ranked:
+            opened = self.state.close((OPENED, start))
+            items = ((key, states[key]) for key in sorted(opened, key=opened.__getitem__))
+        result = self.result
+        while part := list(islice(items, CHUNK_RECORDS)):
+            self.context.beats += 1
+            self.count(self.node, 0, len(part))
+            ranks = None if opened is None else [opened[key] for key, _ in part]
+            times = [time] * len(part) if self.keeps_times else None
+            self.emit(Chunk([result(key, state, *bounds) for key, state in part], times, ranks))
+
+    # What the loop calls.
+
+    def _window(self, start: int | None) -> States:
+        table = self.state.temporary(start)
+        if start is not None and start not in self.is_open:
+            self.is_open.add(start)
+            heappush(self.starts, start)
+        states = table.fresh if table.is_logged else table.data
+        return states, states.get
+
+    def _windows(self, starts: range) -> list[tuple[int, States]]:
+        return list(zip(starts, map(self._window, starts)))
+
+    def _recall(self, start: int | None, key: Any) -> Any:
+        """The state of a key that has not changed since the last changelog entry."""
+        table = self.state.tables[start]
+        state = table.data.get(key, MISSING)
+        if state is MISSING:
+            return self.node.initial.new()
+        table.fresh[key] = state  # the function may change it in place and then raise
+        return state
+
+    def _note_opened(self, start: int | None, key: Any, time: int, rank: Any) -> None:
+        table = self.state.temporary((OPENED, start))
+        if key not in table.data:
+            table.put(key, (time, rank))
+
+    def _drop_late(self, record: Any, time: int, watermark: int) -> None:
+        drop_late(self, self.node, record, time, watermark)
+
+    # Writing the loop.
+
+    def _write(self, inliner: Inliner | None, variables: str) -> tuple[Any, Loop]:
+        given = variables.split(', ')
+        loop = Loop(self.context.is_counted, inliner, plain_steps(self.after), self.has_lines)
+        for step in plain_steps(self.before):
+            step.write(loop)
+            loop.count()
+        if 'k' not in given:
+            self.node.key.write(loop, self.has_rows)
+        if self.node.every:
+            prologue = ['a = z = 0', 'starts = None']
+            self._write_windows(loop, 't' in given)
+        else:
+            prologue = ['a = None', f'state, get = {loop.bind(self._window)}(a)']
+            self._write_take(loop)
+        around = PLAIN.replace('for r in', f'for {variables} in')
+        return loop.function('remaining, put, left', prologue, '()', around), loop
+
+    def _write_windows(self, loop: Loop, may_be_late: bool) -> None:
+        every, last, origin = self.node.every, self.node.last, self.node.origin
+        t = 't' if may_be_late else 'n'
+        newest_start = f'{t} - ({t} - {origin}) % {every}' if origin else f'{t} // {every} * {every}'
+        loop.is_sure = False
+        late = f'{loop.bind(self._drop_late)}({loop.record}, {t}, n)'
+        if every == last:
+            loop.enter(f'if not a <= {t} < z{" > n" if may_be_late else ""}:')  # mostly the previous record's window
+            loop.add(f'a = z = {newest_start}')
+            loop.enter(f'if a + {last} <= n:')
+            loop.add(late)
+            loop.add('continue')
+            loop.leave()
+            loop.add(f'z = a + {last}')
+            loop.add(f'state, get = {loop.bind(self._window)}(a)')
+            loop.leave()
+            self._write_take(loop)
+            return
+        loop.add(f'a = {newest_start}')
+        loop.enter(f'if {t} < a + {last} <= n:')
+        loop.add(late)
+        loop.leave()
+        # The function may keep or change the record, so each window gets its own copy. Rows and lines are immutable.
+        is_shared = last < every or self.has_rows or loop.is_text
+        copy = None if is_shared else loop.keep(f'{loop.bind(copier)}({loop.record})')
+        loop.add(f'z = {loop.bind(range)}(a, ({t} if {t} > n else n) - {last}, -{every})')
+        loop.enter('if z != starts:')
+        loop.add(f'starts, windows = z, {loop.bind(self._windows)}(z)')
+        loop.leave()
+        loop.enter('for a, (state, get) in windows:')
+        if copy:
+            loop.form = loop.keep(f'{copy}()', self.node.label)
+        self._write_take(loop)
+
+    def _write_take(self, loop: Loop) -> None:
+        """The state of key `k` in window `a` takes the record."""
+        node, initial = self.node, self.node.initial
+        self._write_find(loop)
+        fold = loop.call(node.fn, 's')
+        if initial.is_constant:
+            loop.add(f's = {fold}', node.label)
+            if initial.value is not None:
+                loop.add('if s is None:')
+                loop.add(f'    {loop.bind(initial.refuse_none)}()', node.label)
+        else:
+            loop.add(f'new = {fold}', node.label)
+            loop.add('if new is not None:')
+            loop.add('    s = new')
+        loop.add('state[k] = s')
+        if not node.is_running:
+            if self.is_ranked:
+                loop.add(f'{loop.bind(self._note_opened)}(a, k, n, q)')
+            return
+        copy = f'(s if {loop.bind(type)}(s) in {loop.bind(FLAT)} else {loop.bind(copy_of)}(s))'
+        iso = loop.bind(self.iso) if node.every else ''
+        loop.give(result_fields(node, copy, f'{iso}(a)', f'{iso}(a + {node.last})'))
+        if self.keeps_times:
+            loop.add('left.append(remaining())')
+
+    def _write_find(self, loop: Loop) -> None:
+        """Assign the state of `k` to `s`. A key with NaN in it is never found, so only then is it made canonical."""
+        key, initial, is_logged = self.node.key, self.node.initial, self.state.is_logged
+        has_string_keys = key.is_global or self.has_rows and key.fields is not None
+        constant = loop.bind(initial.value) if not is_logged and initial.is_constant else None
+        if constant and has_string_keys:
+            loop.add(f's = get(k, {constant})')
+            return
+        new = f'{loop.bind(self._recall)}(a, k)' if is_logged else constant or f'{loop.bind(initial.new)}()'
+        missing = loop.bind(MISSING)
+        loop.add(f's = get(k, {missing})')
+        loop.enter(f'if s is {missing}:')
+        if not has_string_keys:
+            loop.enter(f'if {loop.bind(type)}(k) not in {loop.bind(key.clashes.skipped)}:')
+            loop.add(f'k = {loop.bind(key.clashes.add)}(k)', f'the key of {key.step}')
+            loop.add(f's = get(k, {missing})')
+            loop.leave()
+            new = f'{new} if s is {missing} else s'
+        loop.add(f's = {new}')
+        loop.leave()

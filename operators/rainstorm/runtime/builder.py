@@ -1,0 +1,255 @@
+"""Turns the nodes of one part into connected operators, fusing as many steps as possible into each loop.
+
+A loop ends where one record may become several, where a list is needed, where the stream forks, and at a step with
+state. Modules are imported when a graph needs them, because a short run waits for each.
+"""
+
+from __future__ import annotations
+
+from .._steps import Batch, Filter, Spread
+from ..graph.aggregate import Aggregate
+from ..graph.keyed import Join, Process, Unique
+from ..graph.nodes import Map, Node, Sink, Source, Union
+from ..graph.planner import Part, can_pause
+from ..graph.time import Late, Timed
+from .fused import Mapping
+from .operator import Operator, StatefulOperator
+from .sinks import Entry
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterable
+    from typing import Any
+
+    from .clock import Clock
+    from .context import Context
+    from .exchange import Inlet, Outlet, Port
+
+
+class Builder:
+    """`sink` makes the operator of a sink. The operators are listed with producers before their consumers."""
+
+    def __init__(self, context: Context, parts: list[Part], part: Part, sink: Callable[[Sink], Operator]) -> None:
+        self.context, self.graph, self.part, self._sink = context, context.graph, part, sink
+        self._part_of = {node: each for each in parts for node in each.nodes}
+        self.operators: list[Operator] = []
+        self.entries: dict[Node, Entry] = {}
+        self.clocks: list[Clock] = []
+        self.inlets: dict[str, Inlet] = {}
+        self.outlets: list[Outlet] = []
+        self.ports: dict[str, Port] = {}
+        self.has_sections = len(part.outputs) > 1 or isinstance(part.outputs[0], Part)
+        self.has_hints = True  # the engine understands pausing and watermark reports
+        self._made: dict[Node, Operator] = {}
+
+    def build(self) -> None:
+        for node in self.part.nodes:
+            if isinstance(node, Source):
+                producers = [index for index, one in enumerate(self.context.inputs) if one.source is node]
+                self.entries[node] = Entry(self.context, node, producers)
+                self._follow(self._add(self.entries[node]), node)
+            for side, upstream in enumerate(node.inputs):
+                if self._part_of[upstream] is not self.part:
+                    self._attach(self._add(self.inlet(upstream, node, side)), upstream, [], node, side, node.is_keyed)
+        self.operators.sort(key=lambda operator: operator.node.number)
+        names: set[str] = set()
+        for operator in self.operators:
+            while operator.name in names:
+                operator.name += "'"
+            names.add(operator.name)
+
+    def _add(self, operator: Operator, upstream: Operator | None = None, side: int = 0) -> Operator:
+        if operator not in self.operators:
+            self.operators.append(operator)
+        if upstream is not None:
+            upstream.connect(operator, side)
+        return operator
+
+    def _follow(self, operator: Operator, node: Node) -> None:
+        """Connect the consumers of `node`, whose output `operator` emits."""
+        consumers = [(one, side) for one, side in self.graph.consumers[node] if not isinstance(one, Late)]
+        operator.keeps_times = self._needs_times(node)
+        if isinstance(operator, Entry) and len(consumers) > 1:  # rows must exist before they can be shared
+            operator = self._mapping(operator, node, [])
+        for consumer, side in consumers:
+            self._attach(operator, node, [], consumer, side)
+
+    def _attach(
+        self, operator: Operator, start: Node, run: list[Map], node: Node, side: int, is_prepared: bool = False
+    ) -> None:
+        """`operator` emits the output of `start`, which is to pass through `run` and then enter `node`.
+
+        `is_prepared` means that another part has already computed the keys.
+        """
+        is_local = self._part_of[node] is self.part
+        if is_local and isinstance(node, Map) and not isinstance(node.step, Batch):
+            run = [*run, node]
+            if not isinstance(node.step, Spread) and len(self.graph.consumers[node]) == 1:
+                self._attach(operator, start, run, *self.graph.consumers[node][0])
+            else:
+                self._follow(self._mapping(operator, start, run), node)
+            return
+        if is_local and isinstance(node, Aggregate) and not (node.gap or node.ttl):
+            self._aggregation(operator, node, run)
+            return
+        needs_keys = bool(node.keys) and not is_prepared and (is_local or node.is_keyed)
+        needs_events = is_local and isinstance(node, Timed)
+        if run or needs_keys or needs_events or isinstance(operator, Entry):
+            mapping = self._mapping(operator, start, run)
+            mapping.discards = not isinstance(node, (Aggregate, Timed))
+            # Any result of a transform may turn out to have no JSON form.
+            only_filters = isinstance(operator, Entry) and all(isinstance(one.step, Filter) for one in run)
+            mapping.is_traced = not (only_filters and isinstance(node, Sink))
+            if needs_keys:
+                mapping.target, mapping.key = node, node.keys[side]
+                mapping.check_key = hash if is_local else self.check_key()
+            elif isinstance(node, Timed) and is_local:
+                mapping.target, mapping.timed = node.readers[0] if node.is_hidden else node, node
+            operator = mapping
+        if not is_local:
+            self._add(self.outlet(node.inputs[side], node, side), operator)
+        elif node in self._made:
+            self._add(self._made[node], operator, side)
+        else:
+            made = self._made[node] = self._add(self._operator(node), operator, side)
+            if isinstance(made, StatefulOperator):
+                made.is_ranked = self._is_ranked(node)
+            self._follow(made, node)
+
+    def _mapping(self, operator: Operator, start: Node, run: list[Map]) -> Mapping:
+        mapping = Mapping(self.context, run, start)
+        mapping.keeps_times = self._needs_times(run[-1] if run else start)
+        self._add(mapping, operator)
+        return mapping
+
+    def _aggregation(self, operator: Operator, node: Aggregate, run: list[Map]) -> None:
+        from .aggregation import Aggregation
+
+        after: list[Map] = []
+        following = self.graph.sole_consumer(node)
+        while isinstance(following, Map) and not isinstance(following.step, (Batch, Spread)):
+            after.append(following)
+            following = self.graph.sole_consumer(following)
+        if not node.is_running or not isinstance(following, Sink):
+            after = []
+        aggregation = Aggregation(self.context, node, run, after)
+        aggregation.is_ranked = self._is_ranked(node)
+        self._follow(self._add(aggregation, operator), after[-1] if after else node)
+
+    def _operator(self, node: Node) -> Operator:
+        context = self.context
+        if isinstance(node, Sink):
+            return self._sink(node)
+        if isinstance(node, Map) and isinstance(node.step, Batch):
+            from .._watch import Watch
+            from .batches import Batches
+
+            context.watch = context.watch or Watch(fn for one in self.part.nodes for fn in one.functions())
+            return Batches(context, node, node.step, context.watch)
+        if isinstance(node, Timed):
+            return self._clock(node)
+        if isinstance(node, Aggregate):
+            from .sessions import Sessions
+
+            return Sessions(context, node)
+        if isinstance(node, (Process, Unique)):
+            from .process import ProcessOperator, UniqueOperator
+
+            return ProcessOperator(context, node) if isinstance(node, Process) else UniqueOperator(context, node)
+        return self._merge(node)
+
+    def _tracked(self, node: Timed) -> list[int]:
+        sources = self.graph.split_sources(node)
+        is_short = self.context.is_short and any(self.graph.splits_mode(one) != 'always' for one in sources)
+        if is_short or self.context.keeps_arrival_order or any(one not in self.part.nodes for one in sources):
+            return []
+        inputs = self.context.inputs
+        return [index for source in sources for index, one in enumerate(inputs) if one.source is source]
+
+    def _clock(self, node: Timed) -> Operator:
+        from .clock import Clock
+
+        clock = Clock(self.context, node, self._tracked(node))
+        self.clocks.append(clock)
+        for consumer, _ in self.graph.consumers[node]:
+            if isinstance(consumer, Late):
+                self._follow(clock.rejected, consumer)
+        return clock
+
+    def _merge(self, node: Node) -> Operator:
+        from .joins import join_operator
+        from .merge import Merge, TimedUnion, UntimedUnion
+
+        graph, context = self.graph, self.context
+        made: Merge
+        if isinstance(node, Join):
+            made = join_operator(context, node)
+        elif node.is_timed:
+            made = TimedUnion(context, node, len(node.inputs))
+        else:
+            assert isinstance(node, Union)
+            sources = [set(graph.upstream(side)) for side in node.inputs]
+            clocks = [one for one in self.part.nodes if isinstance(one, Timed) and node in graph.upstream(one)]
+            is_merged_by_time = any(self._tracked(clock) for clock in clocks)
+            bounded = [side for side, upstream in enumerate(sources) if upstream.isdisjoint(context.unbounded)]
+            made = UntimedUnion(context, node, [] if is_merged_by_time else bounded)
+        if self.part.inputs:
+            made.pausable = [side for side in made.pausable if can_pause(graph, node, side)]
+        return made
+
+    def _leaves(self, node: Node) -> bool:
+        """Whether `node` is in this part, and its output reaches another."""
+        consumers = self.graph.consumers[node] if self._part_of[node] is self.part else ()
+        return any(self._part_of[one] is not self.part or self._leaves(one) for one, _ in consumers)
+
+    def _is_ranked(self, node: Node) -> bool:
+        return self.part.mode == 'keyed' and self._leaves(node)
+
+    def _needs_times(self, node: Node) -> bool:
+        if self._is_ranked(node):
+            return True
+        consumers = [one for one, _ in self.graph.consumers[node] if not isinstance(one, (Timed, Late))]
+        return node.is_timed and any(one.uses_time or self._needs_times(one) for one in consumers)
+
+    # The ends of edges between parts.
+
+    def _edge(self, node: Node, side: int) -> str:
+        """Edges are named after the parts that they enter, whose names do not change when stateless steps do."""
+        return f'{self._part_of[node].name}/{side}'
+
+    def route(self, head: dict[str, Any]) -> None:
+        """Take the slot tables of a frame."""
+        for name, slots in head.get('slots', {}).items():
+            self.ports[name].tasks, self.ports[name].table = slots['tasks'], slots['table']
+
+    def decode(self, lines: Iterable[str]) -> list[Any]:
+        from .exchange import decode_lines
+
+        return decode_lines(lines)
+
+    def check_key(self) -> Callable[[object], object]:
+        from ..state.slots import slot_of
+
+        return slot_of
+
+    def outlet(self, upstream: Node, node: Node, side: int) -> Operator:
+        from .exchange import Outlet, Port
+
+        consumer = self._part_of[node]
+        port = self.ports.setdefault(consumer.name, Port())
+        merges = self.part.mode == 'keyed' or len(node.inputs) > 1
+        forwards = consumer.mode == 'keyed' and any(isinstance(output, Part) for output in consumer.outputs)
+        progress = 'all' if merges or forwards else 'owners' if upstream.is_timed else 'none'
+        outlet = Outlet(self.context, upstream, self._edge(node, side), port, self.part.mode == 'keyed', progress)
+        outlet.has_times = self._needs_times(upstream)
+        self.outlets.append(outlet)
+        return outlet
+
+    def inlet(self, upstream: Node, node: Node, side: int) -> Operator:
+        from .exchange import Inlet
+
+        name, edge = self._part_of[upstream].name, self._edge(node, side)
+        producers = [index for index, one in enumerate(self.context.inputs) if one.part == name]
+        inlet = self.inlets[edge] = Inlet(self.context, upstream, edge, producers, self.part.mode == 'keyed')
+        inlet.has_keys = node.is_keyed
+        return inlet

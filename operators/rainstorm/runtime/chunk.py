@@ -1,0 +1,120 @@
+"""Consecutive records of one stream, with a list for each of their attributes."""
+
+from __future__ import annotations
+
+from operator import length_hint
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterator, Sequence
+    from typing import Any, Union
+
+    Origins = Union[None, Sequence[Any], Callable[[], Union[None, Sequence[Any]]]]
+
+# Watermarks before the first record and after the last, and the time of results at the end of the input.
+NEVER = -(1 << 80)
+FOREVER = 1 << 80
+END = 1 << 70
+# Records per chunk where an operator can emit any number at once.
+CHUNK_RECORDS = 4096
+
+# Where the other values made from the same source record are: there are none, in this chunk, or anywhere.
+ALONE, TOGETHER, SCATTERED = 2, 1, 0
+
+
+class Chunk:
+    """
+    times    Ascending event times; None if no later step needs them. Between parts, untimed streams have positions.
+    ranks    The order among equal times, where it must survive being spread over several tasks.
+    keys     The keys for the step that receives the chunk.
+    events   The records' own event times, where they may differ from `times` because the records are out of order.
+    origins  Where each record comes from: its index in the current batch, the complement of a nearby index, a tuple
+             for a record of an earlier batch, or None. Computed only when needed.
+    """
+
+    def __init__(
+        self,
+        values: Sequence[Any],
+        times: list[int] | None = None,
+        ranks: Sequence[Any] | None = None,
+        origins: Origins = None,
+        siblings: int = SCATTERED,
+    ) -> None:
+        self.values = values
+        self.times = times
+        self.ranks = ranks
+        self.keys: Sequence[Any] | None = None
+        self.events: Sequence[int] | None = None
+        self.siblings = siblings
+        self._origins = origins
+        self.cursor: Iterator[Any] = iter(())
+
+    def read(self) -> Iterator[Any]:
+        """The records. Nothing is counted while they are read: `index` looks at how many are left."""
+        self.cursor = iter(self.values)
+        return self.cursor
+
+    def left(self) -> int:
+        return length_hint(self.cursor)
+
+    def index(self) -> int:
+        """The index of the record that was read last."""
+        return len(self.values) - length_hint(self.cursor) - 1
+
+    @property
+    def origins(self) -> Sequence[Any] | None:
+        origins = self._origins
+        if callable(origins):
+            origins = self._origins = origins()
+        return origins
+
+    def trace(self, origins: Origins) -> None:
+        self._origins = origins
+
+    def derive(self, values: Sequence[Any], picks: Callable[[], Sequence[int]], siblings: int = ALONE) -> Chunk:
+        """A chunk of `values`, each of which inherits the attributes of the record at its index in `picks()`."""
+
+        def origins() -> Sequence[Any] | None:
+            return gather(self.origins, picks())
+
+        chunk = Chunk(values, None, None, origins, min(siblings, self.siblings))
+        if self.times is not None:
+            picked = picks()
+            chunk.times, chunk.ranks = gather(self.times, picked), gather(self.ranks, picked)
+            chunk.events = gather(self.events, picked)
+        return chunk
+
+    def select(self, picks: Sequence[int]) -> Chunk:
+        chunk = self.derive([self.values[index] for index in picks], lambda: picks)
+        chunk.keys, chunk.events = gather(self.keys, picks), gather(self.events, picks)
+        return chunk
+
+    def replace(self, values: Sequence[Any]) -> Chunk:
+        """The same records for one of several consumers."""
+        return Chunk(values, self.times, self.ranks, lambda: self.origins)
+
+
+class SourceChunk(Chunk):
+    """The next records of a piece of the input. Rows are created as they are read."""
+
+    def __init__(self, values: Sequence[Any], records: Iterator[Any], cursor: Iterator[Any]) -> None:
+        super().__init__(values, None, None, range(len(values)), ALONE)
+        self._records = records
+        self.cursor = cursor
+
+    def read(self) -> Iterator[Any]:
+        return self._records
+
+
+def gather(column: Sequence[Any] | None, picks: Sequence[int]) -> list[Any] | None:
+    return None if column is None else list(map(column.__getitem__, picks))
+
+
+def chunks_of(entries: Sequence[tuple[Any, ...]], siblings: int = SCATTERED) -> Iterator[tuple[Chunk, Sequence[int]]]:
+    """The entries of a sort buffer as chunks, each with the input of every record."""
+    for start in range(0, len(entries), CHUNK_RECORDS):
+        times, inputs, ranks, keys, values, origins, events = zip(*entries[start : start + CHUNK_RECORDS])
+        chunk = Chunk(values, list(times), ranks, origins, siblings)
+        chunk.keys = keys
+        chunk.events = None if events[0] is None else events
+        yield chunk, inputs

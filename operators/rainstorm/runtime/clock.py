@@ -1,0 +1,224 @@
+"""Runs `timed`: keeps a watermark for each split, rejects late records, and sorts the others by time.
+
+1. A split's watermark is its newest event time minus `late`. The output watermark is the lowest of them.
+2. A record is late if it is below its own split's watermark, or below the output watermark, which can only be higher
+   if that split was idle or is new.
+3. The clock of an aggregate with `time=` rejects nothing. It passes such a record on at the watermark's time, and the
+   aggregate counts it if its window is still open.
+4. That clock does not wait for splits that have been read to their end either, unless `idle` is set.
+"""
+
+from __future__ import annotations
+
+from itertools import accumulate, repeat
+from time import time_ns
+
+from .._time import iso
+from .._warnings import warn
+from ..graph.time import ARRIVAL
+from ..state.buffer import SortBuffer
+from .chunk import ALONE, END, FOREVER, NEVER, SCATTERED, Chunk, chunks_of
+from .operator import Operator, StatefulOperator
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+    from typing import Any, Optional
+
+    from ..graph.time import Timed
+    from .context import Context
+
+    SplitId = tuple[int, Optional[str]]  # an input, and the name of one of its splits
+
+WHOLE_STREAM = (-1, None)
+# A split is stored as a list of these.
+NEWEST, ORDER, IS_DRAINED, ACTIVE_AT = range(4)
+_SPLITS_PER_INPUT = 1 << 32
+
+
+class Clock(StatefulOperator):
+    """`tracked` are the inputs whose splits it follows, in the order that breaks ties; none if it sees one stream."""
+
+    node: Timed
+
+    def __init__(self, context: Context, node: Timed, tracked: Sequence[int]) -> None:
+        super().__init__(context, node)
+        self.tracked = {index: rank for rank, index in enumerate(tracked)}
+        self.is_strict = not node.is_hidden
+        waits = context.is_short and node.waits_if_short
+        self.late = END if waits else node.late
+        self.sorts = (node.sorts_if_short if waits else node.sorts) and not context.keeps_arrival_order
+        self.rejected = Operator(context, node)  # the output for late records
+        self.splits = self.state.table('splits')
+        self.buffer = SortBuffer(self.state)
+        self.held_by: SplitId | None = None
+        self.changed: dict[SplitId, int] = {}  # the newest times that the host has not reported yet
+        self._siblings = ALONE
+        self.rebuild()
+
+    def rebuild(self) -> None:
+        super().rebuild()
+        self.buffer.rebuild()
+        task = self.state.task.data
+        self._started: frozenset[int] = task.get('started', frozenset())  # inputs whose splits are known
+        self._ended: frozenset[int] = task.get('ended', frozenset())
+        self._opened: int = task.get('opened', 0)
+
+    def push(self, side: int, chunk: Chunk) -> None:
+        context = self.context
+        split_id = (context.input, context.split) if context.input in self.tracked else WHOLE_STREAM
+        split = self._open(split_id)
+        events = chunk.events or ()
+        if self.node.time is ARRIVAL:
+            events = [max(context.now or time_ns() // 1000, split[NEWEST], self.watermark)] * len(events)
+        chunk.events = events
+        self.count(self.node, len(events), 0)
+        newest = split[NEWEST]
+        split[NEWEST] = self.changed[split_id] = max(newest, max(events))
+        split[ACTIVE_AT] = context.now
+        chunk = self._stamp(chunk, max(newest, self.watermark + self.late))
+        if split_id == WHOLE_STREAM and self.tracked:  # a retried record belongs to no split
+            self.splits.delete(split_id)
+        is_alone = len(self.tracked) <= 1 and len(self.splits.data) == 1
+        if is_alone and not self.buffer.size and not (self.sorts and self.late):
+            self._give(chunk)
+            self._release([])
+            return
+        self._siblings = ALONE if chunk.siblings == ALONE else SCATTERED
+        origins = repeat(None) if chunk.origins is None else chunk.origins
+        chunk.ranks = None
+        columns = chunk.times or (), repeat(split[ORDER]), self.ranks_of(chunk), repeat(None), chunk.values, origins
+        self._release(list(zip(*columns, chunk.events or repeat(None))))
+
+    def _stamp(self, chunk: Chunk, newest: int) -> Chunk:
+        """Set the times at which the records leave, and remove those that are rejected."""
+        events, late = chunk.events or (), self.late
+        highest = list(accumulate(events, max, initial=newest))
+        del highest[0]
+        chunk.ranks = None
+        if not self.is_strict:
+            if self.sorts and late:
+                chunk.times = [t if t > n - late else n - late for t, n in zip(events, highest)]
+            else:
+                chunk.times = [n - late for n in highest] if late else highest
+            return chunk
+        chunk.times, chunk.events = list(events), None
+        rejected = [index for index, (t, n) in enumerate(zip(events, highest)) if t < n - late]
+        if not rejected:
+            return chunk
+        self.context.late[self.node] += len(rejected)
+        if self.rejected.outputs:
+            late_chunk = chunk.select(rejected)
+            late_chunk.times = None
+            self.rejected.emit(late_chunk)
+        else:
+            warn_of_late(self.node.label, events[rejected[0]], highest[rejected[0]])
+        skipped = set(rejected)
+        return chunk.select([index for index in range(len(events)) if index not in skipped])
+
+    def _give(self, chunk: Chunk) -> None:
+        self.count(self.node, 0, len(chunk.values))
+        chunk.keys = None
+        self.emit(chunk)
+
+    def _open(self, split_id: SplitId) -> list[Any]:
+        """The split, which has something to read."""
+        split: list[Any] | None = self.splits.data.get(split_id)
+        if split is None:
+            rank = self.tracked.get(split_id[0], 0)
+            split = [NEVER, rank * _SPLITS_PER_INPUT + self._opened, False, self.context.now]
+            self._opened += 1
+            self.state.task.put('opened', self._opened)
+            self._start(split_id[0])
+        split[IS_DRAINED] = False
+        self.splits.put(split_id, split)
+        return split
+
+    def _start(self, index: int) -> None:
+        if index not in self._started:
+            self._started |= {index}
+            self.state.task.put('started', self._started)
+
+    def before_records(self, index: int, notice: dict[str, Any]) -> None:
+        self._start(index)
+        for name in notice.get('opened', ()):
+            self._open((index, name))
+
+    def after_records(self, index: int, notice: dict[str, Any]) -> None:
+        for name in notice.get('drained', ()):
+            self._open((index, name))[IS_DRAINED] = True
+        for name in notice.get('ended', ()):
+            self._close((index, name))
+        self._release([])
+
+    def input_ended(self, index: int) -> None:
+        self._ended |= {index}
+        self.state.task.put('ended', self._ended)
+        for split_id in [split_id for split_id in self.splits.data if split_id[0] == index]:
+            self._close(split_id)
+        self._release([])
+
+    def _close(self, split_id: SplitId) -> None:
+        split = self.splits.data.get(split_id)
+        if split is not None:
+            self.state.task.put('closed', max(split[NEWEST], self.state.task.data.get('closed', NEVER)))
+            self.splits.delete(split_id)
+
+    def advance(self, side: int, watermark: int) -> None:
+        if watermark == FOREVER:
+            self.release_until(FOREVER)
+            self.rejected.forward(FOREVER)
+
+    def release_until(self, watermark: int) -> None:
+        self.held_by = None
+        self._flush([], watermark, 0)
+
+    def _marks(self) -> list[tuple[int, int, SplitId]]:
+        """The watermark and order of each split that the output waits for."""
+        idle, now = self.node.idle, self.context.now
+        waits_for_drained = self.is_strict or idle
+        unknown = self.tracked.keys() - self._started - self._ended
+        marks: list[tuple[int, int, SplitId]] = [(2 * NEVER, self.tracked[index], (index, None)) for index in unknown]
+        for split_id, (newest, order, is_drained, active_at) in self.splits.data.items():
+            if is_drained and now is not None and self.node.time is ARRIVAL:
+                newest = max(newest, now)
+            elif is_drained and now is not None and idle and now - (active_at or 0) >= idle:
+                newest = max(newest, now - idle)
+            if waits_for_drained or not is_drained:
+                marks.append((newest - self.late, order, split_id))
+        return marks
+
+    def _release(self, entries: list[tuple[Any, ...]]) -> None:
+        marks = self._marks()
+        if marks:
+            watermark, order, self.held_by = min(marks)
+        else:
+            known = [self.state.task.data.get('closed', NEVER), *(split[NEWEST] for split in self.splits.data.values())]
+            if self.context.now is not None and self.node.needs_ticks:
+                known.append(self.context.now - self.node.idle)
+            watermark, order, self.held_by = max(known) - self.late, FOREVER, None
+        self._flush(entries, max(watermark, self.watermark), order if watermark >= self.watermark else -1)
+
+    def _flush(self, entries: list[tuple[Any, ...]], watermark: int, order: int) -> None:
+        if entries or self.buffer.size:
+            ready = self.buffer.exchange(entries, (watermark, order + 1), self.context.detach)
+            for chunk, _ in chunks_of(ready, self._siblings):
+                self._give(chunk)
+        self.forward(watermark if watermark > -END // 2 else NEVER)
+
+    def slowest(self) -> set[int]:
+        return {self.held_by[0]} if self.tracked and self.held_by is not None else super().slowest()
+
+    def ahead(self, limit: int) -> set[int]:
+        if len(self.tracked) < 2 or self.buffer.size <= limit or self.held_by is None:
+            return set()
+        return set(self.tracked) - {self.held_by[0]}
+
+
+def warn_of_late(step: str, time: int, newest: int) -> None:
+    """The time that made the first record late may be a mistake far in the future, so the warning names it."""
+    warn(
+        f'late records in {step}',
+        f'{step} dropped a record with the event time {iso(time)}, because an earlier record had the time '
+        f'{iso(newest)}; if that time is wrong, filter such records out, and otherwise raise late=',
+    )

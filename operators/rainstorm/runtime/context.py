@@ -1,0 +1,88 @@
+"""What the operators of one part share, and what they report to their host."""
+
+from __future__ import annotations
+
+from collections import Counter
+
+from ..state.store import Store
+from .chunk import NEVER, Chunk
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Callable, Collection, Sequence
+    from typing import Any
+
+    from .._inlined import Inliner
+    from .._watch import Watch
+    from ..graph.graph import Graph
+    from ..graph.nodes import Node, Source
+
+
+class UnsupportedError(BaseException):
+    """The data shows that the job cannot give correct results. It ends the run, whatever the user's code catches."""
+
+
+class RetryUnsafeError(BaseException):
+    """A batch function raised and cannot be called again. It ends the run, whatever the user's code catches."""
+
+
+class Failure:
+    """A record on which a step raised. `roles` says what each line of a generated loop does; 0 stands for any line.
+
+    origin    Where its source record is; see `Chunk.origins`.
+    is_whole  Nothing else that was made from the source record has had an effect.
+    retry     The step, the input and the record with which to try again; None if that is not possible.
+    """
+
+    def __init__(self, error: Exception, record: Any, roles: dict[int, str]) -> None:
+        self.error = error
+        self.record = record
+        self.roles = roles
+        self.origin: Any = None
+        self.is_whole = False
+        self.retry: tuple[str, int, Any] | None = None
+        self.line: int | None = None  # the runner derives these from `origin`
+        self.near: int | None = None
+
+
+class Input:
+    """One producer: a file, pattern or topic of `source`, or a task of the part named `part`."""
+
+    def __init__(self, name: str = '', source: Source | None = None, part: str | None = None) -> None:
+        self.name = name
+        self.source = source
+        self.part = part
+
+
+class Context:
+    def __init__(
+        self,
+        graph: Graph,
+        inputs: Sequence[Input],
+        failed: Callable[[Failure], None],
+        *,
+        is_counted: bool = False,
+        is_logged: bool = False,
+        is_short: bool = False,
+        unbounded: Collection[Source] = (),
+    ) -> None:
+        self.graph = graph
+        self.inputs = inputs
+        self.failed = failed
+        self.store = Store(is_logged)
+        self.is_counted = is_counted
+        self.is_short = is_short  # the input is small and complete, so windows can wait for its end
+        self.unbounded = unbounded
+        self.keeps_arrival_order = False  # for jobs stored in format 2
+        self.counts: dict[Node, list[int]] = {node: [0, 0] for node in graph.nodes}
+        self.late: Counter[Node] = Counter()
+        self.inliner: Inliner | None = None
+        self.watch: Watch | None = None
+        # The records that are being processed.
+        self.input = 0
+        self.split: str | None = None
+        self.now: int | None = None  # the logged wall clock in microseconds
+        self.position = NEVER
+        self.detach: Callable[[int], Any] = lambda index: None
+        self.active = Chunk(())
+        self.beats = 0  # rises during work that belongs to no record

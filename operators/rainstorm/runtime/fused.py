@@ -1,0 +1,149 @@
+"""Operators that run several steps in one generated loop (`_loop.py`)."""
+
+from __future__ import annotations
+
+from .._loop import Loop
+from .._steps import Filter, Spread, Transform
+from .chunk import ALONE, TOGETHER, Chunk
+from .context import Failure
+from .operator import Operator
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Callable, Sequence
+    from typing import Any
+
+    from .._inlined import Inliner
+    from ..graph.keys import Key
+    from ..graph.nodes import Map, Node
+    from ..graph.time import Timed
+    from .context import Context
+    from .operator import Failed
+
+
+class FusedLoop:
+    """Compiles a loop when it is first needed, and again with inlined functions once that pays."""
+
+    def __init__(self, operator: Operator, write: Callable[[Inliner | None, str], tuple[Any, Loop]]) -> None:
+        self._operator = operator
+        self._write = write
+        self._compiled_for: tuple[Inliner | None, str] | None = None
+        self.function: Any = None
+        self.roles: dict[int, str] = {}
+
+    def run(self, chunk: Chunk, columns: dict[str, Any], *arguments: Any) -> tuple[list[int], list[Failed]]:
+        """Run over `chunk`, with a loop variable for each of `columns`. Return the counts and the failed records."""
+        context = self._operator.context
+        wanted = context.inliner, ', '.join(('r', *columns))
+        if wanted != self._compiled_for:
+            self.function, loop = self._write(*wanted)
+            if self.function is None:
+                self.function, loop = self._write(None, wanted[1])
+            self._compiled_for, self.roles = wanted, loop.roles
+        failed: list[Failed] = []
+
+        def fail(error: Exception, record: Any, is_result: bool = False) -> None:
+            error = context.inliner.as_called(error) if context.inliner else error
+            if is_result:
+                context.failed(Failure(error, record, self.roles))
+            else:
+                failed.append((chunk.index(), error, record))
+
+        records = chunk.read()
+        context.active, left = chunk, chunk.left()
+        remaining = chunk.cursor.__length_hint__  # type: ignore[attr-defined]
+        _, counts = self.function(zip(records, *columns.values()) if columns else records, fail, remaining, *arguments)
+        return [left - chunk.left(), *counts], failed
+
+
+def plain_steps(nodes: Sequence[Map]) -> list[Filter | Transform]:
+    return [node.step for node in nodes if isinstance(node.step, (Filter, Transform))]
+
+
+def count_steps(operator: Operator, nodes: Sequence[Node], reached: Sequence[int]) -> None:
+    """`reached` has the number of records before each node, and after the last."""
+    if operator.context.is_counted:
+        for node, taken, given in zip(nodes, reached, reached[1:]):
+            operator.count(node, taken, given)
+
+
+class Mapping(Operator):
+    """Filters and transforms, of which the last may be a generator.
+
+    It can also compute the keys or event times for the step after it, which is `target`.
+    """
+
+    def __init__(self, context: Context, nodes: Sequence[Map], upstream: Node) -> None:
+        super().__init__(context, nodes[0] if nodes else upstream)
+        self.nodes = nodes
+        self.spread = nodes[-1].step if nodes and isinstance(nodes[-1].step, Spread) else None
+        self.has_lines = upstream.kind == 'source' and not context.graph.has_rows(upstream)
+        self.has_rows = context.graph.has_rows(nodes[-1] if nodes else upstream)
+        self.is_traced = True
+        self.discards = True  # the other values of a failed source record are dropped
+        self.target: Node | None = None
+        self.key: Key | None = None
+        self.check_key: Callable[[Any], object] = hash
+        self.timed: Timed | None = None
+        self.loop = FusedLoop(self, self._write)
+
+    def _write(self, inliner: Inliner | None, variables: str) -> tuple[Any, Loop]:
+        loop = Loop(self.context.is_counted, inliner, has_lines=self.has_lines)
+        steps = plain_steps(self.nodes)
+        loop.write(steps)
+        if steps and (self.spread or self.target):
+            loop.count()
+        if self.spread is not None:
+            name = self.spread.name
+            loop.add(f'found = [*{loop.call(self.spread.fn)}]', name)
+            loop.add(f'if len(found) > 1 and found[0] is found[-1]: {loop.bind(refuse_same)}(found[0])', name)
+            loop.add('extend(found)')
+            loop.add('left += [remaining()] * len(found)')
+            return loop.function('remaining, put, extend, left, note'), loop
+        if self.key is not None:
+            role = f'the key of {self.key.step}'
+            self.key.write(loop, self.has_rows)
+            loop.enter(f'if {loop.bind(type)}(k) not in {loop.bind(self.key.clashes.skipped)}:')
+            loop.add(f'k = {loop.bind(self.key.clashes.add)}(k)', role)
+            loop.add(f'{loop.bind(self.check_key)}(k)', role)
+            loop.leave()
+            loop.add('note(k)')
+        elif self.timed is not None:
+            self.timed.write(loop, self.has_rows)
+            loop.add('note(t)')
+        loop.add(f'put({loop.record})')
+        if self.is_traced:
+            loop.add('left.append(remaining())')
+        return loop.function('remaining, put, extend, left, note'), loop
+
+    def push(self, side: int, chunk: Chunk) -> None:
+        results: list[Any] = []
+        left: list[int] = []  # for each result, how many records were left when it was made
+        notes: list[Any] = []
+        reached, failed = self.loop.run(chunk, {}, results.append, results.extend, left, notes.append)
+        last = len(chunk.values) - 1
+        if self.is_traced:
+            output = chunk.derive(results, lambda: [last - one for one in left], TOGETHER if self.spread else ALONE)
+        else:
+            output = Chunk(results)
+        if self.key is not None:
+            output.keys = notes
+        elif self.timed is not None:
+            output.events = notes
+        if failed and (kept := self.report(chunk, failed, self.loop.roles, output if self.discards else None)) is not None:
+            output = output.select(kept)
+        if self.target is None:
+            count_steps(self, self.nodes, [*reached, len(output.values)])
+        else:
+            count_steps(self, self.nodes, reached)
+            self.count(self.target, reached[-1] - len(results), 0)
+        self.emit(output)
+
+
+def refuse_same(result: Any) -> None:
+    if isinstance(result, (dict, list)):
+        kind = type(result).__name__
+        raise TypeError(
+            f'one {kind} was yielded several times, so every result would have its final contents; '
+            f'yield a copy, such as {kind}(value)'
+        )

@@ -1,0 +1,177 @@
+"""The base of all operators: passing on records and watermarks, and reporting failed records."""
+
+from __future__ import annotations
+
+from .._copies import SCALARS, copier
+from .._rows import Row
+from .chunk import ALONE, FOREVER, NEVER, TOGETHER, Chunk
+from .context import Failure
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+    from typing import Any
+
+    from ..graph.nodes import Node
+    from .context import Context
+
+    Failed = tuple[int, Exception, Any]  # the index of a record in its chunk, the error, and the record
+
+
+def copy_record(value: Any) -> Any:
+    return value if type(value) in SCALARS or isinstance(value, Row) else copier(value)()
+
+
+class Operator:
+    only_reads = False  # it neither keeps nor changes records, so it needs no copies
+
+    def __init__(self, context: Context, node: Node) -> None:
+        self.context = context
+        self.node = node
+        self.outputs: list[tuple[Operator, int]] = []
+        self.upstream: dict[int, Operator] = {}
+        self.keeps_times = False  # a later step needs the times of the results
+        self.name = context.graph.names[node]
+
+    def connect(self, consumer: Operator, side: int = 0) -> None:
+        self.outputs.append((consumer, side))
+        self.outputs.sort(key=lambda output: not output[0].only_reads)
+        consumer.upstream[side] = self
+
+    def push(self, side: int, chunk: Chunk) -> None:
+        raise NotImplementedError
+
+    def advance(self, side: int, watermark: int) -> None:
+        self.forward(watermark)
+
+    def rebuild(self) -> None:
+        """Derive indexes from the store, which has been restored or has lost keys."""
+
+    def retry(self, side: int, saved: Any) -> None:
+        """Process a record that failed earlier."""
+        record, time, rank, key, event = saved
+        chunk = Chunk([record], *(None if value is None else [value] for value in (time, rank)))
+        chunk.keys, chunk.events = key, None if event is None else [event]
+        self.push(side, chunk)
+
+    def slowest(self) -> set[int]:
+        """The inputs that the operator needs in order to make progress."""
+        return set().union(*(operator.slowest() for operator in self.upstream.values()))
+
+    def ahead(self, limit: int) -> set[int]:
+        """The inputs whose records only pile up, once more than `limit` are waiting."""
+        return set()
+
+    def all_inputs(self) -> set[int]:
+        return set().union(*(operator.all_inputs() for operator in self.upstream.values()))
+
+    def emit(self, chunk: Chunk) -> None:
+        """Each consumer gets its own copy of the records."""
+        if not chunk.values:
+            return
+        if not self.keeps_times:
+            chunk.times = chunk.ranks = None
+        if len(self.outputs) == 1:
+            consumer, side = self.outputs[0]
+            consumer.push(side, chunk)
+            return
+        for consumer, side in self.outputs:
+            is_shared = consumer.only_reads or (consumer, side) == self.outputs[-1]
+            consumer.push(side, chunk.replace(chunk.values if is_shared else list(map(copy_record, chunk.values))))
+
+    def forward(self, watermark: int) -> None:
+        for consumer, side in self.outputs:
+            consumer.advance(side, watermark)
+
+    def count(self, node: Node, taken: int, given: int) -> None:
+        counts = self.context.counts[node]
+        counts[0] += taken
+        counts[1] += given
+
+    def failure(self, chunk: Chunk, index: int, error: Exception, record: Any, roles: dict[int, str]) -> Failure:
+        failure = Failure(error, record, roles)
+        failure.origin = None if chunk.origins is None else chunk.origins[index]
+        failure.is_whole = chunk.siblings == ALONE and failure.origin is not None
+        time, rank, event = (None if one is None else one[index] for one in (chunk.times, chunk.ranks, chunk.events))
+        failure.retry = self.name, 0, (record, time, rank, None if chunk.keys is None else [chunk.keys[index]], event)
+        return failure
+
+    def report(
+        self, chunk: Chunk, failed: Sequence[Failed], roles: dict[int, str], output: Chunk | None = None
+    ) -> Sequence[int] | None:
+        """Report the records of `chunk` that failed. A failed source record should have no results at all.
+
+        If it has some in `output`, return the indexes of the other results.
+        """
+        failures = [self.failure(chunk, index, error, record, roles) for index, error, record in failed]
+        origins, kept = chunk.origins, None
+        if chunk.siblings == TOGETHER and origins is not None and all(type(one) is int and one >= 0 for one in origins):
+            whole = {failure.origin for failure in failures}
+            if output is None:  # the step has consumed the other values
+                skipped = {index for index, _, _ in failed}
+                whole.difference_update(origin for index, origin in enumerate(origins) if index not in skipped)
+            else:
+                kept = [index for index, origin in enumerate(output.origins or ()) if origin not in whole]
+                whole -= self.untraced(origins, output)
+            for failure in failures:
+                failure.is_whole = failure.origin in whole
+        reported = set()
+        for failure in failures:
+            if not (failure.is_whole and chunk.siblings != ALONE and failure.origin in reported):
+                self.context.failed(failure)
+            if failure.is_whole and chunk.siblings != ALONE:
+                reported.add(failure.origin)
+        return kept
+
+    def untraced(self, origins: Sequence[int], output: Chunk) -> set[int]:
+        """The origins of inputs that may have contributed to results whose own origin is unknown."""
+        return set()
+
+
+class StatefulOperator(Operator):
+    """Has tables in the store, and remembers its watermark there."""
+
+    def __init__(self, context: Context, node: Node, name: str | None = None) -> None:
+        super().__init__(context, node)
+        name = name or context.graph.state_names[node]
+        self.state = context.store.step(name, node.signature(), node.was and name.replace(node.label, node.was, 1))
+        self.watermark = NEVER
+        self.is_ranked = False  # the results of several tasks will be merged in the order of one
+        self._last_time = NEVER
+        self._numbered = 0
+
+    def rebuild(self) -> None:
+        self.watermark = self.state.task.data.get('watermark', NEVER)
+        self._numbered = self.state.task.data.get('numbered', 0)
+
+    def ranks_of(self, chunk: Chunk) -> Sequence[Any]:
+        """A unique, ascending value for each record."""
+        if chunk.ranks is not None:
+            return chunk.ranks
+        first = self._numbered
+        self._numbered += len(chunk.values)
+        self.state.task.put('numbered', self._numbered)
+        return range(first, self._numbered)
+
+    def catch_up(self, chunk: Chunk) -> None:
+        """A retried record can be behind the watermark. It is then processed at the watermark's time."""
+        if chunk.times is not None and chunk.times[0] < self.watermark:
+            chunk.events = chunk.events or chunk.times
+            chunk.times = [max(time, self.watermark) for time in chunk.times]
+
+    def emit(self, chunk: Chunk) -> None:
+        if chunk.times:
+            self._last_time = chunk.times[-1]
+        if not self.is_ranked:
+            chunk.ranks = None
+        super().emit(chunk)
+
+    def forward(self, watermark: int) -> None:
+        """The last finite watermark is the time of the last result, so every task sees the same end of the stream."""
+        if watermark <= self.watermark:
+            return
+        if watermark == FOREVER and self.node.is_timed and self._last_time > self.watermark:
+            super().forward(self._last_time)
+        self.watermark = watermark
+        self.state.task.put('watermark', watermark)
+        super().forward(watermark)

@@ -1,0 +1,37 @@
+"""Collects the results of an operator that calls the user's function record by record."""
+
+from __future__ import annotations
+
+from .chunk import CHUNK_RECORDS, Chunk
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+    from typing import Any
+
+    from .operator import Operator
+
+# At equal times, the results of records precede those of timers and closing windows.
+RECORD, TIMER = 0, 1
+
+
+class Results:
+    def __init__(self, operator: Operator) -> None:
+        self._operator = operator
+        self._rows: list[tuple[Any, int, Any, Any]] = []
+
+    def add(self, values: Sequence[Any], time: int, rank: Any, origin: Any = None) -> None:
+        for value in values:
+            self._rows.append((value, time, rank, origin))
+        if len(self._rows) >= CHUNK_RECORDS:
+            self.flush()
+
+    def flush(self) -> None:
+        if not self._rows:
+            return
+        values, times, ranks, origins = zip(*self._rows)
+        self._rows = []
+        operator = self._operator
+        operator.context.beats += 1
+        operator.count(operator.node, 0, len(values))
+        operator.emit(Chunk(values, list(times), ranks, origins))

@@ -1,0 +1,178 @@
+"""Feeds the inputs of one part to its operators."""
+
+from __future__ import annotations
+
+import sys
+from itertools import groupby, islice
+from operator import itemgetter, length_hint
+
+from .._bytecode import kept_bytecode
+from .._pieces import Piece
+from .chunk import FOREVER, SourceChunk
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Sequence
+    from typing import Any
+
+    from .._decimal_check import DecimalCheck
+    from ..graph.nodes import Source
+    from .builder import Builder
+    from .context import Failure
+
+# From this many records on, compiling the loops again with inlined functions costs less than a tenth of the work.
+MANY_RECORDS = 20_000
+
+
+class Runner:
+    def __init__(self, builder: Builder) -> None:
+        with kept_bytecode():
+            builder.build()
+        self.built = builder
+        context = self.context = builder.context
+        self._report, context.failed = context.failed, self._failed
+        self._taken = 0
+        self._piece: Piece | None = None
+        self._checks: dict[Source, DecimalCheck | None] = {}
+        self._decimals: DecimalCheck | None = None
+        self.ended: frozenset[int] = frozenset()
+        is_stateful = bool(context.store.steps)
+        self._state = context.store.step(' inputs', 'inputs').task if is_stateful else None
+
+    def refresh(self) -> None:
+        """Bring the operators up to date after the store has been restored or has lost keys."""
+        if self.context.store.is_stale:
+            self.context.store.is_stale = False
+            self.ended = self._state.data.get('ended', frozenset()) if self._state else frozenset()
+            for operator in self.built.operators:
+                operator.rebuild()
+
+    def _prepare(self, index: int, records: int = 0) -> None:
+        context = self.context
+        context.input, context.beats, self._piece = index, 0, None
+        self.refresh()
+        self._taken += records
+        if self._taken >= MANY_RECORDS and context.inliner is None and not _is_traced():
+            with kept_bytecode():
+                from .._inlined import Inliner
+
+            context.inliner = Inliner()
+
+    def _watch_decimals(self, sources: Sequence[Source], piece: Piece) -> None:
+        source = next((one for one in sources if one.form.dialect is not None), None)
+        if source is not None and source not in self._checks:
+            self._checks[source] = source.form.decimal_check()
+        self._piece, self._decimals = piece, source and self._checks[source]
+        if self._decimals:
+            self._decimals.watch(piece)
+
+    def take(self, index: int, piece: Piece, limit: int | None = None, is_retried: bool = False) -> None:
+        """Process the next `limit` records of a piece from the source of input `index`."""
+        source = self.context.inputs[index].source
+        assert source is not None
+        left = length_hint(piece.cursor)
+        size = left if limit is None else min(left, limit)
+        self._prepare(-1 if is_retried else index, size)
+        self._watch_decimals([source], piece)
+        records = piece.records if size == left else islice(piece.records, size)
+        self.built.entries[source].emit(SourceChunk(piece.origins, records, piece.cursor))
+
+    def receive(self, index: int, piece: Piece, limit: int) -> int:
+        """Process the next `limit` lines from another part. Return how many of them were watermarks."""
+        first = piece.size - length_hint(piece.cursor)
+        rows = self.built.decode(islice(piece.cursor, limit))
+        self._prepare(index, len(rows))
+        self._watch_decimals(self.context.graph.sources, Piece([row[-1] for row in rows if len(row) > 2], int))
+        self._piece, marks = piece, 0
+        for edge, group in _groups_of(rows):
+            self.built.inlets[edge].receive(index, group, first)
+            first += len(group)
+            marks += len(group) if len(group[0]) == 2 else 0
+        return marks
+
+    def retry(self, saved: Sequence[tuple[str, int, Any]]) -> bool:
+        """Resume failed records at the steps where they failed. False if one of those steps no longer exists."""
+        self._prepare(-1)
+        by_name = {operator.name: operator for operator in self.built.operators}
+        if any(name not in by_name for name, _, _ in saved):
+            return False
+        for name, side, record in saved:
+            by_name[name].retry(side, record)
+        return True
+
+    def notify(self, index: int, notice: dict[str, Any], is_after: bool) -> None:
+        """Apply a source's notice about its splits, once before its records and once after them."""
+        self._prepare(index)
+        self.context.split = notice.get('split')
+        self.context.now = None if 'now' not in notice else notice['now'] * 1000
+        for clock in self.built.clocks:
+            if index in clock.tracked:
+                (clock.after_records if is_after else clock.before_records)(index, notice)
+
+    def end_input(self, index: int) -> None:
+        self._prepare(index)
+        if index in self.ended:
+            return
+        self.ended |= {index}
+        if self._state is not None:
+            self._state.put('ended', self.ended)
+        for entry in self.built.entries.values():
+            if index in entry.producers and self.ended.issuperset(entry.producers):
+                entry.forward(FOREVER)
+        for clock in self.built.clocks:
+            if index in clock.tracked:
+                clock.input_ended(index)
+        for inlet in self.built.inlets.values():
+            if index in inlet.producers:
+                inlet.advance(inlet.producers.index(index), FOREVER)
+
+    def finish(self) -> None:
+        for index in range(len(self.context.inputs)):
+            self.end_input(index)
+        for entry in self.built.entries.values():
+            if not entry.producers:
+                entry.forward(FOREVER)
+
+    def paused(self, limit: int) -> set[int]:
+        """The inputs to stop reading, because more than `limit` of their records wait for other inputs."""
+        paused: set[int] = set()
+        needed: set[int] = set()
+        for operator in reversed(self.built.operators) if len(self.context.inputs) > 1 else ():
+            ahead = operator.ahead(limit)
+            slowest = operator.slowest() - paused - self.ended if ahead else None
+            if slowest:
+                needed |= slowest
+                paused |= ahead - needed
+        return paused
+
+    def done(self) -> int:
+        """A measure of the progress within the current piece. Another thread may ask."""
+        chunk = self.context.active
+        index, origins = chunk.index(), chunk.origins
+        origin = origins[index] if origins is not None and 0 <= index < len(origins) else None
+        return (origin if isinstance(origin, int) and origin >= 0 else max(index, 0)) + self.context.beats
+
+    def _failed(self, failure: Failure) -> None:
+        origin, piece = failure.origin, self._piece
+        index = origin if isinstance(origin, int) and origin >= 0 and piece is not None else None
+        if self._decimals:
+            self._decimals.failed(failure.error, failure.record, piece, index if self.built.entries else None)
+        if piece is not None and isinstance(origin, int):
+            line = piece.line_of(max(origin, ~origin))
+            failure.line, failure.near = (line, None) if origin >= 0 else (None, line)
+        self._report(failure)
+
+
+def _groups_of(rows: Sequence[tuple[Any, ...]]) -> Iterator[tuple[str, list[tuple[Any, ...]]]]:
+    """Runs of records, or of watermarks, of one edge."""
+    for edge, of_edge in groupby(rows, itemgetter(0)):
+        for _, group in groupby(of_edge, len):
+            yield edge, list(group)
+
+
+def _is_traced() -> bool:
+    """Whether a debugger or a profiler wants to see each call."""
+    if sys.gettrace() or sys.getprofile():
+        return True
+    monitoring = getattr(sys, 'monitoring', None)  # from Python 3.12 on
+    return monitoring is not None and any(map(monitoring.get_tool, range(6)))

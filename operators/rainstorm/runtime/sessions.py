@@ -1,0 +1,155 @@
+"""Runs `aggregate` with session windows, or with a `ttl`, which is a session whose results have no bounds.
+
+A session is closed once the stream's time is `gap` after its last record. On a sorted stream a key has at most one
+open session. Running results are not sorted, so a record can join two sessions, which takes the user's `merge`.
+"""
+
+from __future__ import annotations
+
+from heapq import heapify, heappop, heappush
+from itertools import count
+
+from .._copies import copy_of
+from .._time import iso
+from .aggregation import drop_late, result_maker
+from .operator import StatefulOperator
+from .results import Results
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from typing import Any
+
+    from ..graph.aggregate import Aggregate
+    from .chunk import Chunk
+    from .context import Context
+    from .operator import Failed
+
+# A session is stored as a list of these. `OPENED` is the time and rank of the record that began it.
+FIRST, LAST, STATE, OPENED = range(4)
+
+
+class Sessions(StatefulOperator):
+    node: Aggregate
+
+    def __init__(self, context: Context, node: Aggregate) -> None:
+        super().__init__(context, node)
+        self.gap = node.gap or node.ttl
+        self.sessions = self.state.table('sessions')
+        self.results = Results(self)
+        self.result = result_maker(node)
+        self._ends: list[tuple[int, Any, int, Any, list[Any]]] = []
+        self._pushes = count()
+
+    def rebuild(self) -> None:
+        super().rebuild()
+        self._ends = [self._end(key, one) for key, sessions in self.sessions.data.items() for one in sessions]
+        heapify(self._ends)
+
+    def _end(self, key: Any, session: list[Any]) -> tuple[int, Any, int, Any, list[Any]]:
+        return session[LAST] + self.gap, session[OPENED], next(self._pushes), key, session
+
+    def push(self, side: int, chunk: Chunk) -> None:
+        self.catch_up(chunk)
+        self.count(self.node, len(chunk.values), 0)
+        self.context.active = chunk
+        failed: list[Failed] = []
+        times = chunk.times or ()
+        events = chunk.events if self.node.gap and chunk.events else times
+        for record, key, time, now, rank in zip(chunk.read(), chunk.keys or (), events, times, self.ranks_of(chunk)):
+            try:
+                session = self._take(record, key, time, now, rank)
+                running = [self._result(key, session, copy_of(session[STATE]))] if session and self.node.is_running else ()
+            except Exception as error:
+                failed.append((chunk.index(), error, record))
+                continue
+            if running:
+                self.results.add(running, now, rank)
+        if failed:
+            self.report(chunk, failed, {0: self.node.label})
+        self.results.flush()
+
+    def _take(self, record: Any, key: Any, time: int, now: int, rank: Any) -> list[Any] | None:
+        """The session that the record has become part of; None if it is late."""
+        node, gap = self.node, self.gap
+        sessions = self.sessions.data.get(key) or []
+        near = [one for one in sessions if one[FIRST] - gap < time < one[LAST] + gap > now]
+        if not near:
+            if time + gap <= now:
+                drop_late(self, node, record, time, now)
+                return None
+            state = node.initial.new()
+            session = [time, time, node.initial.next(state, node.fn(record, state)), (now, rank)]
+            self.sessions.put(key, [*sessions, session])
+            heappush(self._ends, self._end(key, session))
+            return session
+        self.sessions.put(key, sessions)  # the function may change the state in place and then raise
+        near.sort(key=lambda one: one[FIRST])
+        session = near[0]
+        state = session[STATE] if len(near) == 1 else self._merged(key, session[STATE], near[1][STATE])
+        session[STATE] = node.initial.next(state, node.fn(record, state))
+        session[FIRST], session[LAST] = min(session[FIRST], time), max(near[-1][LAST], time)
+        if len(near) > 1:
+            self._remove(key, near[1])
+        return session
+
+    def _merged(self, key: Any, one: Any, other: Any) -> Any:
+        name, merge, initial = self.node.label, self.node.merge, self.node.initial
+        if merge is None:
+            raise TypeError(
+                f'an out-of-order record joins two sessions of {key!r}, so {name} needs merge=, '
+                'a function that combines two states'
+            )
+        if initial.value is not None and not self._is_neutral():
+            raise ValueError(
+                f'cannot join two sessions of {key!r}: both include the start value of {name}, {initial.value!r}, '
+                'which merge= would count twice; start from a neutral value, such as 0 for a sum, and add the rest '
+                'in a later step'
+            )
+        return merge(copy_of(one), copy_of(other))
+
+    def _is_neutral(self) -> bool:
+        """Whether merging the initial state with itself leaves it unchanged."""
+        initial, merge = self.node.initial, self.node.merge
+        try:
+            return merge is None or _are_equal(merge(initial.new(), initial.new()), initial.value)
+        except Exception:  # a weighted mean of no records, for example
+            return True
+
+    def advance(self, side: int, watermark: int) -> None:
+        ends = self._ends
+        while ends and ends[0][0] <= watermark:
+            end, opened, _, key, session = heappop(ends)
+            if not any(one is session for one in self.sessions.data.get(key, ())):
+                continue
+            if session[LAST] + self.gap > end:
+                heappush(ends, self._end(key, session))
+                continue
+            self._remove(key, session)
+            if not self.node.is_running:
+                self.results.add([self._result(key, session, session[STATE])], end - 1, opened)
+        self.results.flush()
+        self.forward(watermark)
+
+    def _result(self, key: Any, session: list[Any], state: Any) -> dict[str, Any]:
+        return self.result(key, state, iso(session[FIRST]), iso(session[LAST]))
+
+    def _remove(self, key: Any, session: list[Any]) -> None:
+        others = [one for one in self.sessions.data[key] if one is not session]
+        if others:
+            self.sessions.put(key, others)
+        else:
+            self.sessions.delete(key)
+
+
+def _are_equal(one: Any, other: Any) -> bool:
+    """Compare two states by content, also if they are arrays or their class does not define `==`."""
+    if isinstance(one, dict) and isinstance(other, dict):
+        return one.keys() == other.keys() and all(_are_equal(one[key], other[key]) for key in one)
+    if isinstance(one, (list, tuple)) and isinstance(other, (list, tuple)):
+        return len(one) == len(other) and all(map(_are_equal, one, other))
+    if hasattr(one, 'tolist') and hasattr(other, 'tolist') and hasattr(one, '__len__'):
+        return _are_equal(one.tolist(), other.tolist())
+    kind: Any = type(one)
+    if one is not other and kind is type(other) and kind.__eq__ is object.__eq__:
+        return _are_equal(one.__reduce_ex__(2)[1:3], other.__reduce_ex__(2)[1:3])
+    return bool(one == other or one != one and other != other)
