@@ -1,4 +1,5 @@
 /** `rainstorm stop`. */
+import { readWarnings } from '../../job/index.ts';
 import { isResting, type JobView, resultCount, type StopMode } from '../../leader/index.ts';
 import { isLocal, type Service } from '../../node/index.ts';
 import type { Command, ExitCode } from '../command.ts';
@@ -35,6 +36,10 @@ async function stopped(service: Service, job: string, mode: StopMode, io: Io): P
     );
   }
   for await (const seen of service.watch(view.job)) view = seen;
+  // A drained source warns, under its connector's id, of what it could not release.
+  for (const { topic, message } of mode === 'drain' ? await readWarnings(service, view.job) : []) {
+    if (topic.startsWith(view.job)) await write(io.stderr, `warning: ${visible(message)}\n`);
+  }
   if (isLocal(service)) await service.completeExport(view.job);
   return view;
 }

@@ -102,7 +102,7 @@ export async function zombieRun(scenario: Scenario, cluster: Cluster): Promise<n
     await sleep(systemClock, between(random, 0, 300));
     node.signal('SIGSTOP');
     try {
-      await delivering(cluster, { name, without: node, after: epoch });
+      await delivering(cluster, { name, without: node, after: epoch, or: target.lockedReason });
     } finally {
       node.signal('SIGCONT');
     }
@@ -130,10 +130,13 @@ interface Wanted {
   readonly without: ClusterProcess | null;
   /** An epoch that has to be over. */
   readonly after: number;
+  /** A reason for waiting that will do instead of a delivery. */
+  readonly or?: string | undefined;
 }
 
 /** The task that delivers, once it has delivered something new. */
-async function delivering(cluster: Cluster, { name, without, after }: Wanted): Promise<TaskView> {
+async function delivering(cluster: Cluster, wanted: Wanted): Promise<TaskView> {
+  const { name, without, after, or } = wanted;
   let first: TaskView | null = null;
   const look = async (): Promise<TaskView | null> => {
     const { code, stdout } = await cluster.run(['tasks', name, '--json', ...at(cluster, without)]);
@@ -145,6 +148,7 @@ async function delivering(cluster: Cluster, { name, without, after }: Wanted): P
     );
     if (task.state === 'ended') throw new Error(await ask(cluster, without, ['jobs']));
     if (task.epoch <= after || task.state !== 'running') return null;
+    if (or !== undefined && (await ask(cluster, without, ['jobs'])).includes(or)) return task;
     first ??= task;
     return task.counts.delivered > first.counts.delivered ? task : null;
   };

@@ -2,6 +2,8 @@
 export interface SoakTarget {
   /** Added to the environment of the engine, such as `PGPASSWORD`. */
   readonly env: Readonly<Record<string, string>>;
+  /** The reason that the job shows while it waits for a lock that cannot be taken from a zombie. */
+  readonly lockedReason?: string;
   /** Prepares an empty destination, and returns its URL with options. `name` matches `[a-z0-9_]+`. */
   create(name: string): Promise<string>;
   /**
