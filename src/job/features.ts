@@ -65,8 +65,7 @@ export function missingFeatures(needed: Iterable<string>, offered: readonly stri
  */
 export function withPythonApi(spec: JobSpec): JobSpec {
   const hasStream = spec.stages.some(({ protocol }) => protocol === 'batch');
-  const hasParts = spec.stages.some(({ part }) => part !== undefined);
-  return hasStream ? { ...spec, pythonApi: hasParts ? PYTHON_API : 2 } : spec;
+  return hasStream ? { ...spec, pythonApi: PYTHON_API } : spec;
 }
 
 function schemaFeatures(schema: z.core.JSONSchema._JSONSchema, path: string): string[] {

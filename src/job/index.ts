@@ -234,7 +234,6 @@ export {
 export { checkStorable } from './storable-spec.ts';
 export { decodeJobSpec, STORED_STAGES_MAX } from './stored-schema.ts';
 export { suggest } from './suggest.ts';
-export { withTimesStages } from './times-stage.ts';
 export { type JobWarning, readWarnings, warningsFileName } from './warnings.ts';
 export { freeStageName, passThrough, writtenStage } from './written-graph.ts';
 export { openYaml, type YamlText } from './yaml-text.ts';

@@ -22,7 +22,7 @@ export type StageType = 'filter' | 'transform' | 'aggregate';
 export type StageProtocol = 'lines' | 'text' | 'batch' | 'none';
 
 /**
- * How a stage knows the times by which windows close. `own`: it gets all records. Where several tasks share the keys,
+ * Only in format-2 jobs: how a stage knows the times by which windows close. `own`: it gets all records. Where several tasks share the keys,
  * a stage in front of them, which is one task, has the times `given` to each record; the tasks have them `taken` from there.
  */
 export type StageTimes = 'own' | 'given' | 'taken';

@@ -96,7 +96,7 @@ export class OperatorCommands implements JobOperators {
       const command = await this.make(spec, stage, host);
       if (command.protocol !== 'batch') return true;
       const stream = await describeAhead(command, clock);
-      if (stream.version === 1 || pathlessSource(spec, stream) !== undefined) return true;
+      if (pathlessSource(spec, stream) !== undefined) return true;
     }
     return false;
   }

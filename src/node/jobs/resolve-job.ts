@@ -32,11 +32,9 @@ import {
   type ResolveSourceOptions,
   resolveSource,
 } from './resolve-source.ts';
-import { resolveStates } from './resolve-states.ts';
-import { resolveStreams } from './resolve-streams.ts';
 import { withSharedNames } from './shared-names.ts';
 import { type DescribedJob, describeJob } from './streams/describe-job.ts';
-import { type InputFacts, type PlannedJob, planStreams } from './streams/plan-streams.ts';
+import { type InputFacts, planStreams } from './streams/plan-streams.ts';
 
 export interface ResolvedJob {
   readonly spec: JobSpec;
@@ -76,16 +74,6 @@ export async function openJob(
   return { ...(await describeJob(written, commands, clock)), ahead };
 }
 
-async function planAny(job: DescribedJob, facts: InputFacts, clock: Clock): Promise<PlannedJob> {
-  if (!job.streams.some((stream) => stream?.version === 1)) return planStreams(job, facts, clock);
-  const { spec, ...rest } = resolveStreams({ ...job.written, sources: facts.sources }, job.streams);
-  const stages = spec.stages.map((stage) => ({
-    ...stage,
-    anyOrder: facts.anyOrder && stage.protocol === 'batch' && stage.type === 'aggregate',
-  }));
-  return { ...rest, spec: { ...spec, stages } };
-}
-
 /**
  * Fills in what `job` leaves to be found out.
  * @param listed the sources of `job.spec`, with `pattern` decided
@@ -101,7 +89,7 @@ export async function resolveJob(
   const ahead = job.ahead.map((found, i) => (listed[i].pattern === true ? null : found));
   const hasStream = streams.some((stream) => stream !== null);
   const anyOrder = hasStream && (await isShort({ ...job.spec, sources: listed }, fs));
-  const planned = await planAny(job, { sources: listed, anyOrder }, clock);
+  const planned = await planStreams(job, { sources: listed, anyOrder }, clock);
   const { readers } = planned;
   checkStorable(planned.spec);
   const host = connectorHost(options, id);
@@ -131,10 +119,7 @@ export async function resolveJob(
   const withSinks = await resolveSinks({ ...spec, ...found }, streams, (numbers) =>
     readColumns(optionsOf, found.sources, numbers),
   );
-  const complete = resolveParquetSinks(withSinks, sources);
-  const resolved = streams.some((stream) => stream?.version === 1)
-    ? await resolveStates(id, complete, fs)
-    : complete;
+  const resolved = resolveParquetSinks(withSinks, sources);
   const fieldNotes = await checkFields(
     { id, spec: resolved, fs, host },
     bundled,
@@ -202,7 +187,7 @@ export async function resolveStages(
   clock: Clock,
 ): Promise<ResolvedJob> {
   const { commands, streams } = job;
-  const { spec, notes } = await planAny(job, facts, clock);
+  const { spec, notes } = await planStreams(job, facts, clock);
   const { stages, notes: keyNotes } = resolveKeys(spec, bundledOf(spec, commands));
   const { exactlyOnce, notes: deliveryNotes } = resolveDelivery(spec);
   const withSinks = await resolveSinks({ ...spec, stages, exactlyOnce }, streams, async () => null);
@@ -217,7 +202,6 @@ function bundledOf({ stages }: JobSpec, commands: readonly OperatorCommand[]): (
   return stages.map((_, i) => commands.at(writtenStage(stages, i + 1) - 1)?.bundled ?? null);
 }
 
-function takesColumns({ keyBy, times }: StageSpec, bundled: string | null): boolean {
-  if (times === 'taken') return false;
+function takesColumns({ keyBy }: StageSpec, bundled: string | null): boolean {
   return (bundled !== null && BY_COLUMN.has(bundled)) || keyBy.some((f) => typeof f === 'number');
 }

@@ -13,9 +13,7 @@ import {
   type SinkSpec,
   SOURCE_STAGE,
   sinksOf,
-  sourcesOfStage,
   suggest,
-  upstreamOf,
   withSinks,
   writtenStage,
 } from '../../job/index.ts';
@@ -72,13 +70,6 @@ function makersOf({ spec, stage: writer }: JobSink, streams: Streams): Maker[] {
     if (stage === 0) return { stage, name: SOURCE_STAGE, stream: null, sources: [] };
     const { name, part } = stages[stage - 1];
     const stream = streams[writtenStage(stages, stage) - 1];
-    if (stream?.version === 1)
-      return {
-        stage,
-        name,
-        stream,
-        sources: upstreamOf(stages, stage).length === 0 ? sourcesOfStage(spec, stage) : [],
-      };
     const output = part?.outputs.find(
       (each) => stage === writer || each.stages.includes(stages[writer - 1].name),
     );

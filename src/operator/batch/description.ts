@@ -83,14 +83,14 @@ const part = z.object({
 
 export const streamMessage = z.object({
   kind: z.literal('stream'),
-  version: z.literal([1, 2]),
+  version: z.literal(2),
   /** The options of the first source. */
   source: sourceOptions,
   steps: z.array(step),
-  sources: z.array(source).default([]),
-  sinks: z.array(sink).default([]),
+  sources: z.array(source).min(1),
+  sinks: z.array(sink).min(1),
   /** The plan without parallelism: a single part. */
-  plan: z.array(part).default([]),
+  plan: z.array(part).length(1),
 });
 
 /** The answer to a `plan` frame: the parts in topological order. */

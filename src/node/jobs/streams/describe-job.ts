@@ -31,8 +31,6 @@ export async function describeJob(
         : null,
     ),
   );
-  if (streams.some((stream) => stream?.version === 1))
-    return { written, commands, streams, spec: written };
   const spec = expandStreams(
     written,
     streams.map((stream) => stream && singlePartPlan(stream)),

@@ -37,7 +37,7 @@ function part(
 function plan(sources: Paths, sinks: Paths, ...parts: PlannedPart[]): StreamPlan {
   const options = { format: 'csv' };
   const stream = streamMessage.parse({
-    ...{ kind: 'stream', version: 2, source: options, steps: [], plan: parts },
+    ...{ kind: 'stream', version: 2, source: options, steps: [], plan: parts.slice(0, 1) },
     sources: Object.entries(sources).map(([name, path]) => ({ name, path, options })),
     sinks: Object.entries(sinks).map(([name, path]) => ({ name, path })),
   });
