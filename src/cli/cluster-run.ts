@@ -17,6 +17,7 @@ import {
   type JobSink,
   type JobSpec,
   planJob,
+  sinkSpecs,
   sinksOf,
   storedName,
   urlScheme,
@@ -193,29 +194,46 @@ async function submit(
   const { overwrite, restart, to } = flags;
   const id = randomId(systemRandom);
   const local = await collectPackage(spec);
-  for (const name of local.left ?? []) {
-    const remedy = 'if a script needs it, list it under `files:` in a job file';
-    const why = 'was not uploaded with the job because it is large, hidden or unreadable';
-    await write(io.stderr, `${visible(name)} ${why}; ${remedy}\n`);
-  }
   const title = `uploading the files of ${spec.name}`;
   await showTransfer({ io, quiet: flags.quiet, title }, (onProgress) =>
     storePackage(service, id, local, onProgress),
   );
+  let submitted: Submitted;
   try {
     const { manifest } = local;
     const own = to === undefined ? {} : { ownOnly: true };
     const request = { spec, overwrite, restart, id, manifest, ...own };
-    return await submitToCluster(
+    submitted = await submitToCluster(
       reached,
       target,
       retry === undefined ? request : { ...request, retry: retry.request },
     );
   } catch (error) {
+    if (!isFault(error, 'SOURCE_MISSING')) await reportLeft(io, local.left ?? []);
     const refused = error instanceof Fault && error.domain === 'user';
     if (refused) await unstorePackage(service, id, local);
     throw error;
   }
+  await reportLeft(io, await withoutData(service, submitted.job, local.left ?? []));
+  return submitted;
+}
+
+async function reportLeft(io: Io, names: readonly string[]): Promise<void> {
+  const remedy = 'if a script needs it, list it under `files:` in a job file';
+  const why = 'was not uploaded with the job because it is large, hidden or unreadable';
+  for (const name of names) await write(io.stderr, `${visible(name)} ${why}; ${remedy}\n`);
+}
+
+/** The sources and sinks that a Python file names are in HyDFS, and need no upload. */
+async function withoutData(
+  service: Service,
+  job: string,
+  names: readonly string[],
+): Promise<readonly string[]> {
+  if (names.length === 0) return names;
+  const spec = await service.spec(job);
+  const data = [...spec.sources, ...sinkSpecs(spec)].map(({ file }) => file);
+  return names.filter((name) => !data.includes(name));
 }
 
 type Followed = Omit<ClusterRun, 'spec'>;

@@ -118,6 +118,21 @@ test('points that have fewer copies than are wanted are short, whether or not a 
   t.regex(await textOf(['alive'], addresses, null), /"short"\} 1024\n/);
 });
 
+test('the watermark lag of a stage is that of its slowest task, with the source that holds it back', async (t) => {
+  const ago = (hours: number): number => (systemClock.wall() - hours * 3_600_000) * 1000;
+  const watermarks = [
+    { job: 'j', stage: 'a', at: ago(1), heldBy: 'fast' },
+    { job: 'j', stage: 'a', at: ago(100), heldBy: 'my "slow" log' },
+    { job: 'j', stage: 'b', at: null, heldBy: 'silent' },
+  ];
+  const figures = { stages: [], unread: [], diskFreeBytes: 0, cpuSeconds: 0, memoryBytes: 0 };
+  const service = { figures: async () => ({ ...figures, watermarks }) };
+  const lags = (await metricsText({ service, cluster: null })).match(/^rainstorm_watermark.*/gm);
+  t.is(lags?.length, 2);
+  t.regex(lags?.[0] ?? '', /stage="a",held_by="my \\"slow\\" log"\} 36\d{4}\b/);
+  t.regex(lags?.[1] ?? '', /stage="b",held_by="silent"\} \+Inf$/);
+});
+
 test('the dashboard and the alerts ask for metrics that there are', async (t) => {
   for (const what of ['alerts', 'grafana']) {
     const { code, stdout } = await command(tmpDir(t), ['metrics', what]);

@@ -95,12 +95,14 @@ async function versionOf({ spec, manifest }: Brought): Promise<Version> {
 
 /** The SHA-256 of what the scripts import from beside them, and of files that they name, by their path. */
 async function filesIn({ spec, manifest }: Brought): Promise<Version> {
+  const data = [...spec.sources, ...sinkSpecs(spec)].map(({ file }) => resolve(spec.baseDir, file));
   if (manifest !== undefined) {
     const scripts = new Set(Object.values(manifest.scripts));
-    const others = manifest.files.filter(({ path }) => !scripts.has(path));
+    const others = manifest.files.filter(
+      ({ path }) => !scripts.has(path) && !data.includes(resolve(spec.baseDir, path)),
+    );
     return Object.fromEntries(others.map(({ path, sha256 }) => [path, sha256]));
   }
-  const data = [...spec.sources, ...sinkSpecs(spec)].map(({ file }) => resolve(spec.baseDir, file));
   const version: Record<string, string> = {};
   for (const { run, args } of spec.names === 'local' ? spec.stages : []) {
     const script = await scriptOf(spec, run);
