@@ -53,7 +53,6 @@ export class ExternalSource implements Source {
   #hasFailed = false;
   /** Resolves when `position` is durable. */
   #durable = Promise.withResolvers<void>();
-  #arrivals = 0;
 
   private constructor(bound: BoundSource, task: SourceOptions) {
     const { plan, fs, clock, log, epoch = 0, env = processEnvironment() } = task;
@@ -109,13 +108,10 @@ export class ExternalSource implements Source {
     const source = this.#connected;
     if (source === null) return { kind: 'waiting' };
     try {
-      const arrivals = this.#arrivals;
       const step = await source.take(first, most);
       this.#outage.end();
       if (step.kind === 'records') return this.#advance(source, step);
       if (step.kind === 'end') return await this.#end(source, first);
-      // The task would miss an arrival that is reported before this answer.
-      if (arrivals !== this.#arrivals) this.#task.clock.timer(0, this.#task.arrived);
       return step;
     } catch (error) {
       this.#reopen(error);
@@ -207,11 +203,7 @@ export class ExternalSource implements Source {
 
   async #connect(): Promise<void> {
     const { side, context } = this.#bound;
-    const arrived = (): void => {
-      this.#arrivals += 1;
-      this.#task.arrived();
-    };
-    const task = { ...this.#task, from: this.position.at, until: null, arrived };
+    const task = { ...this.#task, from: this.position.at, until: null };
     const open = (signal: AbortSignal): Promise<Source> =>
       side.open(context(this.#host, signal), task);
     for (;;) {

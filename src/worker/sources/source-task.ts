@@ -61,6 +61,8 @@ export class SourceTask implements Task {
   #isReading = false;
   /** The source has nothing more now, and will say when it has. */
   #isWaiting = false;
+  /** More has arrived since `take` was called, so its `waiting` may be out of date. */
+  #hasArrived = false;
   #hasEnded = false;
   /** All that the source had was read once; earlier attempts cannot have read more. */
   #sawEnd = false;
@@ -205,6 +207,7 @@ export class SourceTask implements Task {
   }
 
   #arrived(): void {
+    this.#hasArrived = true;
     this.#isWaiting = false;
     this.#resume();
   }
@@ -299,6 +302,7 @@ export class SourceTask implements Task {
     const most = Math.min(due, room, live.recordsAlike, await this.#allowed(live));
     this.#tick?.cancel();
     live.notices?.asking(this.#context.services.clock.wall());
+    this.#hasArrived = false;
     const step = await source.take(log.current.line, most);
     if (this.#life.phase.kind !== 'running') return;
     if (step.kind === 'records') {
@@ -316,7 +320,7 @@ export class SourceTask implements Task {
   }
 
   #wait({ notices }: SourceSide): void {
-    this.#isWaiting = true;
+    this.#isWaiting = !this.#hasArrived;
     const delayMs = notices?.tickInMs ?? null;
     if (delayMs === null) return;
     this.#tick = this.#context.services.clock.timer(delayMs, () => this.#arrived());
