@@ -25,7 +25,7 @@ export { CsvRows } from './csv-rows.ts';
 export { type FormatSinkArgs, formatSink, type SinkLines } from './format-sink.ts';
 export { ByteSink, type Bytes, bytesOf } from './growable.ts';
 export { type IngestArgs, type IngestResult, ingest } from './ingest.ts';
-export { skipSpace, skipString, skipValue } from './json-member.ts';
+export { findMember, member, skipSpace, skipString, skipValue } from './json-member.ts';
 export { appendJsonString } from './json-string.ts';
 export { jsonValues } from './json-values.ts';
 export {

@@ -15,6 +15,7 @@ export const topics = {
   sinks: 'output formats, repeated and incremental runs, stdout',
   postgres: 'PostgreSQL tables as sinks, and as sources of rows and changes',
   sqlite: 'SQLite tables as sinks',
+  kafka: 'reading and writing topics; keys, headers, Avro, TLS and SASL',
   parquet: 'reading and writing Parquet; column types',
   operators: 'operators in any language, Unix filters and bundled operators',
   clusters: 'deployment, fault tolerance, security, HyDFS and upgrades',

@@ -1,0 +1,20 @@
+/** Looks into JSON without parsing it, so that its numbers keep their digits. */
+import { findMember, member } from '../../kernels/index.ts';
+
+const NO_MEMBER = { name: null, index: -1 };
+
+export function isJson(bytes: Buffer): boolean {
+  if (findMember(bytes, 0, bytes.length, NO_MEMBER)) return true;
+  try {
+    JSON.parse(bytes.toString());
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+/** The JSON of the member `name`; undefined if `json` is not an object with such a member. */
+export function memberOf(json: Buffer, name: string): Buffer | undefined {
+  const isFound = findMember(json, 0, json.length, { name: Buffer.from(name), index: -1 });
+  return isFound && member.at >= 0 ? json.subarray(member.at, member.end) : undefined;
+}

@@ -1,0 +1,100 @@
+/** Apache Kafka as a source and as a transactional sink: `kafka://HOST[:PORT][,HOST]/TOPIC`. */
+import type { SinkSpec } from '../../job/index.ts';
+import type { Connector, ConnectorContext, SinkConnector, SourceConnector } from '../connector.ts';
+import { failed, invalid } from '../external/errors.ts';
+import { type Cluster, withCluster } from './cluster.ts';
+import { translating } from './failures.ts';
+import { type CheckedSink, KafkaDestination, transactionalId } from './kafka-destination.ts';
+import { KafkaSource } from './kafka-source.ts';
+import { formatsOf } from './message-encoder.ts';
+import {
+  checkOptions,
+  type KafkaSinkOptions,
+  type KafkaSourceOptions,
+  parseUrl,
+  sinkOptions,
+  sourceOptions,
+} from './options.ts';
+import { Producer } from './producer.ts';
+import { checkProgressTopic, DEFAULT_PROGRESS_TOPIC } from './progress-topic.ts';
+import { SchemaRegistry } from './schema-registry.ts';
+import { type CheckedTopic, checkTopic, parseStart } from './start-offsets.ts';
+
+export const kafkaSource: SourceConnector<KafkaSourceOptions, CheckedTopic> = {
+  options: sourceOptions,
+  guarantee(endpoint) {
+    checkOptions(endpoint);
+    if (parseStart(endpoint).kind === 'latest' && !endpoint.spec.follow) {
+      throw invalid(
+        endpoint,
+        'start: latest reads nothing unless the topic is followed; add --follow',
+      );
+    }
+    return 'exactly-once';
+  },
+  check: (context) =>
+    translating(context, async () => {
+      if (context.options.registry !== undefined) await new SchemaRegistry(context).check();
+      return withCluster(context, null, (cluster) => checkTopic(context, cluster));
+    }),
+  open: (context, task) => translating(context, () => KafkaSource.open(context, task)),
+};
+
+export const kafkaSink: SinkConnector<KafkaSinkOptions, CheckedSink> = {
+  options: sinkOptions,
+  guarantee(endpoint) {
+    checkOptions(endpoint);
+    const { url, options, spec } = endpoint;
+    if (parseUrl(url).topic === (options.progressTopic ?? DEFAULT_PROGRESS_TOPIC)) {
+      throw invalid(
+        endpoint,
+        'this topic holds the progress of jobs; write results to another one',
+      );
+    }
+    if (spec.keyBy.length > 0 && formatsOf(options).key !== 'text') {
+      throw invalid(
+        endpoint,
+        'keyBy makes text keys; for another keyFormat, write envelopes with a key',
+      );
+    }
+    return 'exactly-once for read_committed consumers';
+  },
+  check: (context) =>
+    translating(context, () =>
+      withCluster(context, null, (cluster) => checkSink(context, cluster)),
+    ),
+  open: (context, { epoch }) => translating(context, () => KafkaDestination.open(context, epoch)),
+};
+
+export const kafkaConnector: Connector = {
+  kind: 'kafka',
+  schemes: ['kafka'],
+  source: kafkaSource,
+  sink: kafkaSink,
+};
+
+async function checkSink(
+  context: ConnectorContext<KafkaSinkOptions, SinkSpec>,
+  cluster: Cluster,
+): Promise<CheckedSink> {
+  const topic = await cluster.checkedTopic();
+  await checkProgressTopic(
+    cluster,
+    context.options.progressTopic ?? DEFAULT_PROGRESS_TOPIC,
+    topic.replicas,
+  );
+  const schemaIds: CheckedSink['schemaIds'] = {};
+  for (const part of ['key', 'value'] as const) {
+    if (formatsOf(context.options)[part] !== 'avro') continue;
+    const subject = `${topic.name}-${part}`;
+    const id = await new SchemaRegistry(context).latestId(subject);
+    if (id === null)
+      throw failed(context, `the registry has no subject ${subject}; register its schema`);
+    await new SchemaRegistry(context).schema(id);
+    schemaIds[part] = id;
+  }
+  // Only a transaction shows whether the job may write. Its own id must not fence a running attempt.
+  const producer = await Producer.start(cluster, `${transactionalId(context)}-check`);
+  await producer.checkAccess(topic);
+  return { cluster: cluster.known, schemaIds };
+}

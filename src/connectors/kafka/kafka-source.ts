@@ -1,0 +1,234 @@
+/**
+ * A topic as a source. Its position is the next offset of each partition. Partitions interleave differently on
+ * every read, so the source is not replayable, and the task logs its records before it sends them.
+ *
+ * For event time, each partition is a split, and `Splits` chooses the one to read. Otherwise each step takes a
+ * share of every partition that has messages, the oldest first.
+ */
+import type { SourceSpec } from '../../job/index.ts';
+import type { CheckedContext } from '../connector.ts';
+import { failed, unavailable } from '../external/errors.ts';
+import { routeLines } from '../external/route-lines.ts';
+import type {
+  Source,
+  SourceOptions,
+  SourcePosition,
+  SourceRecords,
+  SourceStep,
+} from '../source.ts';
+import { type Piece, Splits } from '../splits.ts';
+import { Cluster, type Topic } from './cluster.ts';
+import { GroupPublisher } from './group-publisher.ts';
+import { type Decoded, MessageDecoder } from './message-decoder.ts';
+import { type KafkaSourceOptions, parseUrl } from './options.ts';
+import type { PartitionQueue } from './partition-queue.ts';
+import type { CheckedTopic } from './start-offsets.ts';
+import { TopicReader } from './topic-reader.ts';
+
+type Context = CheckedContext<KafkaSourceOptions, SourceSpec, CheckedTopic>;
+
+/** About the most that one step takes. */
+const STEP_BYTES = 1024 * 1024;
+const STEP_RECORDS = 32_768;
+/** How often the position is logged while it advances without records. */
+const EMPTY_STEP_MS = 1000;
+
+interface TopicPosition {
+  readonly offsets: readonly number[];
+  /** What was read so far. */
+  readonly records: number;
+  readonly bytes: number;
+}
+
+export class KafkaSource implements Source {
+  readonly name: string;
+  readonly isReplayable = false;
+  readonly splits: Splits | undefined;
+  position: TopicPosition;
+  readonly #context: Context;
+  readonly #task: SourceOptions;
+  readonly #topic: string;
+  readonly #reader: TopicReader;
+  readonly #decoder: MessageDecoder;
+  readonly #publisher: GroupPublisher | null;
+  /** What `splits` has chosen, while it is being fetched. */
+  #piece: Piece | null = null;
+  #isWaiting = false;
+  #steppedAt = Number.NEGATIVE_INFINITY;
+
+  static async open(context: Context, task: SourceOptions): Promise<KafkaSource> {
+    const cluster = await Cluster.connect(context, context.checked.cluster);
+    try {
+      const topic = await cluster.topic(parseUrl(context.url).topic);
+      return new KafkaSource(context, task, cluster, topic);
+    } catch (error) {
+      cluster.close();
+      throw error;
+    }
+  }
+
+  private constructor(context: Context, task: SourceOptions, cluster: Cluster, topic: Topic) {
+    const { checked, options, spec } = context;
+    this.name = context.url;
+    this.#context = context;
+    this.#task = task;
+    this.#topic = topic.name;
+    this.position = (task.from as TopicPosition | null) ?? {
+      offsets: checked.starts,
+      records: 0,
+      bytes: 0,
+    };
+    const { offsets } = this.position;
+    this.#checkTopic(topic);
+    this.#decoder = new MessageDecoder(context, topic.name);
+    this.#reader = new TopicReader({
+      ...{ cluster, topic, offsets, ends: task.until === null ? checked.ends : offsets },
+      // The options of an unfinished job cannot change, so the variable is how it gets past a gap.
+      skipsGaps: options.onGap === 'skip' || context.env.RAINSTORM_KAFKA_ON_GAP === 'skip',
+      checkTopic: (newer) => this.#checkTopic(newer),
+      changed: () => {
+        if (!this.#isWaiting) return;
+        this.#isWaiting = false;
+        task.arrived();
+      },
+    });
+    this.splits = spec.splits === undefined ? undefined : new Splits();
+    for (const queue of this.#reader.queues) this.splits?.open(this.#splitOf(queue));
+    const group = options.group ?? `rainstorm-${context.jobName}`;
+    this.#publisher =
+      group === false || task.epoch === undefined
+        ? null
+        : new GroupPublisher(context, checked.cluster, group, offsets);
+  }
+
+  get isReachable(): boolean {
+    return this.#reader.isReachable;
+  }
+
+  get bytesRead(): number {
+    return this.position.bytes;
+  }
+
+  async unreadRecords(): Promise<number> {
+    return this.#reader.queues.reduce((sum, { lag }) => sum + lag, 0);
+  }
+
+  async unreadBytes(): Promise<number> {
+    const { bytes, records } = this.position;
+    return Math.ceil((await this.unreadRecords()) * (records === 0 ? 1 : bytes / records));
+  }
+
+  committed(position: SourcePosition): void {
+    this.#publisher?.set((position as TopicPosition).offsets);
+  }
+
+  async take(first: number, most: number): Promise<SourceStep> {
+    const reader = this.#reader;
+    reader.throwIfFailed();
+    const step = this.#read(first, Math.min(most, STEP_RECORDS));
+    if (step !== null) return step;
+    const { queues } = reader;
+    const advanced = queues.filter((queue) => queue.position !== this.#offsetOf(queue));
+    const isDue = this.#context.clock.now() - this.#steppedAt >= EMPTY_STEP_MS;
+    if (advanced.some((queue) => isDue || queue.hasEnded))
+      return this.#step(first, { lines: [], rejected: [] });
+    if (queues.every((queue) => queue.hasEnded)) return { kind: 'end' };
+    this.#isWaiting = true;
+    return { kind: 'waiting' };
+  }
+
+  async confirm(): Promise<void> {}
+
+  async close(): Promise<void> {
+    this.#reader.close();
+    this.#decoder.logSkipped();
+    await this.#publisher?.close();
+  }
+
+  /** Null if no message can be taken now. */
+  #read(first: number, most: number): Promise<SourceStep> | null {
+    if (this.splits !== undefined) return this.#readSplit(this.splits, first, most);
+    const ready = this.#reader.queues.filter((queue) => !queue.isEmpty);
+    ready.sort((a, b) => a.nextTime - b.nextTime);
+    return ready.length === 0
+      ? null
+      : this.#readFrom(ready, STEP_BYTES / ready.length, first, most);
+  }
+
+  /** Takes about `bytes` from each of `queues`. */
+  async #readFrom(
+    queues: PartitionQueue[],
+    bytes: number,
+    first: number,
+    most: number,
+  ): Promise<SourceRecords> {
+    const decoded: Decoded = { lines: [], rejected: [] };
+    for (const queue of queues) {
+      await this.#decoder.decode(
+        queue.index,
+        queue.take(most - decoded.lines.length, bytes),
+        decoded,
+      );
+    }
+    return this.#step(first, decoded);
+  }
+
+  #readSplit(splits: Splits, first: number, most: number): Promise<SourceStep> | null {
+    if (!this.isReachable) return null;
+    this.#updateSplits();
+    for (;;) {
+      this.#piece ??= splits.next();
+      if (this.#piece === null) return null;
+      const { split, bytes } = this.#piece;
+      const queue = this.#reader.queues[Number(split.slice(this.#topic.length + 1))];
+      if (queue.isEmpty && !queue.isDrained && this.#offsetOf(queue) < queue.end) return null;
+      this.#piece = null;
+      if (queue.isEmpty) continue;
+      return this.#readFrom([queue], bytes, first, most).then((step) => ({ ...step, split }));
+    }
+  }
+
+  /** Everything that was taken from the queues is decoded, so the position moves to theirs. */
+  async #step(first: number, { lines, rejected }: Decoded): Promise<SourceRecords> {
+    this.#reader.resume();
+    const step = await routeLines(this.#task, first, lines);
+    this.position = {
+      offsets: this.#reader.queues.map(({ position }) => position),
+      records: this.position.records + step.count,
+      bytes: this.position.bytes + step.bytes,
+    };
+    this.#steppedAt = this.#context.clock.now();
+    this.#updateSplits();
+    return { ...step, rejected };
+  }
+
+  #updateSplits(): void {
+    const { splits } = this;
+    if (splits === undefined) return;
+    for (const queue of this.#reader.queues) {
+      const split = this.#splitOf(queue);
+      if (this.#offsetOf(queue) >= queue.end) splits.end(split);
+      else if (queue.isDrained && this.#context.spec.follow) splits.drain(split);
+      else splits.open(split);
+    }
+  }
+
+  #splitOf({ index }: PartitionQueue): string {
+    return `${this.#topic}/${index}`;
+  }
+
+  #offsetOf({ index }: PartitionQueue): number {
+    return this.position.offsets[index] ?? 0;
+  }
+
+  #checkTopic({ name, id, partitions }: Topic): void {
+    const { topicId } = this.#context.checked;
+    if (topicId !== null && id !== null && id !== topicId) {
+      const problem = `the topic ${name} was deleted and created again after the job was submitted`;
+      throw failed(this.#context, `${problem}; start over with --restart`);
+    }
+    if (partitions.length < this.position.offsets.length) {
+      throw unavailable(this.#context, `the topic ${name} has fewer partitions than before`);
+    }
+  }
+}

@@ -1,0 +1,124 @@
+/** The URL and the options of a Kafka source or sink. */
+import { z } from 'zod';
+import { invalid } from '../external/errors.ts';
+import { secretSchema } from '../external/secrets.ts';
+
+const DEFAULT_PORT = 9092;
+const URL_PARTS = /^kafka:\/\/([^/]+)\/([^/]+)$/i;
+const BROKER = /^(?:\[([0-9a-f:.]+)\]|([\w.-]+))(?::(\d{1,5}))?$/i;
+const TOPIC = /^(?!\.\.?$)[\w.-]{1,249}$/;
+const ISO_TIME = /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d(?::\d\d(?:\.\d+)?)?)(Z|[+-]\d\d:?\d\d)?)?$/;
+
+const text = z.string().min(1).max(4096);
+const topicName = z.string().regex(TOPIC, 'must be the name of a topic');
+const dataFormat = z.enum(['text', 'json', 'base64', 'avro']);
+
+const common = {
+  tls: z
+    .union([
+      z.boolean(),
+      z.strictObject({
+        ca: text.optional(),
+        cert: text.optional(),
+        key: secretSchema.optional(),
+        passphrase: secretSchema.optional(),
+      }),
+    ])
+    .optional(),
+  sasl: z
+    .strictObject({
+      mechanism: z.enum(['plain', 'scram-sha-256', 'scram-sha-512', 'oauthbearer']),
+      user: text.optional(),
+      password: secretSchema.optional(),
+      token: secretSchema.optional(),
+    })
+    .optional(),
+  registry: z
+    .strictObject({
+      url: text,
+      user: text.optional(),
+      password: secretSchema.optional(),
+      ca: text.optional(),
+    })
+    .optional(),
+  envelope: z.boolean().optional(),
+  keyFormat: dataFormat.optional(),
+  valueFormat: dataFormat.optional(),
+};
+
+export const sourceOptions = z.strictObject({
+  ...common,
+  start: text.optional(),
+  onGap: z.enum(['fail', 'skip']).optional(),
+  group: z.union([z.literal(false), text]).optional(),
+});
+
+export const sinkOptions = z.strictObject({
+  ...common,
+  compression: z.enum(['none', 'gzip', 'snappy', 'lz4', 'zstd']).optional(),
+  progressTopic: topicName.optional(),
+});
+
+export type KafkaSourceOptions = z.output<typeof sourceOptions>;
+export type KafkaSinkOptions = z.output<typeof sinkOptions>;
+export type CommonOptions = Pick<KafkaSourceOptions, keyof typeof common>;
+export type DataFormat = z.output<typeof dataFormat>;
+
+export interface Broker {
+  readonly host: string;
+  readonly port: number;
+}
+
+/** @throws CONNECTOR_INVALID */
+export function parseUrl(url: string): { readonly brokers: Broker[]; readonly topic: string } {
+  const [, hosts, topic] = URL_PARTS.exec(url) ?? [];
+  if (topic === undefined) throw invalid({ url }, 'write it as kafka://HOST[:PORT][,HOST]/TOPIC');
+  if (!TOPIC.test(topic)) {
+    throw invalid(
+      { url },
+      'a topic name has up to 249 letters, digits, dots, hyphens and underscores',
+    );
+  }
+  const brokers = hosts.split(',').map((address) => {
+    const [, ipv6, name, digits] = BROKER.exec(address) ?? [];
+    const broker = { host: ipv6 ?? name, port: Number(digits ?? DEFAULT_PORT) };
+    if (broker.host !== undefined && broker.port > 0 && broker.port < 65536) return broker;
+    throw invalid({ url }, `"${address}" is not a broker's address; write HOST or HOST:PORT`);
+  });
+  return { brokers, topic };
+}
+
+/** Milliseconds since 1970 of an ISO 8601 date or time, which is in UTC unless it has an offset; or null. */
+export function parseTime(time: string): number | null {
+  const [, date, clock = '00:00', zone = 'Z'] = ISO_TIME.exec(time) ?? [];
+  const ms = Date.parse(`${date}T${clock}${zone}`);
+  // Date.parse turns February 30 into a day in March.
+  return Number.isNaN(ms) || !new Date(date).toISOString().startsWith(date) ? null : ms;
+}
+
+/** Refuses options that are incomplete or contradict each other. @throws CONNECTOR_INVALID */
+export function checkOptions(endpoint: { url: string; options: CommonOptions }): void {
+  parseUrl(endpoint.url);
+  const problem = problemOf(endpoint.options);
+  if (problem !== null) throw invalid(endpoint, problem);
+}
+
+function problemOf({ tls, sasl, registry, keyFormat, valueFormat }: CommonOptions): string | null {
+  if (typeof tls === 'object' && (tls.cert === undefined) !== (tls.key === undefined)) {
+    return 'mutual TLS needs both tls.cert and tls.key';
+  }
+  if (sasl?.mechanism === 'oauthbearer') {
+    if (sasl.token === undefined) return 'the mechanism oauthbearer needs sasl.token';
+  } else if (sasl !== undefined && (sasl.user === undefined || sasl.password === undefined)) {
+    return `the mechanism ${sasl.mechanism} needs sasl.user and sasl.password`;
+  }
+  if (registry === undefined) {
+    return [keyFormat, valueFormat].includes('avro') ? 'the format avro needs registry.url' : null;
+  }
+  if (!/^https?:\/\/[^?#@]+$/.test(registry.url) || !URL.canParse(registry.url)) {
+    return 'write registry.url as http(s)://HOST[:PORT], and credentials as registry.user and registry.password';
+  }
+  return (registry.user === undefined) === (registry.password === undefined)
+    ? null
+    : 'the schema registry needs both registry.user and registry.password';
+}

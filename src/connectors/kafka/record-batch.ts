@@ -1,0 +1,245 @@
+/**
+ * Kafka's record batch format, version 2 (https://kafka.apache.org/documentation/#recordbatch).
+ *
+ * The client library has a codec too, but it checks no CRC, decompresses a whole response at once, cannot
+ * repeat a header name, and encodes seven times more slowly.
+ */
+import { kafka } from './load-kafka.ts';
+
+export type Compression = 'none' | 'gzip' | 'snappy' | 'lz4' | 'zstd';
+export type Header = readonly [name: string, value: Buffer | null];
+
+export interface Message {
+  readonly key: Buffer | null;
+  /** Null is a tombstone. */
+  readonly value: Buffer | null;
+  readonly headers: readonly Header[];
+  /** Milliseconds since 1970; -1 if the producer set none. */
+  readonly time: number;
+}
+
+export interface StoredMessage extends Message {
+  readonly offset: number;
+}
+
+/** A batch as fetched, whose messages are not decoded yet. */
+export interface Batch {
+  readonly firstOffset: number;
+  /** The offset after the batch. Compaction may have removed its last messages. */
+  readonly endOffset: number;
+  readonly firstTime: number;
+  /** Null outside a transaction. */
+  readonly producerId: bigint | null;
+  /** True for the marker that ends a transaction. */
+  readonly isControl: boolean;
+  readonly bytes: Buffer;
+}
+
+export interface ProducerIdentity {
+  readonly producerId: bigint;
+  readonly producerEpoch: number;
+}
+
+/** Stored data that no retry can make readable. */
+export class UnreadableBatch extends Error {}
+
+const AT = {
+  length: 8,
+  leaderEpoch: 12,
+  magic: 16,
+  crc: 17,
+  attributes: 21,
+  lastOffsetDelta: 23,
+  firstTime: 27,
+  maxTime: 35,
+  producerId: 43,
+  producerEpoch: 51,
+  sequence: 53,
+  count: 57,
+  records: 61,
+} as const;
+const CODEC_BITS = 0x07;
+const LOG_APPEND_TIME = 0x08;
+const TRANSACTIONAL = 0x10;
+const CONTROL = 0x20;
+const NO_HEADERS: readonly Header[] = [];
+
+/**
+ * Splits the fetched bytes of a partition into batches. Brokers may cut off the last one, which is left out.
+ * @throws UnreadableBatch
+ */
+export function splitBatches(records: Buffer): Batch[] {
+  const batches: Batch[] = [];
+  for (let at = 0; at + AT.leaderEpoch <= records.length; ) {
+    const end = at + AT.leaderEpoch + records.readUInt32BE(at + AT.length);
+    if (end > records.length) break;
+    batches.push(checkedBatch(records.subarray(at, end)));
+    at = end;
+  }
+  return batches;
+}
+
+function checkedBatch(bytes: Buffer): Batch {
+  const firstOffset = Number(bytes.readBigInt64BE(0));
+  if (bytes[AT.magic] < 2) {
+    throw new UnreadableBatch(`offset ${firstOffset} is in the message format of Kafka 0.10`);
+  }
+  if (
+    bytes.length < AT.records ||
+    bytes.readUInt32BE(AT.crc) !== kafka().crc32c(bytes.subarray(AT.attributes))
+  ) {
+    throw new UnreadableBatch(`the batch at offset ${firstOffset} has a wrong checksum`);
+  }
+  const attributes = bytes.readInt16BE(AT.attributes);
+  const timeAt = attributes & LOG_APPEND_TIME ? AT.maxTime : AT.firstTime;
+  return {
+    firstOffset,
+    endOffset: firstOffset + bytes.readInt32BE(AT.lastOffsetDelta) + 1,
+    firstTime: Number(bytes.readBigInt64BE(timeAt)),
+    producerId: attributes & TRANSACTIONAL ? bytes.readBigInt64BE(AT.producerId) : null,
+    isControl: (attributes & CONTROL) !== 0,
+    bytes,
+  };
+}
+
+/** How a control batch ends its transaction; null if compaction has removed the marker. */
+export function markerOf(batch: Batch): 'abort' | 'commit' | null {
+  const type = decodeBatch(batch)[0]?.key?.readInt16BE(2);
+  if (type === 0) return 'abort';
+  return type === 1 ? 'commit' : null;
+}
+
+export function decodeBatch({ bytes, firstOffset, firstTime }: Batch): StoredMessage[] {
+  const attributes = bytes.readInt16BE(AT.attributes);
+  const count = bytes.readInt32BE(AT.count);
+  if (count === 0) return [];
+  const codec = kafka().compressionsAlgorithmsByBitmask[attributes & CODEC_BITS];
+  const cursor = new Cursor(codec.decompressSync(bytes.subarray(AT.records)));
+  const messages: StoredMessage[] = [];
+  for (let i = 0; i < count; i++) {
+    cursor.varint(); // length
+    cursor.at += 1; // attributes
+    const timeDelta = cursor.varint();
+    messages.push({
+      time: attributes & LOG_APPEND_TIME ? firstTime : firstTime + timeDelta,
+      offset: firstOffset + cursor.varint(),
+      key: cursor.field(),
+      value: cursor.field(),
+      headers: cursor.headers(),
+    });
+  }
+  return messages;
+}
+
+/** The most bytes that `message` takes in an uncompressed batch. */
+export function sizeOf({ key, value, headers }: Message): number {
+  let size = 36 + (key?.length ?? 0) + (value?.length ?? 0);
+  for (const [name, bytes] of headers) size += 10 + Buffer.byteLength(name) + (bytes?.length ?? 0);
+  return size;
+}
+
+/** Encodes at least one message as a transactional batch whose first sequence number is `sequence`. */
+export function encodeBatch(
+  messages: readonly Message[],
+  options: ProducerIdentity & { readonly sequence: number; readonly compression: Compression },
+): Buffer {
+  const firstTime = messages[0].time;
+  const cursor = new Cursor(Buffer.allocUnsafe(messages.reduce((sum, m) => sum + sizeOf(m), 0)));
+  let maxTime = firstTime;
+  messages.forEach((message, i) => {
+    maxTime = Math.max(maxTime, message.time);
+    cursor.putMessage(message, message.time - firstTime, i);
+  });
+  const codec = kafka().compressionsAlgorithms[options.compression];
+  const records = codec.compressSync(cursor.bytes.subarray(0, cursor.at));
+  const batch = Buffer.concat([Buffer.alloc(AT.records), records]);
+  batch.writeInt32BE(batch.length - AT.leaderEpoch, AT.length);
+  batch.writeInt32BE(-1, AT.leaderEpoch);
+  batch[AT.magic] = 2;
+  batch.writeInt16BE(TRANSACTIONAL | codec.bitmask, AT.attributes);
+  batch.writeInt32BE(messages.length - 1, AT.lastOffsetDelta);
+  batch.writeBigInt64BE(BigInt(firstTime), AT.firstTime);
+  batch.writeBigInt64BE(BigInt(maxTime), AT.maxTime);
+  batch.writeBigInt64BE(options.producerId, AT.producerId);
+  batch.writeInt16BE(options.producerEpoch, AT.producerEpoch);
+  batch.writeInt32BE(options.sequence, AT.sequence);
+  batch.writeInt32BE(messages.length, AT.count);
+  batch.writeUInt32BE(kafka().crc32c(batch.subarray(AT.attributes)), AT.crc);
+  return batch;
+}
+
+/** Reads and writes zigzag varints. It uses arithmetic, because time differences exceed 32 bits. */
+class Cursor {
+  readonly bytes: Buffer;
+  at = 0;
+
+  constructor(bytes: Buffer) {
+    this.bytes = bytes;
+  }
+
+  varint(): number {
+    let byte = this.bytes[this.at++];
+    const isNegative = byte & 1;
+    let value = (byte & 0x7f) >> 1;
+    for (let scale = 64; byte >= 0x80; scale *= 128) {
+      byte = this.bytes[this.at++];
+      value += (byte & 0x7f) * scale;
+    }
+    return isNegative ? -value - 1 : value;
+  }
+
+  field(): Buffer | null {
+    const length = this.varint();
+    if (length < 0) return null;
+    this.at += length;
+    return this.bytes.subarray(this.at - length, this.at);
+  }
+
+  headers(): readonly Header[] {
+    const length = this.varint();
+    if (length === 0) return NO_HEADERS;
+    return Array.from({ length }, () => [this.field()?.toString() ?? '', this.field()]);
+  }
+
+  putMessage({ key, value, headers }: Message, timeDelta: number, offsetDelta: number): void {
+    const fields = headers.flatMap(([name, bytes]) => [Buffer.from(name), bytes]);
+    let length = 1 + varintSize(timeDelta) + varintSize(offsetDelta) + varintSize(headers.length);
+    length += fieldSize(key) + fieldSize(value);
+    for (const field of fields) length += fieldSize(field);
+    this.#putVarint(length);
+    this.bytes[this.at++] = 0; // attributes
+    this.#putVarint(timeDelta);
+    this.#putVarint(offsetDelta);
+    this.#putField(key);
+    this.#putField(value);
+    this.#putVarint(headers.length);
+    for (const field of fields) this.#putField(field);
+  }
+
+  #putField(field: Buffer | null): void {
+    this.#putVarint(field === null ? -1 : field.length);
+    if (field === null) return;
+    this.bytes.set(field, this.at);
+    this.at += field.length;
+  }
+
+  #putVarint(value: number): void {
+    let rest = zigzag(value);
+    for (; rest >= 128; rest = Math.floor(rest / 128)) this.bytes[this.at++] = (rest % 128) | 0x80;
+    this.bytes[this.at++] = rest;
+  }
+}
+
+function zigzag(value: number): number {
+  return value < 0 ? -2 * value - 1 : 2 * value;
+}
+
+function varintSize(value: number): number {
+  let size = 1;
+  for (let rest = zigzag(value); rest >= 128; rest = Math.floor(rest / 128)) size += 1;
+  return size;
+}
+
+function fieldSize(field: Buffer | null): number {
+  return field === null ? 1 : varintSize(field.length) + field.length;
+}

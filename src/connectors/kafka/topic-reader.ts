@@ -1,0 +1,214 @@
+/**
+ * Keeps the queues of a topic's partitions filled, with one fetch at a time for each leader.
+ *
+ * 1. Memory is bounded: a partition is fetched only while its queue is below its share of `BUFFER_BYTES`.
+ * 2. A broker waits for new data only when all its partitions are caught up. Otherwise the wait would delay the
+ *    next fetch of a partition whose queue is full now.
+ * 3. The first failure stops every partition. If the others went on, they would advance the watermark past
+ *    records that cannot be fetched.
+ */
+import { sleep } from '../../core/index.ts';
+import { failed, unavailable } from '../external/errors.ts';
+import { byLeader, type Cluster, type Topic } from './cluster.ts';
+import { translate } from './failures.ts';
+import { committedBatches, type Fetched, fetchPartitions } from './fetch.ts';
+import { EARLIEST, LATEST, listOffsets } from './offsets.ts';
+import { PartitionQueue } from './partition-queue.ts';
+
+const BUFFER_BYTES = 32 * 1024 * 1024;
+const PARTITION_BYTES_MIN = 16 * 1024;
+const PARTITION_BYTES_MAX = 1024 * 1024;
+const LONG_POLL_MS = 500;
+/** How often partitions that are caught up are fetched while others have a backlog (2). */
+const SHORT_POLL_MS = 100;
+/** How often a followed topic is checked for new partitions. */
+const METADATA_MS = 2000;
+/** After so long without an answer, a partition that was drained may no longer be. */
+const SILENCE_MS = 3000;
+
+export interface TopicReaderOptions {
+  readonly cluster: Cluster;
+  readonly topic: Topic;
+  /** The next offset of each partition. Newer partitions are read from 0. */
+  readonly offsets: readonly number[];
+  /** Where each partition ends; null to follow the topic. */
+  readonly ends: readonly number[] | null;
+  readonly skipsGaps: boolean;
+  /** Throws if newer metadata is that of another topic. */
+  readonly checkTopic: (topic: Topic) => void;
+  /** A queue has changed, or reading has failed. */
+  readonly changed: () => void;
+}
+
+interface Leader {
+  /** Those that the last fetch served come last, so that a full response starves none. */
+  queues: PartitionQueue[];
+  /** When the pending fetch was sent. */
+  askedAt: number | null;
+  /** Ends the pause between fetches. */
+  pause: AbortController | null;
+}
+
+export class TopicReader {
+  readonly queues: PartitionQueue[] = [];
+  readonly #options: TopicReaderOptions;
+  readonly #leaders = new Map<number, Leader>();
+  readonly #stopped = new AbortController();
+  #topic: Topic;
+  #failure: { readonly error: unknown } | null = null;
+
+  constructor(options: TopicReaderOptions) {
+    this.#options = options;
+    this.#topic = options.topic;
+    this.#addPartitions();
+    if (options.ends === null) this.#run(this.#watchPartitions());
+  }
+
+  /** False while a broker has not confirmed for a while that its drained partitions are still drained. */
+  get isReachable(): boolean {
+    const oldest = this.#options.cluster.context.clock.now() - SILENCE_MS;
+    const isSilent = ({ askedAt, queues }: Leader): boolean =>
+      askedAt !== null && askedAt < oldest && queues.some((queue) => queue.isDrained);
+    return this.#failure === null && ![...this.#leaders.values()].some(isSilent);
+  }
+
+  throwIfFailed(): void {
+    if (this.#failure !== null) throw this.#failure.error;
+  }
+
+  /** Messages were taken, so there may be room for more. */
+  resume(): void {
+    for (const { pause, queues } of this.#leaders.values()) {
+      if (queues.some((queue) => this.#hasRoom(queue) && !queue.isCaughtUp)) pause?.abort();
+    }
+  }
+
+  close(): void {
+    this.#stopped.abort();
+    for (const { pause } of this.#leaders.values()) pause?.abort();
+    this.#options.cluster.close();
+  }
+
+  get #partitionBytes(): number {
+    const share = Math.floor(BUFFER_BYTES / this.queues.length);
+    return Math.max(PARTITION_BYTES_MIN, Math.min(PARTITION_BYTES_MAX, share));
+  }
+
+  #hasRoom(queue: PartitionQueue): boolean {
+    return queue.fetchOffset < queue.end && queue.bufferedBytes < this.#partitionBytes;
+  }
+
+  #run(loop: Promise<void>): void {
+    loop.catch((error: unknown) => {
+      if (this.#stopped.signal.aborted) return;
+      this.#failure = { error: translate(this.#options.cluster.context, error) };
+      this.close(); // (3)
+      this.#options.changed();
+    });
+  }
+
+  #addPartitions(): void {
+    const { offsets, ends } = this.#options;
+    const first = this.queues.length;
+    for (let index = first; index < (ends ?? this.#topic.partitions).length; index++) {
+      const end = ends?.[index] ?? Number.POSITIVE_INFINITY;
+      this.queues.push(new PartitionQueue(index, offsets[index] ?? 0, end));
+    }
+    for (const indexes of byLeader(this.#topic, [...this.queues.keys()].slice(first))) {
+      const id = this.#topic.partitions[indexes[0]].leader;
+      const leader = this.#leaders.get(id) ?? { queues: [], askedAt: null, pause: null };
+      leader.queues.push(...indexes.map((index) => this.queues[index]));
+      if (this.#leaders.has(id)) continue;
+      this.#leaders.set(id, leader);
+      this.#run(this.#fetchFrom(leader));
+    }
+  }
+
+  async #watchPartitions(): Promise<void> {
+    const { cluster, checkTopic, changed } = this.#options;
+    for (;;) {
+      await sleep(cluster.context.clock, METADATA_MS, this.#stopped.signal);
+      if (this.#stopped.signal.aborted) return;
+      const topic = await cluster.topic(this.#topic.name);
+      checkTopic(topic);
+      const known = this.#topic.partitions;
+      if (topic.partitions.length <= known.length) continue;
+      // Known partitions keep their leaders: a fetch fails if one has moved.
+      this.#topic = { ...topic, partitions: [...known, ...topic.partitions.slice(known.length)] };
+      this.#addPartitions();
+      changed();
+    }
+  }
+
+  async #fetchFrom(leader: Leader): Promise<void> {
+    const { clock } = this.#options.cluster.context;
+    while (!this.#stopped.signal.aborted) {
+      const wanted = leader.queues.filter((queue) => this.#hasRoom(queue));
+      const mayWait = leader.queues.every((queue) => queue.isCaughtUp && this.#hasRoom(queue));
+      const hasAdvanced = wanted.length > 0 && (await this.#fetch(leader, wanted, mayWait));
+      if (hasAdvanced || mayWait || this.#stopped.signal.aborted) continue;
+      if (leader.queues.some((queue) => this.#hasRoom(queue) && !wanted.includes(queue))) continue;
+      leader.pause = new AbortController();
+      await sleep(clock, SHORT_POLL_MS, leader.pause.signal);
+      leader.pause = null;
+    }
+  }
+
+  /** Returns whether any partition has advanced. */
+  async #fetch(leader: Leader, wanted: PartitionQueue[], mayWait: boolean): Promise<boolean> {
+    const { cluster, changed } = this.#options;
+    leader.askedAt = cluster.context.clock.now();
+    const responses = await fetchPartitions(cluster, {
+      topic: this.#topic,
+      partitions: wanted.map(({ index, fetchOffset }) => ({ index, offset: fetchOffset })),
+      partitionBytes: this.#partitionBytes,
+      waitMs: mayWait ? LONG_POLL_MS : 0,
+      isolation: 'committed',
+    });
+    const served = new Set<PartitionQueue>();
+    for (const response of responses) {
+      const queue = this.queues[response.index];
+      const before = queue.fetchOffset;
+      if (response.error?.apiId === 'OFFSET_OUT_OF_RANGE') await this.#passGap(queue);
+      else enqueue(queue, response);
+      if (queue.fetchOffset !== before) served.add(queue);
+    }
+    leader.askedAt = null;
+    leader.queues = [...leader.queues.filter((queue) => !served.has(queue)), ...served];
+    changed();
+    return served.size > 0;
+  }
+
+  /** The offset to fetch is not in the partition. Buffered messages are taken first. */
+  async #passGap(queue: PartitionQueue): Promise<void> {
+    const { index, fetchOffset } = queue;
+    queue.stableOffset = null;
+    if (!queue.isEmpty) return;
+    const { cluster, skipsGaps } = this.#options;
+    const { context } = cluster;
+    const first = (await listOffsets(cluster, this.#topic, EARLIEST))[index];
+    const last = (await listOffsets(cluster, this.#topic, LATEST, 'uncommitted'))[index];
+    if (first <= fetchOffset && fetchOffset <= last) {
+      throw unavailable(
+        context,
+        `offset ${fetchOffset} of partition ${index} is not available yet`,
+      );
+    }
+    const gap =
+      fetchOffset < first
+        ? `offsets ${fetchOffset} to ${first - 1} of partition ${index} were deleted before they were read`
+        : `partition ${index} ends at offset ${last}, before the next offset to read, ${fetchOffset}`;
+    const remedy =
+      'to skip the gap, resume the job with RAINSTORM_KAFKA_ON_GAP=skip in the environment';
+    if (!skipsGaps) throw failed(context, `${gap}; ${remedy}`);
+    context.log.warn('skipped a gap in a Kafka topic', { url: context.url, gap });
+    queue.fetchOffset = fetchOffset < first ? first : last;
+  }
+}
+
+function enqueue(queue: PartitionQueue, response: Fetched): void {
+  if (response.error !== null) throw response.error;
+  const { batches, endOffset } = committedBatches(response);
+  queue.stableOffset = response.stableOffset;
+  if (endOffset !== null) queue.add(batches, endOffset);
+}

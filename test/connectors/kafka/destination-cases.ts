@@ -1,0 +1,240 @@
+/** The commit protocol, by opening destinations as the attempts of a delivery task would. */
+import { randomBytes } from 'node:crypto';
+import type { ExecutionContext } from 'ava';
+import type { Destination } from '../../../src/connectors/destination.ts';
+import { kafkaSink } from '../../../src/connectors/kafka/kafka-connector.ts';
+import type { KafkaSinkOptions } from '../../../src/connectors/kafka/options.ts';
+import { silentLog, systemClock } from '../../../src/core/index.ts';
+import type { SinkSpec } from '../../../src/job/index.ts';
+import { range } from '../../e2e/helpers/place.ts';
+import { untilRead } from './jobs.ts';
+import { kafkaTest } from './shared-broker.ts';
+
+/** Checks a sink as submission does, and returns what opens it with an epoch. */
+async function submit(
+  t: ExecutionContext,
+  url: string,
+  options: KafkaSinkOptions = {},
+  keyBy: string[] = [],
+): Promise<(epoch: number) => Promise<Destination>> {
+  const stop = new AbortController();
+  t.teardown(() => stop.abort());
+  const spec: SinkSpec = {
+    file: url,
+    format: 'value',
+    columns: [],
+    keep: 'all',
+    keyBy,
+    again: 'append',
+  };
+  const context = {
+    ...{ url, options, spec, id: `${randomBytes(16).toString('hex')}_k0`, jobName: 'test' },
+    ...{
+      baseDir: '/',
+      env: {},
+      clock: systemClock,
+      log: silentLog,
+      signal: stop.signal,
+      note: () => {},
+    },
+  };
+  const checked = await kafkaSink.check(context);
+  return (epoch) =>
+    kafkaSink.open({ ...context, checked }, { epoch, remembered: null, remember: async () => {} });
+}
+
+function append(destination: Destination, to: number, lines: readonly string[]) {
+  const records = lines.map((line) => Buffer.from(line));
+  return destination.append({ from: destination.delivered ?? 0, to, records });
+}
+
+const TOO_LARGE = 'x'.repeat(3000);
+const SMALL_TOPIC = { 'max.message.bytes': '2000' };
+
+kafkaTest(
+  'a Kafka writer fences its predecessor and continues at its progress',
+  async (t, { client, url }) => {
+    await client.create('fence', 1);
+    const open = await submit(t, url('fence'));
+    const zombie = await open(1);
+    t.is(zombie.delivered, 0);
+    await append(zombie, 10, ['a', 'b']);
+    const successor = await open(2);
+    t.is(successor.delivered, 10);
+    await t.throwsAsync(append(zombie, 20, ['zombie']), { code: 'CONNECTOR_UNAVAILABLE' });
+    await t.throwsAsync(open(1), { code: 'FENCED' });
+    // The late opener has not disturbed the successor.
+    await append(successor, 20, ['c']);
+    await append(successor, 30, []);
+    t.is((await open(2)).delivered, 30);
+    t.deepEqual(await client.values('fence'), ['a', 'b', 'c']);
+  },
+);
+
+kafkaTest(
+  'a Kafka transaction that a dead writer left open is aborted',
+  async (t, { client, url }) => {
+    await client.create('left-open', 1, SMALL_TOPIC);
+    const open = await submit(t, url('left-open'));
+    const dead = await open(1);
+    await append(dead, 10, ['a']);
+    // A rejection leaves the transaction open, with `b` in it.
+    t.is((await append(dead, 20, ['b', TOO_LARGE])).length, 1);
+    const successor = await open(2);
+    t.is(successor.delivered, 10);
+    await t.throwsAsync(append(dead, 20, ['b']), { code: 'CONNECTOR_UNAVAILABLE' });
+    await append(successor, 20, ['b']);
+    t.deepEqual(await untilRead(() => client.values('left-open'), 2), ['a', 'b']);
+    t.deepEqual(await client.values('left-open', 'read_uncommitted'), ['a', 'b', 'b']);
+  },
+);
+
+kafkaTest(
+  'progress in Kafka is found behind open transactions, and aborted progress is ignored',
+  async (t, { client, url }) => {
+    await client.create('hidden', 1);
+    await client.create('own-progress', 1, { 'cleanup.policy': 'compact' });
+    const open = await submit(t, url('hidden'), { progressTopic: 'own-progress' });
+    await client.call('transact', 'other', 'own-progress', [{ key: 'other', value: '1' }]);
+    await append(await open(1), 10, ['a']);
+    const { key } = (await client.consume('own-progress', 'read_uncommitted')).at(-1) ?? {};
+    t.regex(key ?? '', /\/delivered$/);
+    await client.call('transact', 'aborted', 'own-progress', [{ key, value: '99' }]);
+    await client.call('end', 'aborted', false);
+    t.is((await open(2)).delivered, 10);
+    await client.call('end', 'other', true);
+  },
+);
+
+kafkaTest(
+  'of Kafka writers that open at once, the highest epoch wins and nothing is repeated',
+  async (t, { client, url }) => {
+    await client.create('race', 2);
+    const open = await submit(t, url('race'));
+    const RECORDS = 30;
+    const attempt = async (epoch: number): Promise<string> => {
+      for (;;) {
+        try {
+          const destination = await open(epoch);
+          for (let next = destination.delivered ?? 0; next < RECORDS; next++) {
+            await append(destination, next + 1, [`${next}`]);
+          }
+          return 'done';
+        } catch (error) {
+          const { code } = error as { code: string };
+          if (code !== 'CONNECTOR_UNAVAILABLE') return code;
+        }
+      }
+    };
+    const outcomes = await Promise.all([4, 1, 3, 2].map(attempt));
+    t.is(outcomes[0], 'done');
+    t.true(
+      outcomes.every((outcome) => outcome === 'done' || outcome === 'FENCED'),
+      `${outcomes}`,
+    );
+    const values = await untilRead(() => client.values('race'), RECORDS);
+    t.deepEqual(
+      values.map(Number).sort((a, b) => a - b),
+      range(0, RECORDS),
+    );
+  },
+);
+
+kafkaTest('messages that a broker rejects cost only themselves', async (t, { client, url }) => {
+  await client.create('strict', 1, { ...SMALL_TOPIC, 'cleanup.policy': 'compact' });
+  const destination = await (await submit(t, url('strict'), { envelope: true }))(1);
+  const envelopes = range(0, 100).map((i): object => ({ key: `k${i}`, value: `${i}`.repeat(30) }));
+  envelopes[7] = { key: 'large', value: TOO_LARGE };
+  envelopes[40] = { value: 'no key' };
+  envelopes[41] = { key: 'future', value: 'v', time: '2999-01-01' };
+  const lines = envelopes.map((envelope) => JSON.stringify(envelope));
+  const rejections = (await append(destination, 10, lines)).toSorted(
+    (a, b) => (a.index ?? 0) - (b.index ?? 0),
+  );
+  t.deepEqual(
+    rejections.map(({ index }) => index),
+    [7, 40, 41],
+  );
+  [/max.message.bytes/, /without key/, /out of range/].map((reason, i) =>
+    t.regex(rejections[i].reason, reason),
+  );
+  t.deepEqual(await client.values('strict'), []);
+  const isAccepted = (_: unknown, i: number): boolean => ![7, 40, 41].includes(i);
+  t.deepEqual(await append(destination, 10, lines.filter(isAccepted)), []);
+  const expected = range(0, 100)
+    .filter(isAccepted)
+    .map((i) => `${i}`.repeat(30));
+  t.deepEqual(await untilRead(() => client.values('strict'), 97), expected);
+  t.deepEqual(await client.values('strict', 'read_uncommitted'), expected);
+});
+
+kafkaTest(
+  'a malformed envelope is rejected before anything is sent to Kafka',
+  async (t, { client, url }) => {
+    await client.create('malformed', 1);
+    const destination = await (await submit(t, url('malformed'), {}, ['id']))(1);
+    const wrapped = (message: object): string => JSON.stringify({ $message: message });
+    const rejections = await append(destination, 10, [
+      '{"id": 1}',
+      '{"name": "no id"}',
+      wrapped({ key: 'k' }),
+      wrapped({ key: 'k', value: 1, headers: ['x'] }),
+      wrapped({ key: 'k', value: 1, time: '2026-02-30' }),
+      wrapped({ key: 'k', value: 1, time: -1 }),
+    ]);
+    t.deepEqual(
+      rejections.map(({ index, reason }) => `${index} ${reason.split(' ').slice(0, 4).join(' ')}`),
+      [
+        '1 the result lacks the',
+        '2 an envelope must be',
+        '3 headers: expected an object',
+        '4 time: expected ISO 8601',
+        '5 time: expected ISO 8601',
+      ],
+    );
+    t.deepEqual(await client.values('malformed', 'read_uncommitted'), []);
+  },
+);
+
+kafkaTest(
+  "keys go to the partitions that Java's partitioner chooses",
+  async (t, { client, url }) => {
+    await client.create('ours', 7);
+    await client.create('theirs', 7);
+    const keys = range(0, 1000).map((i) => `${'ü'.repeat(i % 5)}${i * 7919}`);
+    const destination = await (await submit(t, url('ours'), {}, ['user.id']))(1);
+    await append(
+      destination,
+      10,
+      keys.map((id) => JSON.stringify({ user: { id } })),
+    );
+    await client.produce(
+      'theirs',
+      keys.map((key) => ({ key, value: '' })),
+    );
+    const places = async (topic: string): Promise<unknown[]> =>
+      (await untilRead(() => client.consume(topic), 1000)).map(({ key, partition }) => [
+        key,
+        partition,
+      ]);
+    t.deepEqual(await places('ours'), await places('theirs'));
+  },
+);
+
+kafkaTest(
+  'every codec is written, in batches that a broker accepts',
+  async (t, { client, url }) => {
+    await client.create('codecs-out', 3);
+    const lines = range(0, 2500).map((i) => `${i} ${'ab'.repeat(i % 1000)}`);
+    const expected: string[] = [];
+    for (const compression of ['none', 'gzip', 'snappy', 'lz4', 'zstd'] as const) {
+      const destination = await (await submit(t, url('codecs-out'), { compression }))(1);
+      const own = lines.map((line) => `${compression} ${line}`);
+      t.deepEqual(await append(destination, 10, own), []);
+      expected.push(...own);
+    }
+    const messages = await untilRead(() => client.consume('codecs-out'), expected.length);
+    t.deepEqual(messages.map(({ value }) => value).sort(), expected.sort());
+    t.is(new Set(messages.map(({ partition }) => partition)).size, 3);
+  },
+);

@@ -1,0 +1,124 @@
+/** Real Kafka brokers (`test/servers/kafka.sh`), and the independent client that talks to them (`client.py`). */
+import { execFile, spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
+import { createServer } from 'node:net';
+import { join } from 'node:path';
+import { createInterface } from 'node:readline';
+import { promisify } from 'node:util';
+
+const script = join(import.meta.dirname, '..', '..', 'servers', 'kafka.sh');
+const check = spawnSync(script, ['check'], { encoding: 'utf8' });
+/** A broker's ports, which lie below those of outgoing connections. */
+const PORTS = 4;
+const PORT_MIN = 20_000;
+const PORT_MAX = 32_000;
+
+/** Why the tests cannot run here, or null. */
+export const whyNoKafka = check.status === 0 ? null : check.stderr.replace('kafka.sh:', '').trim();
+
+export interface Sent {
+  readonly key?: string | null;
+  readonly value: string | null;
+  readonly headers?: readonly (readonly [string, string | null])[];
+  readonly time?: number;
+  readonly partition?: number;
+}
+
+export type Received = Required<Sent> & { readonly offset: number };
+
+/** The first of the consecutive free ports that `brokers` brokers need. */
+export async function freePorts(brokers: number): Promise<number[]> {
+  for (;;) {
+    const first = PORT_MIN + Math.floor(Math.random() * (PORT_MAX - PORT_MIN));
+    const ports = Array.from({ length: brokers * PORTS }, (_, i) => first + i);
+    const free = await Promise.all(ports.map(isFree));
+    if (free.every(Boolean)) return ports.filter((_, i) => i % PORTS === 0);
+  }
+}
+
+function isFree(port: number): Promise<boolean> {
+  const server = createServer();
+  return new Promise((resolve) => {
+    server.once('error', () => resolve(false));
+    server.listen(port, '127.0.0.1', () => server.close(() => resolve(true)));
+  });
+}
+
+export class Broker {
+  readonly dir: string;
+  readonly port: number;
+  readonly #properties: string;
+
+  constructor(dir: string, port: number, properties: readonly string[] = []) {
+    this.dir = dir;
+    this.port = port;
+    this.#properties = properties.join('\n');
+  }
+
+  get address(): string {
+    return `127.0.0.1:${this.port}`;
+  }
+
+  async start(): Promise<void> {
+    const env = { ...process.env, KAFKA_PROPERTIES: this.#properties };
+    await promisify(execFile)(script, ['start', String(this.port), this.dir], { env });
+  }
+
+  /** With SIGKILL. */
+  async kill(): Promise<void> {
+    await promisify(execFile)(script, ['stop', this.dir]);
+  }
+
+  signal(name: 'SIGSTOP' | 'SIGCONT'): void {
+    process.kill(Number(readFileSync(join(this.dir, 'pid'), 'utf8')), name);
+  }
+}
+
+export class Client {
+  readonly #child;
+  readonly #answers: AsyncIterator<string>;
+
+  constructor(brokers: string) {
+    const words = [join(import.meta.dirname, 'client.py'), brokers];
+    this.#child = spawn(check.stdout.trim(), words, { stdio: ['pipe', 'pipe', 'inherit'] });
+    this.#answers = createInterface({ input: this.#child.stdout })[Symbol.asyncIterator]();
+  }
+
+  /** Calls a method of `client.py`. */
+  async call<T = void>(method: string, ...values: unknown[]): Promise<T> {
+    this.#child.stdin.write(`${JSON.stringify([method, ...values])}\n`);
+    const { value, done } = await this.#answers.next();
+    const { result, error } = done
+      ? { result: null, error: 'the client ended' }
+      : JSON.parse(value);
+    if (error !== undefined) throw new Error(error);
+    return result;
+  }
+
+  create(topic: string, partitions: number, config: object = {}, replicas = 1): Promise<void> {
+    return this.call('create', topic, partitions, config, replicas);
+  }
+
+  produce(topic: string, messages: readonly Sent[], config: object = {}): Promise<void> {
+    return this.call('produce', topic, messages, config);
+  }
+
+  consume(topic: string, isolation = 'read_committed'): Promise<Received[]> {
+    return this.call('consume', topic, isolation);
+  }
+
+  async values(topic: string, isolation?: string): Promise<(string | null)[]> {
+    return (await this.consume(topic, isolation)).map(({ value }) => value);
+  }
+
+  /** The values of a topic that is no longer written to. */
+  async finalValues(topic: string): Promise<(string | null)[]> {
+    await this.call('wait_for_markers', topic);
+    return this.values(topic);
+  }
+
+  async close(): Promise<void> {
+    if (this.#child.kill('SIGKILL')) await once(this.#child, 'close');
+  }
+}

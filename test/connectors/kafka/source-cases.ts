@@ -1,0 +1,209 @@
+/** Jobs that read what confluent-kafka has written. */
+import { range } from '../../e2e/helpers/place.ts';
+import { until } from '../../helpers/poll.ts';
+import { startRainstorm } from '../../helpers/processes.ts';
+import { copyJob, follow, lettersOf, readAll } from './jobs.ts';
+import type { Client, Sent } from './servers.ts';
+import { kafkaTest } from './shared-broker.ts';
+
+const valued = (...values: string[]): Sent[] => values.map((value) => ({ value, partition: 0 }));
+
+async function untilNoLag(client: Client, topic: string, group: string): Promise<void> {
+  const isZero = async (): Promise<boolean> =>
+    (await client.call<unknown[]>('lag', topic, group)).every((lag) => lag === 0);
+  await until(isZero, { what: `no lag of ${group}` });
+}
+
+kafkaTest('every codec is read, and each partition in order', async (t, { client, url, place }) => {
+  await client.create('codecs-in', 3);
+  for (const codec of ['none', 'gzip', 'snappy', 'lz4', 'zstd']) {
+    const messages = range(0, 3000).map((i) => ({
+      value: `${i % 3} ${codec} ${i} ${'ab'.repeat(i % 1500)}`,
+      partition: i % 3,
+    }));
+    await client.produce('codecs-in', messages, { 'compression.type': codec });
+  }
+  const lines = await readAll(t, place, 'codecs', { url: url('codecs-in') });
+  t.is(lines.length, 15_000);
+  const byPartition = lines.toSorted((a, b) => Number(a[0]) - Number(b[0]));
+  t.deepEqual(byPartition, await client.values('codecs-in'));
+});
+
+kafkaTest(
+  'a bounded read sees only committed messages, and ends behind markers',
+  async (t, { client, url, place }) => {
+    await client.create('transactions', 3);
+    const write = (name: string, value: string, partition = 0): Promise<void> =>
+      client.call('transact', name, 'transactions', [{ value, partition }]);
+    await write('a', 'aborted 1');
+    await write('b', 'committed 1');
+    await client.produce('transactions', valued('plain'));
+    await write('a', 'aborted 2');
+    await write('a', 'aborted 3', 1);
+    await client.call('end', 'a', false);
+    await write('b', 'committed 2');
+    await client.call('end', 'b', true);
+    await write('a', 'committed 3');
+    await client.call('end', 'a', true);
+    await write('a', 'open');
+    const lines = await readAll(t, place, 'committed', { url: url('transactions') });
+    t.deepEqual(lines, ['committed 1', 'plain', 'committed 2', 'committed 3']);
+    t.deepEqual(await client.call('lag', 'transactions', 'rainstorm-committed'), [1, 0, 0]);
+    await client.call('end', 'a', false);
+  },
+);
+
+kafkaTest(
+  'a topic is read from a time, from a group or from its end',
+  async (t, { client, url, place }) => {
+    await client.create('starts', 2);
+    const time = Date.parse('2020-01-01T00:00:00Z');
+    // One batch, so that the start lies inside it.
+    const messages = range(0, 4).map((i) => ({
+      value: `${i}`,
+      partition: 0,
+      time: time + 1000 * i,
+    }));
+    await client.produce('starts', [...messages, { value: 'old', partition: 1, time }], {
+      'linger.ms': 1000,
+    });
+    const from = (name: string, start: string): Promise<string[]> =>
+      readAll(t, place, name, { url: url('starts'), start });
+    t.deepEqual(await from('time', '2020-01-01T01:00:02+01:00'), ['2', '3']);
+    t.deepEqual(await from('future', '2999-01-01'), []);
+    await client.produce('starts', valued('4'));
+    t.deepEqual(await from('group', 'group:rainstorm-time'), ['4']);
+    const unknown = await place.run(
+      copyJob(place, 'typo', { url: url('starts'), start: 'group:typo' }),
+    );
+    t.regex(unknown.stderr, /the group typo has no offsets for this topic/);
+
+    const running = follow(
+      t,
+      place,
+      copyJob(place, 'latest', { url: url('starts'), start: 'latest', follow: true }),
+    );
+    await untilNoLag(client, 'starts', 'rainstorm-latest');
+    await client.produce('starts', valued('5'));
+    await place.untilLines(1, 'latest.txt');
+    await running.suspend();
+    t.deepEqual(place.lines('latest.txt'), ['5']);
+  },
+);
+
+kafkaTest(
+  'a followed topic is read with its new partitions, and resumes where it stopped',
+  async (t, { client, url, place }) => {
+    await client.create('growing', 1);
+    await client.produce('growing', valued('a'));
+    const job = copyJob(place, 'grow', { url: url('growing'), follow: true, group: 'shown' });
+    const first = follow(t, place, job);
+    await place.untilLines(1, 'grow.txt');
+    await client.call('grow', 'growing', 2);
+    await client.call('transact', 'growing', 'growing', [{ value: 'b', partition: 1 }]);
+    await client.call('end', 'growing', true);
+    await place.untilLines(2, 'grow.txt');
+    await untilNoLag(client, 'growing', 'shown');
+    await first.suspend();
+
+    await client.call('grow', 'growing', 3);
+    await client.produce(
+      'growing',
+      ['c', 'd', 'e'].map((value, partition) => ({ value, partition })),
+    );
+    t.deepEqual(await client.call('lag', 'growing', 'shown'), [1, 1, null]);
+    const second = follow(t, place, job);
+    await place.untilLines(5, 'grow.txt');
+    await untilNoLag(client, 'growing', 'shown');
+    await second.suspend();
+    t.deepEqual(place.lines('grow.txt').sort(), ['a', 'b', 'c', 'd', 'e']);
+  },
+);
+
+kafkaTest(
+  'messages that were deleted unread, or a new topic of the same name, fail the job',
+  async (t, { client, url, place }) => {
+    await client.create('gaps', 1);
+    await client.produce('gaps', valued('0'));
+    const jobOf = (name: string, options = {}): string[] =>
+      copyJob(place, name, { url: url('gaps'), follow: true, ...options });
+    const readUntil = async (name: string, lines: number, options = {}): Promise<void> => {
+      const running = follow(t, place, jobOf(name, options));
+      await place.untilLines(lines, `${name}.txt`);
+      await untilNoLag(client, 'gaps', `rainstorm-${name}`);
+      await running.suspend();
+    };
+    await readUntil('gap', 1);
+    await readUntil('skip', 1, { onGap: 'skip' });
+    await client.produce('gaps', valued('1', '2', '3'));
+    await client.call('truncate', 'gaps', 0, 3);
+    const refused = await place.run(jobOf('gap'));
+    t.is(refused.code, 1);
+    t.regex(refused.stderr, /offsets 1 to 2 of partition 0 were deleted before they were read/);
+    await readUntil('skip', 2, { onGap: 'skip' });
+    t.deepEqual(place.lines('skip.txt'), ['0', '3']);
+    const env = { RAINSTORM_KAFKA_ON_GAP: 'skip' };
+    const resumed = startRainstorm(t, jobOf('gap'), { cwd: place.dir, env });
+    await place.untilLines(2, 'gap.txt');
+    await resumed.kill('SIGKILL');
+    t.deepEqual(place.lines('gap.txt'), ['0', '3']);
+
+    await client.call('delete', 'gaps');
+    await client.create('gaps', 1);
+    await client.produce('gaps', valued(...'abcdef'));
+    const replaced = await place.run(jobOf('gap'));
+    t.is(replaced.code, 1);
+    t.regex(replaced.stderr, /the topic gaps was deleted and created again/);
+    t.deepEqual(place.lines('gap.txt'), ['0', '3']);
+  },
+);
+
+kafkaTest(
+  'a message that is not one record becomes a dead letter with its offset',
+  async (t, { client, url, place }) => {
+    await client.create('mixed', 1);
+    const values = [
+      '{"a":\r\n 12345678901234567890}',
+      '{"cut": [',
+      null,
+      '7\n',
+      'two\nlines',
+      '{"b": 1}',
+    ];
+    await client.produce(
+      'mixed',
+      values.map((value) => ({ value })),
+    );
+    const read = async (format: string): Promise<string[][]> => {
+      await place.run(copyJob(place, format, { url: url('mixed'), format }));
+      const letters = await lettersOf(place, format);
+      return [place.lines(`${format}.txt`), letters.map(({ id, value }) => `${id} ${value}`)];
+    };
+    t.deepEqual(await read('json'), [
+      ['{"a":   12345678901234567890}', '7 ', '{"b": 1}'],
+      ['mixed/0@1 {"cut": [', 'mixed/0@4 two\nlines'],
+    ]);
+    t.deepEqual(await read('lines'), [
+      ['{"cut": [', '7', '{"b": 1}'],
+      [`mixed/0@0 ${values[0]}`, 'mixed/0@4 two\nlines'],
+    ]);
+  },
+);
+
+kafkaTest(
+  "an envelope has the broker's time if the topic uses log append time",
+  async (t, { client, url, place }) => {
+    await client.create('stamped', 1, { 'message.timestamp.type': 'LogAppendTime' });
+    await client.produce(
+      'stamped',
+      [1000, 9000].map((time) => ({ value: 'v', time })),
+    );
+    const lines = await readAll(t, place, 'stamped', { url: url('stamped'), envelope: true });
+    const times = (await client.consume('stamped')).map(({ time }) => time);
+    t.true(times[0] > 9000);
+    t.deepEqual(
+      lines.map((line) => Date.parse(JSON.parse(line).time)),
+      times,
+    );
+  },
+);
