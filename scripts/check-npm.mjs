@@ -4,11 +4,13 @@
  *
  *   node scripts/check-npm.mjs
  */
+
 import { spawnSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { judgeDemoJob, writeDemoJob } from './lib/demo-job.mjs';
+import { probeLibraries } from './lib/library-probes.mjs';
 import { Complaint, node24, root, withComplaints } from './lib/setup.mjs';
 import { makeSigns } from './make-signs.mjs';
 
@@ -28,6 +30,8 @@ await withComplaints(async () => {
     for (const major of OLDER_NODES) runsDemo(command, major, olderNode(major));
     runsDemo(command, 24, node24);
     refusesZstd(command);
+    await loadsLibraries(command, 20, join(place, 'node20', NODE), ['kafka', 'sqlite']);
+    await loadsLibraries(command, 24, node24, []);
     const fromGit = installed('git', `git+file://${root}`);
     const version = run(fromGit, ['version']).stdout.trim();
     console.log(`ok     npm installs rainstorm from a git URL: ${version}`);
@@ -87,6 +91,18 @@ function refusesZstd(command) {
     throw new Complaint(`unexpected error for a zstd source on Node 20: ${stderr}`);
   }
   console.log('ok     Node 20 refuses a zstd source with a clear error');
+}
+
+async function loadsLibraries(command, major, node, tooOld) {
+  const env = { PATH: pathWith(node), HOME: place };
+  const outcome = await probeLibraries(command, {
+    dir: join(place, `libraries${major}`),
+    env,
+    tooOld,
+  });
+  console.log(
+    `ok     the npm package loads the client libraries that Node ${major} supports: ${outcome}`,
+  );
 }
 
 function pathWith(node) {

@@ -8,6 +8,7 @@
  * 2. Outputs are judged by a Python program that shares no code with rainstorm.
  * 3. Every run has a time limit, and nothing may be left running afterwards.
  */
+
 import { spawn, spawnSync } from 'node:child_process';
 import {
   chmodSync,
@@ -28,6 +29,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { judgeDemoJob, writeDemoJob } from './lib/demo-job.mjs';
+import { probeLibraries } from './lib/library-probes.mjs';
 import { Complaint, root, withComplaints } from './lib/setup.mjs';
 import { makeSigns } from './make-signs.mjs';
 import { runnerFor } from './packaging/node-bases.mjs';
@@ -84,6 +86,7 @@ await withComplaints(async () => {
     await check('resumes a killed job with exact results', killedRunResumes);
     await check('runs a job and stores files on a three-node cluster', clusterRuns);
     await check('embeds the web UI and the Prometheus alerts', pageIsInside);
+    await check('loads the client library of each connector', librariesLoad);
     await check('embeds the manual', manualIsInside);
     await check('reaps orphans and exits on SIGTERM as PID 1 of a container', containerEnds);
     await check('runs the demo job on emulated ARM with exact results', emulatedRuns);
@@ -141,6 +144,11 @@ function versionAnswers() {
     );
   }
   return version;
+}
+
+function librariesLoad() {
+  const env = { PATH: join(place, 'path'), HOME: place, TMPDIR: place };
+  return probeLibraries(join(place, 'rainstorm'), { dir: join(place, 'libraries'), env });
 }
 
 async function demoRuns() {

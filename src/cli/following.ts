@@ -241,7 +241,8 @@ export class Following {
       return { output: this.#outputName(only), firstLines: await this.#firstLines(only) };
     }
     const output = sinksOf({ id: job, spec }).map((sink) => {
-      const records = stages.at(sink.stage)?.counts.out ?? 0;
+      const counts = stages.at(sink.stage)?.counts;
+      const records = counts?.delivered ?? counts?.out ?? 0;
       return { name: sink.name ?? '', file: this.#outputName(sink), records };
     });
     return { output, firstLines: [] };

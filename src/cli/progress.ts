@@ -42,7 +42,7 @@ export function progressOf(view: JobView, sizes: SourceSizes, elapsedMs: number)
     const arrived = Math.min(...inputStages(view.stages, parts.length).map((from) => parts[from]));
     parts.push(lag === 0 ? arrived : arrived * (taken / (taken + lag)));
   }
-  const passed = Math.min(...parts);
+  const passed = Math.min(...parts.map((part, i) => part * deliveredShare(view.stages[i])));
   const read = source?.counts.bytes ?? 0;
   const finished = view.state === 'finished';
   return {
@@ -59,6 +59,12 @@ export function progressOf(view: JobView, sizes: SourceSizes, elapsedMs: number)
     phase: view.state,
     ...(view.watermark && { watermark: describeWatermark(view.watermark) }),
   };
+}
+
+/** Of a stage that writes an external sink, how much of its output has been delivered; otherwise 1. */
+function deliveredShare(stage: StageView | undefined): number {
+  const { out = 0, delivered = out, rejected = 0 } = stage?.counts ?? {};
+  return out === 0 ? 1 : Math.min(1, (delivered + rejected) / out);
 }
 
 /** Less than `total` until the job has finished. */

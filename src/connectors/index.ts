@@ -29,6 +29,7 @@ export {
   boundSource,
   type ConnectorHost,
   isExternal,
+  secretFiles,
   secretVariables,
 } from './external/endpoints.ts';
 export { failed } from './external/errors.ts';

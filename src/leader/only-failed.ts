@@ -16,6 +16,7 @@
  *    With several sinks, those count that the stream's output reaches.
  * 7. Starting over discards the results of all sinks. So a stage that records can bypass counts only when the job
  *    is done and its sources can be read again.
+ * 8. A job that is done has also failed when its external sources or sinks rejected every record.
  */
 
 import { type Counts, taskKey } from '../control/index.ts';
@@ -50,7 +51,7 @@ export function hasOnlyFailed(reason: string | null): boolean {
 
 /** Fails the job when nothing got through; false when something did, and another end is right. */
 export function failWithoutResults(job: JobTurn): boolean {
-  const barrier = barrierOf(job) ?? resultlessStream(job);
+  const barrier = barrierOf(job) ?? resultlessStream(job) ?? rejectingEnd(job);
   if (barrier === undefined) return false;
   const { firstLetter } = job.run;
   if (firstLetter === null) {
@@ -65,6 +66,27 @@ export function failWithoutResults(job: JobTurn): boolean {
 /** The reason of a job that `fault` ends: it says so when nothing had got through before (5). */
 export function failureReason(job: JobTurn, fault: string): string {
   return barrierOf(job) === undefined ? fault : `${IN_VAIN}${fault}`;
+}
+
+/** An external source or sink, under the name that its dead letters have. */
+interface RejectingEnd {
+  readonly name: 'source' | 'sink';
+  readonly rejected: number;
+}
+
+/** The end that rejected records, when a job that can be read again is done and no result has arrived (8). */
+function rejectingEnd(job: JobTurn): RejectingEnd | undefined {
+  const { plan } = job;
+  if (!job.isAllDone || plan.spec.sources.some(({ follow }) => follow)) return undefined;
+  const countsAt = (stage: number): Counts[] =>
+    tasksOf(plan, stage).map((task) => countsOfTask(job, task));
+  const writers = sinksOf(plan).flatMap(({ stage }) => countsAt(stage));
+  const rejected = sumOf(writers, 'rejected');
+  if (rejected > 0)
+    return sumOf(writers, 'out') === rejected ? { name: 'sink', rejected } : undefined;
+  const unreadable = sumOf(countsAt(0), 'rejected');
+  const isEmpty = unreadable > 0 && sumOf(countsAt(0), 'in') === 0;
+  return isEmpty ? { name: 'source', rejected: unreadable } : undefined;
 }
 
 function barrierOf(job: JobTurn): PlannedStage | undefined {
@@ -139,7 +161,13 @@ function sumOf(reported: readonly Counts[], name: string): number {
   return reported.reduce((sum, counts) => sum + (counts[name] ?? 0), 0);
 }
 
-function whatFailed(job: JobTurn, stage: PlannedStage, letter: DeadLetterLine | null): string {
+function whatFailed(
+  job: JobTurn,
+  stage: PlannedStage | RejectingEnd,
+  letter: DeadLetterLine | null,
+): string {
+  if ('rejected' in stage)
+    return `the ${stage.name} rejected every record, ${stage.rejected} in all`;
   const { name } = stage;
   const count = deadInputs(job, stage);
   if (count === 0 || (letter !== null && isOfEnd(letter))) {
@@ -150,7 +178,11 @@ function whatFailed(job: JobTurn, stage: PlannedStage, letter: DeadLetterLine | 
   return `${count === 1 ? 'the only input' : `all ${count} inputs`} of ${name} failed`;
 }
 
-function reasonFor(job: JobTurn, barrier: PlannedStage, letter: DeadLetterLine | null): string {
+function reasonFor(
+  job: JobTurn,
+  barrier: PlannedStage | RejectingEnd,
+  letter: DeadLetterLine | null,
+): string {
   const says = `${IN_VAIN}${whatFailed(job, barrier, letter)}`;
   if (letter === null) return says;
   return [

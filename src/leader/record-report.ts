@@ -132,12 +132,14 @@ const PASSING: ReadonlySet<string> = new Set([
  */
 const OF_THE_NODE: ReadonlySet<string> = new Set([
   'DATABASE_ELSEWHERE',
+  'CONNECTOR_NODE_TOO_OLD',
   'OPERATOR_NOT_EXECUTABLE',
   'OPERATOR_NOT_FOUND',
   'PACKAGE_UNWRITABLE',
   'PYTHON_MISSING',
   'PYTHON_TOO_OLD',
   'REQUIREMENTS_FAILED',
+  'SECRET_MISSING',
 ]);
 
 function recordFailure(job: JobTurn, attempt: AttemptRecord, { fault }: TaskReport): void {

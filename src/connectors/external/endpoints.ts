@@ -1,4 +1,5 @@
 /** Finds the connector of a stored source or sink, and builds what its methods are called with. */
+import { resolve } from 'node:path';
 import { type Clock, type Logger, present } from '../../core/index.ts';
 import {
   type JobPlan,
@@ -73,14 +74,21 @@ export function secretVariables(spec: Job['spec']): string[] {
   return [...spec.sources, ...sinkSpecs(spec)].flatMap(({ connector }) => {
     if (connector === undefined) return [];
     const usual = connectors.find(({ kind }) => kind === connector.kind)?.secretVariables ?? [];
-    return [...usual, ...referencedVariables(connector.options)];
+    return [...usual, ...references(connector.options, 'env')];
   });
 }
 
-function referencedVariables(value: unknown): string[] {
+/** The absolute paths of the files that hold the secrets of a job's connectors. */
+export function secretFiles(spec: Job['spec']): string[] {
+  const options = [...spec.sources, ...sinkSpecs(spec)].map(({ connector }) => connector?.options);
+  return references(options, 'file').map((path) => resolve(spec.baseDir, path));
+}
+
+function references(value: unknown, kind: 'env' | 'file'): string[] {
   if (typeof value !== 'object' || value === null) return [];
-  if ('env' in value && typeof value.env === 'string') return [value.env];
-  return Object.values(value).flatMap(referencedVariables);
+  const named: unknown = Reflect.get(value, kind);
+  if (typeof named === 'string') return [named];
+  return Object.values(value).flatMap((inner) => references(inner, kind));
 }
 
 function bind<Side extends SourceConnector | SinkConnector, Spec extends SourceSpec | SinkSpec>(

@@ -44,7 +44,7 @@ function tagged<Spec extends SourceSpec | SinkSpec>(spec: Spec, role: Role): Spe
   const schema = connector[role]?.options ?? z.strictObject({});
   const own = Object.keys(schema.shape);
   const { url, options: query } = splitUrl(spec.file, (name) => {
-    return connector.keepsQuery !== true || own.includes(name);
+    return connector.keepsQuery !== true || own.includes(name) || name === 'again';
   });
   const written = spec.connector?.options ?? {};
   const twice = Object.keys(query).find((name) => Object.hasOwn(written, name));

@@ -46,6 +46,7 @@ const source: SourceConnector<HttpSourceOptions, null> = {
   async check(context) {
     if (!context.options.listen) return null;
     const server = await PostServer.create(context, async () => BUSY);
+    context.note(`${context.url} is at-least-once for requests without an Idempotency-Key`);
     // On a cluster, another node may be the one that listens.
     if (context.isOnCluster) return null;
     await server.listen().catch((error: unknown) => {

@@ -10,9 +10,12 @@
  *    `requirements:`.
  * 5. So does what a script or its arguments name, when it is small and the package has room: a text may name
  *    a file without opening it. So hidden files stay, which often are secrets: `.env`, `.ssh`.
+ * 6. The secret files of connectors never come along.
  */
+
 import { access, constants, readdir, readFile, stat } from 'node:fs/promises';
 import { basename, dirname, join, relative, resolve, sep } from 'node:path';
+import { secretFiles } from '../../connectors/index.ts';
 import { fault, reasonOf } from '../../core/index.ts';
 import { type JobSpec, operatorCandidates, writtenStage } from '../../job/index.ts';
 import { importedModules, namedEntries } from '../../operator/index.ts';
@@ -36,7 +39,7 @@ const NAMED_FILES_MAX = 200;
  * @throws PACKAGE_FILE_UNUSABLE, PACKAGE_TOO_LARGE
  */
 export async function collectPackage(spec: JobSpec): Promise<LocalPackage> {
-  const collected = new Collection(spec.baseDir);
+  const collected = new Collection(spec.baseDir, secretFiles(spec));
   const scripts: Record<string, string> = {};
   for (const [i, stage] of spec.stages.entries()) {
     const script = await scriptOf(spec, stage.run);
@@ -134,9 +137,11 @@ class Collection {
   /** what scripts name and does not come (5) */
   readonly left = new Set<string>();
   readonly #baseDir: string;
+  readonly #secrets: readonly string[];
   #bytes = 0;
 
-  constructor(baseDir: string) {
+  constructor(baseDir: string, secrets: readonly string[]) {
+    this.#secrets = secrets;
     this.#baseDir = baseDir;
   }
 
@@ -151,7 +156,7 @@ class Collection {
 
   /** Adds the file at `path`; gives its path in the package. */
   async add(path: string, place = this.#placeOf(path)): Promise<string> {
-    if (this.files.has(place)) return place;
+    if (this.files.has(place) || this.#secrets.includes(path)) return place;
     const { mode } = await stat(path);
     const bytes = await readFile(path);
     this.#bytes += bytes.length;

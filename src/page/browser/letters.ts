@@ -90,6 +90,7 @@ function Letter({
 }: Pick<LettersProps, 'follow'> & { readonly group: LetterGroup }): ComponentChild {
   const { stage, newest } = group;
   const { id, result, key, value, reason, trace } = newest;
+  const isRejected = stage === 'source' || stage === 'sink';
   return h(
     'div',
     { class: 'letter' },
@@ -97,12 +98,16 @@ function Letter({
       'div',
       { class: 'soft' },
       group.count === 1 ? 'Failed record: ' : 'Latest failed record: ',
-      result ?? h('button', { class: 'act', onClick: () => follow(id) }, id),
+      isRejected ? id : (result ?? h('button', { class: 'act', onClick: () => follow(id) }, id)),
     ),
     h('pre', { tabIndex: 0 }, value),
     key === id ? null : h('div', { class: 'soft' }, 'Key ', h('code', {}, key)),
-    h('div', { class: 'soft' }, `Error output of ${stage}, which ${reason}`),
-    h('pre', { tabIndex: 0 }, trace.trimEnd() || '(none)'),
+    h(
+      'div',
+      { class: 'soft' },
+      isRejected ? `Rejected by the ${stage}` : `Error output of ${stage}, which ${reason}`,
+    ),
+    h('pre', { tabIndex: 0 }, isRejected ? reason : trace.trimEnd() || '(none)'),
   );
 }
 

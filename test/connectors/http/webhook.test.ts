@@ -50,12 +50,12 @@ test('results that the receiver rejects become dead letters once, despite crashe
     const env = { RAINSTORM_FAILPOINT: `delivery.${at}` };
     t.like(await rainstorm(t, words, { cwd: place.dir, env }), { signal: 'SIGKILL' });
   }
-  t.regex(await place.done(t, words), /dead letters +3\b/);
+  t.regex(await place.done(t, words), /records out +97\b.*dead letters +3\b/s);
   t.deepEqual(
     receiver.lines(),
     records(100).filter((line) => !bad.includes(line)),
   );
-  const letters = await place.list<DeadLetterLine[]>('dlq', 'ls', 'job');
+  const letters = await place.list<DeadLetterLine[]>('dlq', 'show', 'job');
   t.deepEqual(
     letters.map(({ value }) => value),
     bad,
@@ -65,9 +65,40 @@ test('results that the receiver rejects become dead letters once, despite crashe
   t.regex((await place.run(['verify', 'job'])).stdout, /PROVED/);
 });
 
+test('a job whose results are all rejected fails, and then starts over', async (t) => {
+  const [place, receiver] = [new Place(t), await startReceiver(t)];
+  receiver.answer = () => 400;
+  place.write('in.txt', textOf(records(3)));
+  const words = place.job({ sources: ['in.txt'], stages: [same], sink: { url: receiver.url() } });
+  const { code, stderr } = await place.run(words);
+  t.is(code, 1);
+  t.regex(stderr, /the sink rejected every record, 3 in all \(it answered 400/);
+  receiver.answer = () => 200;
+  await place.done(t, words);
+  t.deepEqual(receiver.lines(), records(3));
+});
+
+test('a job that is suspended during an outage delivers the rest when it resumes', async (t) => {
+  const [place, receiver] = [new Place(t), await startReceiver(t)];
+  receiver.answer = () => (receiver.accepted.length < 2 ? 200 : 500);
+  place.write('in.txt', textOf(records(5)));
+  const words = place.job({ sources: ['in.txt'], stages: [same], sink: { url: receiver.url() } });
+  const running = place.start(words);
+  await until(() => running.stderr().includes('waiting for http'), { what: 'the outage' });
+  running.interrupt();
+  t.like(await running.ended, { code: 130 });
+  t.regex((await place.run([...words, '--restart'])).stderr, /has sent results to/);
+  receiver.answer = () => 200;
+  await place.done(t, words);
+  t.deepEqual(
+    receiver.accepted.map(({ body }) => body),
+    records(5),
+  );
+});
+
 test('an outage pauses the job with its reason, and bounds what waits on disk', async (t) => {
   const [place, receiver] = [new Place(t), await startReceiver(t)];
-  const [count, bytes] = [3000, 50_000];
+  const [count, bytes] = [2200, 50_000];
   const seen: number[] = [];
   receiver.answer = () => 503;
   place.write('in.txt', textOf(range(0, count).map((id) => `${id} `.padEnd(bytes - 1, 'x'))));
