@@ -82,7 +82,8 @@ export class ExternalSource implements Source {
   }
 
   get isReachable(): boolean {
-    return !this.#outage.isOngoing && this.#connection?.opened.isReachable !== false;
+    const isBroken = this.#reopening !== null || this.#outage.isOngoing;
+    return !isBroken && this.#connection?.opened.isReachable !== false;
   }
 
   get bytesRead(): number {
