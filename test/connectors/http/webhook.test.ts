@@ -148,26 +148,33 @@ test('a secret reaches the receiver, but no file, message or operator', async (t
   place.write(
     'spy.py',
     `import os, rainstorm
-lines = rainstorm.lines()
+lines = rainstorm.lines('in.txt')
 
 @lines.transform
 def spy(line):
     return {'seen': [name for name in os.environ if name.startswith('HOOK_')]}
 
-lines.run()
+lines.to('${receiver.url('/hook?token.env=HOOK_TOKEN')}')
+rainstorm.run()
 `,
   );
   const run = (HOOK_TOKEN: string) =>
-    rainstorm(t, ['run', 'spy.py', 'in.txt', '--to', receiver.url('/hook?token.env=HOOK_TOKEN')], {
+    rainstorm(t, ['run', 'spy.py'], {
       cwd: place.dir,
       env: { HOOK_TOKEN, HOOK_PLAIN: '1' },
     });
+  // The job runs in the process of this one, which has no such variable.
+  const sources = [{ file: 'in.txt', follow: true }];
+  const host = place.start(place.job({ sources, stages: [same] }));
+  await place.untilLines(1);
   t.regex((await run('')).stderr, /environment variable HOOK_TOKEN \(it is not set/);
   const refused = await run('wrong-secret');
   t.is(refused.code, 1);
   t.regex(refused.stderr, /401 Unauthorized: unknown Bearer \*\*\*; check/);
   const resumed = await run('right-secret');
   t.is(resumed.code, 0, resumed.stderr);
+  host.interrupt();
+  await host.ended;
   t.deepEqual(JSON.parse(receiver.lines().join()), { seen: ['HOOK_PLAIN'] });
   t.deepEqual(
     ['wrong-secret', 'right-secret'].flatMap((text) => filesWith(place.dir, text)),
