@@ -97,6 +97,14 @@ export interface SourceConnector<Options = unknown, Checked = unknown>
    * header. Without it, or with null, each record is one line of UTF-8 (`external/route-lines.ts`).
    */
   sample?(context: CheckedContext<Options, SourceSpec, Checked>): Promise<SourceInput | null>;
+  /**
+   * For a source of several files, which stores their list as a folder does: their sizes, or null if there are
+   * more than `most`. It is called before `check`, to find out whether the input is short.
+   */
+  sizes?(
+    context: ConnectorContext<Options, SourceSpec>,
+    most: number,
+  ): Promise<readonly number[] | null>;
   /** True for a source that never ends by itself; it is followed without being told to. */
   isEndless?(options: Options): boolean;
   /** True for a source that is one file. Submission stores what `download` yields, and `open` is not used. */

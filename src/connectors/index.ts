@@ -22,6 +22,7 @@ export {
   release,
   retainedBy,
   sampleOf,
+  sizesOf,
 } from './external/check-connectors.ts';
 export {
   type BoundSink,

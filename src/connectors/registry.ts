@@ -4,11 +4,13 @@ import type { Connector } from './connector.ts';
 import { httpConnector } from './http/http-connector.ts';
 import { kafkaConnector } from './kafka/kafka-connector.ts';
 import { postgresConnector } from './postgres/postgres-connector.ts';
+import { s3Connector } from './s3/s3-connector.ts';
 import { sqliteConnector } from './sqlite/sqlite-connector.ts';
 
 export const connectors: readonly Connector[] = [
   kafkaConnector,
   httpConnector,
   postgresConnector,
+  s3Connector,
   sqliteConnector,
 ];

@@ -18,6 +18,7 @@ export const topics = {
   sqlite: 'SQLite tables as sinks',
   kafka: 'reading and writing topics; keys, headers, Avro, TLS and SASL',
   http: 'downloads, a listener for POST requests, and webhooks',
+  s3: 'S3 objects as sources, and rolling output files',
   parquet: 'reading and writing Parquet; column types',
   operators: 'operators in any language, Unix filters and bundled operators',
   clusters: 'deployment, fault tolerance, security, HyDFS and upgrades',

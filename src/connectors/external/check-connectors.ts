@@ -84,7 +84,7 @@ export async function checkConnectors(
       bound.side.check({ ...bound.context(host, signal), note }),
     );
     await storeDownload(job, i, host);
-    return withChecked({ ...source, pattern: false }, checked);
+    return withChecked({ ...source, pattern: bound.side.sizes !== undefined }, checked);
   };
   const checkSink = async (output: JobSink): Promise<SinkSpec> => {
     const bound = boundSink(output);
@@ -107,6 +107,19 @@ function withChecked<Spec extends Pick<SourceSpec, 'connector'>>(spec: Spec, val
   // The control log, the nodes and a resumed job must all see the same value.
   const checked: unknown = JSON.parse(JSON.stringify(value ?? null));
   return { ...spec, connector: spec.connector && { ...spec.connector, checked } };
+}
+
+/** The sizes of the files of an external source; null if it has none, or more than `most`. */
+export async function sizesOf(
+  job: Job,
+  index: number,
+  { host, most }: { readonly host: ConnectorHost; readonly most: number },
+): Promise<readonly number[] | null> {
+  const bound = boundSource(job, index);
+  if (bound === null) return null;
+  return limited(bound, host, async (signal) => {
+    return (await bound.side.sizes?.(bound.context(host, signal), most)) ?? null;
+  });
 }
 
 /** The first file of an external source; null if its records are lines. */

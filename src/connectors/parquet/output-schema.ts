@@ -27,9 +27,14 @@ export interface OutputColumn {
 
 export type SchemaSettings = Pick<SinkSpec, 'columns' | 'header' | 'types' | 'sourceTypes'>;
 
+interface FixedType {
+  readonly type: ColumnType;
+  readonly isInferred: boolean;
+}
+
 interface Column {
   readonly inference: TypeInference;
-  readonly fixed: { readonly type: ColumnType; readonly isInferred: boolean } | null;
+  readonly fixed: FixedType | null;
   /** The first value that `fixed` cannot hold. */
   misfit: string | null;
   /** Null once a value does not fit it. */
@@ -39,20 +44,18 @@ interface Column {
 
 export class OutputSchema {
   readonly #columns = new Map<string, Column>();
-  readonly #fixed: ReadonlyMap<string, Pick<OutputColumn, 'type' | 'isInferred'>>;
+  readonly #fixed = new Map<string, FixedType>();
   readonly #sourceTypes: ReadonlyMap<string, string>;
   #hasRows = false;
 
   /** @param earlier the columns of the job's previous file */
   constructor(sink: SchemaSettings, earlier: readonly OutputColumn[] = []) {
-    this.#fixed = new Map<string, Pick<OutputColumn, 'type' | 'isInferred'>>([
-      ...Object.entries(sink.types ?? {}).map(
-        ([name, type]) => [name, { type, isInferred: false }] as const,
-      ),
-      ...earlier
-        .filter(({ type }) => type !== 'null')
-        .map((column) => [column.name, column] as const),
-    ]);
+    for (const [name, type] of Object.entries(sink.types ?? {})) {
+      this.#fixed.set(name, { type: columnType(type), isInferred: false });
+    }
+    for (const { name, type, isInferred } of earlier) {
+      if (type !== 'null') this.#fixed.set(name, { type: columnType(type), isInferred });
+    }
     this.#sourceTypes = new Map(Object.entries(sink.sourceTypes ?? {}));
     const known = sink.header?.columns ?? sink.columns;
     for (const name of [...earlier.map((column) => column.name), ...known]) this.#column(name);
@@ -61,7 +64,7 @@ export class OutputSchema {
   /** Why a row does not fit the types that are already fixed; null if it does. */
   misfit(fields: Fields): string | null {
     for (const [name, json] of fields) {
-      const fixed = this.#fixed.has(name) ? this.#column(name).fixed : null;
+      const fixed = this.#fixed.get(name) ?? null;
       if (json === 'null' || fixed === null || holds(fixed, json)) continue;
       const origin = fixed.isInferred ? ', as inferred from earlier results' : '';
       return `${misfitOf(name, fixed.type, json)}${origin}; declare a type that holds it with --types (\`types\` in a job file), or convert the value`;
@@ -123,11 +126,10 @@ export class OutputSchema {
     if (known !== undefined) return known;
     if (this.#columns.size >= COLUMNS_MAX)
       throw fault('RESULT_COLUMNS_TOO_MANY', { most: COLUMNS_MAX });
-    const [fixed, ofSource] = [this.#fixed.get(name), this.#sourceTypes.get(name)];
+    const ofSource = this.#sourceTypes.get(name);
     const column = {
       inference: new TypeInference(),
-      fixed:
-        fixed === undefined ? null : { type: columnType(fixed.type), isInferred: fixed.isInferred },
+      fixed: this.#fixed.get(name) ?? null,
       misfit: null,
       ofSource: ofSource === undefined ? null : columnType(ofSource),
       isSeen: false,
@@ -137,7 +139,7 @@ export class OutputSchema {
   }
 }
 
-function holds({ type, isInferred }: NonNullable<Column['fixed']>, json: string): boolean {
+function holds({ type, isInferred }: FixedType, json: string): boolean {
   return (!isInferred || type.isNatural(json)) && type.convert(json) !== undefined;
 }
 

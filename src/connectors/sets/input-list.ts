@@ -105,6 +105,10 @@ export async function resolveInputLists(
   const sources = [];
   const notes: string[] = [];
   for (const [index, source] of spec.sources.entries()) {
+    if (source.connector !== undefined) {
+      sources.push(source); // its connector lists it, if it has files
+      continue;
+    }
     const several = await listFiles(spec, source, fs);
     const isAlone = several === null && (seen === null || isPipe(source.file));
     sources.push({ ...source, pattern: !isAlone });

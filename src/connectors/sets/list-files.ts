@@ -50,9 +50,13 @@ export async function listFiles(
   return inOrder(file, found);
 }
 
-/** `part-2` comes before `part-10`. */
 function inOrder(source: string, names: readonly string[]): readonly string[] {
   if (names.length === 0) throw fault('SOURCE_NO_MATCH', { source });
+  return inNaturalOrder(names);
+}
+
+/** `part-2` comes before `part-10`. */
+export function inNaturalOrder(names: readonly string[]): readonly string[] {
   const byName = new Intl.Collator('en', { numeric: true });
   return names.toSorted((a, b) => byName.compare(a, b) || (a < b ? -1 : 1));
 }

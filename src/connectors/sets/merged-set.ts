@@ -15,7 +15,7 @@ import {
   type SourceRecords,
   type SourceStep,
 } from '../source.ts';
-import { NO_FILE } from '../source-input.ts';
+import { NO_FILE, type SourceInput } from '../source-input.ts';
 import { type Piece, Splits } from '../splits.ts';
 import type { TextPosition } from '../text/text-identity.ts';
 import { type SetFile, TextSource } from '../text/text-source.ts';
@@ -33,12 +33,20 @@ interface MergedPosition extends TextPosition {
   readonly isPartial?: true;
 }
 
+/** Files in an external system. The engine reopens such a source at its last position alone, so none is partial. */
+export interface FileStore {
+  open(file: SetFile): SourceInput;
+  /** The stored list, which was `files`, after adding the new ones. */
+  addTo(files: readonly SetFile[]): Promise<readonly SetFile[]>;
+}
+
 export class MergedSet implements Source {
   readonly name: string;
   readonly isReplayable = false;
   readonly splits = new Splits();
   readonly #options: SourceOptions;
-  readonly #newFiles: NewFiles | null;
+  readonly #store: FileStore | null;
+  readonly #newFiles: Pick<FileStore, 'addTo'> | null;
   #files: readonly SetFile[] = [];
   readonly #numbers = new Map<string, number>();
   readonly #places = new Map<number, FilePlace>();
@@ -53,12 +61,13 @@ export class MergedSet implements Source {
   #size = 0;
   #timer: Timer | null = null;
 
-  constructor(options: SourceOptions, files: readonly SetFile[]) {
+  constructor(options: SourceOptions, files: readonly SetFile[], store: FileStore | null = null) {
     const { file, follow } = options.plan.spec.sources[options.index];
     const from = options.from as MergedPosition | null;
     this.name = file;
     this.#options = options;
-    this.#newFiles = follow ? new NewFiles(options) : null;
+    this.#store = store;
+    this.#newFiles = follow ? (store ?? new NewFiles(options)) : null;
     this.#bytes = from?.offset ?? 0;
     for (const place of from?.places ?? []) this.#places.set(place[0], place);
     this.#add(files);
@@ -86,7 +95,7 @@ export class MergedSet implements Source {
     if (this.#isLogged) {
       this.#isLogged = false;
       this.#changed.clear();
-      this.#sinceWhole ??= { steps: 0, bytes: 0 };
+      if (this.#store === null) this.#sinceWhole ??= { steps: 0, bytes: 0 };
     }
     await this.#look();
     for (let piece = this.splits.next(); piece !== null; piece = this.splits.next()) {
@@ -209,12 +218,15 @@ export class MergedSet implements Source {
     const [, , offset = 0, crc = 0] = this.#places.get(number) ?? [];
     const open = async (file: SetFile): Promise<TextSource> => {
       const { name, path, identity } = file;
+      const options = { ...this.#options, from: { identity, offset, crc }, until: null };
+      if (this.#store)
+        return TextSource.open(options, { ...file, content: this.#store.open(file) });
       const location =
         path === undefined ? fileLocation(plan.spec, name) : { kind: 'local' as const, path };
-      const options = { ...this.#options, from: { identity, offset, crc }, until: null };
       return TextSource.open(options, { ...file, content: await reopenedInput(location, fs) });
     };
     const file = this.#files[number];
+    if (this.#store !== null) return open(file);
     return open(file).catch(async (error: unknown) => open(await moved({ plan }, file, error)));
   }
 }

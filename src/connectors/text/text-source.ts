@@ -112,9 +112,10 @@ export class TextSource implements Source {
     const { plan, index, fs, kernels, routes } = options;
     const from = options.from as TextPosition | null;
     const until = options.until as TextPosition | null;
-    const location = file === null ? sourceLocation(plan, index) : locationOf(plan, file);
+    const location = (): FileLocation =>
+      file === null ? sourceLocation(plan, index) : locationOf(plan, file);
     const content = file?.content ?? null;
-    const input = content ?? (await openInput(location, fs));
+    const input = content ?? (await openInput(location(), fs));
     try {
       const identity = from?.identity ?? file?.identity ?? (await identify(input));
       const position = from ?? { identity, offset: 0, crc: 0 };
@@ -138,7 +139,7 @@ export class TextSource implements Source {
         routes,
       });
       records.limit = until?.offset ?? null;
-      const opened = new TextSource(options, content === null ? location : null, {
+      const opened = new TextSource(options, content === null ? location() : null, {
         input,
         text,
         extent,
@@ -335,6 +336,6 @@ async function specOf(
   if (file === null) return resolved;
   const isArchive = await isCompressed(input);
   const source = isArchive ? withDecompression(resolved) : resolved;
-  if (file.number === 0) return source;
+  if (file.number === 0 && resolved.connector === undefined) return source; // a connector may sample another one
   return (await specOfFurtherFile(source, { input, extent, isCompressed: isArchive })) ?? source;
 }

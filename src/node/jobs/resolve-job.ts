@@ -88,11 +88,11 @@ export async function resolveJob(
   const { commands, streams } = job;
   const ahead = job.ahead.map((found, i) => (listed[i].pattern === true ? null : found));
   const hasStream = streams.some((stream) => stream !== null);
-  const anyOrder = hasStream && (await isShort({ ...job.spec, sources: listed }, fs));
+  const host = connectorHost(options, id);
+  const anyOrder = hasStream && (await isShort({ ...job.spec, sources: listed }, fs, host));
   const planned = await planStreams(job, { sources: listed, anyOrder }, clock);
   const { readers } = planned;
   checkStorable(planned.spec);
-  const host = connectorHost(options, id);
   const { spec, notes: connectorNotes } = await withChecks({ id, fs, ...planned }, streams, host);
   const bundled = bundledOf(spec, commands);
   const keys = resolveKeys(spec, bundled);

@@ -125,8 +125,9 @@ async function beginningOf(
 
 /** What holds for each table of a folder or a pattern. The next file of a log goes on as the one before. */
 function csvOptionsOf({ spec, table }: ResolveSourceOptions, index: number): CsvOptions | null {
-  const { pattern, follow, format, header, skip, decimal } = spec.sources[index];
-  if (pattern !== true || follow || (format !== 'csv' && format !== 'tsv')) return null;
+  const { pattern, follow, format, header, skip, decimal, connector } = spec.sources[index];
+  const isLog = follow && connector === undefined;
+  if (pattern !== true || isLog || (format !== 'csv' && format !== 'tsv')) return null;
   const stage = (streamReader(spec, index) ?? spec.stages[0]).name;
   const stream = table ? { stage, columns: table.columns } : null;
   const isFound = typeof header !== 'object';

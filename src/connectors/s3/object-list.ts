@@ -1,0 +1,114 @@
+/**
+ * The objects that a source reads, with their ETags. The list is stored in HyDFS like that of a folder, so
+ * record ids name their object, and it only grows: a new key may sort anywhere, so no last key could stand for it.
+ */
+import { present } from '../../core/index.ts';
+import { lengthOf } from '../../hydfs/index.ts';
+import { inputsFileName, parseDuration, type SourceSpec } from '../../job/index.ts';
+import type { CheckedContext } from '../connector.ts';
+import { addToInputList, readInputList } from '../sets/input-list.ts';
+import { inNaturalOrder } from '../sets/list-files.ts';
+import type { SourceOptions } from '../source.ts';
+import type { SetFile } from '../text/text-source.ts';
+import { Bucket } from './bucket.ts';
+import type { Server } from './credentials.ts';
+import { type Selection, selectedObjects } from './find-objects.ts';
+import { identityOf, ObjectInput } from './object-input.ts';
+import type { S3SourceOptions } from './options.ts';
+import type { S3Object } from './responses.ts';
+
+export interface CheckedSource {
+  readonly server: Server;
+  readonly selection: Selection;
+  /** The object from which submission detects the format; null if all are empty. */
+  readonly sample: S3Object | null;
+}
+
+export type SourceContext = CheckedContext<S3SourceOptions, SourceSpec, CheckedSource>;
+
+interface ListedObject extends SetFile {
+  readonly etag: string;
+}
+
+export class ObjectList {
+  files: readonly SetFile[] = [];
+  readonly #pollMs: number;
+  readonly #context: SourceContext;
+  readonly #task: SourceOptions;
+  readonly #bucket: Bucket;
+  #etags = new Map<string, string>();
+  #listedAt = Number.NEGATIVE_INFINITY;
+  #hasWarned = false;
+
+  private constructor(context: SourceContext, task: SourceOptions) {
+    this.#context = context;
+    this.#task = task;
+    this.#bucket = new Bucket(context, context.checked.server);
+    this.#pollMs = present(parseDuration(context.options.poll), 'a checked duration');
+  }
+
+  /** The first attempt lists the bucket, since that may take longer than a submission should. */
+  static async open(context: SourceContext, task: SourceOptions): Promise<ObjectList> {
+    const { plan, index, fs } = task;
+    const list = new ObjectList(context, task);
+    const name = inputsFileName(plan.id, index);
+    await fs.create(name, plan.id);
+    if ((await lengthOf(fs, name)) === 0) await list.#addListed();
+    else list.#use(await readInputList(plan, index, fs));
+    return list;
+  }
+
+  /** Time until `addNew` lists the bucket again. */
+  get dueInMs(): number {
+    return Math.max(0, this.#listedAt + this.#pollMs - this.#context.clock.now());
+  }
+
+  /** The list, with the objects that have appeared if it is time to look for them. */
+  async addNew(): Promise<readonly SetFile[]> {
+    if (this.dueInMs === 0) await this.#addListed();
+    return this.files;
+  }
+
+  open(file: SetFile, options: { readonly isOneOfMany: boolean }): ObjectInput {
+    const { name, identity, etag } = file as ListedObject;
+    const key = name.slice(this.#bucket.urlOf('').length);
+    return new ObjectInput(this.#bucket, { key, size: identity.size, etag }, options);
+  }
+
+  close(): void {
+    this.#bucket.close();
+  }
+
+  async #addListed(): Promise<void> {
+    const { plan, index, fs } = this.#task;
+    const found = new Map<string, S3Object>();
+    for await (const objects of selectedObjects(this.#bucket, this.#context.checked.selection)) {
+      for (const object of objects) {
+        const name = this.#bucket.urlOf(object.key);
+        const known = this.#etags.get(name);
+        const isOwnOutput = object.key.includes(plan.id);
+        if (known === undefined && object.size > 0 && !isOwnOutput) found.set(name, object);
+        else if (known !== undefined && known !== object.etag) await this.#warnOfReplaced(name);
+      }
+    }
+    this.#listedAt = this.#context.clock.now();
+    if (found.size === 0) return;
+    const files = inNaturalOrder([...found.keys()]).map((name) => {
+      const object = present(found.get(name), 'a sorted name was found');
+      return { name, identity: identityOf(object), etag: object.etag };
+    });
+    this.#use(await addToInputList(plan, index, { files, fs }));
+  }
+
+  #use(files: readonly SetFile[]): void {
+    this.files = files;
+    this.#etags = new Map(files.map((file) => [file.name, (file as ListedObject).etag]));
+  }
+
+  async #warnOfReplaced(name: string): Promise<void> {
+    if (this.#hasWarned) return;
+    this.#hasWarned = true;
+    const message = `${name} was overwritten, but each key is read only once, so its new content is ignored; store new data under new keys`;
+    await this.#task.warn?.({ topic: `${this.#context.id} overwritten`, message });
+  }
+}

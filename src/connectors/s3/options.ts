@@ -1,0 +1,90 @@
+/** The URLs and options of S3 sources and sinks. */
+import { z } from 'zod';
+import { parseDuration } from '../../job/index.ts';
+import { invalid } from '../external/errors.ts';
+import { secretSchema } from '../external/secrets.ts';
+
+const MIB = 1024 * 1024;
+/** An object is built in memory and sent in one request. */
+const ROLL_BYTES_MAX = 256 * MIB;
+const UNITS: Readonly<Record<string, number>> = {
+  b: 1,
+  kb: 1e3,
+  mb: 1e6,
+  kib: 1024,
+  mib: MIB,
+};
+const S3_URL = /^s3:\/\/([A-Za-z0-9][\w.-]{1,254})(?:\/(.*))?$/s;
+const KEY_BYTES_MAX = 1024;
+export const REGION = /^[a-z0-9-]{1,64}$/;
+
+const duration = z
+  .string()
+  .refine((text) => (parseDuration(text) ?? 0) > 0, 'must be a duration such as 30s');
+
+const size = z.union([z.number(), z.string()]).refine((value) => {
+  return bytesOf(value) >= 1 && bytesOf(value) <= ROLL_BYTES_MAX;
+}, 'must be a size such as 64MiB, at most 256MiB');
+
+const connection = {
+  endpoint: z
+    .string()
+    .refine(isEndpoint)
+    .optional()
+    .describe('an http or https URL without a user, such as http://127.0.0.1:9000'),
+  region: z.string().regex(REGION).optional().describe('a region such as eu-west-1'),
+  profile: z.string().min(1).optional(),
+  keyId: z.union([z.string().min(1), secretSchema]).optional(),
+  secret: secretSchema.optional(),
+  token: secretSchema.optional(),
+  anonymous: z.boolean().default(false),
+};
+
+export const sourceOptions = z.strictObject({
+  ...connection,
+  poll: duration.default('5s').describe('a duration such as 30s'),
+});
+
+export const sinkOptions = z.strictObject({
+  ...connection,
+  roll: z
+    .strictObject({ size: size.default('64MiB'), every: duration.default('60s') })
+    .prefault({}),
+  compression: z.enum(['none', 'gzip']).default('none'),
+});
+
+export type ConnectionOptions = z.output<z.ZodObject<typeof connection>>;
+export type S3SourceOptions = z.output<typeof sourceOptions>;
+export type S3SinkOptions = z.output<typeof sinkOptions>;
+
+/** NaN if `value` is not a size. */
+export function bytesOf(value: number | string): number {
+  const [, amount, unit] = /^(\d+) ?([a-z]*)$/.exec(String(value).toLowerCase()) ?? [];
+  return Number(amount) * UNITS[unit || 'b'];
+}
+
+export function isEndpoint(text: string): boolean {
+  if (!URL.canParse(text)) return false;
+  const { protocol, username, password, search, hash } = new URL(text);
+  return /^https?:$/.test(protocol) && username + password + search + hash === '';
+}
+
+/** The key is taken literally, as by the AWS command line. @throws CONNECTOR_INVALID */
+export function parseS3Url(url: string): { readonly bucket: string; readonly key: string } {
+  const [, bucket, key = ''] = S3_URL.exec(url) ?? [];
+  if (bucket === undefined) {
+    const remedy = 'write s3://BUCKET/KEY, and name a server other than AWS with ?endpoint=URL';
+    throw invalid({ url }, `it does not start with a bucket name; ${remedy}`);
+  }
+  const problem = keyProblem(key);
+  if (problem !== null) throw invalid({ url }, `its key ${problem}; choose another one`);
+  return { bucket, key };
+}
+
+/** Why `key` cannot be addressed; null if it can. */
+export function keyProblem(key: string): string | null {
+  if (!key.isWellFormed()) return 'is not valid Unicode';
+  if (Buffer.byteLength(key) > KEY_BYTES_MAX) return `is longer than ${KEY_BYTES_MAX} bytes`;
+  const hasDots = key.split('/').some((part) => part === '.' || part === '..');
+  return hasDots ? "has the segment '.' or '..', which a URL cannot express" : null;
+}

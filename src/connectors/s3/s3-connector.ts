@@ -1,0 +1,89 @@
+/** S3 and compatible object stores: `s3://BUCKET/KEY`, a folder or a pattern. */
+import { fault } from '../../core/index.ts';
+import type { Connector, SourceConnector } from '../connector.ts';
+import { failed } from '../external/errors.ts';
+import { MergedSet } from '../sets/merged-set.ts';
+import { Bucket } from './bucket.ts';
+import { selectedObjects, selectionOf } from './find-objects.ts';
+import { ObjectInput } from './object-input.ts';
+import { type CheckedSource, ObjectList } from './object-list.ts';
+import { s3Sink } from './object-sink.ts';
+import { ObjectSource } from './object-source.ts';
+import { parseS3Url, type S3SourceOptions, sourceOptions } from './options.ts';
+
+/** Pages of 1,000 keys that are listed to find out whether a source is short. */
+const SIZED_PAGES_MAX = 10;
+
+const s3Source: SourceConnector<S3SourceOptions, CheckedSource> = {
+  options: sourceOptions,
+
+  guarantee({ url }) {
+    parseS3Url(url);
+    return 'exactly-once';
+  },
+
+  async sizes(context, most) {
+    const bucket = await Bucket.find(context);
+    const selection = await selectionOf(bucket, parseS3Url(context.url).key, context.spec.pattern);
+    const sizes: number[] = [];
+    let pages = 0;
+    for await (const objects of selectedObjects(bucket, selection)) {
+      sizes.push(...objects.map(({ size }) => size));
+      pages += 1;
+      if (sizes.length > most || pages > SIZED_PAGES_MAX) return null;
+    }
+    return sizes;
+  },
+
+  async check(context) {
+    const { url, spec } = context;
+    const bucket = await Bucket.find(context);
+    const selection = await selectionOf(bucket, parseS3Url(url).key, spec.pattern);
+    let hasMatch = false;
+    for await (const objects of selectedObjects(bucket, selection)) {
+      const sample = objects.find(({ size }) => size > 0);
+      if (sample !== undefined) return { server: bucket.server, selection, sample };
+      hasMatch ||= objects.length > 0;
+    }
+    if (!spec.follow && !hasMatch) throw fault('SOURCE_NO_MATCH', { source: url });
+    const needsColumns = spec.format === 'csv' || spec.format === 'tsv';
+    if (spec.follow && needsColumns && typeof spec.header !== 'object') {
+      throw failed(
+        context,
+        'it has no object yet that shows the columns; store one first, or list them in `header`',
+      );
+    }
+    if (spec.follow) context.note(`${url} has no objects yet; the job waits for them`);
+    return { server: bucket.server, selection, sample: null };
+  },
+
+  async sample(context) {
+    const { server, sample } = context.checked;
+    if (sample === null) return null;
+    const bucket = new Bucket(context, server);
+    const input = new ObjectInput(bucket, sample);
+    return {
+      name: input.name,
+      identity: () => input.identity(),
+      read: (into, offset) => input.read(into, offset),
+      close: async () => bucket.close(),
+    };
+  },
+
+  async open(context, task) {
+    const list = await ObjectList.open(context, task);
+    if (context.spec.splits === undefined) return new ObjectSource(task, list);
+    return new MergedSet(task, list.files, {
+      open: (file) => list.open(file, { isOneOfMany: true }),
+      addTo: () => list.addNew(),
+    });
+  },
+};
+
+export const s3Connector: Connector = {
+  kind: 's3',
+  schemes: ['s3'],
+  secretVariables: ['AWS_ACCESS_KEY_ID', 'AWS_SECRET_ACCESS_KEY', 'AWS_SESSION_TOKEN'],
+  source: s3Source,
+  sink: s3Sink,
+};

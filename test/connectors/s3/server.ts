@@ -1,0 +1,117 @@
+/** A real S3 server on loopback, and boto3 as a client that shares no code with the connector. */
+import { type ChildProcessByStdio, execFile, spawn, spawnSync } from 'node:child_process';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { createInterface } from 'node:readline';
+import type { Readable, Writable } from 'node:stream';
+import { promisify } from 'node:util';
+import { toolsMissing } from '../parquet/tools.ts';
+
+const SERVERS = join(import.meta.dirname, '..', '..', 'servers');
+const SCRIPT = join(SERVERS, 's3.sh');
+/** The server takes so many consecutive ports. They are below those that the kernel hands out. */
+const PORTS = 8;
+const PORT_MIN = 20_000;
+const run = promisify(execFile);
+
+export const SECRET = 'test-secret';
+export const s3Missing =
+  spawnSync(SCRIPT, ['check']).status === 0
+    ? toolsMissing
+    : 'SeaweedFS is not installed; run test/servers/s3.sh install';
+
+function isFree(port: number): Promise<boolean> {
+  return new Promise((resolve) => {
+    const server = createServer().on('error', () => resolve(false));
+    server.listen(port, '127.0.0.1', () => server.close(() => resolve(true)));
+  });
+}
+
+async function freePorts(): Promise<number> {
+  for (let first = PORT_MIN + (process.pid % 1000) * PORTS; ; first += PORTS) {
+    const free = await Promise.all(Array.from({ length: PORTS }, (_, i) => isFree(first + i)));
+    if (free.every(Boolean)) return first;
+  }
+}
+
+interface Client {
+  readonly child: ChildProcessByStdio<Writable, Readable, null>;
+  readonly answers: AsyncIterator<string>;
+}
+
+export class S3Server {
+  #dir = '';
+  #port = 0;
+  #client: Client | null = null;
+
+  async start(): Promise<void> {
+    this.#dir ||= mkdtempSync(join(tmpdir(), 'rainstorm-s3-'));
+    this.#port ||= await freePorts();
+    writeFileSync(this.secretFile, SECRET);
+    await run(SCRIPT, ['start', String(this.#port), this.#dir]);
+  }
+
+  /** Like a crash. */
+  async stop(): Promise<void> {
+    await run(SCRIPT, ['stop', this.#dir]);
+  }
+
+  async remove(): Promise<void> {
+    this.#client?.child.kill();
+    if (this.#dir === '') return;
+    await this.stop();
+    rmSync(this.#dir, { recursive: true, force: true });
+  }
+
+  get endpoint(): string {
+    return `http://127.0.0.1:${this.#port}`;
+  }
+
+  get secretFile(): string {
+    return join(this.#dir, 'secret');
+  }
+
+  /** With the endpoint and the credentials as options. */
+  url(key: string, options = ''): string {
+    const access = `endpoint=${this.endpoint}&keyId=test&secret.file=${this.secretFile}`;
+    return `s3://test/${key}?${access}${options && `&${options}`}`;
+  }
+
+  async put(objects: Record<string, string | Uint8Array>, headers: object = {}): Promise<void> {
+    const encoded = Object.entries(objects).map(([key, body]) => [
+      key,
+      Buffer.from(body).toString('base64'),
+    ]);
+    await this.#ask('put', Object.fromEntries(encoded), headers);
+  }
+
+  /** The objects whose keys start with `prefix`, in the order of their keys. */
+  async get(prefix: string): Promise<{ readonly key: string; readonly body: Buffer }[]> {
+    const objects = await this.#ask<[string, string][]>('get', prefix);
+    return objects.map(([key, body]) => ({ key, body: Buffer.from(body, 'base64') }));
+  }
+
+  async lines(prefix: string): Promise<string[]> {
+    return (await this.get(prefix)).flatMap(({ body }) => body.toString().split('\n').slice(0, -1));
+  }
+
+  async delete(key: string): Promise<void> {
+    await this.#ask('delete', key);
+  }
+
+  async #ask<T>(...request: readonly unknown[]): Promise<T> {
+    if (this.#client === null) {
+      const words = ['run', join(import.meta.dirname, 'client.py'), this.endpoint];
+      const child = spawn(join(SERVERS, 'lake-tools.sh'), words, {
+        stdio: ['pipe', 'pipe', 'inherit'],
+      });
+      this.#client = { child, answers: createInterface(child.stdout)[Symbol.asyncIterator]() };
+    }
+    this.#client.child.stdin.write(`${JSON.stringify(request)}\n`);
+    const { done, value } = await this.#client.answers.next();
+    if (done === true) throw new Error(`boto3 failed to ${request[0]}`);
+    return JSON.parse(value) as T;
+  }
+}
