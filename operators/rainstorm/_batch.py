@@ -1,7 +1,6 @@
 """A batch of the engine: records with a LF behind each, made into pieces."""
 from __future__ import annotations
 
-from itertools import islice
 from operator import length_hint
 
 from ._pieces import Piece
@@ -54,13 +53,6 @@ class Batch:
     def left(self) -> int:
         """How many records are not done."""
         return self.ahead + length_hint(self.piece.cursor)
-
-    def skip(self, count: int) -> None:
-        while count and self.left():
-            size = min(count, length_hint(self.next_piece().cursor))
-            for _ in islice(self.piece.cursor, size):
-                pass
-            count -= size
 
     def done(self, done_of_piece: Callable[[], int]) -> int:
         """How many records are through; another thread asks."""

@@ -21,7 +21,7 @@ def as_object(row, width):
 def read(case):
     file = io.BytesIO(base64.b64decode(case['content']))
     try:
-        form = rainstorm.csv(**case['options']).form()
+        form = rainstorm.csv(**case['options'])._node.form
         reader = form.reader('in.csv')
         form.reader = lambda source: reader
         pieces = _files.pieces_of(file, 'in.csv', form)

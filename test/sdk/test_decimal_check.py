@@ -5,6 +5,7 @@ from decimal import Decimal
 from unittest import mock
 
 import rainstorm
+from harness import Pipeline, form_of
 from rainstorm import _files
 from rainstorm._decimal_check import DecimalCommaError
 
@@ -13,10 +14,10 @@ def run(convert, lines, piece_bytes=65536, **options):
     """The results and the number of failed records."""
     stream, failures = rainstorm.csv(**options), []
     stream.transform(convert)
-    chain = stream.chain(failures.append, None)
+    chain = Pipeline(stream, failures.append)
     file = io.BytesIO(''.join(f'{line}\n' for line in lines).encode())
     with mock.patch.object(_files, 'PIECE_BYTES', piece_bytes), mock.patch('sys.stderr', io.StringIO()):
-        results = [value for piece in _files.pieces_of(file, 'in.csv', stream.form()) for value in chain.take(piece)]
+        results = [value for piece in _files.pieces_of(file, 'in.csv', form_of(stream)) for value in chain.take(piece)]
     return results, len(failures)
 
 

@@ -5,7 +5,9 @@ import warnings
 from pathlib import Path
 from unittest import mock
 
-from rainstorm._worker import Worker, lines_in
+from harness import Pipeline, graph_of, loops_of
+from rainstorm._batch import lines_in
+from rainstorm.hosts.worker import Worker
 
 HEAD = '''
 from __future__ import annotations
@@ -169,17 +171,17 @@ class Inlined(unittest.TestCase):
             exec(compile(text, self.path, 'exec', dont_inherit=True), names)
         return names
 
-    @mock.patch('rainstorm._worker.PART_SECONDS', 1e9)  # one answer for each batch, however slow the machine is
+    @mock.patch('rainstorm.hosts.worker.PART_SECONDS', 1e9)  # one answer for each batch, however slow the machine is
     def outcome(self, steps, many_records, source='lines()', lines=LINES, **records):
         """All that the engine is told, and how many loops have functions in them."""
         names = self.load(steps, source)
-        worker = Worker(names['rows'], Answers())
+        worker = Worker(graph_of(names['rows']), Answers())
         worker.on_open({'records': {'format': 'lines', **records}}, b'')
-        with mock.patch('rainstorm._chain.MANY_RECORDS', many_records):
+        with mock.patch('rainstorm.runtime.runner.MANY_RECORDS', many_records):
             for part in (lines[:2], lines[2:], lines):
                 worker.on_batch({'records': len(part)}, ''.join(line + '\n' for line in part).encode())
         worker.on_end({}, b'')
-        return worker.connection.frames, sum(link.loop.__globals__ is names for link in worker.chain.links)
+        return worker.connection.frames, sum(loop.__globals__ is names for loop in loops_of(worker.runner))
 
     def test_results_counts_and_failures_are_those_of_calls(self):
         for name, steps in STREAMS.items():
@@ -211,12 +213,12 @@ def revenue(order, total=0):
 def rate(line):
     return str(RATES[line]) + len(line) * '!'
 ''')
-        chain = names['rows'].chain(self.fail, self.fail)
-        with mock.patch('rainstorm._chain.MANY_RECORDS', 0):
+        chain = Pipeline(names['rows'], self.fail)
+        with mock.patch('rainstorm.runtime.runner.MANY_RECORDS', 0):
             self.assertEqual(chain.take(lines_in('a\n')), ['10!'])
             names.update(RATES={'a': 3}, len=lambda line: 2)
             self.assertEqual(chain.take(lines_in('a\n')), ['3!!'])
-        self.assertIs(chain.links[0].loop.__globals__, names)
+        self.assertIs(loops_of(chain.runner)[0].__globals__, names)
 
     def test_functions_are_called_when_nobody_can_tell_what_they_say_or_each_call_counts(self):
         steps = '''
@@ -225,10 +227,10 @@ def size(line):
     return len(line)
 '''
         def loop_of(names):
-            chain = names['rows'].chain(self.fail, self.fail)
-            with mock.patch('rainstorm._chain.MANY_RECORDS', 0):
+            chain = Pipeline(names['rows'], self.fail)
+            with mock.patch('rainstorm.runtime.runner.MANY_RECORDS', 0):
                 self.assertEqual(chain.take(lines_in('abc\n')), [3])
-            return chain.links[0].loop
+            return loops_of(chain.runner)[0]
 
         names = self.load(steps)
         self.assertIs(loop_of(names).__globals__, names)

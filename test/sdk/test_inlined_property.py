@@ -13,10 +13,9 @@ from random import Random
 from traceback import format_exception
 from unittest import mock
 
-from rainstorm._chain import Chain
-from rainstorm._folds import Setting
+from harness import Pipeline
+from rainstorm._batch import lines_in
 from rainstorm._report import Place, cause_of
-from rainstorm._worker import lines_in
 
 SEEDS = int(os.environ.get('INLINED_SEEDS', '200'))
 LINES = ['a,1,x', 'b,2', ' a  b c ', '', '7', 'a,3,,', 'é,-1,y,z', 'b,0', '12', ',']
@@ -161,17 +160,17 @@ def outcome(path, seed, is_inlined):
         trace = ''.join(format_exception(type(error), error, place.frames))
         seen.append((repr(failure.record), failure.line, place.role, place.function, cause_of(failure), trace))
 
-    chain = Chain(names['rows']._steps, False, failed, Setting(print, is_counted=seed % 2 == 0))
+    chain = Pipeline(names['rows'], failed, is_counted=seed % 2 == 0)
     text = ''.join(line + '\n' for line in LINES)
-    with mock.patch('rainstorm._chain.MANY_RECORDS', 0 if is_inlined else 1 << 30):
+    with mock.patch('rainstorm.runtime.runner.MANY_RECORDS', 0 if is_inlined else 1 << 30):
         seen += map(repr, chain.take(lines_in(text)))
         exec(generator.rebinding(), names)
         seen += map(repr, chain.take(lines_in(text)))
         with mock.patch.object(builtins, 'abs', names['replacement']):
             seen += map(repr, chain.take(lines_in(text)))
-        seen += [repr(result) for part in chain.finish() for result in part]
-    observed = seen, chain.flow, names['effects'], repr(names['SEEN']), repr(names['TABLE'])
-    return observed, bool(chain.inliner and chain.inliner.calls)
+        seen += map(repr, chain.finish())
+    observed = seen, list(chain.context.counts.values()), names['effects'], repr(names['SEEN']), repr(names['TABLE'])
+    return observed, bool(chain.context.inliner and chain.context.inliner.calls)
 
 
 class InlinedProperty(unittest.TestCase):

@@ -6,6 +6,7 @@ import itertools
 import random
 import unittest
 
+from harness import graph_of
 import rainstorm
 from rainstorm._memory import memory_of
 
@@ -117,7 +118,7 @@ class Memory(unittest.TestCase):
         lines = rainstorm.lines()
         lines.aggregate(lambda line, known=set(): known.add(line) or known)
         lines.aggregate(lambda line, known=set(): seen.add(line) or known)
-        self.assertEqual([memory_of(step.fn, True) for step in lines.steps()], [None, 'seen'])
+        self.assertEqual([memory_of(step.fn, True) for step in graph_of(lines).user_steps()], [None, 'seen'])
 
 
 if __name__ == '__main__':

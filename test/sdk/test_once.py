@@ -3,11 +3,11 @@ import collections
 import random
 import unittest
 
-from rainstorm import unwatched
-from rainstorm._chain import Chain
-from rainstorm._folds import Setting
+from harness import Pipeline
+from rainstorm import lines, unwatched
 from rainstorm._pieces import Piece
 from rainstorm._steps import Batch, Filter, Spread, Transform
+from rainstorm.graph.nodes import Map
 
 RECORDS = 40
 
@@ -73,7 +73,10 @@ class Once(unittest.TestCase):
             calls = unwatched(collections.Counter())
             failures = unwatched([])
             steps = [make_step(kind, depth, bad, calls) for depth, kind in enumerate(kinds)]
-            chain = Chain(steps, False, failures.append, Setting(print))
+            stream = lines()
+            for step in steps:
+                stream._append(Map(stream._node, step))
+            chain = Pipeline(stream, failures.append)
             results = chain.take(Piece([[number] for number in range(RECORDS)], int))
 
             with self.subTest(seed=seed, kinds=kinds):

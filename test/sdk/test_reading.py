@@ -6,6 +6,7 @@ import random
 import unittest
 from unittest import mock
 
+from harness import form_of
 import rainstorm
 from rainstorm import _files
 from rainstorm._encoding import Unreadable
@@ -16,7 +17,7 @@ def read(stream, data, piece_bytes=65536):
     """All records of `data`, with the line at which each begins."""
     found = []
     with mock.patch.object(_files, 'PIECE_BYTES', piece_bytes):
-        for piece in _files.pieces_of(io.BytesIO(data), 'test.csv', stream.form()):
+        for piece in _files.pieces_of(io.BytesIO(data), 'test.csv', form_of(stream)):
             for record in piece.records:
                 found.append((piece.line(), record))
     return found
@@ -241,14 +242,14 @@ class Tables(unittest.TestCase):
                 self.assertEqual(rows(rainstorm.csv(decimal=','), data, size), expected)
         stream = rainstorm.csv()
         stream.aggregate(key='a')(lambda row, n=0: n + 1)
-        stream.form()
+        form_of(stream)
         self.assertEqual(rows(stream, tables[-1][0]), [{'a': 'x', 'b': 'y'}])
 
     def test_files_that_were_put_together_are_one_table(self):
         marked = b'\xef\xbb\xbfid,city\n1,Rom\n'
         stream = rainstorm.csv()
         stream.aggregate(key='city')(lambda row, n=0: n + 1)
-        stream.form()
+        form_of(stream)
         self.assertEqual(rows(stream, marked * 3), [{'id': '1', 'city': 'Rom'}] * 3)
         self.assertEqual(rows(rainstorm.csv(header=['id', 'city']), b'1,Rom\nid,city\n2,Ulm\n'),
                          [{'id': '1', 'city': 'Rom'}, {'id': '2', 'city': 'Ulm'}])
@@ -368,7 +369,7 @@ class Json(unittest.TestCase):
                 return len(data)
 
         for first in (b'{"a": 1}\n', b'[\n{"a": 1},\n'):
-            pieces = _files.pieces_of(Pipe(first), 'a pipe', rainstorm.jsonl().form())
+            pieces = _files.pieces_of(Pipe(first), 'a pipe', form_of(rainstorm.jsonl()))
             self.assertEqual(list(next(pieces).records), ['{"a": 1}'])
 
 

@@ -3,6 +3,7 @@ import functools
 import operator
 import unittest
 
+from harness import Pipeline, form_of
 import rainstorm
 
 
@@ -137,8 +138,8 @@ class Aggregates(unittest.TestCase):
         with self.assertRaises(ZeroDivisionError):
             stream.test('1', '2', '0', '4', '5')
         results, failed = [], []
-        chain = stream.chain(failed.append, None)
-        lines = stream.form().reader('test').take('1\n2\n0\n4\n5\n', True)
+        chain = Pipeline(stream, failed.append)
+        lines = form_of(stream).reader('test').take('1\n2\n0\n4\n5\n', True)
         results += chain.take(lines)
         self.assertEqual(results, [1, 0.5, 0.25, 0.2])
         self.assertEqual([(one.record, one.line) for one in failed], [(0, 3)])
@@ -158,14 +159,14 @@ class Failures(unittest.TestCase):
         stream.batch(lambda words: words)
         stream.transform(int)
         failed = []
-        chain = stream.chain(failed.append, None)
-        table = stream.form().reader('test')
+        chain = Pipeline(stream, failed.append)
+        table = form_of(stream).reader('test')
         for text in ('a\n1 2\ndrop\n3 - x 4\n', '"5\n6"\ny\n'):
             chain.take(table.take(text, False))
         self.assertEqual([(one.record, one.line) for one in failed], [('x', None), ('y', None)])
         stream._steps.pop(3)
         failed.clear()
-        chain, table = stream.chain(failed.append, None), stream.form().reader('test')
+        chain, table = Pipeline(stream, failed.append), form_of(stream).reader('test')
         results = [one for text in ('a\n1 2\ndrop\n3 - x 4\n', '"5\n6"\ny\n') for one in chain.take(table.take(text, False))]
         self.assertEqual(results, [1, 2, 5, 6])
         self.assertEqual([(one.record, one.line) for one in failed], [('x', 4), ('y', 7)])

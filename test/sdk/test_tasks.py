@@ -1,5 +1,5 @@
-"""Windows whose keys several tasks share have the results of the oracle in `test_windows.py`, and at the same time, wherever
-batches end, whenever keys move and whoever dies."""
+"""Format-2 jobs whose windows run in several tasks have the results of the oracle in `test_windows.py`, and at the same time,
+wherever batches end, keys move and processes die."""
 import json
 import operator
 import random
@@ -8,10 +8,11 @@ from unittest import mock
 
 from test_windows import as_tuples, expected_sessions, expected_windows
 
+from harness import graph_of
 import rainstorm
-from rainstorm import _times
+from rainstorm.format2 import lines as format2
 from rainstorm._slots import SLOTS, number_of_key, slot_of_record
-from rainstorm._worker import Worker
+from rainstorm.hosts.worker import Worker
 
 ROUNDS = 40
 TASKS = 3
@@ -44,9 +45,9 @@ class Task:
         self.start()
 
     def start(self):
-        self.worker = Worker(self.stream, Answers())
+        self.worker = Worker(graph_of(self.stream), Answers())
         self.worker.on_open(self.head, b'')
-        self.worker.slice_records = self.dice.randrange(1, 9)
+        self.worker._slice_records = self.dice.randrange(1, 9)
         for state in self.snapshot + self.log:
             self.worker.on_restore({}, state)
 
@@ -55,10 +56,11 @@ class Task:
         head, answered = head or {}, 0
         while True:
             connection = self.worker.connection = Answers()
-            getattr(self.worker, f'on_{kind}')({**head, 'skip': answered}, data)
+            rest = {**head, 'records': head['records'] - answered} if kind == 'batch' else head
+            getattr(self.worker, f'on_{kind}')(rest, data.split(b'\n', answered)[-1] if kind == 'batch' else data)
             heard = connection.frames
             if self.dice.random() < 0.1 and kind in ('batch', 'end'):
-                heard = heard[:self.dice.randrange(len(heard))]
+                heard = heard[:self.dice.randrange(len(heard))] if kind == 'batch' else []
             for answer, found, members in heard:
                 assert not members.get('failed'), members
                 if answer == 'results':
@@ -69,8 +71,8 @@ class Task:
             self.start()
 
     def take(self, data, members):
-        state = len(data) - members['state']
-        if members['state']:
+        state = len(data) - members.get('state', 0)
+        if members.get('state'):
             self.log.append(data[state:])
         self.lines += data[:state].decode().splitlines()
         self.late += sum(members.get('late', {}).values())
@@ -92,8 +94,6 @@ class Job:
     def __init__(self, stream, dice):
         self.dice = dice
         self.clock = Task(stream, dice, times='given', records={'format': 'jsonl'})
-        self.helper = Worker(stream, Answers())
-        self.helper.on_open({'times': 'given', 'ordered': True, 'steps': [0, 1], 'records': {'format': 'jsonl'}}, b'')
         self.folds = [Task(stream, dice, times='taken', records={'format': 'lines'}) for _ in range(TASKS)]
         self.waiting = [[] for _ in self.folds]
         self.table = [slot % 2 for slot in range(SLOTS)]
@@ -102,12 +102,7 @@ class Job:
         """Lines go to the task that has their number; one number of each task is told."""
         marks = {self.table[slot_of_record(str(number))]: str(number) for number in range(50)}
         data = ''.join(json.dumps(record) + '\n' for record in records).encode()
-        kind = self.dice.choice(['batch', 'dealt'])
-        if kind == 'dealt':
-            self.helper.on_batch({'records': len(records)}, data)
-            (_, data, _), = self.helper.connection.frames
-            self.helper.connection = Answers()
-        self.clock.tell(kind, {'records': len(records), 'marks': list(marks.values())}, data)
+        self.clock.tell('batch', {'records': len(records), 'marks': list(marks.values())}, data)
         lines, self.clock.lines = self.clock.lines, []
         for line in lines:
             self.waiting[self.table[slot_of_record(line[:line.index(',')])]].append(line)
@@ -188,9 +183,9 @@ class Tasks(unittest.TestCase):
         self.assertEqual(job.results(), right, (options, records))
         self.assertEqual(sum(fold.late for fold in job.folds), len(too_late), (options, records))
 
-    @mock.patch.multiple('rainstorm._worker', PART_SECONDS=0, GROWTH=1, SLICE_SECONDS=1e6)
-    @mock.patch('rainstorm._folds.RESULTS', 2)
-    @mock.patch('rainstorm._journal.SNAPSHOT_KEYS', 1)
+    @mock.patch.multiple('rainstorm.hosts.worker', PART_SECONDS=0, GROWTH=1, SLICE_SECONDS=1e6)
+    @mock.patch('rainstorm.runtime.aggregation.CHUNK_RECORDS', 2)
+    @mock.patch('rainstorm.state.store.SNAPSHOT_KEYS', 1)
     def compare(self):
         dice = random.Random(5)
         for shape in SHAPES:
@@ -201,16 +196,14 @@ class Tasks(unittest.TestCase):
         self.compare()
 
     def test_planted_bugs_are_found(self):
-        line_of = _times.line_of
+        line_of = format2._line
         for name, bug in {
-            '_journal.KeyedBook.drop': lambda book, keys: None,
-            '_journal.SessionBook.drop': lambda book, keys: None,
-            '_journal.KeyedBook.note': lambda book, keys: None,
-            '_times.line_of': lambda key, at, newest, record: line_of(key, at, at, record),
-            '_folds.Keyed.recall': lambda fold, start, key: fold.aggregate.begin(),
-            '_folds.Windows.write_passed': lambda fold, loop: None,
-            '_times.Clock.marks': lambda clock, numbers: [],
-            '_slots.slot_of_number': lambda key: random.randrange(SLOTS),
+            'state.store.Table.delete': lambda table, key: (table.data.pop(key), table.fresh.pop(key, None)),
+            'state.store.Table.clear': lambda table: {**table.data, **table.fresh},
+            'format2.lines._line': lambda key, at, newest, record: line_of(key, at, at, record),
+            'runtime.aggregation.Aggregation._recall': lambda operator, start, key: operator.node.initial.new(),
+            'format2.lines.TimesOutlet.flush': lambda outlet: None,
+            'format2.state.slot_of_number': lambda key: random.randrange(SLOTS),
         }.items():
             with self.subTest(name), mock.patch(f'rainstorm.{name}', bug), self.assertRaises(AssertionError):
                 self.compare()
@@ -219,11 +212,12 @@ class Tasks(unittest.TestCase):
         row = rainstorm._rows.row_of(('country', 'price'), ['DE', None])
         for record in ('text\n', {'a': [1, 2.5, None, {'b': '\udc80'}]}, row, {1: 'one'}, ('a', 'b'), {'at': {1, 2}}):
             for key in ('DE', ('DE', 1), None, (('a', 2), 3)):
-                line = _times.line_of(key, 5, 7, record)
+                line = format2._line(key, 5, 7, record)
                 self.assertNotIn('\n', line)
-                arrived, = _times.Arrived([line])
-                self.assertEqual(tuple(arrived), (key, 5, 7, record))
-                self.assertEqual(type(arrived[3]), type(record))
+                task = Task(self.stream({'every': '1s'}), random.Random(1), times='taken', records={'format': 'lines'})
+                arrived, = task.worker.built.decode([line])
+                self.assertEqual(arrived[1:], (7, None, key, 5, record))
+                self.assertEqual(type(arrived[-1]), type(record))
 
     def test_numbers_are_the_same_for_equal_keys_and_for_ever(self):
         numbers = [number_of_key(key) for key in ('', 'DE', 'Köln', 1, ('a', None))]

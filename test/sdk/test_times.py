@@ -8,6 +8,7 @@ from email.utils import format_datetime
 from unittest import mock
 
 import rainstorm
+from harness import form_of
 from rainstorm._time import TimeReader, iso
 
 EPOCH = datetime(1970, 1, 1, tzinfo=timezone.utc)
@@ -44,8 +45,8 @@ def windows(times, **options):
     stream, failures, late = rainstorm.lines(), [], []
     stream.aggregate(time=lambda line: times[int(line)], **options)(lambda line, count=0: count + 1)
     chain = stream.chain(failures.append, lambda _, record: late.append(record))
-    results = chain.take(stream.form().reader('test').take(''.join(f'{n}\n' for n in range(len(times))), False))
-    results += [result for part in chain.finish() for result in part]
+    results = chain.take(form_of(stream).reader('test').take(''.join(f'{n}\n' for n in range(len(times))), False))
+    results += chain.finish()
     assert not late, late
     return [(result['start'], result['value']) for result in results], [str(failure.error) for failure in failures]
 

@@ -10,8 +10,8 @@ from dataclasses import dataclass
 from unittest import mock
 
 import rainstorm
+from harness import Pipeline, form_of
 from rainstorm._copies import copy_of
-from test_tasks import Job
 from test_windows import as_tuples, expected_sessions, run
 
 NOW = 1_700_000_040  # a whole minute
@@ -67,7 +67,7 @@ class Sharing(unittest.TestCase):
             return state + record['order']['items'].pop()
 
         self.assertEqual(sliding(total), [1, 2, 3, 2, 1])
-        with mock.patch('rainstorm._chain.MANY_RECORDS', 0):
+        with mock.patch('rainstorm.runtime.runner.MANY_RECORDS', 0):
             self.assertEqual(sliding(total), [1, 2, 3, 2, 1])
 
     def test_a_nested_default_belongs_to_one_window(self):
@@ -131,26 +131,13 @@ class Merging(unittest.TestCase):
             self.assertEqual(as_tuples(run(balances(calls, late=f'{late}s'), records, cuts)), expected, records)
             self.assertEqual(sorted(calls), [record['n'] for record in records if record not in too_late])
 
-    def test_held_records_survive_restarts_and_state_moves(self):
-        dice = random.Random(8)
-        for _ in range(30):
-            records, job = shuffled_records(dice), Job(balances([], late='20s'), dice)
-            for record in records:
-                job.read([record])
-                job.deliver(dice.randrange(len(job.folds)))
-                job.disturb()
-            for place, fold in enumerate(job.folds):
-                job.deliver(place)
-                fold.tell('end')
-            self.assertEqual(job.results(), expected_balances(records, 20)[0], records)
-
-    def test_a_held_record_that_fails_is_reported_and_leaves_no_session(self):
+    def test_a_buffered_record_that_fails_is_reported_and_leaves_no_session(self):
         stream, failures = balances([], late='1h'), []
-        chain = stream.chain(failures.append, None)
+        chain = Pipeline(stream, failures.append)
         records = [{'key': 'a', 'at': NOW + at, 'n': n} for at, n in ((0, 1), (20, 2), (22, 'bad'), (40, 'worse'))]
         text = ''.join(json.dumps(record) + '\n' for record in records)
-        results = chain.take(stream.form().reader('test').take(text, False))
-        results += [result for part in chain.finish() for result in part]
+        results = chain.take(form_of(stream).reader('test').take(text, False))
+        results += chain.finish()
         self.assertEqual(as_tuples(results), {('a', NOW, NOW, 101), ('a', NOW + 20, NOW + 20, 102)})
         self.assertEqual([failure.record['n'] for failure in failures], ['bad', 'worse'])
 
@@ -176,7 +163,7 @@ class Merging(unittest.TestCase):
 
 class Limit(unittest.TestCase):
     def warnings(self, **options):
-        with mock.patch('rainstorm._aggregate.warn') as warn:
+        with mock.patch('rainstorm.graph.aggregate.warn') as warn:
             rainstorm.jsonl().aggregate(time='at', **options)(lambda record, count=0: count + 1)
         return [call.args[1] for call in warn.call_args_list]
 

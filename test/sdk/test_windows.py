@@ -7,6 +7,7 @@ import operator
 import random
 import unittest
 
+from harness import Pipeline, form_of
 import rainstorm
 from rainstorm._time import TimeReader, iso
 
@@ -27,15 +28,14 @@ def stream_of(late_records, **options):
 def run(stream, records, cuts=()):
     """All results, the records being given in pieces that end at `cuts`."""
     failed = []
-    chain = stream.chain(failed.append, lambda aggregate, record: aggregate.on_late(record))
-    reader = stream.form().reader('test')
+    chain = Pipeline(stream, failed.append)
+    reader = form_of(stream).reader('test')
     bounds = [0, *sorted(cuts), len(records)]
     results = []
     for begin, end in zip(bounds, bounds[1:]):
         text = ''.join(rainstorm._results.text_of(record) + '\n' for record in records[begin:end])
         results += chain.take(reader.take(text, False))
-    for part in chain.finish():
-        results += part
+    results += chain.finish()
     assert not failed, failed[0].error
     return results
 
@@ -164,10 +164,10 @@ class Times(unittest.TestCase):
                                   '7d': [('2026-12-17', 2), ('2026-12-24', 2)],
                                   '2w': [('2026-12-21', 2)]})
 
-    def test_sessions_that_a_late_record_joins_need_merge(self):
+    def test_running_sessions_that_a_late_record_joins_need_merge(self):
         stream = rainstorm.jsonl()
 
-        @stream.aggregate(key='key', time='at', gap='10s', late='1min')
+        @stream.aggregate(key='key', time='at', gap='10s', late='1min', emit='each')
         def total(record, n=0):
             return n + 1
 

@@ -7,14 +7,15 @@ import unittest
 from pathlib import Path
 from unittest import mock
 
+from harness import graph_of
 import rainstorm
 from engine import Process
-from rainstorm._worker import Worker
+from rainstorm.hosts.worker import Worker
 
 TRANSCRIPTS = Path(__file__).resolve().parent.parent.parent / 'native-proto/batch'
 
 # One answer for each batch, however slow the machine is.
-WHOLE = 'import rainstorm._worker; rainstorm._worker.PART_SECONDS = 1e9'
+WHOLE = 'import rainstorm.hosts.worker; rainstorm.hosts.worker.PART_SECONDS = 1e9'
 
 
 class Transcripts(unittest.TestCase):
@@ -59,9 +60,6 @@ class Transcripts(unittest.TestCase):
             self.assertGreater(head['state'], 0)
             data, opaque[expected['state']] = data[:-head['state']], data[-head['state']:]
             head['state'] = expected['state']
-        for parcel, (_, _, name) in zip(reversed(head.get('parcels', [])), reversed(expected.get('parcels', []))):
-            data, opaque[name] = data[:-parcel[2]], data[-parcel[2]:]
-            parcel[2] = name
         self.assertEqual((head, data), (expected, frame.get('data', '').encode('utf-8', 'surrogateescape')))
 
     def test_each_transcript_is_what_a_process_says(self):
@@ -81,14 +79,14 @@ class Answers:
 
 
 class Pieces(unittest.TestCase):
-    def answer(self, lines, skip, size):
+    def answer(self, lines, size):
         stream = rainstorm.lines()
         stream.transform(lambda line: 60 // len(line))
-        worker = Worker(stream, Answers())
+        worker = Worker(graph_of(stream), Answers())
         worker.on_open({'records': {'format': 'lines'}}, b'')
         data = ''.join(line + '\n' for line in lines).encode()
-        with mock.patch('rainstorm._batch.PIECE_BYTES', size), mock.patch('rainstorm._worker.PART_SECONDS', 1e9):
-            worker.on_batch({'records': len(lines), 'skip': skip}, data)
+        with mock.patch('rainstorm._batch.PIECE_BYTES', size), mock.patch('rainstorm.hosts.worker.PART_SECONDS', 1e9):
+            worker.on_batch({'records': len(lines)}, data)
         (_, results, members), = worker.connection.frames
         return members['records'], members['counts'], results, [one['record'] for one in members.get('failed', ())]
 
@@ -96,16 +94,15 @@ class Pieces(unittest.TestCase):
         dice = random.Random(1)
         for _ in range(200):
             lines = [dice.choice('äb') * dice.randrange(6) for _ in range(dice.randrange(1, 20))]
-            skip = dice.randrange(len(lines))
-            whole = self.answer(lines, skip, 1000)
-            self.assertEqual(whole[3], [place - skip for place in range(skip, len(lines)) if not lines[place]])
-            self.assertEqual(self.answer(lines, skip, dice.randrange(1, 20)), whole)
+            whole = self.answer(lines, 1000)
+            self.assertEqual(whole[3], [place for place in range(len(lines)) if not lines[place]])
+            self.assertEqual(self.answer(lines, dice.randrange(1, 20)), whole)
 
     def test_a_record_that_fails_behind_a_generator_counts_as_input(self):
         stream = rainstorm.lines()
         stream.transform(lambda line: (yield from line.split()))
         stream.transform(int)
-        worker = Worker(stream, Answers())
+        worker = Worker(graph_of(stream), Answers())
         worker.on_open({'records': {'format': 'lines'}}, b'')
         worker.on_batch({'records': 3}, b'1 2\n3 x\n4\n')
         (_, results, members), = worker.connection.frames
@@ -120,8 +117,8 @@ class Pieces(unittest.TestCase):
 
         stream = rainstorm.lines()
         stream.batch(lambda lines, table=table: [len(lines)])
-        worker = Worker(stream, Answers())
-        with mock.patch('rainstorm._worker.monotonic', lambda: worker.watch.seconds), \
+        worker = Worker(graph_of(stream), Answers())
+        with mock.patch('rainstorm.hosts.worker.monotonic', lambda: worker.watch.seconds), \
                 mock.patch('rainstorm._watch.perf_counter', check_takes_a_second):
             worker.on_open({'records': {'format': 'lines'}}, b'')
             worker.on_batch({'records': 100}, b'a\n' * 100)

@@ -12,6 +12,8 @@ from ..graph.nodes import Map, Node, Sink
 from ..graph.time import ARRIVAL, Late, Timed
 from .running import declare, start
 
+# `overload` is replaced at run time, because importing `typing` would slow down every start.
+# ruff: noqa: F811
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Mapping, Sequence

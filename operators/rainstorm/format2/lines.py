@@ -130,4 +130,9 @@ def _is_data(value: Any) -> bool:
 
 
 def _fields(key: Any, time: int, newest: int, record: Any, is_row: int = 0) -> tuple[Any, int, int, Any]:
-    return tuple(key) if type(key) is list else key, time, newest, row_of(tuple(record), record.values()) if is_row else record
+    return (
+        tuple(key) if type(key) is list else key,
+        time,
+        newest,
+        row_of(tuple(record), record.values()) if is_row else record,
+    )

@@ -58,7 +58,9 @@ class ChainCodec(Codec):
                 for key in deleted:
                     values.pop(key, None)
                 if node.gap:
-                    values = {key: [[*one, (NEVER, next(self._sessions))] for one in found] for key, found in values.items()}
+                    values = {
+                        key: [[*one, (NEVER, next(self._sessions))] for one in found] for key, found in values.items()
+                    }
                 tables['sessions' if node.gap else start] = values, deleted
             if times is not None and times[0] > NEVER:
                 tables[TASK] = {'watermark': times[0] - lateness(self._context, node)}, []

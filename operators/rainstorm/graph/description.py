@@ -40,7 +40,9 @@ def describe_parts(graph: Graph, parts: Sequence[Part]) -> list[dict[str, Any]]:
 
 def describe_outputs(graph: Graph, part: Part) -> list[dict[str, str]]:
     return [
-        {'kind': 'sink', 'name': graph.names[output]} if isinstance(output, Sink) else {'kind': 'part', 'name': output.name}
+        {'kind': 'sink', 'name': graph.names[output]}
+        if isinstance(output, Sink)
+        else {'kind': 'part', 'name': output.name}
         for output in part.outputs
     ]
 

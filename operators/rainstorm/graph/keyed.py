@@ -57,7 +57,7 @@ class Join(Node):
         self.has_age_limit = before is not None
         has_bounds = before is not None or after is not None
         if self.every and (has_bounds or latest) or latest and after is not None:
-            raise self.error(f'{label}: use either before= and after=, or every=, or latest=True with an optional before=')
+            raise self.error(f'{label}: use before= and after=, or every=, or latest=True with an optional before=')
         self.method = 'latest' if latest else 'window' if self.every else 'interval' if has_bounds else 'lookup'
         defaults = defaults_of(fn)
         self.is_left, self.is_outer = 1 in defaults, 0 in defaults
@@ -88,7 +88,8 @@ class Join(Node):
             'interval': f'an interval from {seconds(self.before)} before to {seconds(self.after)} after',
         }
         kind = 'an outer' if self.is_outer else 'a left' if self.is_left else 'an inner'
-        return f'{kind} join of {self.keys[MAIN].signature()} to {self.keys[OTHER].signature()} by {bounds[self.method]}'
+        other, main = (key.signature() for key in self.keys)
+        return f'{kind} join of {main} to {other} by {bounds[self.method]}'
 
     def unbounded_error(self) -> Exception:
         return self.error(

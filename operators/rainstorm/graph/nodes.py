@@ -29,6 +29,7 @@ class Node:
     """One vertex. Nodes are numbered as they are created, so inputs come first and cycles cannot be written."""
 
     kind = ''
+    is_timed: bool
     is_stateful = False
     is_hidden = False  # the user did not write it, so it has no counts
     keys: Sequence[Key] = ()  # for each input of a keyed step

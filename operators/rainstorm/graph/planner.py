@@ -19,7 +19,6 @@ if TYPE_CHECKING:
     from collections.abc import Collection
 
 
-
 class Part:
     """`mode` is 'stateless' (any tasks), 'ordered' (one task, any processes), 'serial' (one process) or 'keyed'."""
 

@@ -72,7 +72,9 @@ class Timed(Node):
 
         self.step = owner or self.label
         if not (isinstance(time, (str, Arrival)) or callable(time)):
-            raise TypeError(f'{self.step}: the time must be a field name, a function or rainstorm.ARRIVAL, not {time!r}')
+            raise TypeError(
+                f'{self.step}: the time must be a field name, a function or rainstorm.ARRIVAL, not {time!r}'
+            )
         self.time = time
         self.is_timed = True
         self.is_hidden = owner is not None

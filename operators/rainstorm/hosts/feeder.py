@@ -19,7 +19,9 @@ TURN_RECORDS_MIN = 16
 TURN_RECORDS = 20_000
 
 
-def feed(runner: Runner, readers: Sequence[Reader], ends: Callable[[int], bool], before: Callable[[int, Piece], None]) -> int:
+def feed(
+    runner: Runner, readers: Sequence[Reader], ends: Callable[[int], bool], before: Callable[[int, Piece], None]
+) -> int:
     """Read every input to its end. Return the number of records. `before` is called before each part of a piece."""
     unread = dict(enumerate(readers))
     pieces: dict[int, Piece] = {}

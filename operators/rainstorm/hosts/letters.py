@@ -26,12 +26,12 @@ class Letters:
         self._retries: dict[object, list[Any] | None] = {}
 
     def add(self, failure: Failure, answered: int, blanks: int, is_opaque: bool, delimiters: dict[int, str]) -> None:
-        """`answered` records of the batch were in earlier answers. `is_opaque`: the input line means nothing to users."""
+        """Earlier answers covered `answered` records of the batch. `is_opaque`: users cannot read the input line."""
         place = Place(failure)
         record = None if failure.line is None else failure.line - answered
         origin = failure.origin if isinstance(failure.origin, tuple) else None
-        letter = {'record': record, 'step': place.role, 'reason': cause_of(failure), 'trace': place.trace()}
-        letter['value'] = shown(failure.record)
+        letter: dict[str, Any] = {'record': record, 'step': place.role, 'reason': cause_of(failure)}
+        letter.update(trace=place.trace(), value=shown(failure.record))
         if origin is not None:
             index, line, raw = origin
             letter['origin'] = {'input': index, 'line': line, 'text': _source_text(raw, delimiters.get(index, ','))}

@@ -89,7 +89,7 @@ def _paths(graph: Graph, files: Sequence[str]) -> list[tuple[Source, str]]:
         raise Unreadable(f'cannot read {files[0]}: every source of {sys.argv[0]} has a path of its own')
     for source in graph.sources:
         if source.follow:
-            warn('follow', 'plain Python reads a followed source only to its present end; use `rainstorm run` to follow it')
+            warn('follow', 'plain Python reads a followed source only to its present end; use `rainstorm run`')
     return [
         (source, path)
         for source in graph.sources
@@ -142,7 +142,9 @@ def _process(graph: Graph, paths: Sequence[tuple[Source, str]], files: dict[Sink
     readers = [reader(source, path, one.name) for (source, path), one in zip(paths, inputs)]
     records = feed(runner, readers, lambda index: True, before)
     handled = {node.inputs[0] for node in graph.nodes if node.kind == 'late'}
-    dropped = {node: n for node, n in context.late.items() if node not in handled and not getattr(node, 'on_late', None)}
+    dropped = {
+        node: n for node, n in context.late.items() if node not in handled and not getattr(node, 'on_late', None)
+    }
     report.end(records, dropped)
     for name in silent_steps(graph.user_steps()) if records and not written else ():
         say(

@@ -35,7 +35,9 @@ def run_test(graph: Graph, records: Sequence[Any], named: Mapping[str, Iterable[
         raise ValueError('until= needs event time; call timed() on the stream, or give its windows time=')
     # With `until`, only the sources without event time end, such as lookup tables.
     staying = set().union(*(clock.all_inputs() for clock in clocks)) if until is not None else set()
-    feed(runner, [_pieces(source, fed[source]) for source in graph.sources], lambda index: index not in staying, _nothing)
+    feed(
+        runner, [_pieces(source, fed[source]) for source in graph.sources], lambda index: index not in staying, _nothing
+    )
     for clock in clocks if until is not None else ():
         clock.release_until(max(clock.watermark, clock.node.reader.read_any(until) + 1))
     return list(map(value_of, results))

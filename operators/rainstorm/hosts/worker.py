@@ -220,7 +220,7 @@ class Worker:
         for index, saved in enumerate(decode_lines(data.decode().splitlines())):
             self._locate(head, index)
             if not self.runner.retry(saved):
-                error = LookupError(f'cannot retry the record, because the step {saved[0][0]} has been changed or removed')
+                error = LookupError(f'cannot retry the record: the step {saved[0][0]} has been changed or removed')
                 for retry in saved:
                     failure = Failure(error, retry[2][0], {})
                     failure.line, failure.retry = index, retry
@@ -334,7 +334,7 @@ def _origin(index: int, first_line: int | None, piece: Piece, at: int) -> tuple[
 
 
 def send_heartbeats(worker_ref: ref[Worker]) -> None:
-    """Holds no reference to the worker while it sleeps: that would keep the script's files from being flushed at exit."""
+    """Holds no reference to the worker while it sleeps, or the script's files would not be flushed at exit."""
     while True:
         sleep(ALIVE_SECONDS)
         worker = worker_ref()

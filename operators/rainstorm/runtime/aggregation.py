@@ -182,7 +182,7 @@ class Aggregation(StatefulOperator):
             prologue = ['a = None', f'state, get = {loop.bind(self._window)}(a)']
             self._write_take(loop)
         around = PLAIN.replace('for r in', f'for {variables} in')
-        return loop.function('remaining, put, left', prologue, '()', around), loop
+        return loop.function('remaining, put, left', ['r = None', *prologue], '()', around), loop
 
     def _write_windows(self, loop: Loop, may_be_late: bool) -> None:
         every, last, origin = self.node.every, self.node.last, self.node.origin

@@ -48,7 +48,7 @@ class Port:
 
 
 class Outlet(Operator):
-    """Sends the output of `node`. `progress` says who needs watermarks: 'all' tasks, the 'owners' of slots, or 'none'."""
+    """Sends the output of `node`. Watermarks go to the `progress` tasks: 'all', the 'owners' of slots, or 'none'."""
 
     only_reads = True
 

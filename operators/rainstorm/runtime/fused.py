@@ -99,7 +99,7 @@ class Mapping(Operator):
             loop.add(f'if len(found) > 1 and found[0] is found[-1]: {loop.bind(refuse_same)}(found[0])', name)
             loop.add('extend(found)')
             loop.add('left += [remaining()] * len(found)')
-            return loop.function('remaining, put, extend, left, note'), loop
+            return loop.function('remaining, put, extend, left, note', ['r = None']), loop
         if self.key is not None:
             role = f'the key of {self.key.step}'
             self.key.write(loop, self.has_rows)
@@ -114,7 +114,7 @@ class Mapping(Operator):
         loop.add(f'put({loop.record})')
         if self.is_traced:
             loop.add('left.append(remaining())')
-        return loop.function('remaining, put, extend, left, note'), loop
+        return loop.function('remaining, put, extend, left, note', ['r = None']), loop
 
     def push(self, side: int, chunk: Chunk) -> None:
         results: list[Any] = []
@@ -130,7 +130,10 @@ class Mapping(Operator):
             output.keys = notes
         elif self.timed is not None:
             output.events = notes
-        if failed and (kept := self.report(chunk, failed, self.loop.roles, output if self.discards else None)) is not None:
+        if (
+            failed
+            and (kept := self.report(chunk, failed, self.loop.roles, output if self.discards else None)) is not None
+        ):
             output = output.select(kept)
         if self.target is None:
             count_steps(self, self.nodes, [*reached, len(output.values)])

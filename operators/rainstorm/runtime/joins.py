@@ -107,7 +107,8 @@ class JoinOperator(Merge):
     def call_unmatched(self, side: int, record: Any, time: int, rank: Any, origin: Any = None) -> None:
         if self.wants_unmatched[side]:
             default = self.node.defaults[1 - side]
-            self.call(*((record, default) if side == MAIN else (default, record)), time, rank, origin)
+            main, other = (record, default) if side == MAIN else (default, record)
+            self.call(main, other, time, rank, origin)
 
     def retry(self, side: int, saved: Any) -> None:
         main, other, time, rank = saved
@@ -175,7 +176,7 @@ class IntervalJoin(JoinOperator):
     def _evict(self, now: int) -> None:
         others, mains = self._queues
         while True:
-            queue = mains if not others or mains and (mains[0][0], mains[0][1][:2]) < (others[0][0], others[0][1][:2]) else others
+            queue = mains if not others or mains and mains[0] < others[0] else others
             if not queue or queue[0][0] >= now:
                 self._next_expiry = queue[0][0] if queue else FOREVER
                 return

@@ -39,7 +39,9 @@ class Merge(StatefulOperator):
         self.release(self.entries(chunk, chunk.times or repeat(0), side))
 
     def entries(self, chunk: Chunk, times: Any, order: int) -> list[tuple[Any, ...]]:
-        keys, origins, events = (repeat(None) if one is None else one for one in (chunk.keys, chunk.origins, chunk.events))
+        keys, origins, events = (
+            repeat(None) if one is None else one for one in (chunk.keys, chunk.origins, chunk.events)
+        )
         return list(zip(times, repeat(order), self.ranks_of(chunk), keys, chunk.values, origins, events))
 
     def advance(self, side: int, watermark: int) -> None:

@@ -50,7 +50,7 @@ class Operator:
     def retry(self, side: int, saved: Any) -> None:
         """Process a record that failed earlier."""
         record, time, rank, key, event = saved
-        chunk = Chunk([record], *(None if value is None else [value] for value in (time, rank)))
+        chunk = Chunk([record], None if time is None else [time], None if rank is None else [rank])
         chunk.keys, chunk.events = key, None if event is None else [event]
         self.push(side, chunk)
 

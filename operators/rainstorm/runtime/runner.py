@@ -62,7 +62,7 @@ class Runner:
         source = next((one for one in sources if one.form.dialect is not None), None)
         if source is not None and source not in self._checks:
             self._checks[source] = source.form.decimal_check()
-        self._piece, self._decimals = piece, source and self._checks[source]
+        self._piece, self._decimals = piece, None if source is None else self._checks[source]
         if self._decimals:
             self._decimals.watch(piece)
 

@@ -58,12 +58,12 @@ class Sessions(StatefulOperator):
         for record, key, time, now, rank in zip(chunk.read(), chunk.keys or (), events, times, self.ranks_of(chunk)):
             try:
                 session = self._take(record, key, time, now, rank)
-                running = [self._result(key, session, copy_of(session[STATE]))] if session and self.node.is_running else ()
+                running = session and self.node.is_running and self._result(key, session, copy_of(session[STATE]))
             except Exception as error:
                 failed.append((chunk.index(), error, record))
                 continue
             if running:
-                self.results.add(running, now, rank)
+                self.results.add([running], now, rank)
         if failed:
             self.report(chunk, failed, {0: self.node.label})
         self.results.flush()
@@ -71,7 +71,7 @@ class Sessions(StatefulOperator):
     def _take(self, record: Any, key: Any, time: int, now: int, rank: Any) -> list[Any] | None:
         """The session that the record has become part of; None if it is late."""
         node, gap = self.node, self.gap
-        sessions = self.sessions.data.get(key) or []
+        sessions: list[list[Any]] = self.sessions.data.get(key) or []
         near = [one for one in sessions if one[FIRST] - gap < time < one[LAST] + gap > now]
         if not near:
             if time + gap <= now:

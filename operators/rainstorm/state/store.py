@@ -153,7 +153,9 @@ class Store:
         for name, (signature, tables) in changes.items():
             step = self.steps.get(name) or self.steps.get(self._renamed.get(name, ''))
             if step is None:
-                raise IncompatibleStateError(name, f'the step has been removed; if it was renamed, add was={name!r} to it')
+                raise IncompatibleStateError(
+                    name, f'the step has been removed; if it was renamed, add was={name!r} to it'
+                )
             if signature != step.signature:
                 raise IncompatibleStateError(name, f'it was stored with {signature}, and now has {step.signature}')
             step.apply(tables)
