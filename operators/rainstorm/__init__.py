@@ -26,7 +26,7 @@ from ._bytecode import IS_STARTED, kept_bytecode
 with kept_bytecode():
     from ._report import count
     from ._rows import Row
-    from ._unwatched import unwatched
+    from .variables.unwatched import unwatched
     from .api.functions import Message, changes, csv, jsonl, lines, timer, union
     from .api.running import run
     from .api.stream import Stream

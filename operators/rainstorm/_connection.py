@@ -19,7 +19,7 @@ from time import monotonic
 
 from ._bytecode import kept_bytecode
 from ._encoding import Unreadable
-from ._results import encode
+from .formats.json_text import encode
 from .graph.description import describe
 from .graph.nodes import GraphError
 

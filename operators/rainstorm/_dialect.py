@@ -7,7 +7,7 @@ from __future__ import annotations
 import re
 from itertools import islice
 
-from ._header import data_value_in, has_name_above_numbers, is_header, is_numeric, title_rows, usual_width, without_repeats
+from .formats.header import data_value_in, has_name_above_numbers, is_header, is_numeric, title_rows, usual_width, without_repeats
 from ._rows import unique_names
 from ._table import lines_of, reader_of
 

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
     from typing import Any
 
-    from ._decimal_check import DecimalCheck
+    from .formats.decimal_check import DecimalCheck
     from ._table import Dialect, TableReader
 
     Read = Callable[[int], bytes]
@@ -58,7 +58,7 @@ class Format:
         """The check for a CSV source, unless `decimal=','` converts all its numbers."""
         if self.dialect is None or self.dialect.decimal == ',':
             return None
-        from ._decimal_check import DecimalCheck
+        from .formats.decimal_check import DecimalCheck
 
         return DecimalCheck(self.dialect.decimal)
 
@@ -72,7 +72,7 @@ class Format:
 
 def pieces_of(file: Any, source: str, form: Format) -> Iterator[Piece]:
     """The records of an open file, which people call `source`."""
-    from ._archives import text_bytes
+    from .formats.archives import text_bytes
 
     read = text_bytes(io.BufferedReader(file, PIECE_BYTES).read1, source)
     decoder = Decoder(source, form.encoding)

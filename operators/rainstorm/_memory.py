@@ -1,7 +1,7 @@
 """Looks in the source of a function for a variable that it changes.
 
 This only keeps earlier programs working. The engine runs a stage with undeclared state as one task instead of failing it,
-and a change of a library object that the watch cannot see (`_watch.py`) is still recovered. It never allows anything.
+and a change of a library object that the watch cannot see (`variables/watch.py`) is still recovered. It never allows anything.
 """
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from itertools import takewhile
 from types import CodeType, FunctionType, MemberDescriptorType, ModuleType
 
 from ._steps import name_of, undecorated
-from ._unwatched import UNWATCHED
+from .variables.unwatched import UNWATCHED
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

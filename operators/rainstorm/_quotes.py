@@ -11,7 +11,7 @@ from __future__ import annotations
 import re
 
 from ._dialect import rows_in
-from ._header import usual_width
+from .formats.header import usual_width
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

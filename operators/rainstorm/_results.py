@@ -8,47 +8,23 @@ from __future__ import annotations
 from ._bytecode import kept_bytecode
 from ._rows import Row
 from ._warnings import warn
+from .formats.json_text import FLAT, encode
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Sequence
     from typing import Any
 
-    from ._values import JsonWriter
+    from .formats.values import JsonWriter
 
-    Encode = Callable[[Any, int], Sequence[str]]
-
-FLAT = frozenset((str, int, float, bool, type(None)))
 # The end of a key that may have been a number, a boolean or None before it was encoded.
 CONVERTED_KEY = r':(?<=[\del]":)(?:(?<=\d":)|(?<="true":)|(?<="null":)|(?<="false":))'
 SHOWN_LENGTH = 200
 
 
-def encoder(is_ascii: bool = False, has_nan: bool = False, item: str = ', ', colon: str = ': ') -> Encode:
-    """json.dumps without its preparations for each value, which take longer than a short record."""
-    try:
-        from _json import encode_basestring, encode_basestring_ascii, make_encoder
-
-        made: Encode = make_encoder(None, refuse, encode_basestring_ascii if is_ascii else encode_basestring, None,
-                                    colon, item, False, False, has_nan)
-        return made
-    except (ImportError, TypeError):  # another Python than those that are known
-        from json import JSONEncoder
-
-        return lambda value, _: (
-            JSONEncoder(ensure_ascii=is_ascii, allow_nan=has_nan, separators=(item, colon)).encode(value),)
-
-
-def refuse(value: Any) -> Any:
-    raise TypeError(type(value).__name__)
-
-
-encode = encoder()
-
-
 def json_writer() -> JsonWriter:
     with kept_bytecode():
-        from ._values import JsonWriter
+        from .formats.values import JsonWriter
 
     return JsonWriter()
 
@@ -100,7 +76,7 @@ def lines_of(results: Sequence[Any], has_rows: bool, failed: Callable[[Exception
 
 
 def objects_of(results: Sequence[Any]) -> tuple[str, bool]:
-    """Encodes dictionaries in one call, which takes two thirds of the time; false if they need `_values.py`."""
+    """Encodes dictionaries in one call, which takes two thirds of the time; false if they need `formats/values.py`."""
     try:
         text = ''.join(encode(results, 0))
     except (TypeError, ValueError, RecursionError):  # something that JSON does not have

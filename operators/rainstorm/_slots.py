@@ -3,7 +3,7 @@
 The engine takes the fields of a key out of the text of a record (`src/kernels/key-fields.ts`), and hashes what they
 say (`src/tuples/slots.ts`). Here the same comes of the values that Python has made of them.
 
-Records of a clock (`_times.py`) have a number instead, which any key has.
+Records of a clock (`format2/lines.py`) have a number instead, which any key has.
 """
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from json import dumps
 from struct import pack
 from zlib import crc32
 
-from . import _key_text
+from .state.key_text import first_text_of_key
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -23,8 +23,6 @@ SLOTS = 1024
 WORD = 0xffffffff
 # Halves of a character that was cut in two: the engine has the bytes that UTF-8 would have for them.
 HALVES = re.compile('[\ud800-\udbff\udc00-\udc7f\udd00-\udfff]')
-
-text_of_key = _key_text.text_of_key
 
 
 def slot_of_record(key: Any) -> int:
@@ -41,19 +39,12 @@ def slot_of_record(key: Any) -> int:
 @lru_cache(maxsize=65536)
 def number_of_key(key: Any) -> str:
     """The same for equal keys, in every process and version of Python."""
-    return str(crc32(text_of_key(key).encode('utf-8', 'surrogatepass')))
+    return str(crc32(first_text_of_key(key).encode('utf-8', 'surrogatepass')))
 
 
 def slot_of_number(key: Any) -> int:
     """The slot of all lines with the number of this key."""
     return slot_of_record(number_of_key(key))
-
-
-def keep_first_numbers() -> None:
-    """From now on, this process numbers keys as the release did that started its job."""
-    global text_of_key
-    text_of_key = _key_text.first_text_of_key
-    number_of_key.cache_clear()
 
 
 def text_of(value: Any) -> str:

@@ -125,7 +125,7 @@ class TableReader:
                 rows = [[] if row in headers else row for row in rows]
                 has_blank = True
         if self.integers != () and self.delimiter[0] == ';' and self.dialect.decimal is None:
-            from ._late_thousands import warn_of_thousands
+            from .formats.late_thousands import warn_of_thousands
 
             self.integers = warn_of_thousands(self.integers, self.names, rows, text)
         for place in self.decimals:
@@ -181,7 +181,7 @@ class TableReader:
         """Finds out how the table is written, if there is enough of it; the text behind its header."""
         from ._decimals import decimal_doubts, decimals_of
         from ._dialect import delimiter_of, find_header, header_notes, is_certain, names_for, told_delimiter
-        from ._header import is_other_header, is_same_row
+        from .formats.header import is_other_header, is_same_row
 
         dialect = self.dialect
         told = told_delimiter(text)

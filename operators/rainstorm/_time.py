@@ -8,7 +8,7 @@ import re
 from datetime import date, datetime, timedelta
 from functools import lru_cache
 
-from ._timestamps import DAY, EPOCH, EPOCH_DAY, SECOND, TimeFormat, of_datetime, parse_compact, parse_number, parse_text
+from .formats.timestamps import DAY, EPOCH, EPOCH_DAY, SECOND, TimeFormat, of_datetime, parse_compact, parse_number, parse_text
 from ._warnings import warn
 
 TYPE_CHECKING = False

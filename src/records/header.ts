@@ -7,7 +7,7 @@
  *    record.
  * 3. A word, a year or a date above mostly other numbers counts for a header.
  *
- * `operators/rainstorm/_header.py` implements the same rule; `test/records/conformance.test.ts`
+ * `operators/rainstorm/formats/header.py` implements the same rule; `test/records/conformance.test.ts`
  * holds the two together.
  */
 

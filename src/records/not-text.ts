@@ -1,7 +1,7 @@
 /**
  * Recognizes files that are not text by their first bytes. Each signature includes enough of the
  * format's header that text starting with the same letters does not match.
- * `operators/rainstorm/_archives.py` has the same table.
+ * `operators/rainstorm/formats/archives.py` has the same table.
  */
 import { fault } from '../core/index.ts';
 

@@ -7,7 +7,7 @@ from unittest import mock
 import rainstorm
 from harness import Pipeline, form_of
 from rainstorm import _files
-from rainstorm._decimal_check import DecimalCommaError
+from rainstorm.formats.decimal_check import DecimalCommaError
 
 
 def run(convert, lines, piece_bytes=65536, **options):
@@ -64,19 +64,20 @@ class DecimalCheck(unittest.TestCase):
         for name, convert in CONVERSIONS.items():
             for value in ('1,200.50', '-1,234,567', '1,20,000.5', '1,200'):
                 for options in ({}, {'decimal': '.'}):
-                    with self.subTest((name, value, options)), mock.patch('rainstorm._decimal_check.warn') as warn:
+                    warning = mock.patch('rainstorm.formats.decimal_check.warn')
+                    with self.subTest((name, value, options)), warning as warn:
                         self.assertEqual(run(convert, prices('2.5', value, '999.25'), **options), ([2.5, 999.25], 1))
                         warn.assert_called_once()
                         self.assertRegex(warn.call_args.args[1], rf"'{value}' in column 'price' .*replace\(',', ''\)")
 
     def test_thousands_separators_that_int_refuses_get_a_warning(self):
-        with mock.patch('rainstorm._decimal_check.warn') as warn:
+        with mock.patch('rainstorm.formats.decimal_check.warn') as warn:
             self.assertEqual(run(lambda row: int(row.price), prices('7', '1,200')), ([7], 1))
         self.assertIn("'1,200' in column 'price'", warn.call_args.args[1])
 
     def test_thousands_separators_in_a_column_that_did_not_fail_get_no_warning(self):
         for name, convert in CONVERSIONS.items():
-            with self.subTest(name), mock.patch('rainstorm._decimal_check.warn') as warn:
+            with self.subTest(name), mock.patch('rainstorm.formats.decimal_check.warn') as warn:
                 self.assertEqual(run(convert, ['total;price', '1,200.50;19', '2,400.00;n/a']), ([19], 1))
                 warn.assert_not_called()
 
@@ -105,7 +106,7 @@ class DecimalCheck(unittest.TestCase):
     def test_thousands_that_begin_far_down_get_a_warning(self):
         towns = [f'{100 + i // 4}' for i in range(3000)]
         for last, expected in ((['1.234', '9.100'], 1), (['1.234', '9.5'], 0), (['7'], 0)):
-            with self.subTest(last), mock.patch('rainstorm._late_thousands.warn') as warn:
+            with self.subTest(last), mock.patch('rainstorm.formats.late_thousands.warn') as warn:
                 run(CONVERSIONS['float'], prices(*towns, *last))
                 self.assertEqual(warn.call_count, expected)
                 for call in warn.call_args_list:

@@ -188,7 +188,7 @@ class Inlined(unittest.TestCase):
             with self.subTest(name):
                 called, inlined = self.outcome(steps, 1000), self.outcome(steps, 0)
                 self.assertEqual(inlined[0], called[0])
-                self.assertEqual((called[1], inlined[1]), (0, 1))
+                self.assertEqual((called[1], inlined[1]), (0, 2 if 'time=' in steps else 1))
                 failed = [one for _, _, members in called[0] for one in members.get('failed', ())]
                 self.assertGreater(len(failed), 1)
 

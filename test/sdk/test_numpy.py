@@ -8,8 +8,8 @@ from importlib.util import find_spec
 from types import SimpleNamespace
 from unittest import mock
 
-from rainstorm._key_text import text_of_key
-from rainstorm._keys import NAN, canonical
+from rainstorm.state.key_text import text_of_key
+from rainstorm.state.nan_keys import NAN, canonical
 from test_values import written
 
 

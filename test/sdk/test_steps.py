@@ -156,6 +156,7 @@ class Failures(unittest.TestCase):
             yield from row.a.split()
 
         stream.filter(lambda word: word != '-')
+        direct = stream.branch()
         stream.batch(lambda words: words)
         stream.transform(int)
         failed = []
@@ -164,7 +165,8 @@ class Failures(unittest.TestCase):
         for text in ('a\n1 2\ndrop\n3 - x 4\n', '"5\n6"\ny\n'):
             chain.take(table.take(text, False))
         self.assertEqual([(one.record, one.line) for one in failed], [('x', None), ('y', None)])
-        stream._steps.pop(3)
+        stream = direct
+        stream.transform(int)
         failed.clear()
         chain, table = Pipeline(stream, failed.append), form_of(stream).reader('test')
         results = [one for text in ('a\n1 2\ndrop\n3 - x 4\n', '"5\n6"\ny\n') for one in chain.take(table.take(text, False))]

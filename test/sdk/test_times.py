@@ -8,7 +8,7 @@ from email.utils import format_datetime
 from unittest import mock
 
 import rainstorm
-from harness import form_of
+from harness import Pipeline, form_of
 from rainstorm._time import TimeReader, iso
 
 EPOCH = datetime(1970, 1, 1, tzinfo=timezone.utc)
@@ -42,12 +42,12 @@ def zone_of(dice, when):
 
 def windows(times, **options):
     """The start and the count of each window, and the failures."""
-    stream, failures, late = rainstorm.lines(), [], []
+    stream, failures = rainstorm.lines(), []
     stream.aggregate(time=lambda line: times[int(line)], **options)(lambda line, count=0: count + 1)
-    chain = stream.chain(failures.append, lambda _, record: late.append(record))
+    chain = Pipeline(stream, failures.append)
     results = chain.take(form_of(stream).reader('test').take(''.join(f'{n}\n' for n in range(len(times))), False))
     results += chain.finish()
-    assert not late, late
+    assert not chain.context.late
     return [(result['start'], result['value']) for result in results], [str(failure.error) for failure in failures]
 
 

@@ -16,9 +16,10 @@ from unittest import mock
 from uuid import UUID
 
 import rainstorm
-from rainstorm import _key_text, _slots
 from rainstorm._results import lines_of
-from test_tasks import Job, Task
+from rainstorm.state.nan_keys import canonical
+from rainstorm.state.slots import slot_of
+from test_tasks import Task
 
 NAN, INFINITY = float('nan'), float('inf')
 Pair = namedtuple('Pair', 'left right')
@@ -180,17 +181,13 @@ class Keys(unittest.TestCase):
         task.tell('end')
         self.assertEqual(groups_in(task.lines), self.expected)
 
-    def test_equal_keys_are_one_group_across_tasks_and_state_moves(self):
-        for options in ({'every': '1h'}, {'gap': '1h'}):
-            job = Job(grouping(time='at', **options), random.Random(2))
-            for record in every_spelling() * 3:
-                _slots.number_of_key.cache_clear()  # as in a new process
-                job.read([record])
-                job.disturb()
-            for place, fold in enumerate(job.folds):
-                job.deliver(place)
-                fold.tell('end')
-            self.assertEqual(groups_in(line for fold in job.folds for line in fold.lines), self.expected)
+    def test_equal_keys_go_to_the_same_task(self):
+        for spellings in GROUPS:
+            slots = {slot_of.__wrapped__(canonical(spelling())) for spelling in spellings}
+            self.assertEqual(len(slots), 1, spellings[0]())
+
+    def test_slots_never_change(self):
+        self.assertEqual([slot_of(key) for key in ('', 'DE', 'Köln', 1, ('a', None))], [0, 706, 557, 45, 569])
 
     def test_nan_in_one_of_several_key_fields_is_one_group(self):
         stream = rainstorm.lines()
@@ -204,15 +201,13 @@ class Keys(unittest.TestCase):
         with self.assertRaisesRegex(ValueError, 'its field amount contains NaN'):
             stream.test('nan')
 
-    @mock.patch('rainstorm._slots.text_of_key', _key_text.text_of_key)
-    def test_a_job_with_unmarked_state_keeps_its_key_numbers(self):
-        self.addCleanup(_slots.number_of_key.cache_clear)
+    def test_a_format_2_job_keeps_its_key_numbers(self):
         stream, head = grouping(time='at', every='1h'), {'times': 'given', 'records': {'format': 'jsonl'}}
         clock = Task(stream, random.Random(1), **head)
         clock.tell('restore', {}, pickle.dumps({0: ((5,), {}, {})}))
         clock.tell('batch', {'records': 1}, b'{"group": 2, "spelling": 0, "at": 1700000000}\n')
         self.assertEqual(clock.lines[0].partition(',')[0], '1819092707')
-        self.assertTrue(clock.log[-1].endswith(pickle.STOP), 'the next process must keep them too')
+        self.assertEqual(pickle.loads(clock.log[-1]), {0: ((1_700_000_000_000_000,), {}, {})})
 
 
 @mock.patch('rainstorm._results.warn', mock.Mock())
@@ -220,7 +215,7 @@ class KeyClashes(unittest.TestCase):
     DAY = date(2026, 1, 2)
 
     def setUp(self):
-        patch = mock.patch('rainstorm._key_clashes.warn')
+        patch = mock.patch('rainstorm.state.key_clashes.warn')
         self.warn = patch.start()
         self.addCleanup(patch.stop)
 
@@ -253,7 +248,7 @@ class KeyClashes(unittest.TestCase):
         self.assertEqual([result['value'] for result in stream.test(*records)], [2, 2, 2, 4, 2, 2])
         self.warn.assert_not_called()
 
-    @mock.patch('rainstorm._key_clashes.COMPARED_KEYS', 2)
+    @mock.patch('rainstorm.state.key_clashes.COMPARED_KEYS', 2)
     def test_nan_is_still_one_key_after_the_compared_keys(self):
         stream, records = self.counting(['a', 'b', float('nan'), float('nan'), 'a'])
         self.assertEqual([result['value'] for result in stream.test(*records)], [4, 2, 4])

@@ -11,7 +11,7 @@ PRELUDE = """
 import argparse, array, collections, dataclasses, enum, functools, heapq, io, itertools, logging, queue, random, re
 import sqlite3, threading, types, warnings
 import rainstorm
-from rainstorm._watch import Watch
+from rainstorm.variables.watch import Watch
 """
 # Each case is checked in a namespace of its own, which is the only user module while it runs.
 DRIVER = """

@@ -11,7 +11,7 @@ from unittest import mock
 
 import rainstorm
 from harness import Pipeline, form_of
-from rainstorm._copies import copy_of
+from rainstorm.state.copies import copy_of
 from test_windows import as_tuples, expected_sessions, run
 
 NOW = 1_700_000_040  # a whole minute

@@ -119,7 +119,7 @@ class Pieces(unittest.TestCase):
         stream.batch(lambda lines, table=table: [len(lines)])
         worker = Worker(graph_of(stream), Answers())
         with mock.patch('rainstorm.hosts.worker.monotonic', lambda: worker.watch.seconds), \
-                mock.patch('rainstorm._watch.perf_counter', check_takes_a_second):
+                mock.patch('rainstorm.variables.watch.perf_counter', check_takes_a_second):
             worker.on_open({'records': {'format': 'lines'}}, b'')
             worker.on_batch({'records': 100}, b'a\n' * 100)
         (_, results, members), = worker.connection.frames

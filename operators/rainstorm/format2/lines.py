@@ -13,9 +13,9 @@ import json
 from base64 import b64decode, b64encode
 
 from .._pickled import dumps, loads
-from .._results import FLAT
 from .._rows import Row, row_of
 from .._slots import number_of_key
+from ..formats.json_text import FLAT
 from ..graph.aggregate import Aggregate
 from ..runtime.builder import Builder
 from ..runtime.chunk import END, FOREVER, NEVER

@@ -10,7 +10,7 @@ from __future__ import annotations
 from itertools import count
 
 from .._pickled import loads
-from .._slots import keep_first_numbers, slot_of_number, slot_of_record
+from .._slots import slot_of_number, slot_of_record
 from ..runtime.chunk import NEVER
 from ..runtime.clock import NEWEST, WHOLE_STREAM
 from ..state.codec import Codec
@@ -32,7 +32,6 @@ class ChainCodec(Codec):
     """`has_numbers` means that the engine routes by the numbers in lines, and otherwise by the key's fields."""
 
     def __init__(self, context: Context, aggregates: Sequence[Aggregate], has_numbers: bool) -> None:
-        keep_first_numbers()
         self._context = context
         self._aggregates = aggregates
         self._has_numbers = has_numbers

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from .._key_clashes import KeyClashes
 from .._steps import write_fields
+from ..state.key_clashes import KeyClashes
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

@@ -10,7 +10,7 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from .._steps import Step
-    from .._watch import Watch
+    from ..variables.watch import Watch
 
 # Checking this many references adds about ten milliseconds to every batch.
 LARGE_REFERENCES = 500_000

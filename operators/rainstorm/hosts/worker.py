@@ -16,7 +16,6 @@ from .._batch import Batch
 from .._bytecode import kept_bytecode
 from .._report import counters, silent_steps
 from .._warnings import take_warnings
-from .._watch import CHEAP_CHECK_REFERENCES, Watch
 from ..graph.aggregate import Aggregate
 from ..graph.description import describe_parts
 from ..graph.planner import Part, plan
@@ -25,6 +24,7 @@ from ..runtime.context import Failure
 from ..runtime.runner import Runner
 from ..runtime.sinks import LineSink
 from ..state.codec import Codec
+from ..variables.watch import CHEAP_CHECK_REFERENCES, Watch
 from .letters import Letters
 from .opening import open_part, reader_of
 from .state_guard import StateGuard

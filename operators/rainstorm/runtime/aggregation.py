@@ -10,10 +10,10 @@ from __future__ import annotations
 from heapq import heapify, heappop, heappush
 from itertools import islice
 
-from .._copies import copier, copy_of
 from .._loop import PLAIN, Loop
 from .._steps import dictionary
 from ..graph.initial import FLAT
+from ..state.copies import copier, copy_of
 from .chunk import CHUNK_RECORDS, END, FOREVER, Chunk
 from .fused import FusedLoop, count_steps, plain_steps
 from .operator import StatefulOperator

@@ -7,7 +7,7 @@ change, are therefore saved before each call and restored after a failure. If th
 from __future__ import annotations
 
 from .._report import counters
-from .._watch import CHEAP_CHECK_REFERENCES
+from ..variables.watch import CHEAP_CHECK_REFERENCES
 from .chunk import SCATTERED, TOGETHER
 from .context import RetryUnsafeError, UnsupportedError
 from .operator import Operator
@@ -17,10 +17,10 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
     from typing import Any
 
-    from .._snapshot import Snapshot
     from .._steps import Batch
-    from .._watch import Variable, Watch
     from ..graph.nodes import Map
+    from ..variables.snapshot import Snapshot
+    from ..variables.watch import Variable, Watch
     from .chunk import Chunk
     from .context import Context
     from .operator import Failed

@@ -141,7 +141,7 @@ class Builder:
         if isinstance(node, Sink):
             return self._sink(node)
         if isinstance(node, Map) and isinstance(node.step, Batch):
-            from .._watch import Watch
+            from ..variables.watch import Watch
             from .batches import Batches
 
             context.watch = context.watch or Watch(fn for one in self.part.nodes for fn in one.functions())

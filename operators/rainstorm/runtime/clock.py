@@ -10,6 +10,7 @@
 
 from __future__ import annotations
 
+from heapq import heappop, heappush
 from itertools import accumulate, repeat
 from time import time_ns
 
@@ -29,6 +30,7 @@ if TYPE_CHECKING:
     from .context import Context
 
     SplitId = tuple[int, Optional[str]]  # an input, and the name of one of its splits
+    Mark = tuple[int, int, SplitId]
 
 WHOLE_STREAM = (-1, None)
 # A split is stored as a list of these.
@@ -63,6 +65,7 @@ class Clock(StatefulOperator):
         self._started: frozenset[int] = task.get('started', frozenset())  # inputs whose splits are known
         self._ended: frozenset[int] = task.get('ended', frozenset())
         self._opened: int = task.get('opened', 0)
+        self._index_marks()
 
     def push(self, side: int, chunk: Chunk) -> None:
         context = self.context
@@ -124,6 +127,7 @@ class Clock(StatefulOperator):
     def _open(self, split_id: SplitId) -> list[Any]:
         """The split, which has something to read."""
         split: list[Any] | None = self.splits.data.get(split_id)
+        may_lower_mark = split is None or split[IS_DRAINED]
         if split is None:
             rank = self.tracked.get(split_id[0], 0)
             split = [NEVER, rank * _SPLITS_PER_INPUT + self._opened, False, self.context.now]
@@ -132,6 +136,10 @@ class Clock(StatefulOperator):
             self._start(split_id[0])
         split[IS_DRAINED] = False
         self.splits.put(split_id, split)
+        if len(self._marks) > 2 * (len(self.splits.data) + len(self.tracked)):
+            self._index_marks()
+        elif may_lower_mark:
+            heappush(self._marks, (split[NEWEST] - self.late, split[ORDER], split_id))
         return split
 
     def _start(self, index: int) -> None:
@@ -173,25 +181,38 @@ class Clock(StatefulOperator):
         self.held_by = None
         self._flush([], watermark, 0)
 
-    def _marks(self) -> list[tuple[int, int, SplitId]]:
-        """The watermark and order of each split that the output waits for."""
-        idle, now = self.node.idle, self.context.now
-        waits_for_drained = self.is_strict or idle
-        unknown = self.tracked.keys() - self._started - self._ended
-        marks: list[tuple[int, int, SplitId]] = [(2 * NEVER, self.tracked[index], (index, None)) for index in unknown]
-        for split_id, (newest, order, is_drained, active_at) in self.splits.data.items():
-            if is_drained and now is not None and self.node.time is ARRIVAL:
-                newest = max(newest, now)
-            elif is_drained and now is not None and idle and now - (active_at or 0) >= idle:
-                newest = max(newest, now - idle)
-            if waits_for_drained or not is_drained:
-                marks.append((newest - self.late, order, split_id))
-        return marks
+    def _mark(self, split_id: SplitId) -> Mark | None:
+        """The watermark and order of a split; None if the output does not wait for it."""
+        index, idle, now = split_id[0], self.node.idle, self.context.now
+        if split_id not in self.splits.data:
+            is_unknown = index in self.tracked and index not in self._started and index not in self._ended
+            return (2 * NEVER, self.tracked[index], split_id) if is_unknown else None
+        newest, order, is_drained, active_at = self.splits.data[split_id]
+        if is_drained and not (self.is_strict or idle):
+            return None
+        if is_drained and now is not None and self.node.time is ARRIVAL:
+            newest = max(newest, now)
+        elif is_drained and now is not None and idle and now - (active_at or 0) >= idle:
+            newest = max(newest, now - idle)
+        return newest - self.late, order, split_id
+
+    def _index_marks(self) -> None:
+        split_ids = {*self.splits.data, *((index, None) for index in self.tracked)}
+        self._marks: list[Mark] = sorted(filter(None, map(self._mark, split_ids)))
+
+    def _lowest(self) -> Mark | None:
+        """The heap of marks may be out of date, but none of its entries is too high."""
+        marks = self._marks
+        while marks and (mark := self._mark(marks[0][2])) != marks[0]:
+            heappop(marks)
+            if mark is not None:
+                heappush(marks, mark)
+        return marks[0] if marks else None
 
     def _release(self, entries: list[tuple[Any, ...]]) -> None:
-        marks = self._marks()
-        if marks:
-            watermark, order, self.held_by = min(marks)
+        lowest = self._lowest()
+        if lowest is not None:
+            watermark, order, self.held_by = lowest
         else:
             known = [self.state.task.data.get('closed', NEVER), *(split[NEWEST] for split in self.splits.data.values())]
             if self.context.now is not None and self.node.needs_ticks:

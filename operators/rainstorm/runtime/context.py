@@ -13,9 +13,9 @@ if TYPE_CHECKING:
     from typing import Any
 
     from .._inlined import Inliner
-    from .._watch import Watch
     from ..graph.graph import Graph
     from ..graph.nodes import Node, Source
+    from ..variables.watch import Watch
 
 
 class UnsupportedError(BaseException):

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from .._copies import SCALARS, copier
 from .._rows import Row
+from ..state.copies import SCALARS, copier
 from .chunk import ALONE, FOREVER, NEVER, TOGETHER, Chunk
 from .context import Failure
 

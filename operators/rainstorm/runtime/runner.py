@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
     from typing import Any
 
-    from .._decimal_check import DecimalCheck
+    from ..formats.decimal_check import DecimalCheck
     from ..graph.nodes import Source
     from .builder import Builder
     from .context import Failure

@@ -9,8 +9,8 @@ from __future__ import annotations
 from heapq import heapify, heappop, heappush
 from itertools import count
 
-from .._copies import copy_of
 from .._time import iso
+from ..state.copies import copy_of
 from .aggregation import drop_late, result_maker
 from .operator import StatefulOperator
 from .results import Results

@@ -5,7 +5,7 @@ from __future__ import annotations
 from functools import lru_cache
 from zlib import crc32
 
-from .._key_text import text_of_key
+from .key_text import text_of_key
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

@@ -13,7 +13,7 @@ import {
 import type { FileSystem } from '../../hydfs/index.ts';
 import { isPipe, type JobSpec, type SourceSpec } from '../../job/index.ts';
 
-/** Of all sources together; the Python package has the same limit (`operators/rainstorm/_run.py`). */
+/** Of all sources together; the Python package has the same limit (`operators/rainstorm/hosts/standalone.py`). */
 const SHORT_BYTES_MAX = 64 * 1024 * 1024;
 /** Files that are looked at. */
 const FILES_MAX = 200;

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from functools import lru_cache, partial
 
-from ._classes import is_subclass
+from .._classes import is_subclass
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

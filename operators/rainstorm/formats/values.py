@@ -13,9 +13,9 @@ from collections.abc import Mapping, MappingView, Set
 from functools import lru_cache
 from math import isfinite
 
-from ._classes import is_subclass
-from ._results import FLAT, encode
-from ._rows import Row
+from .._classes import is_subclass
+from .json_text import FLAT, encode
+from .._rows import Row
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

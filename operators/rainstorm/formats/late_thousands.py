@@ -8,8 +8,8 @@ from __future__ import annotations
 
 import re
 
-from ._decimals import ambiguous, is_point, kind_of
-from ._warnings import warn
+from .._decimals import ambiguous, is_point, kind_of
+from .._warnings import warn
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import io
 
-from ._encoding import Unreadable
+from .._encoding import Unreadable
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

@@ -27,8 +27,8 @@ from types import (
     ModuleType,
 )
 
-from ._rows import Row
-from ._user_code import is_user_class, is_user_function, is_user_module
+from .._rows import Row
+from .user_code import is_user_class, is_user_function, is_user_module
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from ._classes import is_subclass
+from .._classes import is_subclass
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -22,7 +22,7 @@ def text_of_key(key: Any) -> str:
 
         return repr([text_of_key(getattr(key, field.name)) for field in fields(key) if field.compare])
     if is_subclass(type(key), 'datetime', 'datetime'):
-        from ._timestamps import of_datetime
+        from ..formats.timestamps import of_datetime
 
         return str(of_datetime(key.replace(fold=0)))  # within one zone, `fold` does not affect equality
     if is_subclass(type(key), 'numpy', 'generic') and key.dtype.kind in 'biuf':
@@ -31,7 +31,7 @@ def text_of_key(key: Any) -> str:
 
 
 def first_text_of_key(key: Any) -> str:
-    """The text in jobs whose stored state has no `KEY_TEXT_MARK`. Their keys must stay with their tasks."""
+    """The text in jobs stored in format 2, whose keys must stay with their tasks."""
     if isinstance(key, str):
         return key
     if isinstance(key, tuple):

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from ._keys import NEVER_NAN, canonical
-from ._results import json_writer
-from ._warnings import warn
+from .._results import json_writer
+from .._warnings import warn
+from .nan_keys import NEVER_NAN, canonical
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

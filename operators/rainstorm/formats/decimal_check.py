@@ -9,16 +9,16 @@ Commas that separate thousands (`1,200.50`) make no other value wrong, so they g
 
 from __future__ import annotations
 
-from ._encoding import Unreadable
-from ._rows import Row
-from ._warnings import warn
+from .._encoding import Unreadable
+from .._rows import Row
+from .._warnings import warn
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
     from typing import Any
 
-    from ._pieces import Piece
+    from .._pieces import Piece
 
 # Records at the start of the input that are kept as evidence, in addition to the current batch.
 SAMPLE_RECORDS = 2000
@@ -94,7 +94,7 @@ class DecimalCheck:
         is_float = isinstance(error, ValueError) and str(error).startswith(FLOAT_ERROR)
         if not is_float and not is_decimal_error(error):
             return []
-        from ._decimals import COMMA_NUMBER
+        from .._decimals import COMMA_NUMBER
 
         fields = dict(fields_of(record))
         commas = [(name, text) for name, text in fields.items()
@@ -123,7 +123,7 @@ class DecimalCheck:
 
     def judge(self, column: str, value: str, is_earlier: bool) -> None:
         """One value is a stray. Two values in the comma style, and fewer with points, are a format."""
-        from ._decimals import COMMA_NUMBER, is_point
+        from .._decimals import COMMA_NUMBER, is_point
 
         texts = self.column(column)
         numbers = [text for text in texts if COMMA_NUMBER.fullmatch(text)]
@@ -176,13 +176,13 @@ def decoded(line: str) -> Any:
 
 
 def is_number(text: str) -> bool:
-    from ._decimals import COMMA_NUMBER, POINT
+    from .._decimals import COMMA_NUMBER, POINT
 
     return bool(COMMA_NUMBER.fullmatch(text) or POINT.fullmatch(text))
 
 
 def advice(column: str, value: str, numbers: Sequence[str]) -> str:
-    from ._decimals import SURE
+    from .._decimals import SURE
 
     failure = f'cannot convert {value!r} in column {column!r} to a number'
     if any(map(SURE.search, numbers)):

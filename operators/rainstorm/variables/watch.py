@@ -13,17 +13,17 @@ from functools import partial
 from time import perf_counter
 from types import FunctionType, ModuleType
 
-from ._snapshot import MISSING, Snapshot, is_opaque
-from ._steps import name_of
-from ._unwatched import UNWATCHED
-from ._user_code import ImportListener, is_user_function, is_user_module
+from .._steps import name_of
+from .snapshot import MISSING, Snapshot, is_opaque
+from .unwatched import UNWATCHED
+from .user_code import ImportListener, is_user_function, is_user_module
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
     from typing import Any, Optional
 
-    from ._snapshot import Read, Write
+    from .snapshot import Read, Write
 
     Namespace = dict[str, Any]
     Place = tuple[str, Read, Optional[Write]]

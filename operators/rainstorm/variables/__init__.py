@@ -1,0 +1,1 @@
+"""Finds state that steps keep in their own variables."""
