@@ -11,6 +11,7 @@ import {
   type JobSpec,
   locationKey,
   nameFrom,
+  namesFiles,
   parseLocation,
   refuseForeignName,
   sinkSpecs,
@@ -121,6 +122,7 @@ function parseTypes(list: string): Record<string, string> {
 /** For a job without --format: a warning if its output name suggests another text format. */
 export function outputNameWarning(spec: JobSpec): string | null {
   const [sink] = sinkSpecs(spec);
+  if (!namesFiles(sink.file)) return null;
   const isJson = sink.format !== 'csv';
   if (isJson && /\.csv$/i.test(sink.file)) {
     return `warning: ${sink.file} will contain JSON Lines; pass --format csv to write CSV`;

@@ -193,7 +193,7 @@ export {
   supportsAll,
   type VersionedNode,
 } from './node-version.ts';
-export { foreignFormat, isParquetName, refuseForeignName } from './output-name.ts';
+export { foreignFormat, isParquetName, namesFiles, refuseForeignName } from './output-name.ts';
 export {
   formatPositional,
   formerPositionals,

@@ -35,7 +35,12 @@ export function foreignFormat(file: string): string | null {
   return found?.[0] ?? null;
 }
 
+/** False for a topic, table or webhook, whose name has no extension even if it has a dot. */
+export function namesFiles(output: string): boolean {
+  return [null, 's3'].includes(urlScheme(output));
+}
+
 /** Whether the name of an output chooses Parquet. It may be a folder or a URL with options. */
 export function isParquetName(file: string): boolean {
-  return /\.(?:parquet|parq|pq)\/?(?:\?[\w.]+=.*)?$/i.test(file);
+  return namesFiles(file) && /\.(?:parquet|parq|pq)\/?(?:\?[\w.]+=.*)?$/i.test(file);
 }

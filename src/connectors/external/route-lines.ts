@@ -16,10 +16,10 @@ export async function routeLines(
   first: number,
   lines: readonly Uint8Array[],
 ): Promise<SourceRecords> {
-  const { file } = plan.spec.sources[index];
-  const found = sourceFormat(plan.spec, index);
+  const source = plan.spec.sources[index];
+  const { file } = source;
   // The JSON splitter would let a malformed message swallow the next one.
-  const format = found.kind === 'json' ? ({ kind: 'lines' } as const) : found;
+  const format = sourceFormat(plan.spec, index, { ...source, format: 'lines' });
   const text = Buffer.concat(lines.flatMap((line) => [line, LINE_FEED]));
   const blocks: RoutedBlock[] = [];
   let missing: readonly number[] = [];

@@ -51,6 +51,12 @@ export const kafkaSink: SinkConnector<KafkaSinkOptions, CheckedSink> = {
         'this topic holds the progress of jobs; write results to another one',
       );
     }
+    if (spec.header !== undefined) {
+      throw invalid(
+        endpoint,
+        'messages cannot share a CSV header; write JSON, or return each row as text',
+      );
+    }
     if (spec.keyBy.length > 0 && formatsOf(options).key !== 'text') {
       throw invalid(
         endpoint,

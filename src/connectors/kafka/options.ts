@@ -24,7 +24,8 @@ const common = {
         passphrase: secretSchema.optional(),
       }),
     ])
-    .optional(),
+    .optional()
+    .describe('true, false, or a map with ca, cert, and the secrets key and passphrase'),
   sasl: z
     .strictObject({
       mechanism: z.enum(['plain', 'scram-sha-256', 'scram-sha-512', 'oauthbearer']),
@@ -50,7 +51,10 @@ export const sourceOptions = z.strictObject({
   ...common,
   start: text.optional(),
   onGap: z.enum(['fail', 'skip']).optional(),
-  group: z.union([z.literal(false), text]).optional(),
+  group: z
+    .union([z.literal(false), text.refine((name) => name !== 'false')])
+    .optional()
+    .describe('the name of a consumer group, or false'),
 });
 
 export const sinkOptions = z.strictObject({

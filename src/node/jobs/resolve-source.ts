@@ -90,7 +90,8 @@ export async function resolveSource(
 ): Promise<ResolvedSource> {
   const written = options.spec.sources[index];
   if (isExternal(written) && boundSource(options, index)?.side.sample === undefined) {
-    return { source: { ...written, encoding: 'utf-8', skip: 0 }, note: null };
+    const format = options.readsJson ? 'json' : written.format;
+    return { source: { ...written, format, encoding: 'utf-8', skip: 0 }, note: null };
   }
   const { source, note, decimals } = await resolveFromFirstFile(options, index);
   const found = foundIn(options.spec.sources[index], options.isStream);

@@ -6,6 +6,7 @@ import {
   isPipe,
   type JobSpec,
   NAME_FORM,
+  namesFiles,
   parseLocation,
   readsNewFiles,
   refuseForeignName,
@@ -91,7 +92,8 @@ export function declaredSink(spec: JobSpec, { options }: DescribedSink, file: st
 
 function formatOf(file: string, { format, columns }: DescribedSink['options']): SinkFormat {
   if (typeof format !== 'string' && isParquetName(file)) return 'parquet';
-  const wanted = format ?? (columns?.length ? 'csv' : /\.(\w+)$/.exec(file)?.[1].toLowerCase());
+  const extension = namesFiles(file) ? /\.(\w+)$/.exec(file)?.[1].toLowerCase() : undefined;
+  const wanted = format ?? (columns?.length ? 'csv' : extension);
   // The results of a Python file are JSON lines already; `json` and `kv` would wrap them.
   const known = SINK_FORMATS.find((each) => each === wanted && each !== 'json' && each !== 'kv');
   if (known !== undefined) return known;
