@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from bisect import insort
 from collections import deque
 from itertools import repeat
 from numbers import Number
@@ -144,7 +145,11 @@ class IntervalJoin(JoinOperator):
             expiry = time - (time - node.origin) % node.every + node.every - 1
         else:
             expiry = time + (node.after if side == MAIN else node.before)
-        self._queues[side].append((expiry, record))
+        queue = self._queues[side]
+        if queue and queue[-1][0] > expiry:  # newer records have moved here from a task that was ahead
+            insort(queue, (expiry, record))
+        else:
+            queue.append((expiry, record))
         if expiry < self._next_expiry:
             self._next_expiry = expiry
         by_key = self._by_key[side]
