@@ -8,7 +8,8 @@ import { loadLibrary } from '../external/library.ts';
 import { clientConfigs, type PostgresContext } from './client-config.ts';
 import { Inbox } from './inbox.ts';
 
-const CONNECT_TIMEOUT_MS = 6000;
+/** Submission has a shorter limit of its own. */
+const CONNECT_TIMEOUT_MS = 30_000;
 const QUERY_TIMEOUT_MS = 60_000;
 /** SQLSTATEs of lost connections, shutdowns, conflicts, locks, exhausted resources and standbys. */
 const TEMPORARY_STATES = /^(?:08|40|53[0-3]|57|58|55P03|55006|25P03|25006)/;

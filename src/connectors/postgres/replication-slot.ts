@@ -101,9 +101,23 @@ async function identityProblem(connection: Connection, oid: number): Promise<str
      LIMIT 1`,
     [oid],
   );
-  if (found === undefined) return null;
+  if (found === undefined) return generatedIdentityProblem(connection, oid);
   const problem = `${found.name} has no usable replica identity, so publishing it would make UPDATE and DELETE fail`;
   return `${problem}; add a primary key, or run ALTER TABLE ${found.name} REPLICA IDENTITY FULL (a partitioned table needs a primary key, and the same identity in all partitions)`;
+}
+
+/** Changes lack generated columns. PostgreSQL 18 refuses updates even if a full identity has one. */
+async function generatedIdentityProblem(connection: Connection, oid: number) {
+  const [found] = await connection.query(
+    `SELECT attname AS name FROM pg_attribute JOIN pg_class c ON c.oid = attrelid
+     WHERE attrelid = $1 AND attgenerated <> '' AND NOT attisdropped AND CASE relreplident
+       WHEN 'f' THEN current_setting('server_version_num')::int >= 180000
+       ELSE EXISTS (SELECT FROM pg_index WHERE indrelid = attrelid AND attnum = ANY (indkey)
+                    AND CASE relreplident WHEN 'i' THEN indisreplident ELSE indisprimary END) END`,
+    [oid],
+  );
+  if (found === undefined) return null;
+  return `the table's replica identity includes the generated column ${found.name}, which is not replicated; use a key without it as the identity`;
 }
 
 async function publicationProblem(context: SourceContext, connection: Connection, oid: number) {

@@ -6,7 +6,9 @@
  * 2. The replication connection is closed as soon as the other one is lost. A server that shuts down
  *    waits for its replication clients, and a backpressured job would delay it indefinitely.
  */
+import { humanBytes } from '../../core/index.ts';
 import type { FileWriter } from '../../hydfs/index.ts';
+import { LINE_BYTES_MAX } from '../../tuples/index.ts';
 import { routeLines } from '../external/route-lines.ts';
 import type { Source, SourceOptions, SourcePosition, SourceStep } from '../source.ts';
 import { ChangeStream } from './change-stream.ts';
@@ -27,6 +29,11 @@ const NO_TIMEOUTS =
 
 /** The snapshot file is trimmed after this much has been read. */
 const TRIM_BYTES = 4 * 1024 * 1024;
+
+/** Of a row that is too long, in its dead letter. */
+const SHOWN_BYTES = 1024;
+
+const isTooLong = (line: Buffer): boolean => line.length > LINE_BYTES_MAX;
 
 type Phase =
   /** Connecting or copying in the background. */
@@ -85,10 +92,16 @@ export class TableSource implements Source {
     const taken =
       phase.kind === 'changes' ? await phase.stream.take(most) : await this.#takeRows(phase, most);
     if (taken === null) return this.#phase === phase ? { kind: 'waiting' } : this.take(first, most);
-    const records = await routeLines(this.#task, first, taken.lines);
+    const fitting = taken.lines.filter((line) => !isTooLong(line));
+    const records = await routeLines(this.#task, first, fitting);
     this.position = taken.position;
     this.bytesRead += records.bytes;
-    return records;
+    const rejected = taken.lines.filter(isTooLong).map((line) => ({
+      id: `${this.#context.checked.table}@${first}`,
+      value: line.toString('utf8', 0, SHOWN_BYTES),
+      reason: `the row has ${humanBytes(line.length)} as JSON, and the limit is ${humanBytes(LINE_BYTES_MAX)}; only its start is kept`,
+    }));
+    return { ...records, rejected };
   }
 
   committed(durable: SourcePosition): void {

@@ -7,7 +7,6 @@ import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { postgresConnector } from '../../../src/connectors/postgres/postgres-connector.ts';
 import { until } from '../../helpers/poll.ts';
-import { testUnless } from '../../helpers/skip.ts';
 import { type Database, type Settings, submitSink, testTableSink } from '../sql/table-sink.ts';
 import { PASSWORD, PostgresServer, postgresMissing } from './server.ts';
 
@@ -25,11 +24,7 @@ function database(t: ExecutionContext): Database {
   };
 }
 
-function testSink(title: string, body: (t: ExecutionContext, db: Database) => Promise<void>): void {
-  testUnless(postgresMissing, title, (t) => body(t, database(t)));
-}
-
-testTableSink('PostgreSQL', postgresMissing, database);
+const testSink = testTableSink('PostgreSQL', postgresMissing, database);
 
 testSink('a created PostgreSQL column rejects a value that it would change', async (t, db) => {
   const writer = await (await db.submit('kinds'))();
@@ -111,7 +106,7 @@ testSink(
   'a wrong PostgreSQL address, password or privilege is named at submission',
   async (t, db) => {
     await db.sql(`CREATE USER guest PASSWORD '${PASSWORD}'; CREATE SCHEMA open; GRANT ALL ON SCHEMA open TO guest;
-    CREATE TABLE open.private (n int)`);
+    CREATE TABLE open.private (n int); REVOKE CREATE ON SCHEMA public FROM PUBLIC`);
     const hangsUp = createServer((socket) => socket.destroy()).listen(0, '127.0.0.1');
     t.teardown(() => void hangsUp.close());
     await once(hangsUp, 'listening');

@@ -16,6 +16,7 @@ import { PASSWORD, PostgresServer, postgresMissing } from './server.ts';
 
 const server = new PostgresServer();
 const sql = (text: string) => server.sql(text);
+const serverVersion = async () => Number((await sql('SHOW server_version_num'))[0]) / 10_000;
 const connector = present(postgresConnector.source, 'PostgreSQL has a source');
 const JOB = `sources: [{ file: table }]
 stages: [{ name: same, type: transform, run: identity }]
@@ -32,6 +33,7 @@ function testSource(title: string, body: (t: ExecutionContext) => Promise<void>)
 
 class Reader {
   readonly source: Source;
+  readonly rejected: string[] = [];
   /** The number of times that the source has called `arrived`. */
   readonly #arrivals: () => number;
 
@@ -47,6 +49,7 @@ class Reader {
       const step = await this.source.take(0, most);
       if (step.kind === 'end') return null;
       if (step.kind === 'records') {
+        this.rejected.push(...(step.rejected ?? []).map(({ reason }) => reason));
         return step.blocks.flatMap(({ bytes }) =>
           tuplesOf(decodeBlock(bytes)).map(({ value }) => String(value)),
         );
@@ -285,10 +288,11 @@ testSource(
   'a user who does not own the table follows it through an existing publication',
   async (t) => {
     await sql(`CREATE TABLE theirs (id int PRIMARY KEY); CREATE TABLE beside (id int); CREATE PUBLICATION "It's" FOR TABLE theirs, beside;
-    CREATE PUBLICATION filtered FOR TABLE theirs WHERE (id > 1);
     CREATE USER follower PASSWORD '${PASSWORD}'; GRANT SELECT ON theirs TO follower`);
     const as = (publication?: string) => submit(t, 'theirs', { user: 'follower', publication });
     await t.throwsAsync(as(), { message: /needs its owner/ });
+    const filtered = (await serverVersion()) >= 15 ? 'theirs WHERE (id > 1)' : 'beside';
+    await sql(`CREATE PUBLICATION filtered FOR TABLE ${filtered}`);
     await t.throwsAsync(as('filtered'), { message: /does not publish the whole table/ });
     await t.throwsAsync(as("It's"), { message: /replication/i });
     await sql('ALTER USER follower REPLICATION');
@@ -298,9 +302,32 @@ testSource(
     await sql(`${insert('beside', 7, 7)}; ${insert('theirs', 1, 1)}`);
     t.deepEqual(await reader.read(1), ids(1, 1));
     await job.release();
-    t.deepEqual(
-      await sql("SELECT count(*) FROM pg_publication_tables WHERE tablename = 'theirs'"),
-      ['2'],
-    );
+    t.deepEqual(await sql("SELECT count(*) FROM pg_publication_tables WHERE pubname = 'It''s'"), [
+      '2',
+    ]);
+  },
+);
+
+testSource('a generated column in the replica identity never breaks updates', async (t) => {
+  await sql(`CREATE TABLE derived (id int, twice int GENERATED ALWAYS AS (id * 2) STORED PRIMARY KEY);
+    INSERT INTO derived VALUES (1)`);
+  const refusal = { message: /includes the generated column twice/ };
+  await t.throwsAsync(submit(t, 'derived'), refusal);
+  await sql('ALTER TABLE derived REPLICA IDENTITY FULL');
+  if ((await serverVersion()) >= 18)
+    return void (await t.throwsAsync(submit(t, 'derived'), refusal));
+  const reader = await (await submit(t, 'derived')).open();
+  t.deepEqual(await reader.read(1), ids(1, 1));
+  await sql('UPDATE derived SET id = 2');
+  t.deepEqual(await reader.read(1), ids(2, 2));
+});
+
+testSource(
+  'a row that is too long for a record is rejected, and the next one is read',
+  async (t) => {
+    await sql("CREATE VIEW wide (body) AS VALUES (repeat('x', 17000000)), ('short')");
+    const reader = await (await submit(t, 'wide', { follow: false })).open();
+    t.deepEqual(await reader.read(2), ['{"body":"short"}']);
+    t.regex(reader.rejected.join(), /^the row has 16.2 MiB as JSON, and the limit is 16.0 MiB/);
   },
 );

@@ -221,13 +221,22 @@ const cases: Readonly<Record<string, Case>> = {
   },
 };
 
-/** Declares the shared tests for one kind of database. */
+/**
+ * Declares the shared tests for one kind of database, and returns the function that declares more.
+ * They run one at a time, so that on a busy machine none outlasts a lock timeout.
+ */
 export function testTableSink(
   name: string,
   missing: string | null,
   database: (t: ExecutionContext) => Database,
-): void {
-  for (const [title, body] of Object.entries(cases)) {
-    testUnless(missing, `${name}: ${title}`, (t) => body(t, database(t)));
-  }
+): (title: string, body: Case) => void {
+  let previous: Promise<unknown> = Promise.resolve();
+  const declare = (title: string, body: Case): void =>
+    testUnless(missing, title, (t) => {
+      const result = previous.then(() => body(t, database(t)));
+      previous = Promise.allSettled([result]);
+      return result;
+    });
+  for (const [title, body] of Object.entries(cases)) declare(`${name}: ${title}`, body);
+  return declare;
 }
