@@ -19,6 +19,7 @@ import {
   recordsIn,
   recordsOut,
   type StageView,
+  sentTo,
 } from '../leader/index.ts';
 import type { ProgressSnapshot, StageProgress } from './format/index.ts';
 
@@ -38,10 +39,12 @@ export function progressOf(view: JobView, sizes: SourceSizes, elapsedMs: number)
     ...(limit?.stage === i + 1 ? progressOfLimit(stage, limit) : {}),
   }));
   const parts = [1];
-  for (const { in: taken, lag } of shown) {
+  for (const [i, { lag }] of shown.entries()) {
+    const taken = stages[i].counts.in ?? 0;
     const arrived = Math.min(...inputStages(view.stages, parts.length).map((from) => parts[from]));
     parts.push(lag === 0 ? arrived : arrived * (taken / (taken + lag)));
   }
+  const written = writtenStages(view);
   const passed = Math.min(...parts.map((part, i) => part * deliveredShare(view.stages[i])));
   const read = source?.counts.bytes ?? 0;
   const finished = view.state === 'finished';
@@ -53,9 +56,11 @@ export function progressOf(view: JobView, sizes: SourceSizes, elapsedMs: number)
       bytes: doneBytes(read * passed, sizes.total, finished),
       totalBytes: sizes.total === null ? null : Math.max(1, sizes.total),
       tuples: Math.floor((source?.counts.in ?? 0) * passed),
-      rate: resting ? 0 : (stages[0]?.rate ?? 0),
+      rate: resting
+        ? 0
+        : sum(entries(view, written[0] ?? []).map((stage) => view.stages[stage].rate)),
     },
-    stages: shown,
+    stages: written.map((group) => joined(view, group, shown)),
     phase: view.state,
     ...(view.watermark && { watermark: describeWatermark(view.watermark) }),
   };
@@ -65,6 +70,52 @@ export function progressOf(view: JobView, sizes: SourceSizes, elapsedMs: number)
 function deliveredShare(stage: StageView | undefined): number {
   const { out = 0, delivered = out, rejected = 0 } = stage?.counts ?? {};
   return out === 0 ? 1 : Math.min(1, (delivered + rejected) / out);
+}
+
+/** The numbers of the stages that make up each written stage: one, or the parts of a Python file. */
+function writtenStages({ stages }: JobView): number[][] {
+  const groups = new Map<string, number[]>();
+  for (const { stage, name, part } of stages.slice(1)) {
+    groups.set(part?.of ?? name, [...(groups.get(part?.of ?? name) ?? []), stage]);
+  }
+  return [...groups.values()];
+}
+
+/** The stages of `group` that read from outside of it. */
+function entries({ stages }: JobView, group: readonly number[]): number[] {
+  return group.filter((stage) => inputStages(stages, stage).some((from) => !group.includes(from)));
+}
+
+/** The parts of a Python file as one stage. What passes between them is neither its input nor its output. */
+function joined(
+  view: JobView,
+  group: readonly number[],
+  shown: readonly StageProgress[],
+): StageProgress {
+  const parts = group.map((stage) => shown[stage - 1]);
+  if (parts.length === 1) return parts[0];
+  const { stages } = view;
+  const outputs = group.flatMap((from) => {
+    const consumers = [...stages.keys()].filter((to) => inputStages(stages, to).includes(from));
+    if (consumers.length === 0) return recordsOut(stages[from].counts);
+    return consumers.filter((to) => !group.includes(to)).map((to) => sentTo(stages[from], to));
+  });
+  const name = stages[group[0]].part?.of;
+  const main = parts.find((part) => part.name === name) ?? parts[0];
+  return {
+    ...(parts.find(({ limit }) => limit !== undefined) ?? main),
+    name: main.name,
+    in: sum(entries(view, group).map((stage) => shown[stage - 1].in)),
+    out: sum(outputs),
+    filtered: 0,
+    lag: sum(parts.map(({ lag }) => lag)),
+    dead: sum(parts.map(({ dead }) => dead)),
+    restarts: sum(parts.map(({ restarts }) => restarts)),
+  };
+}
+
+function sum(counts: readonly number[]): number {
+  return counts.reduce((total, count) => total + count, 0);
 }
 
 /** Less than `total` until the job has finished. */

@@ -36,7 +36,7 @@ export {
 export { costOf, describeLimit, type Limit, limitOf, tuplesOfOne } from './limit.ts';
 export type { StopMode, SubmitOptions } from './requests.ts';
 export { TaskPlacement } from './scheduler.ts';
-export { inputStages, queuedFor, resultCount, writingStages } from './stage-graph.ts';
+export { inputStages, queuedFor, resultCount, sentTo, writingStages } from './stage-graph.ts';
 export {
   type AttemptPhase,
   type AttemptRecord,

@@ -23,11 +23,21 @@ export interface SlotVersions {
   readonly [name: `slots${number}`]: number;
 }
 
+/** `sent2`: the lines that a part with several outputs has sent to stage 2. */
+export interface SentCounts {
+  readonly [name: `sent${number}`]: number;
+}
+
 /** Milliseconds of each `Doing`, since this attempt started. */
 export type TimeCounts = { [D in Doing]: number };
 
 /** What a task has done since the job began (durable counts) or since it started (the others). */
-export interface TaskCounts extends MissingCounts, SlotVersions, StreamCounts, TimeCounts {
+export interface TaskCounts
+  extends MissingCounts,
+    SentCounts,
+    SlotVersions,
+    StreamCounts,
+    TimeCounts {
   /** input tuples whose effect is durable */
   in: number;
   /** output tuples */

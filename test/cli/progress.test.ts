@@ -101,3 +101,19 @@ test('a job whose tasks are being started claims nothing, and one at rest has no
   t.is(progressOf(view(stages), { total: 1000 }, 1).source.rate, 5);
   t.is(progressOf(view(stages, 'suspended'), { total: 1000 }, 1).source.rate, 0);
 });
+
+test('the parts of a Python file are shown as one stage, without what passes between them', (t) => {
+  const job = view([
+    read,
+    { in: 100, out: 130, sentMarks: 10, sent2: 110, sent3: 20 },
+    { in: 104, marks: 10, out: 7 },
+    { in: 20, out: 20 },
+  ]);
+  const part = { of: 's2', mode: 'keyed', steps: [] } as const;
+  const more = [{}, { part }, { part }, { from: [1] }];
+  const stages = job.stages.map((stage, i) => ({ ...stage, ...more[i] }));
+  t.like(progressOf({ ...job, stages }, { total: null }, 1).stages, [
+    { name: 's2', in: 100, out: 27, lag: 6 },
+    { name: 's3', in: 20, out: 20, lag: 0 },
+  ]);
+});

@@ -94,8 +94,11 @@ rows.run()
   await place.untilLines(windowsOf(lines).closed);
   const { code, stderr } = await place.run(['scale', 'windows', 'seen', '3']);
   t.is(code, 0, stderr);
-  const refused = await place.run(['scale', 'windows', 'seen-times', '2']);
-  t.regex(refused.stderr, /cannot scale seen-times, .* for seen, the stage that holds the windows/);
+  const refused = await place.run(['scale', 'windows', 'seen-read-rows', '2']);
+  t.regex(
+    refused.stderr,
+    /cannot scale seen-read-rows, .* for seen, the stage that is partitioned/,
+  );
   const more = visits(PART);
   lines.push(...more);
   appendFileSync(place.path('in.csv'), text([...more]));

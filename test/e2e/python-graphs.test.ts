@@ -1,7 +1,7 @@
 /** Python files that name their own sources and sinks, from the command line and from job files. */
 import { appendFileSync } from 'node:fs';
 import test, { type ExecutionContext } from 'ava';
-import type { JobView } from '../../src/leader/index.ts';
+import { type JobView, queuedFor } from '../../src/leader/index.ts';
 import { until } from '../helpers/poll.ts';
 import { Place } from './helpers/place.ts';
 
@@ -55,6 +55,11 @@ test.serial(
     const said = await place.done(t, ['run', ...words]);
     t.regex(said, /records in +7\n +records out +4\n/);
     t.deepEqual(revenue(place), ['ES 7', 'IT 305']);
+    const [{ stages }] = await place.list<JobView[]>('jobs');
+    t.deepEqual(
+      stages.filter(({ stage }) => stage > 0 && queuedFor(stages, stage) > 0),
+      [],
+    );
     const { stdout: plan } = await place.run(['plan', ...words]);
     t.regex(plan, /source customers: new.csv/);
     t.regex(

@@ -38,6 +38,7 @@ import { inputRules } from './input-rules.ts';
 import { LateOperator } from './late-operator.ts';
 import { Pipeline } from './pipeline.ts';
 import { unreadProducers } from './producers.ts';
+import { sentCounts } from './sent-counts.ts';
 import { makeStageOperator } from './stage-operator.ts';
 import { StageSlots } from './stage-slots.ts';
 import type { Task, TaskContext, TaskState } from './task-context.ts';
@@ -115,6 +116,7 @@ export class StageTask implements Task {
       restarts: operator?.restarts ?? 0,
       busy: live.pipeline?.busyMs ?? 0,
       ...this.#time.counts,
+      ...sentCounts(this.#context.plan, this.#context.attempt.stage, outputs.ports),
       ...slots.versions(phase.kind === 'ending'),
     };
   }
