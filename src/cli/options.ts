@@ -42,7 +42,7 @@ export const options = {
   overwrite: flag('--overwrite', 'replace the output if it already exists'),
   restart: flag(
     '--restart',
-    'discard an unfinished run and start over; replace nodes that run another version',
+    'discard an unfinished run and start over (results sent to a URL stay); replace nodes that run another version',
   ),
   now: flag('--now', 'cancel immediately, without finishing in-flight records'),
   detach: flag('--detach', 'submit the job, print its id and exit'),

@@ -91,6 +91,15 @@ test('a job that falls behind is told with its limit and what it needs', (t) => 
   t.is(view.alarm, 'No, parking is behind');
 });
 
+test('a job that waits for an external system shows the reason', (t) => {
+  const view = see([job(late, { outages: ['waiting for kafka://b/t (refused)'] })]);
+  t.like(view.answers[1], {
+    says: 'No, parking is paused',
+    more: 'waiting for kafka://b/t (refused)',
+  });
+  t.regex(view.jobs[0].warning, /aiting for kafka:\/\/b\/t \(refused\)/);
+});
+
 test('a finite job says when it is done', (t) => {
   const [{ says }] = see([
     job(

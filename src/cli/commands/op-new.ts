@@ -15,7 +15,9 @@ import { printResult } from './print.ts';
 export const NEEDED_MODULES = new Set(
   `ast atexit base64 binascii bisect codecs collections compression copy csv dataclasses datetime decimal dis
   functools glob gzip heapq importlib io json keyword linecache logging math numbers opcode operator os pickle
-  queue rainstorm re resource signal stat struct threading traceback types typing warnings zlib`.split(/\s+/),
+  queue rainstorm re resource signal stat struct threading traceback types typing warnings zlib`.split(
+    /\s+/,
+  ),
 );
 
 const SAMPLE_BYTES = 256 * 1024;

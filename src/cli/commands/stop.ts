@@ -35,7 +35,14 @@ async function stopped(service: Service, job: string, mode: StopMode, io: Io): P
       `Draining ${view.name}: finishing the records that it has already read\n`,
     );
   }
-  for await (const seen of service.watch(view.job)) view = seen;
+  const shown = new Set<string>();
+  for await (const seen of service.watch(view.job)) {
+    view = seen;
+    for (const outage of seen.outages ?? []) {
+      if (!shown.has(outage)) await write(io.stderr, `${visible(outage)}\n`);
+      shown.add(outage);
+    }
+  }
   // A drained source warns, under its connector's id, of what it could not release.
   for (const { topic, message } of mode === 'drain' ? await readWarnings(service, view.job) : []) {
     if (topic.startsWith(view.job)) await write(io.stderr, `warning: ${visible(message)}\n`);

@@ -1,0 +1,85 @@
+/** URLs, options and secrets, as they become part of a stored job. */
+import test from 'ava';
+import { z } from 'zod';
+import { checkNodeVersion } from '../../../src/connectors/external/library.ts';
+import { checkOptions, splitUrl } from '../../../src/connectors/external/url-options.ts';
+import { tagConnectors } from '../../../src/connectors/index.ts';
+import { parseJobFile, refusePassword, specFingerprint } from '../../../src/job/index.ts';
+import { collectPackage } from '../../../src/node/index.ts';
+import { Place, same } from '../../e2e/helpers/place.ts';
+
+function jobWith(sink: object, more: object = {}, baseDir = '/jobs') {
+  const job = { sources: [{ file: 'in.txt' }], stages: [same], sink, ...more };
+  return tagConnectors(parseJobFile(JSON.stringify(job), 'job.yaml', baseDir));
+}
+
+test('query parameters nest, and a question mark without a name is a wildcard', (t) => {
+  t.deepEqual(
+    splitUrl('s3://b/day-?.csv?a.b=1%2B1+1&a.c=x=y&d=50%', () => true),
+    { url: 's3://b/day-?.csv', options: { a: { b: '1+1+1', c: 'x=y' }, d: '50%' } },
+  );
+  for (const query of ['a=1&a=2', 'a=1&a.b=2', 'a.b=1&a=2']) {
+    t.throws(() => splitUrl(`s3://b?${query}`, () => true), { message: /is given twice/ });
+  }
+  splitUrl('s3://b?a=1&__proto__.polluted=1', () => true);
+  t.false('polluted' in {});
+});
+
+test('a string becomes a number, boolean or list only where the schema needs one', (t) => {
+  const schema = z.strictObject({
+    name: z.string(),
+    roll: z.strictObject({ size: z.int(), on: z.boolean(), label: z.string() }),
+    fields: z.array(z.string()),
+  });
+  const given = { name: '007', roll: { size: '5', on: 'true', label: '1' }, fields: 'a,b' };
+  t.deepEqual(checkOptions('x://', schema, given), {
+    name: '007',
+    roll: { size: 5, on: true, label: '1' },
+    fields: ['a', 'b'],
+  });
+});
+
+test('options in a URL and as keys make the same job, and tagging again changes nothing', (t) => {
+  const url = 'postgres://app@db/shop/revenue';
+  const inUrl = jobWith({ url: `${url}?keep=last&keyBy=country,city&password.env=PW` });
+  const asKeys = jobWith({
+    url,
+    keep: 'last',
+    keyBy: ['country', 'city'],
+    password: { env: 'PW' },
+  });
+  t.like(inUrl.sink, { file: url, keyBy: ['country', 'city'], connector: { kind: 'postgres' } });
+  t.is(specFingerprint(inUrl), specFingerprint(asKeys));
+  t.deepEqual(tagConnectors(inUrl), inUrl);
+});
+
+test('ports, users and references are not taken for passwords', (t) => {
+  for (const url of [
+    'postgres://app@db:5432/shop/a@b?password.env=PW',
+    'kafka://one:9092,two:9092/topic?sasl.user=me@corp',
+    'http://[::1]:8080/a:b@c',
+  ]) {
+    t.notThrows(() => refusePassword(url));
+  }
+  t.throws(() => refusePassword('kafka://one/t?sasl.password=x'), { message: /password=\*\*\* / });
+});
+
+test('a secret file is not uploaded with the folder that holds it', async (t) => {
+  const place = new Place(t);
+  place.write('conf/token', 'secret');
+  place.write('conf/rules.txt', 'rules');
+  const sink = { url: 'http://127.0.0.1/', token: { file: 'conf/token' } };
+  const { manifest } = await collectPackage(jobWith(sink, { files: ['conf'] }, place.dir));
+  t.deepEqual(
+    manifest.files.map(({ path }) => path),
+    ['conf/rules.txt'],
+  );
+});
+
+test('a library names the versions of Node.js that it needs', (t) => {
+  const check = (version: string) => () => checkNodeVersion('kafka', ['22.22', '24.6'], version);
+  for (const version of ['22.22.0', '24.6.1', '25.0.0']) t.notThrows(check(version));
+  for (const version of ['20.19.0', '22.21.1', '23.11.0', '24.5.0']) {
+    t.throws(check(version), { message: /needs Node.js 22.22 or 24.6 or later, and this is/ });
+  }
+});
