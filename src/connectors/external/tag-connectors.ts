@@ -51,7 +51,7 @@ function tagged<Spec extends SourceSpec | SinkSpec>(spec: Spec, role: Role): Spe
   if (twice !== undefined) {
     throw invalid({ url }, `the option ${twice} is both in the URL and a key; remove one`);
   }
-  const given = { ...written, ...query };
+  const given = { ...written, ...query, ...keyFields(query) };
   const common = role === 'source' ? sourceSettings : sinkSettings;
   refuseUnknown(url, given, [...new Set([...own, ...Object.keys(common.shape)])]);
   const options = checkOptions(url, schema, picked(given, own, true));
@@ -67,6 +67,12 @@ function tagged<Spec extends SourceSpec | SinkSpec>(spec: Spec, role: Role): Spe
     file: url,
     connector: { ...spec.connector, kind: connector.kind, options },
   };
+}
+
+/** A string would pass as the name of one field, even `0` or `country,city`. */
+function keyFields({ keyBy }: Options): Options {
+  if (typeof keyBy !== 'string') return {};
+  return { keyBy: keyBy.split(',').map((field) => (/^\d+$/.test(field) ? Number(field) : field)) };
 }
 
 function picked(options: Options, names: readonly string[], isAmong: boolean): Options {
