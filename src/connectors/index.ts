@@ -94,3 +94,4 @@ export { asParquet, checkText } from './text/file-spec.ts';
 export { SourceText, type TextExtent } from './text/source-text.ts';
 export { extentOf } from './text/text-extent.ts';
 export { hasCrc, type TextPosition } from './text/text-identity.ts';
+export { hasUnclosedArray } from './text/unclosed-array.ts';

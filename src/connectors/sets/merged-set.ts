@@ -7,6 +7,7 @@
  *       so the average position is short however many files there are.
  */
 import { isFault, present, type Timer } from '../../core/index.ts';
+import { routeLines } from '../external/route-lines.ts';
 import { fileLocation } from '../locations.ts';
 import {
   joinRecords,
@@ -90,7 +91,7 @@ export class MergedSet implements Source {
     return Math.max(0, this.#size - this.#bytes);
   }
 
-  async take(_first: number, most: number): Promise<SourceStep> {
+  async take(first: number, most: number): Promise<SourceStep> {
     if (this.#options.until !== null) return { kind: 'end' }; // all records before it are in the task's log
     if (this.#isLogged) {
       this.#isLogged = false;
@@ -100,6 +101,8 @@ export class MergedSet implements Source {
     await this.#look();
     for (let piece = this.splits.next(); piece !== null; piece = this.splits.next()) {
       const steps = await this.#read(piece, most);
+      // Once its end is logged, a file in a store may be deleted.
+      if (steps.length === 0 && this.#store !== null) return routeLines(this.#options, first, []);
       if (steps.length === 0) continue;
       const step = { ...joinRecords(steps), split: piece.split };
       this.#gave(step);

@@ -26,6 +26,7 @@ import {
   identify,
   type TextPosition,
 } from './text-identity.ts';
+import { hasUnclosedArray } from './unclosed-array.ts';
 
 /** How often a source that may grow is looked at. */
 const GROWTH_MS = 50;
@@ -334,6 +335,10 @@ async function specOf(
   { input, extent, file }: SpecQuestion,
 ): Promise<SourceSpec> {
   if (file === null) return resolved;
+  // Submission checks this for the files that it can list.
+  if (resolved.connector && resolved.format === 'json' && (await hasUnclosedArray(input))) {
+    throw fault('SOURCE_CUT_OFF', { source: input.name });
+  }
   const isArchive = await isCompressed(input);
   const source = isArchive ? withDecompression(resolved) : resolved;
   if (file.number === 0 && resolved.connector === undefined) return source; // a connector may sample another one

@@ -129,7 +129,8 @@ export async function checkWritable(output: Destination): Promise<void> {
   const location = locateSink(output);
   if (location.kind !== 'local') return;
   const { path } = location;
-  if (output.sink.keep === 'last') return tryToMake(await realpath(path)); // a table is made beside it
+  const isReplaced = output.sink.keep === 'last' || output.sink.format === 'parquet';
+  if (isReplaced) return tryToMake(await realpath(path)); // the new file is made beside it
   await access(path, constants.W_OK).catch((error: unknown) => {
     throw destinationFault(path, error);
   });

@@ -1,6 +1,13 @@
 /** Completes and checks the sinks that write Parquet. */
 import { fault } from '../../core/index.ts';
-import { isPipe, type JobSpec, type SinkSpec, sinkSpecs, withSinks } from '../../job/index.ts';
+import {
+  isPipe,
+  type JobSpec,
+  type SinkSpec,
+  sinkSpecs,
+  urlScheme,
+  withSinks,
+} from '../../job/index.ts';
 import type { ResolvedSource } from './resolve-source.ts';
 
 /** Decimal columns of the sources that the stored job may hold. */
@@ -8,12 +15,16 @@ const SOURCE_TYPES_MAX = 1000;
 
 /**
  * Decimals reach operators as strings, so a Parquet sink has to learn their types from the sources.
- * @throws PARQUET_SINK_INVALID
+ * @throws PARQUET_SINK_INVALID, USAGE
  */
 export function resolveParquetSinks(spec: JobSpec, sources: readonly ResolvedSource[]): JobSpec {
   const types = sources.flatMap(({ decimals = {} }) => Object.entries(decimals));
   const sourceTypes = Object.fromEntries(types.slice(0, SOURCE_TYPES_MAX));
   const sinks = sinkSpecs(spec).map((sink): SinkSpec => {
+    if (sink.format !== 'parquet' && sink.types !== undefined) {
+      const problem = `column types apply only to Parquet; remove them from ${sink.file}, or write Parquet`;
+      throw fault('USAGE', { problem });
+    }
     if (sink.format !== 'parquet') return sink;
     checkSink(sink);
     const newFields = sink.columns.length > 0 ? 'ignore' : 'add';
@@ -28,7 +39,7 @@ function checkSink({ file, again }: SinkSpec): void {
     const problem = 'Parquet is a binary format; name a file, as in --to out.parquet';
     throw fault('PARQUET_SINK_INVALID', { destination: 'stdout', problem });
   }
-  if ((again === 'append' || again === 'new-files') && !file.includes('://')) {
+  if ((again === 'append' || again === 'new-files') && urlScheme(file) === null) {
     const problem = `\`again: ${again}\` appends, and a Parquet file cannot be extended; use \`again: replace\`, or a file for each run`;
     throw fault('PARQUET_SINK_INVALID', { destination: file, problem });
   }

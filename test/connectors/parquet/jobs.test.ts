@@ -1,7 +1,8 @@
 /** Parquet as the input and output of whole jobs. */
-import { copyFileSync } from 'node:fs';
+import { appendFileSync, copyFileSync } from 'node:fs';
 import test, { type ExecutionContext } from 'ava';
 import { Place, same } from '../../e2e/helpers/place.ts';
+import { until } from '../../helpers/poll.ts';
 import { testUnless } from '../../helpers/skip.ts';
 import { oracle, readTables, toolsMissing } from './tools.ts';
 
@@ -61,6 +62,33 @@ testUnless(toolsMissing, 'Parquet keeps its types and values through a Python jo
   const followed = await place.run(place.job({ sources, stages: [same] }, 'follow.yaml'));
   t.regex(followed.stderr, /cannot be piped or followed/);
 });
+
+testUnless(
+  toolsMissing,
+  'a followed job rewrites its Parquet file, also after it resumes',
+  async (t) => {
+    const place = new Place(t);
+    const sources = [{ file: 'in.log', follow: true }];
+    const run = place.job({ sources, stages: [same], sink: 'out.parquet' });
+    const file = (): Buffer | null =>
+      place.files().includes('out.parquet') ? place.bytes('out.parquet') : null;
+    for (const [field, line] of Object.entries({
+      first: '{"first":1}\n',
+      late: '{"first":2.5,"late":true}\n',
+    })) {
+      appendFileSync(place.path('in.log'), line);
+      const running = place.start(run);
+      await until(() => file()?.includes(field), { what: `the column ${field}` });
+      running.interrupt();
+      await running.ended;
+    }
+    const [{ rows }] = await readTables(place.path('out.parquet'));
+    t.deepEqual(rows, [
+      ['1', null],
+      ['2.5', 'true'],
+    ]);
+  },
+);
 
 test('Parquet output is refused where it cannot work', async (t) => {
   const place = placeWith(t, 'lines()', 'row');

@@ -189,6 +189,14 @@ s3Test('objects that overlap in time lose no record as late', async (t, place) =
   }
 });
 
+s3Test('an object with a JSON array that is never closed fails the job', async (t, place) => {
+  await s3.put({ 'cut/1.json': '[{"a":1}]', 'cut/2.json': '[{"a":2},\n{"a":3}' });
+  const sources = [{ url: s3.url('cut/'), format: 'json' }];
+  const { code, stderr } = await place.run(place.job({ sources, stages: [same] }));
+  t.is(code, 1);
+  t.regex(stderr, /cut\/2\.json: the file is truncated/);
+});
+
 s3Test('an object that is replaced during a job fails it', async (t, place) => {
   await s3.put({ 'replaced/1': 'old\n'.repeat(1000) });
   const sources = [{ url: s3.url('replaced/'), rate: 10 }];
