@@ -93,7 +93,7 @@ function layOut({ boxes, edges, groups }: StepGraph): Layout {
   graph.setGraph({
     rankdir: 'LR',
     nodesep: 24,
-    ranksep: 14,
+    ranksep: 28,
     edgesep: 24,
     marginx: MARGIN,
     marginy: MARGIN,
@@ -114,7 +114,9 @@ function layOut({ boxes, edges, groups }: StepGraph): Layout {
     groups: new Map(groups.map(({ id }) => [id, graph.node(groupId(id))])),
     edges: edges.map(([from, to]) => {
       const [start, end]: Point[] = [graph.node(from), graph.node(to)];
-      const between: Point[] = graph.edge(from, to).points.slice(1, -1);
+      // Only an edge that passes a column of boxes needs the route that was found for it.
+      const isLong = end.x - start.x > 2 * BOX.width;
+      const between: Point[] = isLong ? graph.edge(from, to).points.slice(1, -1) : [];
       return [
         { x: start.x + BOX.width / 2, y: start.y },
         ...between,
