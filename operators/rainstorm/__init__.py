@@ -30,6 +30,7 @@ with kept_bytecode():
     from .api.functions import Message, changes, csv, jsonl, lines, timer, union
     from .api.running import run
     from .api.stream import Stream
+    from .formats.record import Record
     from .graph.time import ARRIVAL
     from .graph.timers import Timer
 
@@ -41,13 +42,20 @@ if TYPE_CHECKING:
     from logging import Logger
     from typing import Any
 
+    from . import agg
+
     log: Logger
 
-__all__ = ['ARRIVAL', 'Message', 'Row', 'Stream', 'Timer', 'changes', 'count', 'csv', 'jsonl', 'lines', 'log', 'run',
-           'timer', 'union', 'unwatched']
+__all__ = ['ARRIVAL', 'Message', 'Record', 'Row', 'Stream', 'Timer', 'agg', 'changes', 'count', 'csv', 'jsonl', 'lines',
+           'log', 'run', 'timer', 'union', 'unwatched']
 
 
 def __getattr__(name: str) -> Any:
+    if name == 'agg':
+        from importlib import import_module
+
+        with kept_bytecode():
+            return import_module('.agg', __name__)
     if name != 'log':
         raise AttributeError(f'module {__name__!r} has no attribute {name!r}')
     from ._log import log

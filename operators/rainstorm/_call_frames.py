@@ -12,7 +12,7 @@ from itertools import islice
 from types import CodeType, FunctionType, TracebackType
 from typing import Any
 
-from ._inlined import codes_in, compiled, nodes_of
+from ._syntax import codes_in, compiled, nodes_of
 
 PLACEHOLDER = '<frame>'
 

@@ -9,7 +9,7 @@ from itertools import islice
 
 from .formats.header import data_value_in, has_name_above_numbers, is_header, is_numeric, title_rows, usual_width, without_repeats
 from ._rows import unique_names
-from ._table import lines_of, reader_of
+from .formats.csv_text import SAMPLE_ROWS, lines_of, reader_of, rows_in
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -19,7 +19,6 @@ if TYPE_CHECKING:
 
 # What tables are separated by, in order of how seldom it occurs in texts and numbers.
 CANDIDATES = '\t|;,'
-SAMPLE_ROWS = 2000
 # Rows that a title above the table, or its header, is among.
 FIRST_ROWS = 3
 # Characters of a line that a sentence shows.
@@ -29,12 +28,6 @@ TOLD = re.compile(r'sep=([^"\r\n\0])\r?\n')
 # What Excel and PowerShell write above the header.
 COMMAND = re.compile(r'sep=.?|#TYPE .*')
 FIGURES = re.compile(r"[+-]?[\d.,' \u00a0\u202f]+")
-
-
-def rows_in(text: str, delimiter: str) -> list[list[str]]:
-    """The first rows of a text, those without any text left out."""
-    rows = islice(reader_of(lines_of(text), delimiter), SAMPLE_ROWS)
-    return [row for row in rows if ''.join(row).strip()]
 
 
 def told_delimiter(text: str) -> str | None:

@@ -26,7 +26,8 @@ from _ast import (
     UnaryOp, arg, boolop, cmpop, expr_context, keyword, operator, unaryop)
 from re import Pattern
 from types import CodeType, FunctionType, TracebackType
-from warnings import catch_warnings, simplefilter
+
+from ._syntax import codes_in, compiled, nodes_of
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -230,30 +231,8 @@ def is_one_line(node: Any) -> bool:
     return node.lineno == node.end_lineno
 
 
-def compiled(source: Any, file: str, flags: int) -> Any:
-    """Python has warned already when it read the file itself."""
-    with catch_warnings():
-        simplefilter('ignore')
-        return compile(source, file, 'exec', flags, True)
-
-
 def parsed(source: str | bytes, file: str) -> Any:
     return compiled(source, file, PyCF_ONLY_AST).body
-
-
-def codes_in(body: Sequence[Any], file: str, flags: int) -> list[CodeType]:
-    """The code of the functions that these statements define."""
-    module = compiled(Module(list(body), []), file, flags)
-    return [one for one in module.co_consts if isinstance(one, CodeType)]
-
-
-def nodes_of(node: Any) -> Iterator[Any]:
-    yield node
-    for name in node._fields:
-        value = getattr(node, name, None)
-        for one in value if isinstance(value, list) else (value,):
-            if isinstance(one, AST):
-                yield from nodes_of(one)
 
 
 def is_cut(node: Any, text: str) -> bool:

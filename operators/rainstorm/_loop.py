@@ -14,6 +14,7 @@ Running results go through the steps behind their aggregate in the same loop, in
 from __future__ import annotations
 
 from ._steps import LOOP_FILE, dictionary
+from .formats.record import Record
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -51,6 +52,7 @@ class Loop:
         self.depth = 0
         self.form: Form = 'r'
         self.made = 0
+        self.result: Form | None = None  # the form of an aggregate's result, which has attributes if it is made
         self.inliner = inliner
         self.behind = behind  # steps for the results
         self.has_lines = has_lines  # records are texts
@@ -83,7 +85,8 @@ class Loop:
     def record(self) -> str:
         """The variable with the record, for the line that is added next."""
         if isinstance(self.form, dict):
-            self.form = self.keep(dictionary(self.form))
+            fields = dictionary(self.form)
+            self.form = self.keep(f'{self.bind(Record)}({fields})' if self.form is self.result else fields)
         return self.form
 
     @property
@@ -125,15 +128,16 @@ class Loop:
         self.add(f'w{self.made} = {value}', role)
         return f'w{self.made}'
 
-    def give(self, fields: dict[str, str]) -> None:
+    def give(self, fields: dict[str, str], has_readers: bool) -> None:
         """A result, which goes through the steps behind."""
         if not self.behind:
-            self.add(f'put({dictionary(fields)})')
+            self.add(f'put({self.bind(Record)}({dictionary(fields)}))' if has_readers else f'put({dictionary(fields)})')
             return
         self.count()
         depth, form = self.depth, self.form
         self.enter('try:')
         self.form = {name: value if value.isidentifier() else self.keep(value) for name, value in fields.items()}
+        self.result = self.form
         result = dictionary(self.form)  # made again for a failure, because a step may have changed its own copy
         self.is_sure = False
         self.write(self.behind)

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import re
 
-from ._dialect import rows_in
+from .formats.csv_text import rows_in
 from .formats.header import usual_width
 
 TYPE_CHECKING = False

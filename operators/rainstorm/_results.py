@@ -9,6 +9,7 @@ from ._bytecode import kept_bytecode
 from ._rows import Row
 from ._warnings import warn
 from .formats.json_text import FLAT, encode
+from .formats.record import Record
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -20,6 +21,7 @@ if TYPE_CHECKING:
 # The end of a key that may have been a number, a boolean or None before it was encoded.
 CONVERTED_KEY = r':(?<=[\del]":)(?:(?<=\d":)|(?<="true":)|(?<="null":)|(?<="false":))'
 SHOWN_LENGTH = 200
+DICTIONARIES = frozenset((dict, Record))
 
 
 def json_writer() -> JsonWriter:
@@ -47,7 +49,7 @@ def lines_of(results: Sequence[Any], has_rows: bool, failed: Callable[[Exception
     if kinds == {str}:
         text = '\n'.join(results)
         is_plain = text.count('\n') == len(results) - 1 and '\\n' not in text
-    elif kinds == {dict} and not (has_rows and any(not FLAT.issuperset(map(type, one.values())) for one in results)):
+    elif kinds <= DICTIONARIES and not (has_rows and any(not FLAT.issuperset(map(type, one.values())) for one in results)):
         text, is_plain = objects_of(results)
     else:
         text, is_plain = '', False
@@ -61,7 +63,7 @@ def lines_of(results: Sequence[Any], has_rows: bool, failed: Callable[[Exception
     for result in results:
         try:
             # A result has the same form whichever results it is written with.
-            text, is_plain = objects_of([result]) if type(result) is dict and not has_rows else ('', False)
+            text, is_plain = objects_of([result]) if type(result) in DICTIONARIES and not has_rows else ('', False)
             text = text if is_plain else text_of(result, writer)
             lines.append(line_of(result, text))
         except Exception as error:

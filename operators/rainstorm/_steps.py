@@ -37,6 +37,7 @@ class Step:
     """One function of the user."""
 
     kind = 'transform'
+    allows_async = False
 
     def __init__(self, fn: Callable[..., Any], stateful: bool = False) -> None:
         if not callable(fn):
@@ -45,8 +46,8 @@ class Step:
         self.is_stateful = stateful
         self.name = name_of(fn)
         self.flags: int = getattr(code_of(fn), 'co_flags', 0)
-        if self.flags & (COROUTINE | ASYNC_GENERATOR):
-            raise TypeError(f'{self.name} is an async function, which is not supported; define it with def instead of async def')
+        if self.flags & (COROUTINE | ASYNC_GENERATOR) and not self.allows_async:
+            raise TypeError(f'{self.name} is an async function, which only filter, transform and batch accept; define it with def, and move the slow call to a step before it')
 
     def described(self) -> dict[str, Any]:
         """What the engine is told."""

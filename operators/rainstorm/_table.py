@@ -8,17 +8,16 @@
 """
 from __future__ import annotations
 
-import io
 import sys
 from functools import partial
 from itertools import chain, islice, repeat
 
 from _csv import Error as CsvError
-from _csv import field_size_limit, reader
 
 from ._encoding import Unreadable
 from ._pieces import Piece
 from ._rows import fit, row_type
+from .formats.csv_text import lines_of, reader_of
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -284,16 +283,6 @@ def headers_of(header: list[str]) -> tuple[list[str], list[str]]:
 
 def fitted(rows: Iterator[list[str]], names: tuple[str, ...]) -> Iterator[Any]:
     return filter(None, map(fit, rows, repeat(names)))
-
-
-def reader_of(lines: Iterable[str], delimiter: str) -> Any:
-    """The csv module's reader for lines that still have their ends."""
-    field_size_limit(sys.maxsize)
-    return reader(lines, delimiter=delimiter[0], skipinitialspace=len(delimiter) > 1)
-
-
-def lines_of(text: str) -> list[str]:
-    return list(io.StringIO(text, newline=''))
 
 
 def quoted_line(text: str, delimiter: str, first: int, index: int) -> int:

@@ -26,6 +26,8 @@ EARLIEST = of_datetime(datetime.min)
 LATEST = of_datetime(datetime.max)
 JANUARY = 31 * DAY
 UNIX_SECONDS = '%s'
+OFFSET = re.compile(r'(?::\d\d|T\d{4,6})(?:[.,]\d+)? ?(?:Z|UTC|GMT|[+-](\d\d(?::?\d\d)?))$', re.ASCII | re.IGNORECASE)
+CHECKED_TIMES = 100
 
 
 def duration(value: Duration) -> int:
@@ -54,6 +56,34 @@ class TimeReader:
         self.is_seconds = time_format == UNIX_SECONDS
         self.format = None if time_format is None or self.is_seconds else self.checked(time_format)
         self.cached = lru_cache(maxsize=65536)(self.read)
+        self.daily: list[tuple[str, str, bool]] = []
+        self.unchecked = 0
+
+    def limit(self, earliest: int, latest: int) -> None:
+        self.earliest, self.latest = max(self.earliest, earliest), min(self.latest, latest)
+
+    def check_offsets(self, step: str, zone: str, has_zone: bool) -> None:
+        """The first times are checked for a surprise about where the days of `step` begin."""
+        self.daily.append((step, zone, has_zone))
+        self.unchecked = CHECKED_TIMES
+
+    def warn_of_offset(self, value: Any) -> None:
+        self.unchecked -= 1
+        if isinstance(value, str) and parse_number(value) is None:
+            found = OFFSET.search(value.strip())
+            has_offset, is_utc = found is not None, found is None or not (found[1] or '').strip('0:')
+        elif isinstance(value, date):
+            offset = value.utcoffset() if isinstance(value, datetime) else None
+            has_offset, is_utc = offset is not None, not offset
+        else:
+            return
+        for step, zone, has_zone in self.daily:
+            if not has_zone and not is_utc:
+                warn(f'days of {step}', f'{step}: the time {value!s} has an offset, but days begin at midnight UTC; '
+                     "for local days, add a zone such as zone='Europe/Berlin'")
+            elif zone != 'UTC' and not has_offset:
+                warn(f'days of {step}', f'{step}: the time {value!s} has no offset, so it is read as UTC and then '
+                     f'converted to {zone}; if it is already local, remove zone=')
 
     def checked(self, time_format: str) -> TimeFormat:
         try:
@@ -77,6 +107,8 @@ class TimeReader:
             at = self.of_object(value)
         if not self.earliest <= at <= self.latest:
             raise out_of_range(value)
+        if self.unchecked:
+            self.warn_of_offset(value)
         return at
 
     def read_any(self, value: Any) -> int:

@@ -56,7 +56,7 @@ for (const [what, before, after, reason] of [
     t.true(stderr.includes(reason), stderr);
     t.is(place.lines().length, 1);
 
-    place.write('s.py', script(before, 'renamed'));
+    place.write('s.py', script(`${before}, was='orders'`, 'renamed'));
     await follow(place, 2);
     t.like(JSON.parse(place.lines()[1]), { country: 'FR', renamed: 2 });
   });

@@ -43,12 +43,12 @@ class Steps(unittest.TestCase):
         words.transform(logged(lambda line: (yield line)))
         self.assertEqual(words.test('a'), ['a'])
 
-    def test_an_async_function_is_refused(self):
-        async def step(line):
+    def test_an_async_aggregate_is_refused(self):
+        async def step(line, state=0):
             return line
 
         with self.assertRaisesRegex(TypeError, 'step is an async function'):
-            rainstorm.lines().transform(step)
+            rainstorm.lines().aggregate(step)
 
     def test_a_table_takes_dictionaries_in_tests(self):
         orders = rainstorm.csv()

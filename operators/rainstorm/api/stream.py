@@ -6,6 +6,7 @@ import sys
 
 from .._steps import GENERATOR, Batch, Filter, Spread, Step, Transform
 from ..graph.aggregate import Aggregate
+from ..graph.calls import Calls, is_async
 from ..graph.graph import Graph, reachable
 from ..graph.keyed import Join, Process, Unique
 from ..graph.nodes import Map, Node, Sink
@@ -22,6 +23,7 @@ if TYPE_CHECKING:
 
     from .._steps import Field
     from .._time import Duration
+    from ..graph.aggregations import Aggregation
     from ..graph.keys import KeyOption
     from ..graph.time import Arrival
 
@@ -57,18 +59,46 @@ class Stream:
 
         return add if fn is None else add(fn)
 
+    def _map(self, kind: str, fn: Any, stateful: bool, size: int | None, *call_options: Any) -> Node:
+        step: Step
+        if is_async(fn) or any(option is not None for option in call_options):
+            step = Calls(kind, fn, stateful, size, *call_options)
+        elif kind == 'transform':
+            step = (Spread if Step(fn).flags & GENERATOR else Transform)(fn, stateful)
+        else:
+            step = Batch(fn, size, stateful) if kind == 'batch' else Filter(fn, stateful)
+        return Map(self._node, step)
+
     @overload
     def filter(self, fn: Function) -> Function: ...
     @overload
-    def filter(self, *, stateful: bool = False) -> Callable[[Function], Function]: ...
+    def filter(
+        self,
+        *,
+        stateful: bool = False,
+        concurrency: int | None = None,
+        timeout: Duration | None = None,
+        retries: int | None = None,
+        rate: float | None = None,
+    ) -> Callable[[Function], Function]: ...
 
-    def filter(self, fn: Any = None, *, stateful: bool = False) -> Any:
+    def filter(
+        self,
+        fn: Any = None,
+        *,
+        stateful: bool = False,
+        concurrency: int | None = None,
+        timeout: Duration | None = None,
+        retries: int | None = None,
+        rate: float | None = None,
+    ) -> Any:
         """Keep the records for which the function returns a true value.
 
         Args:
             fn: Called as `fn(record)`.
             stateful: True if the function keeps its own state, such as a set of ids. The job then runs in one process
                 and recovers that state by replaying its input.
+            concurrency: For slow calls; see `transform`, also for `timeout`, `retries` and `rate`.
 
         Returns:
             The function, unchanged.
@@ -82,19 +112,43 @@ class Stream:
             >>> logs.test('INFO up', 'ERROR down')
             ['ERROR down']
         """
-        return self._decorator(fn, lambda fn: Map(self._node, Filter(fn, stateful)))
+        return self._decorator(
+            fn, lambda fn: self._map('filter', fn, stateful, None, concurrency, timeout, retries, rate)
+        )
 
     @overload
     def transform(self, fn: Function) -> Function: ...
     @overload
-    def transform(self, *, stateful: bool = False) -> Callable[[Function], Function]: ...
+    def transform(
+        self,
+        *,
+        stateful: bool = False,
+        concurrency: int | None = None,
+        timeout: Duration | None = None,
+        retries: int | None = None,
+        rate: float | None = None,
+    ) -> Callable[[Function], Function]: ...
 
-    def transform(self, fn: Any = None, *, stateful: bool = False) -> Any:
+    def transform(
+        self,
+        fn: Any = None,
+        *,
+        stateful: bool = False,
+        concurrency: int | None = None,
+        timeout: Duration | None = None,
+        retries: int | None = None,
+        rate: float | None = None,
+    ) -> Any:
         """Map each record to a new one. Return None to drop it, or yield to emit several.
 
         Args:
             fn: Called as `fn(record)`.
             stateful: True if the function keeps its own state; see `filter`.
+            concurrency: How many calls may run at once: 16 for an `async def` function. A plain function runs in that
+                many threads. Results keep their order.
+            timeout: How long one such call may take; 30 seconds by default.
+            retries: How often a call that fails or times out is repeated, after a growing pause.
+            rate: The most calls to start per second.
 
         Returns:
             The function, unchanged.
@@ -108,18 +162,35 @@ class Stream:
             >>> text.test('to be')
             ['to', 'be']
         """
-
-        def make(fn: Any) -> Node:
-            return Map(self._node, (Spread if Step(fn).flags & GENERATOR else Transform)(fn, stateful))
-
-        return self._decorator(fn, make)
+        return self._decorator(
+            fn, lambda fn: self._map('transform', fn, stateful, None, concurrency, timeout, retries, rate)
+        )
 
     @overload
     def batch(self, fn: Function) -> Function: ...
     @overload
-    def batch(self, *, size: int | None = None, stateful: bool = False) -> Callable[[Function], Function]: ...
+    def batch(
+        self,
+        *,
+        size: int | None = None,
+        stateful: bool = False,
+        concurrency: int | None = None,
+        timeout: Duration | None = None,
+        retries: int | None = None,
+        rate: float | None = None,
+    ) -> Callable[[Function], Function]: ...
 
-    def batch(self, fn: Any = None, *, size: int | None = None, stateful: bool = False) -> Any:
+    def batch(
+        self,
+        fn: Any = None,
+        *,
+        size: int | None = None,
+        stateful: bool = False,
+        concurrency: int | None = None,
+        timeout: Duration | None = None,
+        retries: int | None = None,
+        rate: float | None = None,
+    ) -> Any:
         """Map a list of records to a list of results: for NumPy, models and bulk lookups.
 
         Batch sizes vary; do not rely on where a batch ends. If the function raises, it is called again on smaller
@@ -128,7 +199,8 @@ class Stream:
 
         Args:
             fn: Called as `fn(records)`.
-            size: The largest number of records in a list.
+            size: The largest number of records in a list; 100 by default if calls overlap.
+            concurrency: For slow calls; see `transform`, also for `timeout`, `retries` and `rate`.
             stateful: True if the function keeps its own state; see `filter`.
 
         Returns:
@@ -143,7 +215,9 @@ class Stream:
             >>> names.test('Oslo', 'Paris')
             [4, 5]
         """
-        return self._decorator(fn, lambda fn: Map(self._node, Batch(fn, size, stateful)))
+        return self._decorator(
+            fn, lambda fn: self._map('batch', fn, stateful, size, concurrency, timeout, retries, rate)
+        )
 
     @overload
     def aggregate(self, fn: Function) -> Function: ...
@@ -159,14 +233,37 @@ class Stream:
         gap: Duration | None = None,
         late: Duration | None = None,
         idle: Duration | None = None,
+        size: int | None = None,
+        zone: str | None = None,
         ttl: Duration | None = None,
-        emit: Literal['end', 'each'] = 'end',
+        emit: Literal['end', 'each'] | Duration = 'end',
         merge: Callable[[Any, Any], Any] | None = None,
         on_late: Callable[[Any], object] | None = None,
         stateful: bool = False,
         name: str | None = None,
         was: str | None = None,
     ) -> Callable[[Function], Function]: ...
+    @overload
+    def aggregate(
+        self,
+        fn: dict[str, Aggregation],
+        *,
+        key: KeyOption = None,
+        time: Field | None = None,
+        time_format: str | None = None,
+        every: Duration | None = None,
+        last: Duration | None = None,
+        gap: Duration | None = None,
+        late: Duration | None = None,
+        idle: Duration | None = None,
+        size: int | None = None,
+        zone: str | None = None,
+        ttl: Duration | None = None,
+        emit: Literal['end', 'each'] | Duration = 'end',
+        on_late: Callable[[Any], object] | None = None,
+        name: str | None = None,
+        was: str | None = None,
+    ) -> Stream: ...
 
     def aggregate(self, fn: Any = None, **options: Any) -> Any:
         """Fold the records of each key, or of each key and window, into a state.
@@ -174,13 +271,18 @@ class Stream:
         A result is a dictionary with the key fields, a window's `start` and `end`, and the state under the step's name.
 
         Args:
-            fn: `fn(record, state=initial)` returns the new state.
+            fn: `fn(record, state=initial)` returns the new state. Or a dictionary of aggregations from
+                `rainstorm.agg`, each of which becomes a field of the result.
             key: A field name, a list of names or a function. Without it there is one global state.
             every: The length of a tumbling window. With `last`, the interval between sliding windows.
+                '1mo' and '1y' are calendar months and years.
+            zone: A time zone such as 'Europe/Berlin', whose local days, weeks, months or years the windows are.
+            size: A window for every so many records of a key. The remainder is emitted when the input ends.
             last: The length of a sliding window, as in `last='1h', every='5min'`.
             gap: The period of inactivity that ends a session window.
             ttl: Emit and forget a key that has had no record for this long. Needs a timed stream.
             emit: 'end' emits when the window closes or the input ends; 'each' emits after every record.
+                A duration emits the changed states that often in event time, and adds the field `final`.
             time: For windows on a stream without `timed`: the field or function that gives the event time.
             time_format: With `time`, its strptime pattern.
             late: With `time`, how far the watermark trails the highest event time.
@@ -192,7 +294,7 @@ class Stream:
             was: Its earlier name, whose stored state it takes over.
 
         Returns:
-            The function, unchanged.
+            The function, unchanged; with a dictionary, this stream.
 
         Example:
             >>> import rainstorm
@@ -203,6 +305,8 @@ class Stream:
             >>> orders.test({'country': 'FR', 'price': 2}, {'country': 'FR', 'price': 3})
             [{'country': 'FR', 'revenue': 5}]
         """
+        if isinstance(fn, dict):
+            return self._append(Aggregate(self._node, fn, **options))
         return self._decorator(fn, lambda fn: Aggregate(self._node, fn, **options))
 
     def timed(
@@ -445,6 +549,26 @@ class Stream:
             return
         connected = reachable([self._node], lambda node: (*node.inputs, *node.readers))
         start(caller, [*(node for node in connected if isinstance(node, Sink)), Sink(self._node, None, {})], files)
+
+    def collect(self, *files: str) -> list[Any]:
+        """Run the steps that lead to this stream on real files, and return its results: for notebooks and scripts.
+
+        It writes to no destination. Failed records are reported on stderr and left out.
+
+        Args:
+            files: The files or patterns for the source without a path.
+
+        Returns:
+            The results of this stream.
+
+        Example:
+            >>> import os, rainstorm
+            >>> rainstorm.lines().collect(os.devnull)
+            []
+        """
+        from ..hosts.standalone import collect
+
+        return collect(Graph([Sink(self._node, None, {})], sys._getframe(1).f_locals), files)
 
     def test(self, *records: Any, until: Any = None, **sources: Iterable[Any]) -> list[Any]:
         """Run the steps that lead to this stream on some records, and write to no destination.

@@ -31,6 +31,7 @@ def open_chain(
     """With `times` in `head`, one stage runs the steps before the first aggregate, and another one the rest."""
     for node in graph.nodes:
         is_new = node.is_stateful and not node.is_hidden and not isinstance(node, Aggregate)
+        is_new |= isinstance(node, Aggregate) and bool(node.calendar or node.size or node.period or not node.steps())
         if is_new or len(graph.consumers[node]) > 1:
             raise IncompatibleStateError(node.label, 'an earlier release started the job, which must remain one chain')
     times = head.get('times')

@@ -14,8 +14,9 @@ from functools import lru_cache
 from math import isfinite
 
 from .._classes import is_subclass
-from .json_text import FLAT, encode
 from .._rows import Row
+from .json_text import FLAT, encode
+from .record import Record
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -48,7 +49,7 @@ class JsonWriter:
             return 'null'
         if kind in FLAT:
             return ''.join(encode(value, 0))
-        if kind is dict:
+        if kind is dict or kind is Record:
             return self._object(value)
         if kind is list:
             return self._flat(value, value) or f"[{', '.join(map(self.text, value))}]"

@@ -3,11 +3,10 @@
 from __future__ import annotations
 
 from .._bytecode import kept_bytecode
-from .._steps import Step
 from .._warnings import warn
-from .initial import InitialState
 from .keys import Key
 from .nodes import Node, label_of
+from .reducers import FunctionReducer, Reducer
 from .time import Timed, microseconds, seconds
 
 TYPE_CHECKING = False
@@ -15,19 +14,21 @@ if TYPE_CHECKING:
     from collections.abc import Callable
     from typing import Any
 
-    from .._steps import Field
+    from .._steps import Field, Step
     from .._time import Duration
+    from .calendar import Calendar
     from .keys import KeyOption
 
+DAY = 86400 * 1_000_000
 # Microseconds from 1970, which began on a Thursday, to its first Monday, where weekly windows begin.
-MONDAY = 4 * 86400 * 1_000_000
+MONDAY = 4 * DAY
 # Sliding windows per record. Each costs about 300 bytes and a call of the function for every record.
 MAX_WINDOWS = 1_000_000
 MANY_WINDOWS = 10_000
 
 
 class Aggregate(Node):
-    """`fn(record, state)` returns the new state of the record's key. Lengths are in microseconds; 0 means none."""
+    """`fn` is a function, or built-in aggregations by name. Lengths are in microseconds; 0 means none."""
 
     kind = 'aggregate'
     is_stateful = True
@@ -35,7 +36,7 @@ class Aggregate(Node):
     def __init__(
         self,
         stream: Node,
-        fn: Callable[..., Any],
+        fn: Callable[..., Any] | dict[str, Any],
         *,
         key: KeyOption = None,
         time: Field | None = None,
@@ -43,45 +44,69 @@ class Aggregate(Node):
         every: Duration | None = None,
         last: Duration | None = None,
         gap: Duration | None = None,
+        size: int | None = None,
+        zone: str | None = None,
         late: Duration | None = None,
         idle: Duration | None = None,
         ttl: Duration | None = None,
-        emit: str = 'end',
+        emit: Duration = 'end',
         merge: Callable[[Any, Any], Any] | None = None,
         on_late: Callable[[Any], object] | None = None,
         stateful: bool = False,
         name: str | None = None,
         was: str | None = None,
     ) -> None:
-        self.step = Step(fn, stateful)
-        self.step.kind = 'aggregate'
-        label = self.step.name = label_of(fn, name)
-        if emit not in ('end', 'each'):
-            raise ValueError(f"{label}: emit= must be 'end' or 'each', not {emit!r}")
-        self.fn, self.merge, self.on_late, self.was = fn, merge, on_late, was
+        self.reducer: Reducer
+        if isinstance(fn, dict):
+            from .aggregations import BuiltinReducer
+
+            label = name or 'aggregate'
+            self.reducer = BuiltinReducer(fn, label)
+        else:
+            label = label_of(fn, name)
+            self.reducer = FunctionReducer(fn, label, stateful)
+        self.merge, self.on_late, self.was = merge, on_late, was
         self.key = Key(key, label)
         self.keys = [self.key]
-        self.initial = InitialState(fn, label)
         self.is_running = emit == 'each'
-        self.every = microseconds(label, 'every', every)
-        self.last = microseconds(label, 'last', last) or self.every
+        self.period = _period(label, emit)
+        self.calendar = _calendar(label, every, last, zone)
+        if self.calendar is None:
+            self.every = microseconds(label, 'every', every)
+            self.last = microseconds(label, 'last', last) or self.every
+        else:
+            self.every, self.last = 1, self.calendar.span  # in steps of the calendar
         self.gap = microseconds(label, 'gap', gap)
         self.ttl = microseconds(label, 'ttl', ttl, is_positive=True)
+        self.size = size or 0
+        self.has_zone = zone is not None
         self.origin = MONDAY if isinstance(every, str) and every.endswith('w') else 0
         self.has_windows = bool(self.every or self.gap)
+        self._check_size(label, size)
         self._check_windows(label, every, last, (time, every, last, gap, late, idle) != (None,) * 6)
         self.clock: Timed | None = None
         if time is not None:
             stream = self.clock = self._own_clock(stream, label, time, time_format, late, idle)
         super().__init__(label, [stream])
         self._check_time(stream, time_format=time_format, late=late, idle=idle)
-        # Running results of a stream that is not sorted have no event time.
-        self.is_timed = stream.is_timed and self.clock is None if self.is_running else self.uses_time
-        names = [*self.names(), label]
+        if self.is_running or self.size:  # the results of a stream that is not sorted have no event time
+            self.is_timed = stream.is_timed and self.clock is None
+        else:
+            self.is_timed = self.uses_time
+        names = self.fields()
         if len(set(names)) < len(names):
-            other = 'the function' if names.count(label) > 1 else 'the key'
+            other = 'the key' if names.count(label) < 2 and not isinstance(fn, dict) else 'the function'
             raise ValueError(
-                f'the results of {label} would have two fields with the same name ({", ".join(names)}); rename {other}'
+                f'the results of {label} would have two fields with the same name ({", ".join(names)}); '
+                f'rename {"one of them" if isinstance(fn, dict) else other}'
+            )
+
+    def _check_size(self, label: str, size: int | None) -> None:
+        if size is not None and (isinstance(size, bool) or not isinstance(size, int) or size < 1):
+            raise ValueError(f'{label}: size= must be a whole number of records, at least 1, not {size!r}')
+        if size and (self.has_windows or self.ttl or self.period):
+            raise ValueError(
+                f'{label}: size= (count windows) cannot be combined with time windows, ttl= or a periodic emit='
             )
 
     def _check_windows(self, label: str, every: Duration | None, last: Duration | None, is_wanted: bool) -> None:
@@ -110,10 +135,11 @@ class Aggregate(Node):
     def _own_clock(
         self, stream: Node, label: str, time: Field, pattern: str | None, late: Duration | None, idle: Duration | None
     ) -> Timed:
-        clock = Timed(stream, time, late, idle, pattern, owner=label, limits=self.time_range())
-        clock.sorts = not self.is_running  # running results must not wait
+        clock = Timed(stream, time, late, idle, pattern, owner=label)
+        # Running results do not wait, except for sessions of built-in aggregations, which have no `merge`.
+        clock.sorts = not self.is_running or bool(self.gap) and not self.reducer.steps
         clock.waits_if_short = late is None and self.on_late is None
-        clock.sorts_if_short = bool(self.gap) and not self.is_running
+        clock.sorts_if_short = bool(self.gap or self.period) and clock.sorts
         return clock
 
     def _check_time(self, stream: Node, **options: object) -> None:
@@ -122,8 +148,9 @@ class Aggregate(Node):
                 f'{self.label}: windows need time=, the field or function that gives the event time, '
                 'or a stream on which timed() was called'
             )
-        if self.ttl and not stream.is_timed:
-            raise self.error(f'{self.label}: ttl= needs event time; call timed() on the stream first')
+        if (self.ttl or self.period) and not stream.is_timed:
+            option = 'ttl=' if self.ttl else 'a periodic emit='
+            raise self.error(f'{self.label}: {option} needs event time; call timed() on the stream first')
         for option, value in options.items():
             if value is not None and self.clock is None:
                 remedy = 'pass it to timed()' if self.has_windows else 'add time= and every= or gap='
@@ -135,11 +162,20 @@ class Aggregate(Node):
         if self.clock is not None:
             self.clock.attach()
         super().attach()
+        is_daily = self.calendar is not None or self.every and self.every % DAY == 0
+        for clock in _clocks_before(self.inputs[0]) if self.every else ():
+            clock.reader.limit(*self.time_range())
+            if is_daily:
+                clock.reader.check_offsets(self.label, self.calendar.name if self.calendar else 'UTC', self.has_zone)
 
     def time_range(self) -> tuple[int, ...]:
         """The earliest and latest event time whose windows can be written; empty if any time will do."""
         if not self.every:
             return ()
+        if self.calendar is not None:
+            from .calendar import TIME_RANGE
+
+            return TIME_RANGE
         with kept_bytecode():
             from .._time import window_range
 
@@ -147,38 +183,82 @@ class Aggregate(Node):
 
     @property
     def uses_time(self) -> bool:
-        return self.has_windows or bool(self.ttl)
+        return self.has_windows or bool(self.ttl or self.period)
 
     def names(self) -> list[str]:
         """The fields that identify a result."""
         return [*self.key.names(), *(('start', 'end') if self.has_windows else ())]
 
+    def fields(self) -> list[str]:
+        return [*self.names(), *self.reducer.names, *(['final'] if self.period else [])]
+
     def keeps_failures(self) -> bool:
         """Whether a record may have had an effect when the function raises: on mutable state or on the watermark."""
-        return self.has_windows or self.initial.value is None or not self.initial.is_constant
+        return self.has_windows or self.reducer.keeps_failures
 
     def functions(self) -> list[Callable[..., Any]]:
-        return [fn for fn in (self.fn, self.key.function, self.merge, self.on_late) if fn is not None]
+        return [*self.reducer.functions(), *filter(None, (self.key.function, self.merge, self.on_late))]
 
     def steps(self) -> list[Step]:
-        return [self.step]
+        return list(self.reducer.steps)
+
+    def columns(self, side: int) -> tuple[str, ...]:
+        return (*super().columns(side), *self.reducer.columns())
 
     def signature(self) -> str:
-        key = self.key.signature()
+        return f'{self.key.signature()}{self._windows_signature()}{self.reducer.signature()}'
+
+    def _windows_signature(self) -> str:
+        if self.calendar is not None:
+            return f' and {self.calendar.signature()}'
         if self.gap:
-            return f'{key} and sessions with a gap of {seconds(self.gap)}'
+            return f' and sessions with a gap of {seconds(self.gap)}'
         if not self.every:
-            return f'{key} and a ttl' if self.ttl else key
+            return ' and a ttl' if self.ttl else f' and windows of {self.size} records' if self.size else ''
         sliding = '' if self.every == self.last else f' every {seconds(self.every)}'
-        return f'{key} and windows of {seconds(self.last)}{sliding}{" from Monday" if self.origin else ""}'
+        return f' and windows of {seconds(self.last)}{sliding}{" from Monday" if self.origin else ""}'
 
     def described(self) -> dict[str, Any]:
-        flags = {'session': self.gap, 'running': self.is_running, 'handlesLate': self.on_late}
+        flags = {
+            'stateful': any(step.is_stateful for step in self.reducer.steps),
+            'session': self.gap,
+            'running': self.is_running or self.period,
+            'handlesLate': self.on_late,
+            'total': not (self.is_running or self.uses_time or self.size),
+        }
         return {
-            **self.step.described(),
+            'kind': self.kind,
             'key': self.key.fields,
             'names': self.names(),
+            'fields': self.fields(),
             'columns': (*self.columns(0), *(self.clock.columns(0) if self.clock else ())),
             'window': self.has_windows,
             **{flag: True for flag, value in flags.items() if value},
         }
+
+
+def _period(label: str, emit: Duration) -> int:
+    if emit in ('end', 'each'):
+        return 0
+    try:
+        return microseconds(label, 'emit', emit, is_positive=True)
+    except ValueError:
+        raise ValueError(f"{label}: emit= must be 'end' or 'each', or a duration such as '10s', not {emit!r}") from None
+
+
+def _calendar(label: str, every: Duration | None, last: Duration | None, zone: str | None) -> Calendar | None:
+    if zone is None and not any(isinstance(one, str) and one.endswith(('mo', 'y')) for one in (every, last)):
+        return None
+    if every is None:
+        raise ValueError(f"{label}: calendar windows need every=, as in every='1d', zone='Europe/Berlin'")
+    with kept_bytecode():
+        from .calendar import Calendar
+
+    return Calendar(label, every, last, zone)
+
+
+def _clocks_before(node: Node) -> list[Timed]:
+    """The steps that assign the event times of the node's output."""
+    if isinstance(node, Timed):
+        return [node]
+    return [clock for upstream in node.inputs if upstream.is_timed for clock in _clocks_before(upstream)]

@@ -58,6 +58,11 @@ class Node:
         return bool(self.keys) and not self.keys[0].is_global
 
     @property
+    def is_limited(self) -> bool:
+        """Whether it has a rate limit, which one process must enforce."""
+        return any(getattr(step, 'rate', None) for step in self.steps())
+
+    @property
     def uses_time(self) -> bool:
         """Whether the step itself reads the event times of its inputs."""
         return False

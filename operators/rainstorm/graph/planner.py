@@ -33,7 +33,7 @@ class Part:
 
 def plan(graph: Graph, parallel: bool = False, split_sources: Collection[str] = ()) -> list[Part]:
     """The parts, with producers before their consumers. `split_sources` have several splits, or clock ticks."""
-    is_stateful = any(node.is_stateful for node in graph.nodes)
+    is_stateful = any(node.is_stateful or node.is_limited for node in graph.nodes)
     if parallel and is_stateful:
         placed = _place(graph, split_sources)
     else:
@@ -77,6 +77,8 @@ def _place(graph: Graph, split_sources: Collection[str]) -> dict[Node, Part]:
                 placed[node] = Part(f'{node.step}-time' if node.is_hidden else name, 'serial', reason)
             else:
                 placed[node] = Part(name, 'serial', f'{node.label} needs all records in order')
+        elif node.is_limited and first.mode != 'serial':
+            placed[node] = Part(name, 'serial', f'one process enforces the rate limit of {node.label}')
         elif node.kind == 'batch' and first.mode == 'keyed' and _leads_to_state(graph, node):
             placed[node] = Part(name, 'serial', f'later steps depend on the order of the results of {node.label}')
         else:
@@ -109,7 +111,9 @@ def _has_nothing_to_share(graph: Graph, node: Node) -> bool:
     consumers = [consumer for consumer, _ in graph.consumers[node]]
     if any(isinstance(consumer, Map) and consumer.is_hidden for consumer in consumers):
         return _has_nothing_to_share(graph, consumers[0])
-    return any(each.is_stateful and not each.is_keyed and len(each.inputs) == 1 for each in consumers)
+    return any(
+        (each.is_stateful or each.is_limited) and not each.is_keyed and len(each.inputs) == 1 for each in consumers
+    )
 
 
 def _leads_to_state(graph: Graph, node: Node) -> bool:

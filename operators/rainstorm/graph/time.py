@@ -64,7 +64,6 @@ class Timed(Node):
         time_format: str | None,
         name: str | None = None,
         owner: str | None = None,
-        limits: tuple[int, ...] = (),
     ) -> None:
         super().__init__(f'the time of {owner}' if owner else name or 'timed', [stream])
         with kept_bytecode():
@@ -80,7 +79,7 @@ class Timed(Node):
         self.is_hidden = owner is not None
         self.late = microseconds(self.step, 'late', late)
         self.idle = microseconds(self.step, 'idle', idle, is_positive=True)
-        self.reader = TimeReader(self.step, time_format, *limits)
+        self.reader = TimeReader(self.step, time_format)
         self.sorts = True
         self.waits_if_short = False  # the watermark stands still until the end of a short input
         self.sorts_if_short = False

@@ -13,12 +13,13 @@ from stat import S_ISREG
 
 from .._encoding import Unreadable
 from .._report import Report, name_of_stdin, say, silent_steps
+from .._results import value_of
 from .._warnings import warn
 from ..graph.planner import plan
 from ..runtime.builder import Builder
 from ..runtime.context import Context, Input, RetryUnsafeError, UnsupportedError
 from ..runtime.runner import Runner
-from ..runtime.sinks import LineSink
+from ..runtime.sinks import LineSink, ListSink
 from . import YOUNG_OBJECTS
 from .feeder import feed
 from .inputs import OPEN_FILES_MAX, files_of, read_file, read_stdin
@@ -26,11 +27,12 @@ from .inputs import OPEN_FILES_MAX, files_of, read_file, read_stdin
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Sequence
-    from typing import BinaryIO
+    from typing import Any, BinaryIO
 
     from .._pieces import Piece
     from ..graph.graph import Graph
     from ..graph.nodes import Sink, Source
+    from ..runtime.operator import Operator
     from .feeder import Reader
     from .outputs import OutputFile
 
@@ -57,7 +59,7 @@ def run(graph: Graph, files: Sequence[str]) -> None:
         for sink in graph.sinks:
             if sink.path is not None:
                 outputs[sink] = _open_output(sink, [path for _, path in paths])
-        has_only_failed = _process(graph, paths, {sink: output.file for sink, output in outputs.items()}, out)
+        has_only_failed = _process(graph, paths, _Writer({sink: one.file for sink, one in outputs.items()}, out))
         for output in outputs.values() if not has_only_failed else ():
             output.commit()
         out.close()
@@ -73,6 +75,43 @@ def run(graph: Graph, files: Sequence[str]) -> None:
             output.close()
     if has_only_failed:
         sys.exit(1)
+
+
+def collect(graph: Graph, files: Sequence[str]) -> list[Any]:
+    """The results of the only sink. Errors are raised, and stdin is never read."""
+    if not files and any(source.path is None for source in graph.sources):
+        raise TypeError("collect() needs the files to read, as in collect('orders.csv'), or a source with a path")
+    results = _Collector()
+    _process(graph, _paths(graph, files), results)
+    return list(map(value_of, results.values))
+
+
+class _Writer:
+    def __init__(self, files: dict[Sink, BinaryIO], out: BinaryIO) -> None:
+        self._files, self._out = files, out
+        self._written = 0
+
+    def __len__(self) -> int:
+        return self._written
+
+    def sink(self, context: Context, node: Sink) -> Operator:
+        def write(number: int, lines: bytes) -> None:
+            self._written += number
+            self._files.get(node, self._out).write(lines)
+            self._out.flush()
+
+        return LineSink(context, node, write)
+
+
+class _Collector:
+    def __init__(self) -> None:
+        self.values: list[Any] = []
+
+    def __len__(self) -> int:
+        return len(self.values)
+
+    def sink(self, context: Context, node: Sink) -> Operator:
+        return ListSink(context, node, self.values)
 
 
 def _take_stdout() -> BinaryIO:
@@ -106,9 +145,9 @@ def _open_output(sink: Sink, inputs: Sequence[str]) -> OutputFile:
     return OutputFile(sink)
 
 
-def _process(graph: Graph, paths: Sequence[tuple[Source, str]], files: dict[Sink, BinaryIO], out: BinaryIO) -> bool:
+def _process(graph: Graph, paths: Sequence[tuple[Source, str]], results: _Writer | _Collector) -> bool:
     """True if records failed and there is no result."""
-    report, written = Report(), 0
+    report = Report()
     inputs = [Input(name_of_stdin() if path == STDIN else path, source) for source, path in paths]
     sizes = [_size(path) for _, path in paths]
     context = Context(
@@ -118,15 +157,7 @@ def _process(graph: Graph, paths: Sequence[tuple[Source, str]], files: dict[Sink
         is_short=None not in sizes and sum(filter(None, sizes)) <= SHORT_BYTES,
         unbounded=[source for (source, _), size in zip(paths, sizes) if size is None],
     )
-
-    def sink(node: Sink) -> LineSink:
-        def write(number: int, lines: bytes) -> None:
-            nonlocal written
-            written += number
-            files.get(node, out).write(lines)
-            out.flush()
-
-        return LineSink(context, node, write)
+    context.returns_results = isinstance(results, _Collector)
 
     def reader(source: Source, path: str, name: str) -> Reader:
         if path != STDIN:
@@ -138,7 +169,7 @@ def _process(graph: Graph, paths: Sequence[tuple[Source, str]], files: dict[Sink
         context.detach = lambda at: None if at < 0 else (name, piece.line_of, at)
 
     parts = plan(graph)
-    runner = Runner(Builder(context, parts, parts[0], sink))
+    runner = Runner(Builder(context, parts, parts[0], lambda node: results.sink(context, node)))
     readers = [reader(source, path, one.name) for (source, path), one in zip(paths, inputs)]
     records = feed(runner, readers, lambda index: True, before)
     handled = {node.inputs[0] for node in graph.nodes if node.kind == 'late'}
@@ -146,12 +177,12 @@ def _process(graph: Graph, paths: Sequence[tuple[Source, str]], files: dict[Sink
         node: n for node, n in context.late.items() if node not in handled and not getattr(node, 'on_late', None)
     }
     report.end(records, dropped)
-    for name in silent_steps(graph.user_steps()) if records and not written else ():
+    for name in silent_steps(graph.user_steps()) if records and not results else ():
         say(
             f'{name} returns nothing, so it dropped every record; make its function `return` the new record, '
             'or True or False if it is a filter'
         )
-    return bool(report.causes) and written == 0
+    return bool(report.causes) and not results
 
 
 def _size(path: str) -> int | None:

@@ -28,6 +28,7 @@ def run_test(graph: Graph, records: Sequence[Any], named: Mapping[str, Iterable[
     fed = _records_by_source(graph, records, named)
     results: list[Any] = []
     context = Context(graph, [Input(graph.names[source], source) for source in graph.sources], _raise)
+    context.returns_results = True
     parts = plan(graph)
     runner = Runner(Builder(context, parts, parts[0], lambda sink: ListSink(context, sink, results)))
     clocks = runner.built.clocks

@@ -200,7 +200,7 @@ class Worker:
         before = batch.left()
         while before:
             self._locate(head, records - before)
-            size = min(before, self._slice_records)
+            size = min(before, max(self._slice_records, self.context.least_records))
             if self._is_opaque:
                 self._marks += self.runner.receive(index, batch.next_piece(), size)
             else:

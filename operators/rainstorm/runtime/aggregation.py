@@ -11,12 +11,10 @@ from heapq import heapify, heappop, heappush
 from itertools import islice
 
 from .._loop import PLAIN, Loop
-from .._steps import dictionary
-from ..graph.initial import FLAT
-from ..state.copies import copier, copy_of
+from ..state.copies import copier
 from .chunk import CHUNK_RECORDS, END, FOREVER, Chunk
 from .fused import FusedLoop, count_steps, plain_steps
-from .operator import StatefulOperator
+from .windowed import FINAL, Windowed, result_fields
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -34,36 +32,8 @@ MISSING = object()
 OPENED = 'opened'  # with a window's start: the table of the time and rank at which each key entered it
 
 
-def result_fields(node: Aggregate, state: str, start: str = '', end: str = '') -> dict[str, str]:
-    """The expressions of a result's fields, from the key `k`, a state and the bounds of its window."""
-    names = node.key.names()
-    fields = {name: f'k[{place}]' if len(names) > 1 else 'k' for place, name in enumerate(names)}
-    if node.has_windows:
-        fields.update(start=start, end=end)
-    return {**fields, node.label: state}
-
-
-def result_maker(node: Aggregate) -> Callable[..., dict[str, Any]]:
-    """Returns `result(key, state, start, end)`."""
-    source = f"lambda k, s, a='', b='': {dictionary(result_fields(node, 's', 'a', 'b'))}"
-    made: Callable[..., dict[str, Any]] = eval(source)
-    return made
-
-
-def drop_late(operator: StatefulOperator, node: Aggregate, record: Any, time: int, watermark: int) -> None:
-    operator.context.late[node] += 1
-    if node.on_late is not None:
-        node.on_late(record)
-    else:
-        from .clock import warn_of_late
-
-        warn_of_late(node.label, time, watermark + (node.clock.late if node.clock else 0))
-
-
-class Aggregation(StatefulOperator):
+class Aggregation(Windowed):
     """`before` and `after` are fused stateless steps. Only running results without times can have steps after them."""
-
-    node: Aggregate
 
     def __init__(self, context: Context, node: Aggregate, before: Sequence[Map], after: Sequence[Map]) -> None:
         super().__init__(context, node)
@@ -72,14 +42,13 @@ class Aggregation(StatefulOperator):
         self.before, self.after = before, after
         self.has_lines = first.inputs[0].kind == 'source' and not graph.has_rows(first.inputs[0])
         self.has_rows = graph.has_rows(node.inputs[0])
-        self.result = result_maker(node)
         self.starts: list[int] = []  # a heap of the open windows
         self.is_open: set[int] = set()
         self.loop = FusedLoop(self, self._write)
         if node.every:
             from .._time import iso
 
-            self.iso = iso
+            self.text = iso if node.calendar is None else node.calendar.text
 
     def rebuild(self) -> None:
         super().rebuild()
@@ -87,14 +56,14 @@ class Aggregation(StatefulOperator):
         self.is_open = set(self.starts)
         heapify(self.starts)
 
-    def push(self, side: int, chunk: Chunk) -> None:
-        self.catch_up(chunk)
-        needs_time = self.node.every or self.is_ranked
+    def fold(self, chunk: Chunk) -> None:
+        node = self.node
+        is_stamped = self.is_ranked or node.period
         columns = {
             'k': chunk.keys,
-            'n': chunk.times if needs_time else None,
-            't': chunk.events if self.node.every else None,
-            'q': chunk.ranks if self.is_ranked else None,
+            'n': chunk.times if node.every or is_stamped else None,
+            't': chunk.events if node.every else None,
+            'q': chunk.ranks if is_stamped else None,
         }
         results: list[Any] = []
         left: list[int] = []
@@ -108,15 +77,23 @@ class Aggregation(StatefulOperator):
             output = chunk.derive(results, lambda: [last - one for one in left])
             self.emit(Chunk(results, output.times, output.ranks))
 
-    def advance(self, side: int, watermark: int) -> None:
-        last = self.node.last
-        while self.starts and self.starts[0] + last <= watermark:
+    def close(self, watermark: int) -> None:
+        while self.starts and (end := self._end_of(self.starts[0])) <= watermark:
             start = heappop(self.starts)
             self.is_open.remove(start)
-            self._close(start, start + last - 1, self.iso(start), self.iso(start + last))
+            self._close(start, end - 1, self.text(start), self.text(end))
         if watermark == FOREVER and not self.node.every:
-            self._close(None, END)
-        self.forward(watermark)
+            self._close(None, self.watermark if self.node.period else END)
+
+    def early_result(self, window: int | None, key: Any) -> dict[str, Any] | None:
+        if window is not None and window not in self.is_open:
+            return None
+        table = self.state.tables[window]
+        bounds = () if window is None else (self.text(window), self.text(self._end_of(window)))
+        return self.open_result(key, table.fresh[key] if key in table.fresh else table.data[key], *bounds)
+
+    def _end_of(self, start: int) -> int:
+        return start + self.node.last if self.node.calendar is None else self.node.calendar.end_of(start)
 
     def _close(self, start: int | None, time: int, *bounds: str) -> None:
         states = self.state.close(start)
@@ -131,7 +108,7 @@ class Aggregation(StatefulOperator):
         while part := list(islice(items, CHUNK_RECORDS)):
             self.context.beats += 1
             self.count(self.node, 0, len(part))
-            ranks = None if opened is None else [opened[key] for key, _ in part]
+            ranks = None if opened is None else [(FINAL, opened[key]) for key, _ in part]
             times = [time] * len(part) if self.keeps_times else None
             self.emit(Chunk([result(key, state, *bounds) for key, state in part], times, ranks))
 
@@ -145,7 +122,7 @@ class Aggregation(StatefulOperator):
         states = table.fresh if table.is_logged else table.data
         return states, states.get
 
-    def _windows(self, starts: range) -> list[tuple[int, States]]:
+    def _windows(self, starts: Sequence[int]) -> list[tuple[int, States]]:
         return list(zip(starts, map(self._window, starts)))
 
     def _recall(self, start: int | None, key: Any) -> Any:
@@ -153,7 +130,7 @@ class Aggregation(StatefulOperator):
         table = self.state.tables[start]
         state = table.data.get(key, MISSING)
         if state is MISSING:
-            return self.node.initial.new()
+            return self.node.reducer.new()
         table.fresh[key] = state  # the function may change it in place and then raise
         return state
 
@@ -162,8 +139,12 @@ class Aggregation(StatefulOperator):
         if key not in table.data:
             table.put(key, (time, rank))
 
-    def _drop_late(self, record: Any, time: int, watermark: int) -> None:
-        drop_late(self, self.node, record, time, watermark)
+    def _calendar_windows(self, time: int, now: int) -> tuple[int, int, int, list[tuple[int, States]]]:
+        """The range of times that have the same open windows, when the first of those closes, and the windows."""
+        calendar = self.node.calendar
+        assert calendar is not None
+        starts = [start for start in calendar.starts(time) if calendar.end_of(start) > now]
+        return (*calendar.period(time), calendar.end_of(starts[-1]) if starts else FOREVER, self._windows(starts))
 
     # Writing the loop.
 
@@ -175,7 +156,10 @@ class Aggregation(StatefulOperator):
             loop.count()
         if 'k' not in given:
             self.node.key.write(loop, self.has_rows)
-        if self.node.every:
+        if self.node.calendar is not None:
+            prologue = ['low = high = z = 0']
+            self._write_calendar_windows(loop, 't' if 't' in given else 'n')
+        elif self.node.every:
             prologue = ['a = z = 0', 'starts = None']
             self._write_windows(loop, 't' in given)
         else:
@@ -189,7 +173,7 @@ class Aggregation(StatefulOperator):
         t = 't' if may_be_late else 'n'
         newest_start = f'{t} - ({t} - {origin}) % {every}' if origin else f'{t} // {every} * {every}'
         loop.is_sure = False
-        late = f'{loop.bind(self._drop_late)}({loop.record}, {t}, n)'
+        late = f'{loop.bind(self.drop_late)}({loop.record}, {t}, n)'
         if every == last:
             loop.enter(f'if not a <= {t} < z{" > n" if may_be_late else ""}:')  # mostly the previous record's window
             loop.add(f'a = z = {newest_start}')
@@ -206,13 +190,25 @@ class Aggregation(StatefulOperator):
         loop.enter(f'if {t} < a + {last} <= n:')
         loop.add(late)
         loop.leave()
-        # The function may keep or change the record, so each window gets its own copy. Rows and lines are immutable.
-        is_shared = last < every or self.has_rows or loop.is_text
-        copy = None if is_shared else loop.keep(f'{loop.bind(copier)}({loop.record})')
         loop.add(f'z = {loop.bind(range)}(a, ({t} if {t} > n else n) - {last}, -{every})')
         loop.enter('if z != starts:')
         loop.add(f'starts, windows = z, {loop.bind(self._windows)}(z)')
         loop.leave()
+        self._write_each_window(loop, last > every)
+
+    def _write_calendar_windows(self, loop: Loop, t: str) -> None:
+        loop.is_sure = False
+        loop.form = loop.record
+        loop.enter(f'if not (low <= {t} < high and n < z):')
+        loop.add(f'low, high, z, windows = {loop.bind(self._calendar_windows)}({t}, n)')
+        loop.leave()
+        loop.add(f'if not windows: {loop.bind(self.drop_late)}({loop.record}, {t}, n)')
+        self._write_each_window(loop, self.node.last > self.node.every)
+
+    def _write_each_window(self, loop: Loop, is_overlapping: bool) -> None:
+        """The function may keep or change the record, so each window gets its own copy. Rows and lines are immutable."""
+        needs_copies = is_overlapping and self.node.reducer.changes_records and not (self.has_rows or loop.is_text)
+        copy = loop.keep(f'{loop.bind(copier)}({loop.record})') if needs_copies else None
         loop.enter('for a, (state, get) in windows:')
         if copy:
             loop.form = loop.keep(f'{copy}()', self.node.label)
@@ -220,38 +216,31 @@ class Aggregation(StatefulOperator):
 
     def _write_take(self, loop: Loop) -> None:
         """The state of key `k` in window `a` takes the record."""
-        node, initial = self.node, self.node.initial
+        node = self.node
         self._write_find(loop)
-        fold = loop.call(node.fn, 's')
-        if initial.is_constant:
-            loop.add(f's = {fold}', node.label)
-            if initial.value is not None:
-                loop.add('if s is None:')
-                loop.add(f'    {loop.bind(initial.refuse_none)}()', node.label)
-        else:
-            loop.add(f'new = {fold}', node.label)
-            loop.add('if new is not None:')
-            loop.add('    s = new')
+        node.reducer.write(loop, self.has_rows)
         loop.add('state[k] = s')
+        if node.period:
+            loop.add(f'{loop.bind(self.note_change)}(a, k, n, q)')
         if not node.is_running:
             if self.is_ranked:
                 loop.add(f'{loop.bind(self._note_opened)}(a, k, n, q)')
             return
-        copy = f'(s if {loop.bind(type)}(s) in {loop.bind(FLAT)} else {loop.bind(copy_of)}(s))'
-        iso = loop.bind(self.iso) if node.every else ''
-        loop.give(result_fields(node, copy, f'{iso}(a)', f'{iso}(a + {node.last})'))
+        text = loop.bind(self.text) if node.every else ''
+        end = f'a + {node.last}' if node.calendar is None else f'{loop.bind(self._end_of)}(a)'
+        loop.give(result_fields(node, loop.bind, True, f'{text}(a)', f'{text}({end})'), self.has_readers)
         if self.keeps_times:
             loop.add('left.append(remaining())')
 
     def _write_find(self, loop: Loop) -> None:
         """Assign the state of `k` to `s`. A key with NaN in it is never found, so only then is it made canonical."""
-        key, initial, is_logged = self.node.key, self.node.initial, self.state.is_logged
+        key, reducer, is_logged = self.node.key, self.node.reducer, self.state.is_logged
         has_string_keys = key.is_global or self.has_rows and key.fields is not None
-        constant = loop.bind(initial.value) if not is_logged and initial.is_constant else None
+        constant = loop.bind(reducer.constant[0]) if not is_logged and reducer.constant else None
         if constant and has_string_keys:
             loop.add(f's = get(k, {constant})')
             return
-        new = f'{loop.bind(self._recall)}(a, k)' if is_logged else constant or f'{loop.bind(initial.new)}()'
+        new = f'{loop.bind(self._recall)}(a, k)' if is_logged else constant or f'{loop.bind(reducer.new)}()'
         missing = loop.bind(MISSING)
         loop.add(f's = get(k, {missing})')
         loop.enter(f'if s is {missing}:')

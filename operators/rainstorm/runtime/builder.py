@@ -6,8 +6,9 @@ state. Modules are imported when a graph needs them, because a short run waits f
 
 from __future__ import annotations
 
-from .._steps import Batch, Filter, Spread
+from .._steps import Batch, Filter, Spread, Transform
 from ..graph.aggregate import Aggregate
+from ..graph.calls import Calls
 from ..graph.keyed import Join, Process, Unique
 from ..graph.nodes import Map, Node, Sink, Source, Union
 from ..graph.planner import Part, can_pause
@@ -82,14 +83,14 @@ class Builder:
         `is_prepared` means that another part has already computed the keys.
         """
         is_local = self._part_of[node] is self.part
-        if is_local and isinstance(node, Map) and not isinstance(node.step, Batch):
+        if is_local and isinstance(node, Map) and isinstance(node.step, (Filter, Transform, Spread)):
             run = [*run, node]
             if not isinstance(node.step, Spread) and len(self.graph.consumers[node]) == 1:
                 self._attach(operator, start, run, *self.graph.consumers[node][0])
             else:
                 self._follow(self._mapping(operator, start, run), node)
             return
-        if is_local and isinstance(node, Aggregate) and not (node.gap or node.ttl):
+        if is_local and isinstance(node, Aggregate) and not (node.gap or node.ttl or node.size):
             self._aggregation(operator, node, run)
             return
         needs_keys = bool(node.keys) and not is_prepared and (is_local or node.is_keyed)
@@ -127,7 +128,7 @@ class Builder:
 
         after: list[Map] = []
         following = self.graph.sole_consumer(node)
-        while isinstance(following, Map) and not isinstance(following.step, (Batch, Spread)):
+        while isinstance(following, Map) and isinstance(following.step, (Filter, Transform)):
             after.append(following)
             following = self.graph.sole_consumer(following)
         if not node.is_running or not isinstance(following, Sink):
@@ -146,8 +147,16 @@ class Builder:
 
             context.watch = context.watch or Watch(fn for one in self.part.nodes for fn in one.functions())
             return Batches(context, node, node.step, context.watch)
+        if isinstance(node, Map) and isinstance(node.step, Calls):
+            from .calls import CallsOperator
+
+            return CallsOperator(context, node, node.step)
         if isinstance(node, Timed):
             return self._clock(node)
+        if isinstance(node, Aggregate) and node.size:
+            from .count_windows import CountWindows
+
+            return CountWindows(context, node)
         if isinstance(node, Aggregate):
             from .sessions import Sessions
 

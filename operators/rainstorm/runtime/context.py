@@ -78,6 +78,8 @@ class Context:
         self.late: Counter[Node] = Counter()
         self.inliner: Inliner | None = None
         self.watch: Watch | None = None
+        self.least_records = 1  # a smaller slice would leave concurrent calls idle
+        self.returns_results = False  # the caller reads them as objects
         # The records that are being processed.
         self.input = 0
         self.split: str | None = None

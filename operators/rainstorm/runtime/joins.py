@@ -8,6 +8,7 @@ from itertools import repeat
 from numbers import Number
 
 from .._steps import GENERATOR
+from ..formats.record import Record
 from ..graph.keyed import MAIN, OTHER
 from .chunk import END, FOREVER, NEVER
 from .context import Failure, UnsupportedError
@@ -103,6 +104,8 @@ class JoinOperator(Merge):
             failure.origin, failure.retry = origin, (self.name, 0, (main, other, time, rank))
             self.context.failed(failure)
             return
+        if self.has_readers:
+            found = [Record(one) if type(one) is dict else one for one in found]
         self.results.add(found, time, rank, origin)
 
     def call_unmatched(self, side: int, record: Any, time: int, rank: Any, origin: Any = None) -> None:

@@ -135,6 +135,10 @@ class StatefulOperator(Operator):
         super().__init__(context, node)
         name = name or context.graph.state_names[node]
         self.state = context.store.step(name, node.signature(), node.was and name.replace(node.label, node.was, 1))
+        # Attribute access costs time, so results are plain dictionaries if they are only written.
+        self.has_readers = context.returns_results or any(
+            one.kind != 'sink' for one, _ in context.graph.consumers[node]
+        )
         self.watermark = NEVER
         self.is_ranked = False  # the results of several tasks will be merged in the order of one
         self._last_time = NEVER

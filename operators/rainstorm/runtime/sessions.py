@@ -10,16 +10,16 @@ from heapq import heapify, heappop, heappush
 from itertools import count
 
 from .._time import iso
+from ..graph.reducers import FunctionReducer
 from ..state.copies import copy_of
-from .aggregation import drop_late, result_maker
-from .operator import StatefulOperator
-from .results import Results
+from .windowed import FINAL, Windowed
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from typing import Any
 
     from ..graph.aggregate import Aggregate
+    from ..graph.initial import InitialState
     from .chunk import Chunk
     from .context import Context
     from .operator import Failed
@@ -28,15 +28,11 @@ if TYPE_CHECKING:
 FIRST, LAST, STATE, OPENED = range(4)
 
 
-class Sessions(StatefulOperator):
-    node: Aggregate
-
+class Sessions(Windowed):
     def __init__(self, context: Context, node: Aggregate) -> None:
         super().__init__(context, node)
         self.gap = node.gap or node.ttl
         self.sessions = self.state.table('sessions')
-        self.results = Results(self)
-        self.result = result_maker(node)
         self._ends: list[tuple[int, Any, int, Any, list[Any]]] = []
         self._pushes = count()
 
@@ -48,8 +44,7 @@ class Sessions(StatefulOperator):
     def _end(self, key: Any, session: list[Any]) -> tuple[int, Any, int, Any, list[Any]]:
         return session[LAST] + self.gap, session[OPENED], next(self._pushes), key, session
 
-    def push(self, side: int, chunk: Chunk) -> None:
-        self.catch_up(chunk)
+    def fold(self, chunk: Chunk) -> None:
         self.count(self.node, len(chunk.values), 0)
         self.context.active = chunk
         failed: list[Failed] = []
@@ -58,10 +53,12 @@ class Sessions(StatefulOperator):
         for record, key, time, now, rank in zip(chunk.read(), chunk.keys or (), events, times, self.ranks_of(chunk)):
             try:
                 session = self._take(record, key, time, now, rank)
-                running = session and self.node.is_running and self._result(key, session, copy_of(session[STATE]))
+                running = session and self.node.is_running and self._result(key, session, True)
             except Exception as error:
                 failed.append((chunk.index(), error, record))
                 continue
+            if session and self.node.period:
+                self.note_change(session[OPENED], key, now, rank)
             if running:
                 self.results.add([running], now, rank)
         if failed:
@@ -75,10 +72,9 @@ class Sessions(StatefulOperator):
         near = [one for one in sessions if one[FIRST] - gap < time < one[LAST] + gap > now]
         if not near:
             if time + gap <= now:
-                drop_late(self, node, record, time, now)
+                self.drop_late(record, time, now)
                 return None
-            state = node.initial.new()
-            session = [time, time, node.initial.next(state, node.fn(record, state)), (now, rank)]
+            session = [time, time, node.reducer.fold(record, node.reducer.new()), (now, rank)]
             self.sessions.put(key, [*sessions, session])
             heappush(self._ends, self._end(key, session))
             return session
@@ -86,20 +82,21 @@ class Sessions(StatefulOperator):
         near.sort(key=lambda one: one[FIRST])
         session = near[0]
         state = session[STATE] if len(near) == 1 else self._merged(key, session[STATE], near[1][STATE])
-        session[STATE] = node.initial.next(state, node.fn(record, state))
+        session[STATE] = node.reducer.fold(record, state)
         session[FIRST], session[LAST] = min(session[FIRST], time), max(near[-1][LAST], time)
         if len(near) > 1:
             self._remove(key, near[1])
         return session
 
     def _merged(self, key: Any, one: Any, other: Any) -> Any:
-        name, merge, initial = self.node.label, self.node.merge, self.node.initial
-        if merge is None:
+        name, merge, reducer = self.node.label, self.node.merge, self.node.reducer
+        if merge is None or not isinstance(reducer, FunctionReducer):
             raise TypeError(
                 f'an out-of-order record joins two sessions of {key!r}, so {name} needs merge=, '
                 'a function that combines two states'
             )
-        if initial.value is not None and not self._is_neutral():
+        initial = reducer.initial
+        if initial.value is not None and not self._is_neutral(initial):
             raise ValueError(
                 f'cannot join two sessions of {key!r}: both include the start value of {name}, {initial.value!r}, '
                 'which merge= would count twice; start from a neutral value, such as 0 for a sum, and add the rest '
@@ -107,15 +104,15 @@ class Sessions(StatefulOperator):
             )
         return merge(copy_of(one), copy_of(other))
 
-    def _is_neutral(self) -> bool:
+    def _is_neutral(self, initial: InitialState) -> bool:
         """Whether merging the initial state with itself leaves it unchanged."""
-        initial, merge = self.node.initial, self.node.merge
+        merge = self.node.merge
         try:
             return merge is None or _are_equal(merge(initial.new(), initial.new()), initial.value)
         except Exception:  # a weighted mean of no records, for example
             return True
 
-    def advance(self, side: int, watermark: int) -> None:
+    def close(self, watermark: int) -> None:
         ends = self._ends
         while ends and ends[0][0] <= watermark:
             end, opened, _, key, session = heappop(ends)
@@ -126,12 +123,17 @@ class Sessions(StatefulOperator):
                 continue
             self._remove(key, session)
             if not self.node.is_running:
-                self.results.add([self._result(key, session, session[STATE])], end - 1, opened)
+                self.results.add([self._result(key, session, False)], end - 1, (FINAL, opened))
         self.results.flush()
-        self.forward(watermark)
 
-    def _result(self, key: Any, session: list[Any], state: Any) -> dict[str, Any]:
-        return self.result(key, state, iso(session[FIRST]), iso(session[LAST]))
+    def early_result(self, window: Any, key: Any) -> dict[str, Any] | None:
+        sessions = self.sessions.data.get(key, ())
+        return next((self._result(key, one, True) for one in sessions if one[OPENED] == window), None)
+
+    def _result(self, key: Any, session: list[Any], is_open: bool) -> dict[str, Any]:
+        return (self.open_result if is_open else self.result)(
+            key, session[STATE], iso(session[FIRST]), iso(session[LAST])
+        )
 
     def _remove(self, key: Any, session: list[Any]) -> None:
         others = [one for one in self.sessions.data[key] if one is not session]

@@ -9,6 +9,7 @@ from __future__ import annotations
 from functools import lru_cache, partial
 
 from .._classes import is_subclass
+from ..formats.record import Record
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -34,7 +35,7 @@ def copy_of(value: Any) -> Any:
 
 def copier(value: Any) -> Copier:
     """Return a function that makes copies of `value`, which must not change in the meantime."""
-    if type(value) is dict and SCALARS.issuperset(map(type, value.values())):
+    if type(value) in (dict, Record) and SCALARS.issuperset(map(type, value.values())):
         return value.copy
     try:
         return _plan(value, set()) or (lambda: value)
@@ -45,7 +46,8 @@ def copier(value: Any) -> Copier:
 def _plan(value: Any, seen: set[int]) -> Copier | None:
     """A copier for `value`; None if it is immutable. `seen` collects the ids of mutable objects."""
     kind: Any = type(value)
-    if kind is not dict and kind is not list:
+    is_dict = kind is dict or kind is Record
+    if not is_dict and kind is not list:
         if isinstance(value, tuple) and not hasattr(value, '__dict__'):
             nested = _nested(enumerate(value), seen)
             return partial(_copy_tuple, kind, list(value), nested) if nested else None
@@ -54,8 +56,8 @@ def _plan(value: Any, seen: set[int]) -> Copier | None:
     if id(value) in seen:
         raise SharedObject
     seen.add(id(value))
-    if kind is dict or kind is list:
-        nested = _nested(value.items() if kind is dict else enumerate(value), seen)
+    if is_dict or kind is list:
+        nested = _nested(value.items() if is_dict else enumerate(value), seen)
         copy: Copier = partial(_copy_container, value, nested) if nested else value.copy
         return copy
     if kind is set and not _nested(enumerate(value), seen):

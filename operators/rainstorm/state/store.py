@@ -16,6 +16,8 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Sequence
     from typing import Any
 
+    from .growing import Deltas
+
     TableChanges = tuple[dict[Any, Any], list[Any]]  # new values, and keys that were deleted before
     Changes = dict[str, tuple[str, dict[Any, TableChanges]]]  # by step: its signature, and changes by table
 
@@ -89,6 +91,7 @@ class StepState:
         self.signature = signature
         self.is_logged = is_logged
         self.tables: dict[Any, Table] = {}
+        self.deltas: Deltas | None = None  # shortens values that only grow
         self._permanent: set[Any] = set()
         self.task = self.table(TASK)
 
@@ -113,6 +116,9 @@ class StepState:
     def changes(self) -> dict[Any, TableChanges]:
         changes = {name: table.changes() for name, table in self.tables.items() if table.fresh or table.gone}
         self._prune([name for name, table in self.tables.items() if not table.data])
+        if self.deltas is not None:
+            for values, _ in changes.values():
+                values.update({key: self.deltas.shrink(value) for key, value in values.items()})
         return changes
 
     def apply(self, changes: dict[Any, TableChanges]) -> None:
@@ -120,6 +126,8 @@ class StepState:
             data = self.temporary(name).data
             for key in gone:
                 data.pop(key, None)
+            if self.deltas is not None:
+                values = {key: self.deltas.expand(value, data.get(key)) for key, value in values.items()}
             data.update(values)
         self._prune([name for name in changes if not self.tables[name].data])
 

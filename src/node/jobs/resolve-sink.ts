@@ -149,7 +149,7 @@ function headerOf(
   isShared: boolean,
 ): SinkHeader {
   const maker = steps.findLast(({ kind }) => !PASSES_RECORDS.has(kind));
-  const ofAggregate = maker?.kind === 'aggregate' ? [...maker.names, maker.name] : null;
+  const ofAggregate = maker?.kind === 'aggregate' ? maker.fields : null;
   const known = [...new Set(maker === undefined ? read?.flat() : ofAggregate)];
   const endsWithAggregate = steps.at(-1)?.kind === 'aggregate';
   if (sink.columns.length > 0) {

@@ -56,6 +56,10 @@ const step = z.object({
   kind: text,
   key: texts.nullable().optional(),
   names: texts.default([]),
+  /** All fields of an aggregate's results. */
+  fields: texts.default([]),
+  /** An aggregate that emits only when its input ends. */
+  total: z.boolean().optional(),
   columns: texts.default([]),
   /** Whether an aggregate has windows. */
   window: z.boolean().default(false),

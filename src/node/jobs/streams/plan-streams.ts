@@ -1,7 +1,13 @@
 /** Has each Python file of a job planned, and decides how the sources are read for it. */
 import { isExternal } from '../../../connectors/index.ts';
 import type { Clock } from '../../../core/index.ts';
-import { isPipe, type JobSpec, type PartInput, type SourceSpec } from '../../../job/index.ts';
+import {
+  isPipe,
+  type JobSpec,
+  type PartInput,
+  type SourceSpec,
+  sourcesReaching,
+} from '../../../job/index.ts';
 import { type DescribedSource, planStream } from '../../../operator/index.ts';
 import type { DescribedJob } from './describe-job.ts';
 import { expandStreams, type StreamPlan, singlePartPlan } from './expand-streams.ts';
@@ -57,7 +63,29 @@ export async function planStreams(
     return { ...readAs(source, reading[i][0].options), ...splitsOf(source, reading[i], facts) };
   });
   const readers = spec.sources.map((source, i) => readerOf(source, reading[i]));
+  notes.push(...warningsOfTotals(spec, job));
   return { spec: { ...spec, sources }, notes, readers };
+}
+
+/** A total over a followed source has no result until the job is stopped. */
+function warningsOfTotals(spec: JobSpec, { written, streams }: DescribedJob): string[] {
+  return streams.flatMap((stream, i) => {
+    const followed = new Set<string>();
+    for (const [stage, { part }] of spec.stages.entries()) {
+      for (const input of part?.of === written.stages[i].name ? part.inputs : []) {
+        const read = input.stages.length > 0 ? sourcesReaching(spec, stage + 1) : input.numbers;
+        if (read.some((source) => spec.sources[source].follow)) followed.add(input.source);
+      }
+    }
+    const steps = stream?.steps ?? [];
+    return steps.flatMap(({ name, inputs = [], total }) => {
+      if (!inputs.some((input) => followed.has(input))) return [];
+      if (total !== true) followed.add(name);
+      return total === true
+        ? `warning: ${name} emits its totals only when its input ends, and a followed source ends only with \`rainstorm stop\`; for results while the job runs, use emit='each', emit='10s' or a window`
+        : [];
+    });
+  });
 }
 
 async function planOf(

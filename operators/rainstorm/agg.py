@@ -1,0 +1,193 @@
+"""Built-in aggregations, for `stream.aggregate({'orders': agg.count(), 'revenue': agg.sum('price')}, key='shop')`.
+
+`field` is a field name or a function of the record. Numeric text is read as a number. None and empty text are missing
+values, which every aggregation skips. `where` is a function that chooses the records for one aggregation. A record
+that fails in one aggregation counts in none.
+"""
+
+from __future__ import annotations
+
+from .graph.aggregations import (
+    Aggregation,
+    ApproxDistinct,
+    Collect,
+    Count,
+    Distinct,
+    Extreme,
+    FirstOrLast,
+    Mean,
+    Quantile,
+    Sum,
+    Top,
+)
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from ._steps import Field
+    from .graph.aggregations import Where
+
+__all__ = [
+    'Aggregation',
+    'approx_distinct',
+    'approx_quantile',
+    'collect',
+    'count',
+    'distinct',
+    'first',
+    'last',
+    'max',
+    'mean',
+    'min',
+    'sum',
+    'top',
+]
+
+
+def count(field: Field | None = None, *, where: Where = None) -> Aggregation:
+    """The number of records, or of those that have a value in `field`.
+
+    Example:
+        >>> from rainstorm import agg, jsonl
+        >>> orders = jsonl().aggregate({'result': agg.count(where=lambda order: order['price'] > 1)})
+        >>> orders.test({'price': 0.1}, {'price': 2.2})[0]['result']
+        1
+    """
+    return Count('count', field, where, False)
+
+
+def sum(field: Field, *, where: Where = None) -> Aggregation:
+    """The exact decimal sum; 0 without values. It is an int if all values are, and otherwise a float.
+
+    A sum that is too large for a float to hold its decimals is a Decimal.
+
+    Example:
+        >>> from rainstorm import agg, jsonl
+        >>> orders = jsonl().aggregate({'result': agg.sum('price')})
+        >>> orders.test({'price': 0.1}, {'price': 2.2})[0]['result']
+        2.3
+    """
+    return Sum('sum', field, where)
+
+
+def mean(field: Field, *, where: Where = None) -> Aggregation:
+    """The arithmetic mean, as a float; None without values.
+
+    Example:
+        >>> from rainstorm import agg, jsonl
+        >>> orders = jsonl().aggregate({'result': agg.mean('price')})
+        >>> orders.test({'price': 0.1}, {'price': 2.2})[0]['result']
+        1.15
+    """
+    return Mean('mean', field, where)
+
+
+def min(field: Field, *, where: Where = None) -> Aggregation:
+    """The smallest number or ISO date; None without values. To compare other text, pass a function.
+
+    Example:
+        >>> from rainstorm import agg, jsonl
+        >>> orders = jsonl().aggregate({'result': agg.min('price')})
+        >>> orders.test({'price': 0.1}, {'price': 2.2})[0]['result']
+        0.1
+    """
+    return Extreme('min', field, where)
+
+
+def max(field: Field, *, where: Where = None) -> Aggregation:
+    """The largest number or ISO date; None without values. To compare other text, pass a function.
+
+    Example:
+        >>> from rainstorm import agg, jsonl
+        >>> orders = jsonl().aggregate({'result': agg.max('price')})
+        >>> orders.test({'price': 0.1}, {'price': 2.2})[0]['result']
+        2.2
+    """
+    return Extreme('max', field, where)
+
+
+def distinct(field: Field, *, where: Where = None) -> Aggregation:
+    """The exact number of distinct values. The state holds all of them; see `approx_distinct`.
+
+    Example:
+        >>> from rainstorm import agg, jsonl
+        >>> orders = jsonl().aggregate({'result': agg.distinct('price')})
+        >>> orders.test({'price': 0.1}, {'price': 2.2})[0]['result']
+        2
+    """
+    return Distinct('distinct', field, where)
+
+
+def approx_distinct(field: Field, *, where: Where = None) -> Aggregation:
+    """The number of distinct values, in at most 16 KiB: exact up to 1,024, then with a standard error of 0.8 %.
+
+    Example:
+        >>> from rainstorm import agg, jsonl
+        >>> orders = jsonl().aggregate({'result': agg.approx_distinct('price')})
+        >>> orders.test({'price': 0.1}, {'price': 2.2})[0]['result']
+        2
+    """
+    return ApproxDistinct('approx_distinct', field, where)
+
+
+def approx_quantile(field: Field, fraction: float, *, where: Where = None) -> Aggregation:
+    """The value that `fraction` of all values do not exceed, within 1 % of its magnitude; None without values.
+
+    The state has about 115 counters for each power of ten that the values span.
+
+    Example:
+        >>> from rainstorm import agg, jsonl
+        >>> orders = jsonl().aggregate({'result': agg.approx_quantile('price', 0.99)})
+        >>> round(orders.test({'price': 0.1}, {'price': 2.2})[0]['result'], 1)
+        2.2
+    """
+    return Quantile(field, fraction, where)
+
+
+def first(field: Field | None = None, *, where: Where = None) -> Aggregation:
+    """The first value, or without `field` the first record. On a timed stream, that is the earliest.
+
+    Example:
+        >>> from rainstorm import agg, jsonl
+        >>> orders = jsonl().aggregate({'result': agg.first('price')})
+        >>> orders.test({'price': 0.1}, {'price': 2.2})[0]['result']
+        0.1
+    """
+    return FirstOrLast('first', field, where, False)
+
+
+def last(field: Field | None = None, *, where: Where = None) -> Aggregation:
+    """The last value, or without `field` the last record. On a timed stream, that is the latest.
+
+    Example:
+        >>> from rainstorm import agg, jsonl
+        >>> orders = jsonl().aggregate({'result': agg.last()})
+        >>> orders.test({'price': 0.1}, {'price': 2.2})[0]['result']
+        {'price': 2.2}
+    """
+    return FirstOrLast('last', field, where, False)
+
+
+def collect(field: Field | None = None, *, where: Where = None) -> Aggregation:
+    """A list of all values, or without `field` of all records.
+
+    Example:
+        >>> from rainstorm import agg, jsonl
+        >>> orders = jsonl().aggregate({'result': agg.collect('price')})
+        >>> orders.test({'price': 0.1}, {'price': 2.2})[0]['result']
+        [0.1, 2.2]
+    """
+    return Collect('collect', field, where, False)
+
+
+def top(count: int, by: Field, *, ties: bool = False, where: Where = None) -> Aggregation:
+    """A list of the `count` records with the largest `by`, largest first. The earlier of equal records wins.
+
+    With `ties`, all records that equal the last one are kept.
+
+    Example:
+        >>> from rainstorm import agg, jsonl
+        >>> orders = jsonl().aggregate({'result': agg.top(1, by='price')})
+        >>> orders.test({'price': 0.1}, {'price': 2.2})[0]['result']
+        [{'price': 2.2}]
+    """
+    return Top(count, by, ties, where)

@@ -1,0 +1,69 @@
+"""Lists and sets that only grow, so that the changelog needs only their new items."""
+
+from __future__ import annotations
+
+from os import urandom
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+    from typing import Any
+
+
+class Growing:
+    """`logged` items are in the changelog. `token` identifies it there, wherever it is in the state of its key."""
+
+    __slots__ = ('items', 'logged', 'token', '_seen')
+
+    def __init__(self, items: list[Any] | None = None, token: bytes | None = None) -> None:
+        self.items = items or []
+        self.logged = len(self.items)
+        self.token = token
+        self._seen: set[Any] | None = None
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return Growing, (self.items, self.token)
+
+    def add_if_new(self, item: Any) -> None:
+        if self._seen is None:
+            self._seen = set(self.items)
+        if item not in self._seen:
+            self._seen.add(item)
+            self.items.append(item)
+
+
+class Tail:
+    """The items of a `Growing` from `offset` on."""
+
+    def __init__(self, token: bytes | None, offset: int, items: list[Any]) -> None:
+        self.token, self.offset, self.items = token, offset, items
+
+
+class Deltas:
+    """Converts the states of a step for the changelog. A state is made of nested lists."""
+
+    def shrink(self, state: Any) -> Any:
+        if type(state) is list:
+            return list(map(self.shrink, state))
+        if type(state) is not Growing:
+            return state
+        offset, state.logged = state.logged, len(state.items)
+        state.token = state.token or urandom(8)
+        return Tail(state.token, offset, state.items[offset:]) if offset else state
+
+    def expand(self, state: Any, stored: Any) -> Any:
+        """`stored` is the key's previous state. From a snapshot it can be newer; later entries then correct the result."""
+        if type(state) is list:
+            return [self.expand(part, stored) for part in state]
+        if type(state) is not Tail:
+            return state
+        items = next((one.items for one in _growing_in(stored) if one.token == state.token), [])
+        items[state.offset :] = state.items
+        return Growing(items, state.token)
+
+
+def _growing_in(state: Any) -> Iterator[Growing]:
+    if type(state) is Growing:
+        yield state
+    for part in state if type(state) is list else ():
+        yield from _growing_in(part)
