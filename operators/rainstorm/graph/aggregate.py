@@ -197,7 +197,8 @@ class Aggregate(Node):
         return self.has_windows or self.reducer.keeps_failures
 
     def functions(self) -> list[Callable[..., Any]]:
-        return [*self.reducer.functions(), *filter(None, (self.key.function, self.merge, self.on_late))]
+        own = [fn for fn in (self.key.function, self.merge, self.on_late) if fn is not None]
+        return [*self.reducer.functions(), *own]
 
     def steps(self) -> list[Step]:
         return list(self.reducer.steps)

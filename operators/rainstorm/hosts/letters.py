@@ -56,7 +56,7 @@ class Letters:
         for identity, retries in self._retries.items():
             if retries and (line := _retry_line(retries)):
                 self._letters[identity]['retry'] = line
-        letters = list(self._letters.values())
+        letters = sorted(self._letters.values(), key=lambda letter: (letter['record'] is None, letter['record'] or 0))
         self._letters, self._retries = {}, {}
         return letters
 

@@ -206,7 +206,7 @@ class Aggregation(Windowed):
         self._write_each_window(loop, self.node.last > self.node.every)
 
     def _write_each_window(self, loop: Loop, is_overlapping: bool) -> None:
-        """The function may keep or change the record, so each window gets its own copy. Rows and lines are immutable."""
+        """The function may keep or change the record, so each window gets a copy. Rows and lines are immutable."""
         needs_copies = is_overlapping and self.node.reducer.changes_records and not (self.has_rows or loop.is_text)
         copy = loop.keep(f'{loop.bind(copier)}({loop.record})') if needs_copies else None
         loop.enter('for a, (state, get) in windows:')

@@ -36,7 +36,8 @@ def copy_of(value: Any) -> Any:
 def copier(value: Any) -> Copier:
     """Return a function that makes copies of `value`, which must not change in the meantime."""
     if type(value) in (dict, Record) and SCALARS.issuperset(map(type, value.values())):
-        return value.copy
+        copy: Copier = value.copy
+        return copy
     try:
         return _plan(value, set()) or (lambda: value)
     except SharedObject:

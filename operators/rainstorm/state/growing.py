@@ -52,7 +52,7 @@ class Deltas:
         return Tail(state.token, offset, state.items[offset:]) if offset else state
 
     def expand(self, state: Any, stored: Any) -> Any:
-        """`stored` is the key's previous state. From a snapshot it can be newer; later entries then correct the result."""
+        """`stored` is the key's previous state. If a snapshot has a newer one, later entries correct the result."""
         if type(state) is list:
             return [self.expand(part, stored) for part in state]
         if type(state) is not Tail:
