@@ -79,8 +79,9 @@ class Clock(StatefulOperator):
         newest = split[NEWEST]
         split[NEWEST] = self.changed[split_id] = max(newest, max(events))
         split[ACTIVE_AT] = context.now
-        chunk = self._stamp(chunk, max(newest, self.watermark + self.late))
-        if split_id == WHOLE_STREAM and self.tracked:  # a retried record belongs to no split
+        is_retried = split_id == WHOLE_STREAM and bool(self.tracked)
+        chunk = self._stamp(chunk, max(newest, self.watermark + self.late), is_retried)
+        if is_retried:  # it belongs to no split
             self.splits.delete(split_id)
         is_alone = len(self.tracked) <= 1 and len(self.splits.data) == 1
         if is_alone and not self.buffer.size and not (self.sorts and self.late):
@@ -93,13 +94,13 @@ class Clock(StatefulOperator):
         columns = chunk.times or (), repeat(split[ORDER]), self.ranks_of(chunk), repeat(None), chunk.values, origins
         self._release(list(zip(*columns, chunk.events or repeat(None))))
 
-    def _stamp(self, chunk: Chunk, newest: int) -> Chunk:
-        """Set the times at which the records leave, and remove those that are rejected."""
+    def _stamp(self, chunk: Chunk, newest: int, is_retried: bool) -> Chunk:
+        """Set the times at which the records leave, and remove those that are rejected. A retried record never is."""
         events, late = chunk.events or (), self.late
         highest = list(accumulate(events, max, initial=newest))
         del highest[0]
         chunk.ranks = None
-        if not self.is_strict:
+        if not self.is_strict or is_retried:
             if self.sorts and late:
                 chunk.times = [t if t > n - late else n - late for t, n in zip(events, highest)]
             else:
