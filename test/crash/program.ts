@@ -112,7 +112,7 @@ export const smallLimits: readonly Patch[] = [
     to: 'SOURCE_QUEUE_BYTES = 4 * 1024 * 1024',
   },
   {
-    file: 'worker/channels/inbox.ts',
+    file: 'worker/channels/input-queue.ts',
     from: 'BATCH_BYTES = BLOCK_BYTES;',
     to: 'BATCH_BYTES = 32 * 1024;',
   },
