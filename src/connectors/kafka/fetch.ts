@@ -63,6 +63,18 @@ export async function fetchPartitions(cluster: Cluster, request: FetchRequest): 
   return api.async(connection, waitMs, 1, RESPONSE_BYTES, isolation, 0, -1, topics, [], '');
 }
 
+/** Fetches from partition 0, and throws its error. */
+export async function fetchFirstPartition(
+  cluster: Cluster,
+  request: Omit<FetchRequest, 'partitions'> & { readonly offset: number },
+): Promise<Buffer> {
+  const partitions = [{ index: 0, offset: request.offset }];
+  const [fetched] = await fetchPartitions(cluster, { ...request, partitions });
+  if (fetched?.error) throw fetched.error;
+  // The response is empty while a quota is exceeded.
+  return fetched?.records ?? Buffer.alloc(0);
+}
+
 /** `isFlexible`: arrays and bytes have compact lengths, and each structure ends with tagged fields. */
 function parseResponse(reader: Reader, isFlexible: boolean): Fetched[] {
   const array = <T>(read: () => T): T[] => reader.readArray(read, isFlexible, isFlexible);

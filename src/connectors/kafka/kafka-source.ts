@@ -181,7 +181,7 @@ export class KafkaSource implements Source {
       if (this.#piece === null) return null;
       const { split, bytes } = this.#piece;
       const queue = this.#reader.queues[Number(split.slice(this.#topic.length + 1))];
-      if (queue.isEmpty && !queue.isDrained && this.#offsetOf(queue) < queue.end) return null;
+      if (queue.isEmpty && this.#stateOf(queue) === 'open') return null;
       this.#piece = null;
       if (queue.isEmpty) continue;
       return this.#readFrom([queue], bytes, first, most).then((step) => ({ ...step, split }));
@@ -205,12 +205,13 @@ export class KafkaSource implements Source {
   #updateSplits(): void {
     const { splits } = this;
     if (splits === undefined) return;
-    for (const queue of this.#reader.queues) {
-      const split = this.#splitOf(queue);
-      if (this.#offsetOf(queue) >= queue.end) splits.end(split);
-      else if (queue.isDrained && this.#context.spec.follow) splits.drain(split);
-      else splits.open(split);
-    }
+    for (const queue of this.#reader.queues) splits[this.#stateOf(queue)](this.#splitOf(queue));
+  }
+
+  /** A split ends only once `position` says so, which may take a step without records. */
+  #stateOf(queue: PartitionQueue): 'open' | 'drain' | 'end' {
+    if (this.#offsetOf(queue) >= queue.end) return 'end';
+    return queue.isDrained && this.#context.spec.follow ? 'drain' : 'open';
   }
 
   #splitOf({ index }: PartitionQueue): string {

@@ -9,7 +9,8 @@ const NOT_YET = [
   'COORDINATOR_NOT_AVAILABLE',
   'NOT_COORDINATOR',
 ];
-const PATIENCE_MS = 5000;
+/** Submission waits eight seconds, and should still name the cause. */
+const PATIENCE_MS = 6500;
 const DELAY_MS_MAX = 200;
 
 /** Repeats a request to a coordinator while that is starting or is finishing the previous transaction. */

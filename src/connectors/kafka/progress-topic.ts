@@ -8,7 +8,7 @@ import { sleep } from '../../core/index.ts';
 import { failed, unavailable } from '../external/errors.ts';
 import type { Cluster, Topic } from './cluster.ts';
 import { hasCode, withErrors } from './failures.ts';
-import { fetchPartitions } from './fetch.ts';
+import { fetchFirstPartition } from './fetch.ts';
 import { kafka } from './load-kafka.ts';
 import { EARLIEST, LATEST, listOffsets } from './offsets.ts';
 import type { Outgoing } from './producer.ts';
@@ -131,11 +131,13 @@ export class ProgressReader {
     const until = end ?? (await listOffsets(cluster, topic, LATEST, 'uncommitted'))[0];
     while (this.#offset < until) {
       const offset: number = this.#offset;
-      const [{ error, records }] = await fetchPartitions(cluster, {
-        ...{ topic, partitions: [{ index: 0, offset }] },
-        ...{ partitionBytes: FETCH_BYTES, waitMs: 1000, isolation: 'uncommitted' },
+      const records = await fetchFirstPartition(cluster, {
+        topic,
+        offset,
+        partitionBytes: FETCH_BYTES,
+        waitMs: 1000,
+        isolation: 'uncommitted',
       });
-      if (error !== null) throw error;
       for (const batch of splitBatches(records)) this.#apply(batch);
       if (this.#offset === offset) {
         throw unavailable(

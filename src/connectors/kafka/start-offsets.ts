@@ -3,7 +3,7 @@ import type { SourceSpec } from '../../job/index.ts';
 import type { ConnectorContext } from '../connector.ts';
 import { failed, invalid } from '../external/errors.ts';
 import type { Cluster, KnownCluster, Topic } from './cluster.ts';
-import { fetchPartitions } from './fetch.ts';
+import { fetchFirstPartition } from './fetch.ts';
 import { EARLIEST, groupOffsets, LATEST, listOffsets } from './offsets.ts';
 import { type KafkaSourceOptions, parseTime } from './options.ts';
 import { patiently } from './patiently.ts';
@@ -41,7 +41,14 @@ export async function checkTopic(
 ): Promise<CheckedTopic> {
   const topic = await cluster.checkedTopic();
   const latest = await listOffsets(cluster, topic, LATEST);
-  await checkReadAccess(cluster, topic, latest);
+  // Listing offsets needs only the permission Describe, so this checks Read.
+  await fetchFirstPartition(cluster, {
+    topic,
+    offset: latest[0],
+    partitionBytes: 1,
+    waitMs: 0,
+    isolation: 'committed',
+  });
   const starts = await startOffsets(cluster, topic, parseStart(context), latest);
   return {
     cluster: cluster.known,
@@ -49,16 +56,6 @@ export async function checkTopic(
     starts,
     ends: context.spec.follow ? null : latest.map((end, index) => Math.max(end, starts[index])),
   };
-}
-
-/** Listing offsets needs only the permission Describe. */
-async function checkReadAccess(cluster: Cluster, topic: Topic, latest: number[]): Promise<void> {
-  const [{ error }] = await fetchPartitions(cluster, {
-    topic,
-    partitions: [{ index: 0, offset: latest[0] }],
-    ...{ partitionBytes: 1, waitMs: 0, isolation: 'committed' },
-  });
-  if (error !== null) throw error;
 }
 
 async function startOffsets(

@@ -7,7 +7,8 @@ import type { KafkaSinkOptions } from '../../../src/connectors/kafka/options.ts'
 import { silentLog, systemClock } from '../../../src/core/index.ts';
 import type { SinkSpec } from '../../../src/job/index.ts';
 import { range } from '../../e2e/helpers/place.ts';
-import { untilRead } from './jobs.ts';
+import { until } from '../../helpers/poll.ts';
+import { readAll, untilRead } from './jobs.ts';
 import { kafkaTest } from './shared-broker.ts';
 
 /** Checks a sink as submission does, and returns what opens it with an epoch. */
@@ -236,5 +237,37 @@ kafkaTest(
     const messages = await untilRead(() => client.consume('codecs-out'), expected.length);
     t.deepEqual(messages.map(({ value }) => value).sort(), expected.sort());
     t.is(new Set(messages.map(({ partition }) => partition)).size, 3);
+  },
+);
+
+kafkaTest(
+  'progress and results in Kafka are read correctly after compaction',
+  async (t, { client, url, place }) => {
+    const eager = {
+      'cleanup.policy': 'compact',
+      'segment.ms': '1',
+      'min.cleanable.dirty.ratio': '0',
+      'delete.retention.ms': '0',
+    };
+    await client.create('compacted', 1, eager);
+    await client.create('compacted-progress', 1, eager);
+    const options = { progressTopic: 'compacted-progress' };
+    const open = await submit(t, url('compacted'), options, ['id']);
+    const destination = await open(3);
+    for (const n of range(1, 6))
+      await append(destination, n, [`{"id":"k","n":${n}}`, `{"id":${n}}`]);
+    // The newest segment is never compacted, so another job writes after this one.
+    const other = await (await submit(t, url('compacted'), options, ['id']))(1);
+    await append(other, 1, ['{"id":"last"}']);
+    const isCompacted = async (): Promise<boolean> =>
+      (await client.values('compacted-progress')).length === 4 &&
+      (await client.values('compacted')).length === 7;
+    await until(isCompacted, { what: 'compaction' });
+    await t.throwsAsync(open(2), { code: 'FENCED' });
+    t.is((await open(4)).delivered, 5);
+    t.deepEqual(
+      await readAll(t, place, 'compacted', { url: url('compacted') }),
+      await client.values('compacted'),
+    );
   },
 );
