@@ -3,9 +3,51 @@ import { seededRandom } from '../../../src/core/index.ts';
 import { range } from '../../e2e/helpers/place.ts';
 import { until } from '../../helpers/poll.ts';
 import { rainstormCommand } from '../../helpers/processes.ts';
-import { copyJob, follow, untilRead } from './jobs.ts';
+import { copyJob, follow, untilNoLag, untilRead } from './jobs.ts';
 import { runKilledPipeline } from './killed-pipeline.ts';
+import type { Sent } from './servers.ts';
 import { kafkaTest } from './shared-broker.ts';
+
+kafkaTest(
+  'keys, headers, times and tombstones pass through Python unchanged',
+  async (t, { client, url, place }) => {
+    await client.create('letters-in', 1);
+    await client.create('letters-out', 1);
+    const messages: Sent[] = [
+      {
+        key: 'a"\n',
+        value: '{"n":12345678901234567890}',
+        time: 1,
+        headers: [
+          ['h', '1'],
+          ['h', null],
+          ['bin', '\udcff\0'],
+        ],
+      },
+      { key: '\udc80\0', value: null, time: 1_700_000_000_123, headers: [] },
+      { key: null, value: '[]', time: 1_600_000_000_000, headers: [] },
+    ];
+    await client.produce('letters-in', messages);
+    place.write(
+      'forward.py',
+      `import rainstorm
+
+messages = rainstorm.jsonl('${url('letters-in')}', envelope=True)
+
+@messages.transform
+def copy(m):
+    return rainstorm.Message(key=m['key'], value=m['value'], headers=m['headers'], time=m['time'])
+
+messages.run()
+`,
+    );
+    await place.done(t, ['run', 'forward.py', '--to', `${url('letters-out')}?compression=zstd`]);
+    t.deepEqual(
+      await untilRead(() => client.consume('letters-out'), 3),
+      await client.consume('letters-in'),
+    );
+  },
+);
 
 kafkaTest(
   'a job from topic to topic that is killed at random moments writes each message once',
@@ -24,6 +66,45 @@ kafkaTest(
     });
     t.true(kills > 0);
     t.deepEqual(received, sent);
+  },
+);
+
+const WINDOWS = `import rainstorm
+
+events = rainstorm.jsonl().timed('at', late='0s')
+
+@events.aggregate(every='1min')
+def count(event, n=0):
+    return n + 1
+
+events.run()
+`;
+
+kafkaTest(
+  'a backlog in several partitions makes no record late',
+  async (t, { client, url, place }) => {
+    await client.create('backlog', 4);
+    // The partitions cover the same hour at different densities, and the messages' own times say nothing.
+    const counts = [36_000, 3600, 360, 0];
+    for (const [partition, count] of counts.entries()) {
+      const eventOf = (i: number): string =>
+        JSON.stringify({ at: 1_700_002_800 + (3600 * i) / count, padding: 'x'.repeat(100) });
+      await client.produce(
+        'backlog',
+        range(0, count).map((i) => ({ partition, value: eventOf(i) })),
+      );
+    }
+    // The last partition has only an aborted message and its marker.
+    await client.call('transact', 'backlog', 'backlog', [{ partition: 3, value: '{}' }]);
+    await client.call('end', 'backlog', false);
+    await client.call('wait_for_markers', 'backlog');
+    place.write('windows.py', WINDOWS);
+    const said = await place.done(t, ['run', 'windows.py', url('backlog'), '--to', 'out.txt']);
+    t.notRegex(said, /late/);
+    t.deepEqual(
+      place.lines().map((line) => JSON.parse(line).count),
+      Array(60).fill(666),
+    );
   },
 );
 
@@ -56,5 +137,47 @@ kafkaTest(
       (await client.values('outage-out')).map(Number).sort((a, b) => a - b),
       range(0, 5000),
     );
+  },
+);
+
+kafkaTest(
+  'a silent partition holds back windows, unless the stream may be idle',
+  async (t, { client, url, place }) => {
+    await client.create('silent', 2);
+    const at = (partition: number, ...minutes: number[]): Promise<void> =>
+      client.produce(
+        'silent',
+        minutes.map((minute) => ({ partition, value: `{"at": "2020-01-01T00:0${minute}:00Z"}` })),
+      );
+    const counts = (file: string): number[] =>
+      place.lines(file).map((line) => JSON.parse(line).count);
+    await at(0, 0, 1, 5);
+    place.write('held.py', WINDOWS);
+    const held = follow(t, place, [
+      'run',
+      'held.py',
+      url('silent'),
+      '--follow',
+      '--to',
+      'held.txt',
+    ]);
+    await untilNoLag(client, 'silent', 'rainstorm-held');
+    await at(1, 0, 0, 2);
+    await place.untilLines(2, 'held.txt');
+    await held.suspend();
+    t.deepEqual(counts('held.txt'), [3, 1]);
+
+    place.write('idle.py', WINDOWS.replace("late='0s'", "late='0s', idle='1s'"));
+    const idle = follow(t, place, [
+      'run',
+      'idle.py',
+      url('silent'),
+      '--follow',
+      '--to',
+      'idle.txt',
+    ]);
+    await place.untilLines(4, 'idle.txt');
+    await idle.suspend();
+    t.deepEqual(counts('idle.txt'), [3, 1, 1, 1]);
   },
 );

@@ -2,6 +2,7 @@
 import type { ExecutionContext } from 'ava';
 import { type Place, type Running, same } from '../../e2e/helpers/place.ts';
 import { until } from '../../helpers/poll.ts';
+import type { Client } from './servers.ts';
 
 export interface Letter {
   readonly id: string;
@@ -54,4 +55,10 @@ export function untilRead<T>(read: () => Promise<T[]>, count: number): Promise<T
     return messages.length >= count ? messages : null;
   };
   return until(look, { what: `${count} messages` });
+}
+
+export async function untilNoLag(client: Client, topic: string, group: string): Promise<void> {
+  const isZero = async (): Promise<boolean> =>
+    (await client.call<unknown[]>('lag', topic, group)).every((lag) => lag === 0);
+  await until(isZero, { what: `no lag of ${group}` });
 }

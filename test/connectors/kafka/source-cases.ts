@@ -1,18 +1,11 @@
 /** Jobs that read what confluent-kafka has written. */
 import { range } from '../../e2e/helpers/place.ts';
-import { until } from '../../helpers/poll.ts';
 import { startRainstorm } from '../../helpers/processes.ts';
-import { copyJob, follow, lettersOf, readAll } from './jobs.ts';
-import type { Client, Sent } from './servers.ts';
+import { copyJob, follow, lettersOf, readAll, untilNoLag } from './jobs.ts';
+import type { Sent } from './servers.ts';
 import { kafkaTest } from './shared-broker.ts';
 
 const valued = (...values: string[]): Sent[] => values.map((value) => ({ value, partition: 0 }));
-
-async function untilNoLag(client: Client, topic: string, group: string): Promise<void> {
-  const isZero = async (): Promise<boolean> =>
-    (await client.call<unknown[]>('lag', topic, group)).every((lag) => lag === 0);
-  await until(isZero, { what: `no lag of ${group}` });
-}
 
 kafkaTest('every codec is read, and each partition in order', async (t, { client, url, place }) => {
   await client.create('codecs-in', 3);
