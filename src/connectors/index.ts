@@ -32,6 +32,7 @@ export {
   isExternal,
   secretFiles,
   secretVariables,
+  withEnvelope,
 } from './external/endpoints.ts';
 export { failed } from './external/errors.ts';
 export { type Connection, connect, Outage } from './external/outage.ts';

@@ -69,6 +69,17 @@ export function isExternal(source: SourceSpec): boolean {
   return side !== undefined && !side.isDownload?.(side.options.parse(source.connector?.options));
 }
 
+/** Sets the option `envelope`. A source without that option, such as a file, is taken to hold envelopes already. */
+export function withEnvelope(source: SourceSpec): SourceSpec {
+  const { connector } = source;
+  const known = connectorOf(source)?.source?.options.shape ?? {};
+  if (connector === undefined || !('envelope' in known)) return source;
+  return {
+    ...source,
+    connector: { ...connector, options: { ...connector.options, envelope: true } },
+  };
+}
+
 /** The environment variables that hold the secrets of a job's connectors. */
 export function secretVariables(spec: Job['spec']): string[] {
   return [...spec.sources, ...sinkSpecs(spec)].flatMap(({ connector }) => {

@@ -15,6 +15,8 @@ const sourceOptions = z.object({
   encoding: text.default('auto'),
   /** null: the file says nothing about it */
   decimal: z.union([text, texts]).nullable().default('auto'),
+  /** for a connector: records are whole messages or changes */
+  envelope: z.boolean().optional(),
 });
 
 const source = z.object({

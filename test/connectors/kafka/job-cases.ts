@@ -16,7 +16,7 @@ kafkaTest(
     const messages: Sent[] = [
       {
         key: 'a"\n',
-        value: '{"n":12345678901234567890}',
+        value: '{"n": 12345678901234567890}',
         time: 1,
         headers: [
           ['h', '1'],

@@ -1,4 +1,5 @@
 /** What the Python files that read a source say about it. */
+import { withEnvelope } from '../../../connectors/index.ts';
 import {
   canonicalJson,
   type JobSpec,
@@ -85,7 +86,7 @@ export function readAs(source: SourceSpec, wanted: DescribedSource['options']): 
   const unsaid = source.format === 'csv' ? 'auto' : '.';
   const open = <T>(value: T, own: T): T => (value === 'auto' ? own : value);
   return {
-    ...source,
+    ...(wanted.envelope === true ? withEnvelope(source) : source),
     format,
     encoding: open(source.encoding, wanted.encoding),
     skip: wanted.skip === 0 ? source.skip : open(source.skip, wanted.skip),
