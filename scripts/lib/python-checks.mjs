@@ -63,12 +63,13 @@ export function pythonChecks(files, { fix = false } = {}) {
     }));
 }
 
-function installTools() {
+/** The folder with the packages of scripts/python/requirements.txt, for PYTHONPATH. */
+export function installTools() {
   const version = execFileSync('python3', ['--version']);
   const hash = createHash('sha256').update(readFileSync(REQUIREMENTS)).update(version);
   const tools = join(CACHE, `python-tools-${hash.digest('hex').slice(0, 12)}`);
   if (existsSync(tools)) return tools;
-  console.error('setup: installing Ruff and mypy');
+  console.error('setup: installing Ruff, mypy and DuckDB');
   mkdirSync(CACHE, { recursive: true });
   const staging = mkdtempSync(`${tools}.partial-`);
   try {
@@ -94,5 +95,5 @@ function python(interpreter, args, remedy) {
   const { status, stdout, stderr } = spawnSync(interpreter, args, { encoding: 'utf8' });
   if (status === 0) return;
   process.stderr.write(`${stdout}${stderr}`);
-  throw new Complaint(`cannot install Ruff and mypy: ${args[1]} failed; ${remedy}`);
+  throw new Complaint(`cannot install Ruff, mypy and DuckDB: ${args[1]} failed; ${remedy}`);
 }

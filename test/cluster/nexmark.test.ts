@@ -1,0 +1,101 @@
+/**
+ * The queries of operators/examples/nexmark give the rows that DuckDB computes.
+ *
+ * `npm test` runs a few of them on little data. With RAINSTORM_SOAK_EVENTS, which
+ * `npm run soak:nexmark` sets, every query runs in every mode.
+ */
+import { execFile } from 'node:child_process';
+import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import test, { type ExecutionContext } from 'ava';
+import { installTools } from '../../scripts/lib/python-checks.mjs';
+import { command } from '../cli/helpers.ts';
+import { projectRoot } from '../helpers/processes.ts';
+import { Cluster } from './cluster.ts';
+
+const { RAINSTORM_SOAK_EVENTS: soakEvents, RAINSTORM_SOAK_SEED: seed = '1' } = process.env;
+const folder = join(projectRoot, 'operators', 'examples', 'nexmark');
+const queries = readdirSync(folder).flatMap((name) => /^q\d+(?=\.py$)/.exec(name) ?? []);
+const chosen = (...few: string[]): string[] => (soakEvents === undefined ? few : queries);
+const script = (name: string): string => join(folder, `${name}.py`);
+
+const data = mkdtempSync(join(tmpdir(), 'rainstorm-nexmark-'));
+let inputs: string[] = [];
+let cluster: Promise<Cluster> | undefined;
+
+async function python(packages: string, ...args: string[]): Promise<string> {
+  const env = { ...process.env, PYTHONPATH: packages, PYTHONIOENCODING: 'utf-8' };
+  const options = { cwd: data, env, maxBuffer: Infinity };
+  return (await promisify(execFile)('python3', ['-B', ...args], options)).stdout;
+}
+
+async function rainstorm(...words: string[]): Promise<string> {
+  const { code, stdout, stderr } = await command(data, words);
+  if (code !== 0) throw new Error(`rainstorm ${words.join(' ')} ended with ${code}: ${stderr}`);
+  return stdout;
+}
+
+/** The oracle's report: a summary line, and examples of the rows that differ. */
+function compare(query: string, rows: string): Promise<string> {
+  writeFileSync(join(data, 'result.jsonl'), rows);
+  return python(installTools(), script('oracle'), '.', query, 'result.jsonl').catch(
+    (error: { stdout: string; stderr: string }) => error.stdout + error.stderr,
+  );
+}
+
+async function isExact(t: ExecutionContext, query: string, rows: string): Promise<void> {
+  t.regex(await compare(query, rows), /^q\d+: [1-9]\d* rows expected, 0 missing, 0 unexpected\n$/);
+}
+
+async function startCluster(): Promise<Cluster> {
+  const started = await Cluster.make();
+  const [{ address }] = await started.grow(3);
+  await started.voters(3);
+  await started.whole();
+  for (const name of inputs) await rainstorm('fs', 'create', name, name, '--cluster', address);
+  return started;
+}
+
+test.before(async () => {
+  await python('', script('generate'), '.', '--events', soakEvents ?? '4000', '--seed', seed);
+  inputs = readdirSync(data);
+});
+
+test.after.always(async () => {
+  await (await cluster)?.close();
+  rmSync(data, { recursive: true });
+});
+
+test.serial('there are 16 queries, and the oracle reports a wrong row', async (t) => {
+  t.is(queries.length, 16);
+  t.regex(await compare('q4', '{"category": 10, "average": 1}\n'), /5 missing, 1 unexpected/);
+});
+
+for (const query of chosen('q5')) {
+  test.serial(`${query} under plain Python`, async (t) => {
+    await isExact(t, query, await python(join(projectRoot, 'operators'), script(query)));
+  });
+}
+
+for (const [tasks, locally, onNodes] of [
+  [1, chosen(), chosen()],
+  [4, chosen('q9'), chosen('q4')],
+] as const) {
+  for (const query of locally) {
+    test.serial(`${query} locally with --tasks ${tasks}`, async (t) => {
+      await isExact(t, query, await rainstorm('run', script(query), '--tasks', `${tasks}`));
+    });
+  }
+  for (const query of onNodes) {
+    test.serial(`${query} on three nodes with --tasks ${tasks}`, async (t) => {
+      t.timeout(600_000);
+      cluster ??= startCluster();
+      const where = ['--cluster', (await cluster).nodes[0].address];
+      const sink = `${query}-${tasks}.jsonl`;
+      await rainstorm('run', script(query), '--tasks', `${tasks}`, '--to', sink, ...where);
+      await isExact(t, query, await rainstorm('fs', 'cat', sink, ...where));
+    });
+  }
+}
