@@ -1,0 +1,241 @@
+"""Runs the workers of a job in this process, through the frames of native-proto/batch.md, choosing at random.
+
+The choices are the interleaving of files and producers, batch sizes, how much of an answer is committed before a
+process dies, when snapshots are taken and when slots move. None of them may change the results.
+"""
+import fnmatch
+import json
+from collections import Counter, deque
+
+from local_process import LocalProcess, small_limits
+
+SLOTS = 1024
+END = object()  # the last item of a channel
+
+
+class Task:
+    """One task of a part. `channels[i]` queues `(line, notice)` pairs from producer i; a marker's line is None."""
+
+    def __init__(self, engine, part, inputs):
+        self.engine, self.random, self.part, self.inputs = engine, engine.random, part, inputs
+        self.channels = [deque() for _ in inputs]
+        self.lines_taken = [0] * len(inputs)
+        self.live = set(range(len(inputs)))
+        self.consumers = {}  # by part name, this task's channel to each of its tasks
+        self.log, self.snapshot = [], None
+        self.position, self.paused = 0, ()
+        self.start()
+
+    def start(self):
+        """Starts a process, which knows only what the log holds. A snapshot in progress is abandoned."""
+        self.process, self.snapshot, self.paused = LocalProcess(self.engine.script), None, ()
+        part = {'name': self.part['name'], 'plan': self.engine.plan, 'outputs': self.part['outputs']}
+        self.process.ask({'kind': 'open', 'state': self.part['stateful'], 'anyOrder': False, 'part': part,
+                          'inputs': self.inputs})
+        for state in self.log:
+            self.process.ask({'kind': 'restore'}, state)
+
+    def ready(self):
+        """The producers that may be read now."""
+        allowed = self.live - set(self.paused) or self.live
+        if self.random.random() < 0.1:  # batches in flight ignore a pause
+            allowed = self.live
+        return [number for number in sorted(allowed & self.live) if self.channels[number]]
+
+    def step(self, number):
+        """Sends the next frame of a producer, and commits the answers that come before the process dies, if it does."""
+        channel, head = self.channels[number], {'input': number, 'position': self.position}
+        if channel[0] is END and self.live == {number}:
+            return self.finish()
+        line, notice = (None, None) if channel[0] is END else channel[0]
+        if channel[0] is END:
+            head['ended'] = True
+        elif notice is not None:
+            head['notice'] = notice
+        if line is None:
+            lines, head['marker'] = [b''], True
+        else:
+            lines = []
+            for item, _ in zip(channel, range(self.random.choice((1, 2, 5, 20, 1000)))):
+                if item is END or item[0] is None or item[1] is not notice:
+                    break
+                lines.append(item[0])
+            if 'source' in self.inputs[number]:
+                head['line'] = self.lines_taken[number]
+        answers = self.ask({'kind': 'batch', 'records': len(lines), **head}, b''.join(each + b'\n' for each in lines))
+        assert sum(answer['records'] for answer, _ in answers) == len(lines)
+        for answer, data in self.survivors(answers):
+            self.commit(answer, data)
+            for _ in range(answer['records']):
+                if channel.popleft() is END:
+                    self.live.remove(number)
+                else:
+                    self.position += 1
+                    self.lines_taken[number] += line is not None
+
+    def finish(self):
+        """The answers to `end` commit together."""
+        for *answers, (ended, _) in self.survivors([self.ask({'kind': 'end'})]):
+            assert ended['kind'] == 'ended'
+            for answer, data in answers:
+                self.commit(answer, data)
+            self.live.clear()
+            for channels in self.consumers.values():
+                for channel in channels:
+                    channel.append(END)
+
+    def ask(self, head, data=b''):
+        slots = {name: {'tasks': len(channels), 'table': self.engine.tables[name]}
+                 for name, channels in self.consumers.items() if name in self.engine.tables}
+        return self.process.ask({**head, 'slots': slots}, data)
+
+    def survivors(self, answers):
+        if self.random.random() >= self.engine.fault_rate:
+            yield from answers
+            return
+        yield from answers[:self.random.randint(0, len(answers))]
+        self.engine.events['crash with a snapshot' if self.engine.snapshots[self] else 'crash'] += 1
+        self.start()
+
+    def commit(self, answer, data):
+        data = self.log_changes(answer, data)
+        self.paused = answer.get('paused', ())
+        self.engine.events['pause'] += bool(self.paused)
+        self.engine.failures += answer.get('failed', ())
+        outputs = self.part['outputs']
+        if [output['kind'] for output in outputs] == ['sink']:
+            data = b'0 0 %d %d\n' % (answer['results'], len(data)) + data
+        while data:
+            header, data = data.split(b'\n', 1)
+            output, task, count, size = map(int, header.split())
+            lines, data = data[:size].splitlines(), data[size:]
+            assert len(lines) == count
+            if outputs[output]['kind'] == 'sink':
+                self.engine.sinks[self.engine.paths[outputs[output]['name']]] += map(json.loads, lines)
+            else:
+                self.consumers[outputs[output]['name']][task].extend((line, None) for line in lines)
+
+    def log_changes(self, answer, data):
+        """Logs the state changes at the end of `data`, and returns the rest."""
+        split = len(data) - answer.get('state', 0)
+        if data[split:]:
+            self.log.append(data[split:])
+        return data[:split]
+
+    def continue_snapshot(self):
+        """Requests one more part. A complete snapshot replaces the log up to where it began."""
+        if self.snapshot is None:
+            self.snapshot = len(self.log), []
+        (_, part), = self.process.ask({'kind': 'snapshot'})
+        begin, parts = self.snapshot
+        if part:
+            parts.append(part)
+        else:
+            self.log, self.snapshot = parts + self.log[begin:], None
+            self.engine.snapshots[self] += 1
+
+    def release(self, shares):
+        """Gives up the slots in `shares`, and yields each receiver's number with states for it."""
+        while True:
+            (answer, data), = self.process.ask({'kind': 'release', 'shares': list(shares.values())})
+            if not data:
+                return
+            states = self.log_changes(answer, data)
+            if states:
+                yield list(shares)[answer['share']], states
+            if self.random.random() < self.engine.fault_rate:
+                self.start()
+
+
+class FakeEngine:
+    """With `tasks` of 1 it runs the single-part plan. `events` counts the faults and moves that really happened."""
+
+    def __init__(self, script, files, tasks, random):
+        self.script, self.random = script, random
+        self.fault_rate = random.choice((0, 0.03, 0.15))
+        self.events, self.snapshots, self.failures = Counter(), Counter(), []
+        process = LocalProcess(script)
+        self.paths = {sink['name']: sink['path'] for sink in process.stream['sinks']}
+        self.sinks = {path: [] for path in self.paths.values()}
+        sources = {source['name']: source for source in process.stream['sources']}
+        split = [name for name, source in sources.items() if source['splits'] and '*' in source['path']]
+        self.plan = {'parallel': tasks > 1, 'splitSources': split if tasks > 1 else []}
+        parts = process.ask({'kind': 'plan', **self.plan})[0][0]['parts'] if tasks > 1 else process.stream['plan']
+        self.tables = {part['name']: self.table(tasks) for part in parts if part['mode'] == 'keyed'}
+        self.parts = {}
+        for part in parts:
+            producers = [task for each in self.parts.values() for task in each
+                         if {'kind': 'part', 'name': part['name']} in task.part['outputs']]
+            inputs = [{'source': name, 'name': sources[name]['path'], 'records': {'format': 'lines'}, 'bounded': True,
+                       'splits': name in split} for name in part['sources']]
+            inputs += [{'part': producer.part['name']} for producer in producers]
+            own = self.parts[part['name']] = [Task(self, part, inputs)
+                                              for _ in range(tasks if part['mode'] == 'keyed' else 1)]
+            for number, name in enumerate(part['sources']):
+                names = sorted(fnmatch.filter(files, sources[name]['path']))
+                read = self.interleaved if name in split else in_order
+                own[0].channels[number] += [*read({each: files[each].encode().splitlines() for each in names}), END]
+            for number, producer in enumerate(producers, len(part['sources'])):
+                producer.consumers[part['name']] = [task.channels[number] for task in own]
+
+    def table(self, tasks):
+        active = self.random.sample(range(tasks), self.random.randint(1, tasks))
+        return self.random.choices(active, k=SLOTS)
+
+    def interleaved(self, files):
+        """The lines of all files with their notices. Read hints are ignored, since they affect only memory."""
+        notice = {'opened': list(files)}
+        while files:
+            name = self.random.choice(list(files))
+            size = self.random.choice((1, 3, 100))
+            lines, files[name] = files[name][:size], files[name][size:]
+            if lines:
+                notice['split'] = name
+            else:
+                notice['ended'] = [name]
+                del files[name]
+            yield from ((line, notice) for line in lines or [None])
+            notice = {}
+
+    def run(self):
+        tasks = [task for each in self.parts.values() for task in each]
+        speeds = {(task, number): self.random.choice((1, 1, 30)) for task in tasks for number in task.live}
+        while any(task.live for task in tasks):
+            ready = [(task, number) for task in tasks for number in task.ready()]
+            assert ready, f"deadlock: {[(task.part['name'], task.live, task.paused) for task in tasks]}"
+            (task, number), = self.random.choices(ready, [speeds[choice] for choice in ready])
+            task.step(number)
+            if task.part['stateful'] and task.live and self.random.random() < (0.6 if task.snapshot else 0.1):
+                task.continue_snapshot()
+            if self.tables and self.random.random() < self.fault_rate:
+                self.move_slots(self.random.choice(list(self.tables)))
+
+    def move_slots(self, name):
+        """Switches a part to a new slot table, once the tasks that lose slots have consumed what the old one routed."""
+        tasks, old = self.parts[name], self.tables[name]
+        if all(number not in tasks[0].live or END in channel for number, channel in enumerate(tasks[0].channels)):
+            return
+        new = self.tables[name] = self.table(len(tasks))
+        shares = {}
+        for slot, (loser, receiver) in enumerate(zip(old, new)):
+            if loser != receiver:
+                shares.setdefault(tasks[loser], {}).setdefault(receiver, []).append(slot)
+        for task in shares:
+            while waiting := [number for number in sorted(task.live) if task.channels[number]]:
+                task.step(self.random.choice(waiting))
+        for receiver, states in [share for task in shares for share in task.release(shares[task])]:
+            tasks[receiver].log.append(states)
+            tasks[receiver].process.ask({'kind': 'restore'}, states)
+            self.events['moved state'] += 1
+
+
+def run_job(script, files, tasks, random):
+    """Returns the engine once the job has finished; `sinks` has the records of each sink, by path."""
+    with small_limits(random):
+        engine = FakeEngine(script, files, tasks, random)
+        engine.run()
+    return engine
+
+
+def in_order(files):
+    return [(line, None) for lines in files.values() for line in lines]
