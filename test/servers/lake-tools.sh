@@ -12,7 +12,7 @@ case ${1:-} in
   install)
     [[ ! -f $home/complete ]] || exit 0
     python3 -m venv "$home"
-    "$home/bin/pip" install -q boto3 duckdb pyarrow pytz
+    "$home/bin/pip" install -q boto3==1.45.8 duckdb==2.0.1 pyarrow==27.0.0 pytz==2026.6
     touch "$home/complete"
     ;;
   check) [[ -f $home/complete ]] ;;
