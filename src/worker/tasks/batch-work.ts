@@ -72,8 +72,6 @@ interface Shaped {
   readonly out: number;
   readonly filtered: number;
   readonly missing: readonly number[];
-  /** `sent3`: lines for stage 3, where consumer stages get different outputs */
-  readonly sent?: readonly NamedCount[];
 }
 
 export class BatchWork {
@@ -175,7 +173,7 @@ export class BatchWork {
     inputs: readonly ConsumedInput[],
   ): Promise<StagedBatch> {
     const { block, tuples, shape, tags } = prepared;
-    const { count, answers, dead, changes, counted = [] } = answer;
+    const { count, answers, dead, changes, counted } = answer;
     // outputs that do not tell their inputs are given to those that did not fail
     const silent = this.#form === 'records' ? dead.map(({ index }) => index) : [];
     const alive = count - silent.length;
@@ -199,7 +197,7 @@ export class BatchWork {
           }
         : null,
       ...(changes && { changes }),
-      counted: [...counted.filter(([name]) => !isEnd || name !== 'marks'), ...(shaped.sent ?? [])],
+      ...(counted && { counted: isEnd ? counted.filter(([name]) => name !== 'marks') : counted }),
       tuplesIn: isEnd ? 0 : count,
       tuplesOut: shaped.out,
       filtered: isEnd ? 0 : shaped.filtered - (dead.length - silent.length),
@@ -219,7 +217,6 @@ export class BatchWork {
     const { shape } = this.#outputs;
     const outputs: StagedOutput[] = [];
     let missing: readonly number[] = [];
-    const sent: NamedCount[] = [];
     let first = 0;
     for (const { answers, count: lines } of last) {
       const count = this.#sectioned === null ? lines : 1;
@@ -229,22 +226,13 @@ export class BatchWork {
         this.#position + first,
       );
       outputs.push(...shaped.outputs);
-      sent.push(...(shaped.sent ?? []));
       missing = shaped.missing.map((lacking, field) => lacking + (missing[field] ?? 0));
       first += this.#sectioned === null ? lines : shaped.out;
     }
     await this.#storeWarnings(counted);
     const counts = { tuplesIn: 0, tuplesOut: first, filtered: 0, missing };
     const deaths = await this.#letters.last(failed, first);
-    return {
-      inputs: [],
-      outputs,
-      deaths,
-      keep: null,
-      counted: [...counted, ...sent],
-      ...counts,
-      isLast: true,
-    };
+    return { inputs: [], outputs, deaths, keep: null, counted, ...counts, isLast: true };
   }
 
   /** A new block with the records from `skip` up to `until`. */
@@ -312,13 +300,11 @@ export class BatchWork {
   ): Promise<Shaped> {
     const outputs: StagedOutput[] = [];
     const missing = new Array<number>(to.outputs.fields).fill(0);
-    const sent: NamedCount[] = [];
     let out = 0;
     for (const section of this.#sections(answers, to.outputs)) {
       out += section.count;
       const { kind, consumers } = to.outputs.at(section.output);
       for (const consumer of consumers) {
-        sent.push([`sent${consumer.stage}`, section.count]);
         if (kind === 'part') {
           const port = consumer.firstPort + section.task;
           for (const piece of opaqueBlocks(section, to.position))
@@ -339,13 +325,7 @@ export class BatchWork {
         missing.splice(consumer.firstField, shaped.missing.length, ...shaped.missing);
       }
     }
-    return {
-      outputs,
-      out,
-      filtered: Math.max(0, count - out),
-      missing,
-      sent: [...to.outputs.nothingSent, ...sent],
-    };
+    return { outputs, out, filtered: Math.max(0, count - out), missing };
   }
 
   #sections(answers: Uint8Array, outputs: PartOutputs): readonly Section[] {

@@ -8,13 +8,12 @@ import {
   stageSpecOf,
 } from '../../job/index.ts';
 import type { StageRoutes, TupleRoutes } from '../../kernels/index.ts';
-import type { NamedCount, PartSlots } from '../../operator/index.ts';
+import type { PartSlots } from '../../operator/index.ts';
 
 /** A stage that consumes one output. */
 export interface OutputConsumer {
   /** Its index among the consumer stages, which is also that of its routes. */
   readonly index: number;
-  readonly stage: number;
   readonly tasks: number;
   /** The port of its first task. */
   readonly firstPort: number;
@@ -33,8 +32,6 @@ export class PartOutputs {
   readonly #outputs: readonly Output[];
   /** The `keyBy` fields of all consumer stages together. */
   readonly fields: number;
-  /** A count of 0 for each consumer stage, so that one which gets nothing has a count too. */
-  readonly nothingSent: readonly NamedCount[];
   readonly #slots = new WeakMap<TupleRoutes, PartSlots>();
 
   constructor(plan: JobPlan, stage: number, { outputs }: StagePart) {
@@ -43,19 +40,11 @@ export class PartOutputs {
     for (const [index, consumer] of consumersOf(plan, stage).entries()) {
       const { name, keyBy, part } = stageSpecOf(plan, consumer);
       const { tasks } = stageOf(plan, consumer);
-      consumers.set(name, {
-        index,
-        stage: consumer,
-        tasks,
-        firstPort,
-        firstField,
-        isKeyed: part?.mode === 'keyed',
-      });
+      consumers.set(name, { index, tasks, firstPort, firstField, isKeyed: part?.mode === 'keyed' });
       firstPort += tasks;
       firstField += keyBy.length;
     }
     this.fields = firstField;
-    this.nothingSent = consumersOf(plan, stage).map((consumer) => [`sent${consumer}`, 0]);
     this.#outputs = outputs.map(({ kind, name, stages }) => {
       const own = stages.map((each) => present(consumers.get(each), `${each} consumes ${name}`));
       return { kind, name, consumers: own };
