@@ -41,6 +41,15 @@ function expected(): string {
   return results.join('');
 }
 
+/** Only jobs of data format 2 rebuild their state from the source. These patches make a new job do so. */
+const sourceReplay: readonly Patch[] = [
+  { file: 'format-2/replay-source.ts', from: ' && part === undefined', to: '' },
+  {
+    file: 'worker/state/rebuilding-from.ts',
+    from: 'stageSpecOf(plan, stage).logsState',
+    to: 'false',
+  },
+];
 const patch = (from: string, to: string): readonly Patch[] => [
   { file: 'format-2/replay-source.ts', from, to },
 ];
@@ -67,11 +76,16 @@ const smallBatches: readonly Patch[] = [
 const workshop = new Workshop();
 const programs = workshop.buildAll({
   'small blocks': [smallBlocks],
-  'replays dead letters': patch(
-    'const { dead, raising, hasPartialFailure } = await deadRecords(context);',
-    'const dead: number[] = [], raising = dead, hasPartialFailure = true;',
-  ),
+  'replays its source': [smallBlocks, ...sourceReplay],
+  'replays dead letters': [
+    ...sourceReplay,
+    ...patch(
+      'const { dead, raising, hasPartialFailure } = await deadRecords(options);',
+      'const dead: number[] = [], raising = dead, hasPartialFailure = true;',
+    ),
+  ],
   'replays 100 records too many': [
+    ...sourceReplay,
     ...patch('const records = await taken();', 'const records = (await taken()) + 100;'),
     ...patch('hasPartialFailure ? input.count : raising.filter(isInBlock).length', 'input.count'),
   ],
@@ -182,7 +196,7 @@ test('a planted bug is detected: the replay counts a record that is a dead lette
     return excessOf(t, stream, counted);
   };
   const built = await programs;
-  t.deepEqual(await excessWith(built['small blocks']), sumsByKey([]));
+  t.deepEqual(await excessWith(built['replays its source']), sumsByKey([]));
   t.deepEqual(await excessWith(built['replays dead letters']), sumsByKey([FAILING]));
 });
 
@@ -191,7 +205,7 @@ test('a planted bug is detected: the replay counts 100 records twice', async (t)
   const excessWith = (program: Program): Promise<number[]> =>
     excessOf(t, streamOf(t, program, failingOnce(DEADLY, 'os._exit(3)')), numbers);
   const built = await programs;
-  t.deepEqual(await excessWith(built['small blocks']), sumsByKey([]));
+  t.deepEqual(await excessWith(built['replays its source']), sumsByKey([]));
   const excess = await excessWith(built['replays 100 records too many']);
   // They follow the last record that was committed when the process died.
   const candidates = range(0, DEADLY + 1).map((first) =>

@@ -410,9 +410,8 @@ export class StageTask implements Task {
     const last = await operator.finish(pipeline.endTags);
     const { plan, attempt } = this.#context;
     const isOrdered = stageSpecOf(plan, attempt.stage).part?.mode === 'ordered';
-    const knowsAll =
-      isOrdered || outputs.rebuildsFrom !== null || (outputs.recovered.isFresh && last.sawAll);
-    if (last.outputs.length + last.failed.length > 0 && !knowsAll) {
+    const knowsAll = outputs.rebuildsFrom !== null || (outputs.recovered.isFresh && last.sawAll);
+    if (last.outputs.length + last.failed.length > 0 && !knowsAll && !isOrdered) {
       throw fault('OPERATOR_END_PARTIAL', { task: taskName(plan, attempt) });
     }
     failpoint('task.last-answered');
