@@ -24,6 +24,8 @@ export interface DeadLetterLine {
   readonly trace: string;
   /** when the operator gave up, in milliseconds since 1970; letters of older releases do not say */
   readonly at?: number;
+  /** the Python step that failed, if the input is no source record */
+  readonly step?: string;
   /** For the engine only; never shown. */
   readonly resend?: Resend;
 }
@@ -194,7 +196,8 @@ export function inputOf(letter: DeadLetterLine, { sources, stages }: InputNaming
   const place = file === undefined ? id : `${unit} ${Number(line) + 1 + skipped} of ${file}`;
   const text = JSON.stringify(truncate(value, VALUE_CHARS_MAX));
   if (END.test(id)) return `a result at the end of the input: ${text}`;
-  if (file === `${letter.stage}[${letter.task}]`) return `an intermediate result: ${text}`;
+  if (file === `${letter.stage}[${letter.task}]`)
+    return `a value passed to ${letter.step ?? 'a step'}: ${text}`;
   const result = resultNameOf(letter, stages);
   return `${result ?? (fan ? `a record derived from ${place}` : place)}: ${text}`;
 }

@@ -19,6 +19,7 @@ export const recordHeader = z.object({
       reason: z.string(),
       trace: z.string(),
       at: z.number().optional(),
+      step: z.string().optional(),
       resend: z
         .object({ input: uint, line: z.string().optional(), payload: z.string().optional() })
         .optional(),

@@ -59,6 +59,8 @@ export interface DeadInput {
   readonly raised?: boolean;
   /** What to show instead of the input, if that is opaque. */
   readonly text?: string;
+  /** The function that raised. */
+  readonly step?: string | undefined;
   /** An opaque line that retries what failed. */
   readonly retry?: string;
 }
@@ -106,6 +108,8 @@ export interface DetachedFailure {
   readonly value: string;
   readonly reason: string;
   readonly trace: string;
+  /** The function that raised. */
+  readonly step?: string | undefined;
   /** The source record that failed: its producer, and its number as in `BatchTags.line`. */
   readonly origin?: { readonly input: number; readonly line: number | null };
   /** An opaque line that retries what failed. */

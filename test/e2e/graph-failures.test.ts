@@ -54,6 +54,7 @@ for (const tasks of ['1', '2']) {
       t.like(JSON.parse(letter.value), { id: 20 });
       t.false('resend' in letter);
       if (tasks === '1') t.is(letter.id, 'events.jsonl:20');
+      else t.regex(letter.input, /^a value passed to numbered: /);
 
       rmSync(place.path('broken'));
       await place.done(t, ['dlq', 'retry', 'job']);

@@ -22,7 +22,7 @@ export function failuresIn({ failed }: ResultsMessage): Failures {
   const dead = new Map<number, DeadInput>();
   const detached: DetachedFailure[] = [];
   for (const failure of failed) {
-    const { record: index, value = '', text, retry, blanks } = failure;
+    const { record: index, value = '', text, retry, blanks, step } = failure;
     const other = index === null ? undefined : dead.get(index);
     if (index === null || (other !== undefined && (other.retry ?? retry) !== undefined)) {
       detached.push(detachedFailure(failure));
@@ -33,7 +33,7 @@ export function failuresIn({ failed }: ResultsMessage): Failures {
     dead.set(
       index,
       other === undefined
-        ? { ...letter, text: text ?? value, ...(retry !== undefined && { retry }) }
+        ? { ...letter, text: text ?? value, step, ...(retry !== undefined && { retry }) }
         : { ...other, trace: joined(other.trace, trace) },
     );
   }
@@ -46,10 +46,11 @@ export function lastFailure(failure: Failure): DetachedFailure {
 }
 
 function detachedFailure(failure: Failure): DetachedFailure {
-  const { value = '', text, origin, retry } = failure;
+  const { value = '', text, origin, retry, step } = failure;
   const isUntraced = origin === undefined && retry === undefined;
   return {
     value: origin?.text ?? text ?? value,
+    step,
     reason: `raised ${failure.reason}`,
     trace: isUntraced ? madeOfSeveral(value) + failure.trace : traceOf(failure),
     ...(origin !== undefined && { origin: { input: origin.input, line: origin.line ?? null } }),

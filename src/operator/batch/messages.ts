@@ -14,6 +14,8 @@ const failure = z.object({
   text: text.optional(),
   /** An opaque line that retries what failed. */
   retry: text.regex(/^[^\n]*$/).optional(),
+  /** The function that raised. */
+  step: text.optional(),
   reason: text,
   trace: text,
   value: text.optional(),

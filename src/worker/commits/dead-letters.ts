@@ -94,6 +94,7 @@ export class DeadLetterPort {
       value: textOfBytes(death.value),
       trace: death.trace,
       at: death.at,
+      step: death.step,
       resend: death.resend,
     };
     return Buffer.from(`${JSON.stringify(letter)}\n`);

@@ -2,7 +2,8 @@
  * The dead letters of a batch.
  *
  * 1. A letter has the id and the text of the source record that failed, if that is known.
- * 2. Otherwise its id is made from the task and its position in the input, which no other letter of the job has.
+ * 2. Otherwise its id is made from the task and its position in the input, which no other letter of the job has,
+ *    and it names the step that failed.
  * 3. An opaque line is never a letter's value. It is kept in `resend`, which users do not see.
  */
 import type { InputNames } from '../../connectors/index.ts';
@@ -81,7 +82,7 @@ export class BatchLetters {
   async #ofInput(
     { position, tags = {} }: FailedBatch,
     block: Block,
-    { index, reason, trace, text = '', retry }: DeadInput,
+    { index, reason, trace, text = '', retry, step }: DeadInput,
   ): Promise<StagedDeath> {
     const { clock, names, opening, stageName } = this.#options;
     const start = (ends: Uint32Array): number => (index === 0 ? 0 : ends[index - 1]);
@@ -97,18 +98,26 @@ export class BatchLetters {
     const payload = retry ?? (tags.retry === true ? line : undefined);
     const resend = payload === undefined ? { input, line } : { input, payload };
     const id = taskLetterId(stageName, this.#options.index, [position + index]);
-    return { id, key: NO_KEY, value: Buffer.from(text), ...about, resend };
+    return {
+      id,
+      key: NO_KEY,
+      value: Buffer.from(text),
+      ...about,
+      resend,
+      ...(step !== undefined && { step }),
+    };
   }
 
   async #detached(failure: DetachedFailure, ownId: string, input: number): Promise<StagedDeath> {
     const { clock, names, sources } = this.#options;
-    const { value, reason, trace, origin, retry } = failure;
+    const { value, reason, trace, origin, retry, step } = failure;
     const isKnown = origin !== undefined && origin.input < sources && origin.line !== null;
     const id = isKnown ? await names.idOf(blockOfRecord(origin.input, origin.line), 0) : ownId;
     const canResend = origin !== undefined || retry !== undefined;
     return {
       ...{ id, key: isKnown ? Buffer.from(id) : NO_KEY, value: Buffer.from(value) },
       ...{ reason, trace, at: clock.wall() },
+      ...(!isKnown && step !== undefined && { step }),
       ...(canResend && { resend: resendOf(origin?.input ?? input, retry) }),
     };
   }
