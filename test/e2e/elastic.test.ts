@@ -94,11 +94,8 @@ rows.run()
   await place.untilLines(windowsOf(lines).closed);
   const { code, stderr } = await place.run(['scale', 'windows', 'seen', '3']);
   t.is(code, 0, stderr);
-  const refused = await place.run(['scale', 'windows', 'seen-read-rows', '2']);
-  t.regex(
-    refused.stderr,
-    /cannot scale seen-read-rows, .* for seen, the stage that is partitioned/,
-  );
+  const refused = await place.run(['scale', 'windows', 'seen-read', '2']);
+  t.regex(refused.stderr, /cannot scale seen-read, .* for seen, the stage that is partitioned/);
   const more = visits(PART);
   lines.push(...more);
   appendFileSync(place.path('in.csv'), text([...more]));
