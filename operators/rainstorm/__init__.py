@@ -27,7 +27,7 @@ with kept_bytecode():
     from ._report import count
     from ._rows import Row
     from .variables.unwatched import unwatched
-    from .api.functions import Message, changes, csv, jsonl, lines, timer, union
+    from .api.functions import Message, changes, csv, jsonl, lines, source, timer, union
     from .api.running import run
     from .api.stream import Stream
     from .formats.record import Record
@@ -47,7 +47,7 @@ if TYPE_CHECKING:
     log: Logger
 
 __all__ = ['ARRIVAL', 'Message', 'Record', 'Row', 'Stream', 'Timer', 'agg', 'changes', 'count', 'csv', 'jsonl', 'lines',
-           'log', 'run', 'timer', 'union', 'unwatched']
+           'log', 'run', 'source', 'timer', 'union', 'unwatched']
 
 
 def __getattr__(name: str) -> Any:

@@ -11,6 +11,7 @@
 import type { z } from 'zod';
 import type { Clock, Logger } from '../core/index.ts';
 import type { SinkSpec, SourceSpec } from '../job/index.ts';
+import type { FunctionProcess } from '../operator/index.ts';
 import type { BatchLimits, Destination, DestinationOptions } from './destination.ts';
 import type { Source, SourceOptions } from './source.ts';
 import type { SourceInput } from './source-input.ts';
@@ -54,6 +55,8 @@ export interface ConnectorContext<Options, Spec> extends Endpoint<Options, Spec>
   readonly log: Logger;
   /** Aborts when time is up or the attempt is over: destroy sockets, and fail pending calls. */
   readonly signal: AbortSignal;
+  /** Starts the Python file that declares this source or sink. Only tasks can do that. */
+  readonly startScript?: (() => Promise<FunctionProcess>) | undefined;
 }
 
 export interface CheckContext<Options, Spec> extends ConnectorContext<Options, Spec> {

@@ -4,6 +4,7 @@ import type { Connector } from './connector.ts';
 import { httpConnector } from './http/http-connector.ts';
 import { kafkaConnector } from './kafka/kafka-connector.ts';
 import { postgresConnector } from './postgres/postgres-connector.ts';
+import { pythonConnector } from './python/python-connector.ts';
 import { s3Connector } from './s3/s3-connector.ts';
 import { sqliteConnector } from './sqlite/sqlite-connector.ts';
 
@@ -13,4 +14,5 @@ export const connectors: readonly Connector[] = [
   postgresConnector,
   s3Connector,
   sqliteConnector,
+  pythonConnector,
 ];

@@ -17,6 +17,7 @@ import type { Clock, Fault, Logger } from '../core/index.ts';
 import type { FileSystem } from '../hydfs/index.ts';
 import type { JobPlan, JobWarning } from '../job/index.ts';
 import type { KernelPool, RoutedBlock, TupleRoutes } from '../kernels/index.ts';
+import type { FunctionProcess } from '../operator/index.ts';
 import type { Splits } from './splits.ts';
 
 /**
@@ -126,6 +127,7 @@ export interface SourceOptions {
   readonly arrived: () => void;
   /** The rest is for external systems. The environment that holds their secrets; default: this process's. */
   readonly env?: Readonly<Record<string, string | undefined>> | undefined;
+  readonly startScript?: ((stage: number) => Promise<FunctionProcess>) | undefined;
   /** Aborts when the attempt is over. */
   readonly signal?: AbortSignal;
   /** Shows why the source is waiting; null: it no longer is. */

@@ -32,6 +32,7 @@ export type {
   PlannedPart,
   StreamDescription,
 } from './batch/description.ts';
+export { FunctionProcess, ProcessEnded } from './batch/function-process.ts';
 export { hasSections, isOpaque, type OpenedInput, type PartOpening } from './batch/part-opening.ts';
 export type { RecordsFormat } from './batch/records.ts';
 export {

@@ -97,7 +97,7 @@ s.transform(lambda record: record['n'] // (record['n'] % 100 // 99 - 1) * -1)`;
   );
   const letters = await place.list<{ input: string }[]>('dlq', 'ls', 's');
   t.deepEqual(
-    letters.map(({ input }) => Number(/"(\d+)"$/.exec(input)?.[1])),
+    letters.map(({ input }) => Number(/(\d+)\}"$/.exec(input)?.[1])),
     range(0, 10).map((i) => i * 100 + 99),
   );
   t.regex((await place.run(['verify', 's'])).stdout, /PROVED/);
@@ -140,7 +140,11 @@ s.transform(lambda result: result['total'] + 0 // (result['total'] - 55))`;
 test.serial(
   'a record that raises only during replay fails the job instead of leaving the total',
   async (t) => {
-    const place = placeWith(t, DIES_ONCE + TOTAL, range(1, 1001));
+    const place = placeWith(
+      t,
+      `${DIES_ONCE}s.filter(stateful=True)(bool)\n${TOTAL}`,
+      range(1, 1001),
+    );
     place.write('flaky', '');
     const { code, stderr } = await runWithDeath(place);
     t.is(code, 1);

@@ -106,5 +106,5 @@ ${last}
   place.write('again.py', script('lines.run()'));
   const again = await place.run(['run', 'again.py', 'in.txt']);
   t.is(again.code, 1);
-  t.regex(again.stderr, /one run\(\) call per file; move the second stream to its own file/);
+  t.regex(again.stderr, /one run\(\) call per file; write each stream with to\(\)/);
 });

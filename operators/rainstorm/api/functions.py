@@ -3,15 +3,16 @@
 from __future__ import annotations
 
 from .._files import Format
-from .._steps import Transform
-from ..graph.nodes import Map, Source, Union
+from .._steps import Step, Transform
+from ..graph.initial import defaults_of
+from ..graph.nodes import Map, Source, Union, function_path
 from ..graph.timers import TimerRequest
 from .running import declare
 from .stream import Stream, node_of
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Callable, Iterable, Sequence
     from os import PathLike
     from typing import Any, Optional
     from typing import Union as Either
@@ -116,6 +117,35 @@ def changes(path: Path = None, *, follow: bool = False, name: str | None = None)
         [{'op': 'insert', 'before': None, 'after': {'id': 1}}]
     """
     return jsonl(path, follow=follow, envelope=True, name=name)
+
+
+def source(fn: Callable[..., Iterable[Any]], *, bounded: bool = False, name: str | None = None) -> Stream:
+    """Return a stream whose records come from a generator, for systems that have no connector.
+
+    Each position is committed with its record. After a crash, `fn` is called with the last one, so the source is
+    exactly-once if a position always resumes at the same record. Records must have a JSON form.
+
+    Args:
+        fn: `fn(position=start)` yields `(record, next_position)`, or None while it has nothing yet.
+        bounded: True if it ends by itself, so that a lookup join may wait for its end.
+        name: The name for `test`. By default, that of the stream's variable.
+
+    Example:
+        >>> import rainstorm
+        >>> def numbers(position=0):
+        ...     for n in range(position, 3):
+        ...         yield {'n': n}, n + 1
+        >>> rainstorm.source(numbers, bounded=True).collect()
+        [{'n': 0}, {'n': 1}, {'n': 2}]
+    """
+    step = Step(fn)
+    if 0 not in defaults_of(fn):
+        raise TypeError(
+            f'{step.name} needs a parameter with a default, where it starts, as in def {step.name}(position=0)'
+        )
+    node = Source(Format('jsonl'), function_path(fn, name), not bounded, name)
+    node.function = fn
+    return _stream(node)
 
 
 def union(*streams: Stream, name: str | None = None) -> Stream:

@@ -7,9 +7,10 @@ import sys
 from .._steps import GENERATOR, Batch, Filter, Spread, Step, Transform
 from ..graph.aggregate import Aggregate
 from ..graph.calls import Calls, is_async
+from ..graph.frames import FrameBatch
 from ..graph.graph import Graph, reachable
 from ..graph.keyed import Join, Process, Unique
-from ..graph.nodes import Map, Node, Sink
+from ..graph.nodes import Map, Node, Sink, function_path
 from ..graph.time import ARRIVAL, Late, Timed
 from .running import declare, start
 
@@ -173,6 +174,8 @@ class Stream:
         self,
         *,
         size: int | None = None,
+        frame: Literal['pandas', 'polars', 'arrow'] | None = None,
+        types: Mapping[str, type] | None = None,
         stateful: bool = False,
         concurrency: int | None = None,
         timeout: Duration | None = None,
@@ -185,6 +188,8 @@ class Stream:
         fn: Any = None,
         *,
         size: int | None = None,
+        frame: Literal['pandas', 'polars', 'arrow'] | None = None,
+        types: Mapping[str, type] | None = None,
         stateful: bool = False,
         concurrency: int | None = None,
         timeout: Duration | None = None,
@@ -199,6 +204,8 @@ class Stream:
 
         Args:
             fn: Called as `fn(records)`.
+            frame: Pass a pandas or Polars DataFrame or an Arrow Table instead of a list, and take one back.
+            types: With `frame`, the types of some columns, as in `{'zip': str}`. Others are inferred in each batch.
             size: The largest number of records in a list; 100 by default if calls overlap.
             concurrency: For slow calls; see `transform`, also for `timeout`, `retries` and `rate`.
             stateful: True if the function keeps its own state; see `filter`.
@@ -215,6 +222,12 @@ class Stream:
             >>> names.test('Oslo', 'Paris')
             [4, 5]
         """
+        if frame is not None:
+            if (concurrency, timeout, retries, rate) != (None,) * 4:
+                raise TypeError('frame= cannot be combined with concurrency=, timeout=, retries= or rate=')
+            return self._decorator(fn, lambda fn: Map(self._node, FrameBatch(fn, size, stateful, frame, types)))
+        if types is not None:
+            raise TypeError('types= applies only to a step with frame=')
         return self._decorator(
             fn, lambda fn: self._map('batch', fn, stateful, size, concurrency, timeout, retries, rate)
         )
@@ -493,7 +506,7 @@ class Stream:
 
     def to(
         self,
-        path: str | PathLike[str],
+        path: str | PathLike[str] | Callable[[list[Any], int], object],
         *,
         format: Literal['json', 'jsonl', 'csv', 'parquet'] | None = None,
         columns: Sequence[str] | None = None,
@@ -501,17 +514,21 @@ class Stream:
         key: str | Sequence[str] | None = None,
         types: Mapping[str, str] | None = None,
         spreadsheet: bool = False,
+        again: Literal['append'] | None = None,
     ) -> Stream:
-        """Write the stream, as it is at this line, to a file or URL. `rainstorm.run()` then runs the job.
+        """Write the stream, as it is at this line, to a file, URL or function. `rainstorm.run()` then runs the job.
 
         Args:
             path: The destination. Its extension chooses the format; the default is JSON Lines.
+                A function is called as `fn(records, number)` with committed batches and rising numbers. After a
+                crash the last batch may come again, so store its number with the records to be exactly-once.
             format: The format, whatever the extension.
             columns: The fields to write as columns, in this order.
             keep: 'last' keeps only the newest result of each key.
             key: The fields that identify a result for `keep='last'`. By default, those of the last aggregate.
             types: For Parquet, the types of columns, as in `{'price': 'decimal(9,2)'}`.
             spreadsheet: For CSV, write cells that a spreadsheet would run as formulas as text.
+            again: 'append' lets a new run call the function although an earlier run has delivered results to it.
 
         Returns:
             This stream.
@@ -526,7 +543,16 @@ class Stream:
             raise ValueError(f"keep= must be 'all' or 'last', not {keep!r}")
         given = {'format': format, 'columns': _names(columns), 'keep': keep, 'keyBy': _names(key)}
         options = {**given, 'types': types and dict(types), 'spreadsheet': spreadsheet}
-        sink = Sink(self._node, path, {name: value for name, value in options.items() if value})
+        options = {name: value for name, value in options.items() if value}
+        if callable(path):
+            if options or again not in (None, 'append'):
+                raise TypeError("to(function) takes no option but again='append'")
+            sink = Sink(self._node, function_path(Step(path).fn, None) + ('?again=append' if again else ''), {})
+            sink.function = path
+        elif again is not None:
+            raise TypeError('again= applies to a function; a file is replaced, and a URL takes ?again=append')
+        else:
+            sink = Sink(self._node, path, options)
         sink.attach()
         declare(sink)
         return self

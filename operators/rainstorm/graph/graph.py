@@ -43,6 +43,10 @@ class Graph:
         unnamed = [source for source in self.sources if source.path is None]
         if len(unnamed) > 1:
             raise unnamed[1].error('only one source can read the files on the command line; give this one a path')
+        functions = [source for source in self.sources if source.function is not None]
+        for place, source in enumerate(functions):
+            if any(source.path == other.path for other in functions[:place]):
+                raise source.error('two source functions have the same name; give one of them name=')
         paths = [sink.path for sink in self.sinks]
         for place, sink in enumerate(self.sinks):
             if sink.path in paths[:place]:

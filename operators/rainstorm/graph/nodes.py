@@ -95,6 +95,7 @@ class Source(Node):
 
     kind = 'source'
     is_hidden = True
+    function: Callable[..., Any] | None = None  # a generator, which the engine knows as python://NAME
 
     def __init__(
         self, form: Format, path: str | os.PathLike[str] | None, follow: bool, name: str | None, envelope: bool = False
@@ -113,6 +114,7 @@ class Sink(Node):
 
     kind = 'sink'
     is_hidden = True
+    function: Callable[..., Any] | None = None
 
     def __init__(self, stream: Node, path: str | os.PathLike[str] | None, options: dict[str, Any]) -> None:
         self.path = None if path is None else _checked_path(path)
@@ -171,6 +173,11 @@ def label_of(fn: Any, name: str | None) -> str:
     if name is not None and not (isinstance(name, str) and name):
         raise TypeError(f'name= must be a non-empty string, not {name!r}')
     return name or name_of(fn)
+
+
+def function_path(fn: Any, name: str | None) -> str:
+    label = ''.join(char if char.isalnum() else '_' for char in label_of(fn, name))
+    return f'python://{label}'
 
 
 def _checked_path(path: str | os.PathLike[str]) -> str:

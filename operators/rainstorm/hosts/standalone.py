@@ -26,7 +26,7 @@ from .inputs import OPEN_FILES_MAX, files_of, read_file, read_stdin
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Callable, Sequence
     from typing import Any, BinaryIO
 
     from .._pieces import Piece
@@ -57,7 +57,7 @@ def run(graph: Graph, files: Sequence[str]) -> None:
     try:
         paths = _paths(graph, files)
         for sink in graph.sinks:
-            if sink.path is not None:
+            if sink.path is not None and sink.function is None:
                 outputs[sink] = _open_output(sink, [path for _, path in paths])
         has_only_failed = _process(graph, paths, _Writer({sink: one.file for sink, one in outputs.items()}, out))
         for output in outputs.values() if not has_only_failed else ():
@@ -95,9 +95,15 @@ class _Writer:
         return self._written
 
     def sink(self, context: Context, node: Sink) -> Operator:
+        send: Callable[[bytes], object] = self._files.get(node, self._out).write
+        if node.function is not None:
+            from .functions import sink_writer
+
+            send = sink_writer(node)
+
         def write(number: int, lines: bytes) -> None:
             self._written += number
-            self._files.get(node, self._out).write(lines)
+            send(lines)
             self._out.flush()
 
         return LineSink(context, node, write)
@@ -127,13 +133,13 @@ def _paths(graph: Graph, files: Sequence[str]) -> list[tuple[Source, str]]:
     if files and all(source.path is not None for source in graph.sources):
         raise Unreadable(f'cannot read {files[0]}: every source of {sys.argv[0]} has a path of its own')
     for source in graph.sources:
-        if source.follow:
+        if source.follow and source.function is None:
             warn('follow', 'plain Python reads a followed source only to its present end; use `rainstorm run`')
     return [
         (source, path)
         for source in graph.sources
         for given in ((files or [STDIN]) if source.path is None else [source.path])
-        for path in files_of(given)
+        for path in (files_of(given) if source.function is None else [given])
     ]
 
 
@@ -155,11 +161,17 @@ def _process(graph: Graph, paths: Sequence[tuple[Source, str]], results: _Writer
         inputs,
         report.failed,
         is_short=None not in sizes and sum(filter(None, sizes)) <= SHORT_BYTES,
-        unbounded=[source for (source, _), size in zip(paths, sizes) if size is None],
+        unbounded=[
+            source for (source, _), size in zip(paths, sizes) if size is None and (source.follow or not source.function)
+        ],
     )
     context.returns_results = isinstance(results, _Collector)
 
     def reader(source: Source, path: str, name: str) -> Reader:
+        if source.function is not None:
+            from .functions import read_generator
+
+            return read_generator(source, name)
         if path != STDIN:
             return read_file(path, source.form, len(paths) > OPEN_FILES_MAX and bool(graph.clocks_of(source)))
         return read_stdin(name, source.form, any(clock.needs_ticks for clock in graph.clocks_of(source)))

@@ -117,6 +117,7 @@ class Worker:
             builder, self.codec = open_chain(graph, head, self._failed, self._sink)
         self.built, self.context = builder, builder.context
         formats = [(one or {}).get('records', {'format': 'lines'}) for one in head.get('inputs', [head])]
+        self._formats = formats
         self._readers = [reader_of(form, one.source) for form, one in zip(formats, self.context.inputs)]
         self._delimiters = {index: form['delimiter'] for index, form in enumerate(formats) if 'delimiter' in form}
         self.watch = self.context.watch = Watch(fn for node in builder.part.nodes for fn in node.functions())
@@ -124,6 +125,16 @@ class Worker:
         keeping = {node.label for node in graph.steps if isinstance(node, Aggregate) and node.keeps_failures()}
         self._letters = Letters(keeping, is_current)
         self.runner = Runner(builder)
+
+    def on_take(self, head: Head, _: bytes) -> None:
+        from .functions import GeneratorServer
+
+        GeneratorServer(self.graph, self.connection).serve(head)
+
+    def on_deliver(self, head: Head, data: bytes) -> None:
+        from .functions import deliver
+
+        deliver(self.graph, self.connection, head, data)
 
     def on_restore(self, _: Head, data: bytes) -> None:
         self.context.store.apply(self.codec.decode(data))
@@ -147,7 +158,7 @@ class Worker:
         self.connection.write('released', self.codec.encode_moved(states) + changes, share=share, state=len(changes))
 
     def on_batch(self, head: Head, data: bytes) -> None:
-        self._answered, self._blanks = 0, ()
+        self._answered, self._blanks, self._is_opaque = 0, (), False
         self.built.route(head)
         index = -1 if head.get('retry') or head.get('retried') else head.get('input', 0)
         notice, records = head.get('notice'), head['records']
@@ -158,7 +169,7 @@ class Worker:
             self._retry(head, data)
         elif head.get('marker'):
             self._marks += records
-        else:
+        elif index < 0 or not self.runner.take_text(index, data, records, self._formats[index], self._readers[index]):
             self._work(head, Batch(data, records, self._readers[head.get('input', 0)]))
         if notice is not None:
             self.runner.notify(index, notice, True)

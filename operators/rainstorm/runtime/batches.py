@@ -41,7 +41,7 @@ class Batches(Operator):
         self._too_large = ''  # the name of a variable of `_state` that cannot be saved
         self._is_first_call = True
         self._has_unchecked_calls = False
-        self._records: list[Any] = []
+        self._records: Sequence[Any] = []
         self._calls: list[tuple[int, int, list[Any]]] = []  # the range and results of each successful call
 
     def push(self, side: int, chunk: Chunk) -> None:
@@ -60,6 +60,16 @@ class Batches(Operator):
         self.count(self.node, len(records), len(output.values))
         self.emit(output)
 
+    def records_of(self, chunk: Chunk) -> Sequence[Any]:
+        return chunk.values
+
+    def inputs_of(self, start: int, end: int) -> list[Any]:
+        """What the function could change before it raises."""
+        return list(self._records[start:end])
+
+    def call(self, start: int, end: int) -> list[Any]:
+        return list(self.step.fn(list(self._records[start:end])) or ())
+
     def _stamped(self, results: list[Any]) -> tuple[list[Any], list[int]]:
         """The results in the order of the records whose times they inherit, and the indexes of those records."""
         picks = _trace(self._records, self._calls, range(len(self._records)))
@@ -75,7 +85,7 @@ class Batches(Operator):
         return [results[index] for index in order], [max(picks[index], ~picks[index]) for index in order]
 
     def _run(self, chunk: Chunk, failed: list[Failed]) -> list[Any]:
-        self._records, self._calls = list(chunk.values), []
+        self._records, self._calls = self.records_of(chunk), []
         total = len(self._records)
         size = self.step.size or total or 1
         ranges = [(start, min(start + size, total)) for start in range(0, total, size)][::-1]
@@ -86,9 +96,9 @@ class Batches(Operator):
         while ranges:
             start, end = ranges.pop()
             saved, counted = self._save(), dict(counters)
-            inputs = watch.snapshot_of(self._records[start:end]) if end - start > 1 else None
+            inputs = watch.snapshot_of(self.inputs_of(start, end)) if end - start > 1 else None
             try:
-                self._calls.append((start, end, list(self.step.fn(self._records[start:end]) or ())))
+                self._calls.append((start, end, self.call(start, end)))
                 self._has_unchecked_calls = True
                 if ranges and (is_cheap or self._is_first_call):
                     self._check()
@@ -157,7 +167,7 @@ class Batches(Operator):
         )
 
 
-def _trace(records: list[Any], calls: list[tuple[int, int, list[Any]]], origins: Sequence[Any]) -> list[Any]:
+def _trace(records: Sequence[Any], calls: list[tuple[int, int, list[Any]]], origins: Sequence[Any]) -> list[Any]:
     """The origin of each result, given those of the records. A function may return anything for its list."""
     traced: list[Any] = []
     for start, end, results in calls:

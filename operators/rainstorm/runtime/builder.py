@@ -9,6 +9,7 @@ from __future__ import annotations
 from .._steps import Batch, Filter, Spread, Transform
 from ..graph.aggregate import Aggregate
 from ..graph.calls import Calls
+from ..graph.frames import FrameBatch
 from ..graph.keyed import Join, Process, Unique
 from ..graph.nodes import Map, Node, Sink, Source, Union
 from ..graph.planner import Part, can_pause
@@ -25,6 +26,7 @@ if TYPE_CHECKING:
     from .clock import Clock
     from .context import Context
     from .exchange import Inlet, Outlet, Port
+    from .frames import FrameBatches
 
 
 class Builder:
@@ -35,6 +37,7 @@ class Builder:
         self._part_of = {node: each for each in parts for node in each.nodes}
         self.operators: list[Operator] = []
         self.entries: dict[Node, Entry] = {}
+        self.frame_readers: dict[Node | None, FrameBatches] = {}  # by the source whose text they parse
         self.clocks: list[Clock] = []
         self.inlets: dict[str, Inlet] = {}
         self.outlets: list[Outlet] = []
@@ -146,7 +149,16 @@ class Builder:
             from .batches import Batches
 
             context.watch = context.watch or Watch(fn for one in self.part.nodes for fn in one.functions())
-            return Batches(context, node, node.step, context.watch)
+            if not isinstance(node.step, FrameBatch):
+                return Batches(context, node, node.step, context.watch)
+            from .frames import FrameBatches
+
+            frames = FrameBatches(context, node, node.step, context.watch)
+            upstream = node.inputs[0]
+            source = upstream.inputs[0] if isinstance(upstream, Map) and upstream.is_hidden else upstream
+            if isinstance(source, Source) and source.form.kind != 'lines' and self.graph.sole_consumer(upstream):
+                self.frame_readers[source] = frames
+            return frames
         if isinstance(node, Map) and isinstance(node.step, Calls):
             from .calls import CallsOperator
 

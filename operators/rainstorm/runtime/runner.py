@@ -8,11 +8,11 @@ from operator import itemgetter, length_hint
 
 from .._bytecode import kept_bytecode
 from .._pieces import Piece
-from .chunk import FOREVER, SourceChunk
+from .chunk import ALONE, FOREVER, Chunk, SourceChunk
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
+    from collections.abc import Callable, Iterator, Sequence
     from typing import Any
 
     from ..formats.decimal_check import DecimalCheck
@@ -76,6 +76,29 @@ class Runner:
         self._watch_decimals([source], piece)
         records = piece.records if size == left else islice(piece.records, size)
         self.built.entries[source].emit(SourceChunk(piece.origins, records, piece.cursor))
+
+    def take_text(
+        self, index: int, data: bytes, count: int, form: dict[str, Any], read: Callable[[str], Piece]
+    ) -> bool:
+        """Give `count` records of source text to a step that takes a frame. False if they must be read one by one."""
+        source = self.context.inputs[index].source
+        reader = self.built.frame_readers.get(source)
+        frame = reader and reader.parse(data, count, form)
+        if source is None or reader is None or frame is None:
+            return False
+        from .._json_lines import record
+        from .frames import ParsedText
+
+        def parse() -> list[Any]:
+            records = read(data.decode()).records
+            return list(records if source.form.kind == 'csv' else map(record, records))
+
+        records = ParsedText(frame, parse)
+        self._prepare(index, count)
+        self._watch_decimals([source], Piece(records, int))
+        self.context.detach = lambda at: None
+        reader.push(0, Chunk(records, None, None, range(count), ALONE))
+        return True
 
     def receive(self, index: int, piece: Piece, limit: int) -> int:
         """Process the next `limit` lines from another part. Return how many of them were watermarks."""

@@ -2,12 +2,15 @@
 import { resolve } from 'node:path';
 import { type Clock, type Logger, present } from '../../core/index.ts';
 import {
+  inputsOf,
   type JobPlan,
   type JobSink,
   type SinkSpec,
   type SourceSpec,
   sinkSpecs,
+  sourceReaders,
 } from '../../job/index.ts';
+import type { FunctionProcess } from '../../operator/index.ts';
 import type {
   CheckedContext,
   Connector,
@@ -25,6 +28,8 @@ export interface ConnectorHost {
   readonly env: Environment;
   readonly clock: Clock;
   readonly log: Logger;
+  /** Starts the Python file of a stage. */
+  readonly startScript?: ((stage: number) => Promise<FunctionProcess>) | undefined;
 }
 
 /** One source or sink of a job, with its connector. */
@@ -52,7 +57,8 @@ export function connectorOf({ file, connector }: SourceSpec | SinkSpec): Connect
 export function boundSource(job: Job, index: number): BoundSource | null {
   const spec = job.spec.sources[index];
   const side = connectorOf(spec)?.source;
-  return side === undefined ? null : bind(job, { side, spec, id: `${job.id}_s${index}` });
+  const [stage] = sourceReaders(job.spec.stages, index);
+  return side === undefined ? null : bind(job, { side, spec, stage, id: `${job.id}_s${index}` });
 }
 
 /** Null for a file. */
@@ -60,7 +66,10 @@ export function boundSink(output: JobSink): BoundSink | null {
   const side = connectorOf(output.sink)?.sink;
   if (side === undefined) return null;
   const index = output.spec.sinks?.findIndex(({ name }) => name === output.name) ?? 0;
-  return bind(output, { side, spec: output.sink, id: `${output.id}_k${index}` });
+  const { stages } = output.spec;
+  const isPassThrough = stages[output.stage - 1].protocol === 'none';
+  const stage = isPassThrough ? inputsOf(stages, output.stage)[0] : output.stage;
+  return bind(output, { side, spec: output.sink, stage, id: `${output.id}_k${index}` });
 }
 
 /** True if a connector delivers the records of `source`; false if they are read from files or a stored download. */
@@ -104,15 +113,22 @@ function references(value: unknown, kind: 'env' | 'file'): string[] {
 
 function bind<Side extends SourceConnector | SinkConnector, Spec extends SourceSpec | SinkSpec>(
   { spec: { name: jobName, baseDir, names } }: Job,
-  { side, spec, id }: { readonly side: Side; readonly spec: Spec; readonly id: string },
+  { side, spec, stage, id }: { side: Side; spec: Spec; stage: number; id: string },
 ): Bound<Side, Spec> {
   const { options, checked } = present(spec.connector, 'a URL is tagged with its connector');
   const endpoint = { url: spec.file, options: side.options.parse(options), spec };
   return {
     ...{ side, endpoint, id },
-    context: ({ env, clock, log }, signal) => {
+    context: ({ env, clock, log, startScript }, signal) => {
       const isOnCluster = names === 'hydfs';
-      return { ...endpoint, id, jobName, isOnCluster, baseDir, checked, env, clock, log, signal };
+      const host = {
+        env,
+        clock,
+        log,
+        signal,
+        startScript: startScript && (() => startScript(stage)),
+      };
+      return { ...endpoint, ...host, id, jobName, isOnCluster, baseDir, checked };
     },
   };
 }

@@ -60,7 +60,7 @@ export class ExternalSource implements Source {
     this.position = (task.from as ExternalPosition | null) ?? START;
     this.#bound = bound;
     this.#task = task;
-    this.#host = { env, clock, log };
+    this.#host = { env, clock, log, startScript: task.startScript };
     this.#signal = AbortSignal.any([this.#stop.signal, task.signal ?? this.#stop.signal]);
     const show = task.waitsFor ?? ((): void => undefined);
     this.#outage = new Outage({ clock, log, signal: this.#signal, show });

@@ -24,6 +24,7 @@ import {
   writerEndFileName,
 } from '../../job/index.ts';
 import type { PortEvents } from '../channels/output-port.ts';
+import { scriptStarter } from '../tasks/start-script.ts';
 import type { TaskContext } from '../tasks/task-context.ts';
 import { Delivery } from './delivery.ts';
 import { DeliveryLog, readDelivery } from './delivery-log.ts';
@@ -110,7 +111,12 @@ export class ExternalSink {
     this.#log = await DeliveryLog.open(fs, this.#output, epoch);
     this.#delivery = new Delivery({
       ...{ output: this.#output, bound, limits: this.#limits, epoch, deliveryLog: this.#log },
-      ...{ fs, host: { env, clock, log }, signal: this.#stop.signal, waitsFor },
+      ...{
+        fs,
+        host: { env, clock, log, startScript: scriptStarter(this.#context) },
+        signal: this.#stop.signal,
+        waitsFor,
+      },
     });
     this.#delivered = this.#delivery.run();
     this.#own(this.#delivered);

@@ -10,6 +10,7 @@ import { ChannelPort, type PortEvents } from '../channels/output-port.ts';
 import { OutputSlots, type SlotChange } from '../channels/output-slots.ts';
 import { decodeLogMeta } from '../commits/log-meta.ts';
 import { rebuildingFrom } from '../state/rebuilding-from.ts';
+import { scriptStarter } from '../tasks/start-script.ts';
 import { storeWarnings } from '../tasks/store-warnings.ts';
 import type { TaskContext } from '../tasks/task-context.ts';
 import { OutputLog } from './output-log.ts';
@@ -82,9 +83,10 @@ interface SourceStart {
 }
 
 function openSourceAt(
-  { plan, attempt, services, log, waitsFor }: TaskContext,
+  context: TaskContext,
   { known, routes, arrived, signal }: SourceStart,
 ): Promise<Source> {
+  const { plan, attempt, services, log, waitsFor } = context;
   const { fs, kernels, clock } = services;
   const from = known?.progress.position ?? null;
   const until = known?.stopAt?.position ?? null;
@@ -92,6 +94,7 @@ function openSourceAt(
     ...{ plan, index: attempt.index, fs, kernels, clock, log },
     ...{ routes: routes.routes, from, until, arrived, epoch: attempt.epoch },
     ...{ signal, waitsFor, env: services.environmentOf?.(plan.id) },
+    startScript: scriptStarter(context),
     warn: (warning) => storeWarnings(fs, plan.id, [warning]),
   });
 }

@@ -1,0 +1,70 @@
+/**
+ * A process of a Python file that runs one of its source or sink functions (`native-proto/batch.md`).
+ * It answers each request with one frame.
+ */
+import type { Clock } from '../../core/index.ts';
+import { OperatorProcess } from '../operator-process.ts';
+import { GroupsFile } from '../process-groups.ts';
+import type { OperatorCommand, TaskLogSink } from '../types.ts';
+import { type Frame, FrameReader, frameHead } from './frames.ts';
+
+export interface FunctionProcessOptions {
+  readonly command: OperatorCommand;
+  readonly clock: Clock;
+  readonly groupsFile: string;
+  readonly log: TaskLogSink;
+}
+
+/** The process has ended without an answer. `hadLoaded` is false if the file never reached `run()`. */
+export class ProcessEnded extends Error {
+  readonly hadLoaded: boolean;
+
+  constructor(message: string, hadLoaded: boolean) {
+    super(message);
+    this.hadLoaded = hadLoaded;
+  }
+}
+
+export class FunctionProcess {
+  readonly #process: OperatorProcess;
+  readonly #ended = Promise.withResolvers<ProcessEnded>();
+  #answer = Promise.withResolvers<Frame>();
+  #hasLoaded = false;
+
+  constructor({ command, clock, groupsFile, log }: FunctionProcessOptions) {
+    const frames = new FrameReader();
+    const ignore = (): void => undefined;
+    this.#process = new OperatorProcess({
+      ...{ command, clock, log, groups: new GroupsFile(groupsFile) },
+      owner: {
+        ...{ began: ignore, drained: ignore, closedStdout: ignore },
+        output: (chunk) => {
+          for (const frame of frames.push(chunk)) {
+            if (this.#hasLoaded) this.#answer.resolve(frame);
+            this.#hasLoaded = true; // the first frame describes the graph
+          }
+        },
+        exited: ({ how }) => {
+          const said = this.#hasLoaded ? '' : `\n${this.#process.stderr.all()}`.trimEnd();
+          const ended = new ProcessEnded(`its process ${how}${said}`, this.#hasLoaded);
+          this.#ended.resolve(ended);
+          this.#answer.reject(ended);
+        },
+      },
+    });
+    this.#answer.promise.catch(ignore); // no request is waiting yet
+  }
+
+  /** One request at a time. @throws ProcessEnded */
+  async request(head: object, data: Buffer = Buffer.alloc(0)): Promise<Frame> {
+    if (this.#process.hasEnded) throw await this.#ended.promise;
+    this.#answer = Promise.withResolvers();
+    this.#process.write(frameHead(head, data.length), data);
+    return this.#answer.promise;
+  }
+
+  async kill(): Promise<void> {
+    this.#process.kill();
+    await this.#ended.promise;
+  }
+}

@@ -1,0 +1,86 @@
+/** Source and sink functions of a Python file, with the example of the manual under kills. */
+import { execFileSync } from 'node:child_process';
+import test from 'ava';
+import { Place, range } from '../../e2e/helpers/place.ts';
+
+const COUNT = 3000;
+const run = ['run', 'job.py', '--quiet'];
+
+/** Each marker file makes one process kill itself, or the engine, once. */
+const SCRIPT = `import os, signal, sqlite3, rainstorm
+
+def die_once(marker, pid):
+    if not os.path.exists(marker):
+        open(marker, 'w').close()
+        os.kill(pid, signal.SIGKILL)
+
+def numbers(position=0):
+    for n in range(position, ${COUNT}):
+        if n % 500 == 499:
+            yield None
+        if n == 1200:
+            die_once('source', os.getpid())
+        if n == 2200 and not os.path.exists('outage'):
+            open('outage', 'w').close()
+            raise ConnectionResetError('gone')
+        yield {'n': n}, n + 1
+
+db = sqlite3.connect('out.db', timeout=60)
+
+def store(records, number):
+    with db:
+        db.execute('create table if not exists batches (number integer primary key)')
+        db.execute('create table if not exists squares (n, square)')
+        if db.execute('insert or ignore into batches values (?)', [number]).rowcount:
+            db.executemany('insert into squares values (:n, :square)', records)
+    die_once('sink', os.getpid())
+    if records[-1].n > 1500:
+        die_once('engine', os.getppid())
+
+stream = rainstorm.source(numbers, bounded=True)
+stream.transform(lambda record: {**record, 'square': record['n'] ** 2})
+stream.to(store)
+rainstorm.run()
+`;
+
+function stored(place: Place): number[][] {
+  const script = `import json, sqlite3
+print(json.dumps(sqlite3.connect('out.db').execute('select * from squares').fetchall()))`;
+  return JSON.parse(execFileSync('python3', ['-c', script], { cwd: place.path('.') }).toString());
+}
+
+test('every record is stored once although the generator, the sink and the engine are killed', async (t) => {
+  const place = new Place(t);
+  place.write('job.py', SCRIPT);
+  const killed = await place.run(run);
+  t.not(killed.code, 0, killed.stderr);
+  const resumed = await place.run(run);
+  t.is(resumed.code, 0, resumed.stderr);
+  for (const marker of ['source', 'outage', 'sink', 'engine']) t.deepEqual(place.lines(marker), []);
+  t.deepEqual(
+    stored(place),
+    range(0, COUNT).map((n) => [n, n * n]),
+  );
+});
+
+test('an exception in a sink function fails the job, which resumes with the same batch', async (t) => {
+  const place = new Place(t);
+  const script = (last: string): string => `import rainstorm
+def show(records, number):
+    print(records, number, file=open('calls.txt', 'a'))
+    ${last}
+rainstorm.jsonl('in.jsonl').to(show)
+rainstorm.run()
+`;
+  place.write('in.jsonl', '{"a": 1}\n');
+  place.write('job.py', script('1 / 0'));
+  const failed = await place.run(run);
+  t.is(failed.code, 1);
+  t.regex(failed.stderr, /python:\/\/show: it raised ZeroDivisionError.*job\.py", line 4/s);
+  place.write('job.py', script('pass'));
+  const resumed = await place.run(run);
+  t.is(resumed.code, 0, resumed.stderr);
+  const [first, ...others] = place.lines('calls.txt');
+  t.regex(first, /^\[\{'a': 1\}\] \d+$/);
+  t.deepEqual(others, [first]);
+});
