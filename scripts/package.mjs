@@ -1,6 +1,7 @@
 /**
  * `npm run package`: makes `bin/rainstorm`, one executable file that needs nothing beside it, and the same
- * for machines with an ARM processor as `bin/rainstorm-arm64`.
+ * for machines with an ARM processor as `bin/rainstorm-arm64`. Beside each it puts a wheel for pip, with
+ * the executable and the Python package.
  *
  * 1. What the program reads from the tree in development travels inside as text (`embeddedTexts`).
  * 2. A file in `bin` is replaced only by one that has already run, where this machine can run it.
@@ -64,6 +65,16 @@ async function makeFor(processor, name, program, version) {
   const tried = runner === null ? ', untested because no emulator is installed' : '';
   const node = `includes Node ${process.versions.node} for ${processor}`;
   console.log(`bin/${name} ${version}, ${megabytes} MB, ${node}${tried}`);
+  makeWheel(output, processor);
+}
+
+function makeWheel(executable, processor) {
+  const script = join(root, 'operators', 'wheel', 'with_executable.py');
+  const words = ['-B', script, executable, processor, join(root, 'bin')];
+  const { error, status, stdout, stderr } = spawnSync('python3', words, { encoding: 'utf8' });
+  if (error?.code === 'ENOENT') console.log('skipped the wheel: python3 is not installed');
+  else if (status === 0) console.log(`bin/${stdout.trim()}, for pip`);
+  else throw new Complaint(`cannot build the wheel for ${processor}: ${error?.message ?? stderr}`);
 }
 
 function againOnNode24() {

@@ -29,20 +29,22 @@ def metadata():
             'License: Apache-2.0\n')
 
 
-def write_wheel(directory, contents):
+def write_wheel(directory, contents, platform='any'):
     """A wheel with `contents`, texts by path, and what belongs to every wheel."""
     info = folder('.dist-info')
     contents[f'{info}/METADATA'] = metadata().encode()
-    contents[f'{info}/WHEEL'] = b'Wheel-Version: 1.0\nGenerator: rainstorm\nRoot-Is-Purelib: true\nTag: py3-none-any\n'
+    contents[f'{info}/WHEEL'] = f'Wheel-Version: 1.0\nGenerator: rainstorm\nRoot-Is-Purelib: true\nTag: py3-none-{platform}\n'.encode()
     record = ''
     for path, content in contents.items():
         digest = base64.urlsafe_b64encode(hashlib.sha256(content).digest()).decode().rstrip('=')
         record += f'{path},sha256={digest},{len(content)}\n'
     contents[f'{info}/RECORD'] = f'{record}{info}/RECORD,,\n'.encode()
-    name = folder('-py3-none-any.whl')
+    name = folder(f'-py3-none-{platform}.whl')
     with zipfile.ZipFile(Path(directory) / name, 'w', zipfile.ZIP_DEFLATED) as wheel:
         for path, content in contents.items():
-            wheel.writestr(path, content)
+            entry = zipfile.ZipInfo(path)
+            entry.external_attr = (0o100755 if '.data/scripts/' in path else 0o100644) << 16
+            wheel.writestr(entry, content, zipfile.ZIP_DEFLATED, 3)
     return name
 
 

@@ -91,7 +91,9 @@ for fn in rainstorm.lines, rainstorm.csv, rainstorm.jsonl, Aggregate, *steps:
   const { stdout, stderr } = await startProcess(t, ['python3', '-B', '-c', script], { cwd }).ended;
   const names = stdout.trim().split(/\s+/);
   t.true(names.includes('gap') && names.includes('jsonl'), stderr);
-  const api = (['python', 'graphs', 'event-time', 'joins', 'keyed-state'] as const).map(readPage);
+  const api = (
+    ['python', 'graphs', 'event-time', 'joins', 'keyed-state', 'aggregations', 'python-io'] as const
+  ).map(readPage);
   const described = new Set(api.flatMap(codeSpans).join(' ').split(/\W+/));
   t.deepEqual(
     names.filter((name) => !described.has(name)),

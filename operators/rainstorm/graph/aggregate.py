@@ -138,6 +138,7 @@ class Aggregate(Node):
         clock = Timed(stream, time, late, idle, pattern, owner=label)
         # Running results do not wait, except for sessions of built-in aggregations, which have no `merge`.
         clock.sorts = not self.is_running or bool(self.gap) and not self.reducer.steps
+        clock.was = self.was and f'the time of {self.was}'
         clock.waits_if_short = late is None and self.on_late is None
         clock.sorts_if_short = bool(self.gap or self.period) and clock.sorts
         return clock

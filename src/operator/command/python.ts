@@ -1,6 +1,6 @@
 import { execFile } from 'node:child_process';
 import { accessSync, constants, existsSync, realpathSync } from 'node:fs';
-import { basename, delimiter, isAbsolute, join } from 'node:path';
+import { basename, delimiter, dirname, isAbsolute, join } from 'node:path';
 import { type Fault, fault, lacksOpenFiles, reasonOf } from '../../core/index.ts';
 import { type HostEnvironment, operatorEnvironment } from './environment.ts';
 import { behindShim } from './pyenv.ts';
@@ -44,7 +44,7 @@ const known = new Map<string, Promise<Probe>>();
 
 /**
  * Finds a Python for the operator `run`: the program named by PYTHON when that is set, otherwise
- * `wanted` if it can be used, then `python3`, then `python`.
+ * `wanted` if it can be used, then that of the virtual environment which holds this program, then `python3`, then `python`.
  * @throws PYTHON_MISSING when none can be run, PYTHON_TOO_OLD when none is at least 3.8
  */
 export async function findPython(
@@ -53,7 +53,7 @@ export async function findPython(
   wanted: string | null = null,
 ): Promise<Python> {
   const chosen = host.PYTHON ?? '';
-  const usual = [...(wanted === null ? [] : [wanted]), 'python3', 'python'];
+  const usual = [...(wanted === null ? [] : [wanted]), ...ownPython(), 'python3', 'python'];
   const candidates = chosen === '' ? usual : [chosen];
   let worst: Fault | null = null;
   for (const candidate of candidates) {
@@ -62,6 +62,13 @@ export async function findPython(
     worst = worst ?? refusal(run, candidate, probe);
   }
   throw worst;
+}
+
+/** pip puts the executable into an environment, which has the job's libraries even if it is not activated. */
+function ownPython(): string[] {
+  const bin = dirname(process.execPath);
+  const isInstalled = basename(process.execPath) === 'rainstorm';
+  return isInstalled && existsSync(join(bin, '..', 'pyvenv.cfg')) ? [join(bin, 'python3')] : [];
 }
 
 /** Asks for the usual Python before anybody needs it, since that takes longer than the start of this program. */

@@ -2,6 +2,7 @@
 import { execFileSync } from 'node:child_process';
 import test from 'ava';
 import { Place, range } from '../../e2e/helpers/place.ts';
+import { rainstorm } from '../../helpers/processes.ts';
 
 const COUNT = 3000;
 const run = ['run', 'job.py', '--quiet'];
@@ -46,15 +47,15 @@ rainstorm.run()
 function stored(place: Place): number[][] {
   const script = `import json, sqlite3
 print(json.dumps(sqlite3.connect('out.db').execute('select * from squares').fetchall()))`;
-  return JSON.parse(execFileSync('python3', ['-c', script], { cwd: place.path('.') }).toString());
+  return JSON.parse(execFileSync('python3', ['-c', script], { cwd: place.dir }).toString());
 }
 
 test('every record is stored once although the generator, the sink and the engine are killed', async (t) => {
   const place = new Place(t);
   place.write('job.py', SCRIPT);
-  const killed = await place.run(run);
+  const killed = await rainstorm(t, run, { cwd: place.dir });
   t.not(killed.code, 0, killed.stderr);
-  const resumed = await place.run(run);
+  const resumed = await rainstorm(t, run, { cwd: place.dir });
   t.is(resumed.code, 0, resumed.stderr);
   for (const marker of ['source', 'outage', 'sink', 'engine']) t.deepEqual(place.lines(marker), []);
   t.deepEqual(
