@@ -291,6 +291,8 @@ class LookupJoin(JoinOperator):
             for time, _, rank, _, value, is_matched in sorted(one for all_ in self._by_key.values() for one in all_):
                 if not is_matched:
                     self.call_unmatched(OTHER, value, END, (TIMER, time, rank))
+                self.records.delete((time, OTHER, rank))  # a task that gains the key must not pass it again
+            self._by_key = {}
             self.results.flush()
 
 
