@@ -92,10 +92,7 @@ export async function* replaySource(options: ReplaySourceOptions): AsyncGenerato
 }
 
 /** S2: the numbers of the records to leave out, rising, and of those that will raise again. */
-async function deadRecords({
-  plan,
-  services,
-}: ReplaySourceOptions): Promise<{
+async function deadRecords({ plan, services }: ReplaySourceOptions): Promise<{
   dead: number[];
   raising: number[];
   hasPartialFailure: boolean;
