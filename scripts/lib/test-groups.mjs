@@ -8,9 +8,9 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join, sep } from 'node:path';
 
-/** What a file has that reaches beyond its own tests. */
+/** What a file has that reaches beyond its own tests, or imports tests from other files. */
 const NEEDS_A_PROCESS =
-  /\b(?:setFlagsFromString|memoryUsage|collectGarbage|Workshop|whyNoMemoryGroup)\b|\btest\.before|process\.(?:env|chdir|on|once)\b/;
+  /\b(?:setFlagsFromString|memoryUsage|collectGarbage|Workshop|whyNoMemoryGroup)\b|\btest\.before|process\.(?:env|chdir|on|once)\b|-cases\.ts'/;
 /** Processes of clusters and simulations take long: side by side they end sooner. */
 const ALONE = ['cluster', 'crash', 'sim'];
 /** Of one group, since no other process can help with it. */

@@ -118,6 +118,12 @@ export const placesOfMoves: readonly string[] = [
 /** Those that only dead letters pass that are taken in again: `retry-kills.test.ts`. */
 export const placesOfRetries: readonly string[] = ['retry.entry-written', 'retry.decided'];
 
+/** Those that only the delivery to an external sink passes: `test/connectors/soak/scenarios.ts`. */
+export const placesOfDelivery: readonly string[] = [
+  'delivery.before-append',
+  'delivery.appended-not-logged',
+];
+
 /** One kill. */
 export interface Kill {
   readonly failpoint: string;

@@ -14,6 +14,7 @@ import {
   chainsOf,
   inWords,
   places,
+  placesOfDelivery,
   placesOfLogs,
   placesOfMoves,
   placesOfReplication,
@@ -64,6 +65,7 @@ test('every failpoint of the program is in the plan, with every seed', (t) => {
     ...placesOfResults,
     ...placesOfRetries,
     ...placesOfLogs,
+    ...placesOfDelivery,
     ...placesOfStates,
     ...placesOfMoves,
   ];

@@ -215,7 +215,6 @@ export class Delivery {
       rejected: rejected + letters.length,
       letters,
     });
-    failpoint('delivery.rejected-not-written');
     await this.#writeLetters();
   }
 
