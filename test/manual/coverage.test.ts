@@ -57,7 +57,7 @@ test('every command has a row in the command reference', (t) => {
 test('the manual names every option, and no option that does not exist', (t) => {
   const named = new Set(pages.flatMap(({ text }) => codeSpans(text).join(' ').split(' ')));
   const ours = Object.keys(options).map((name) => `--${kebabCase(name)}`);
-  const ofOtherPrograms = ['--no-index', '--find-links', '--long=31'];
+  const ofOtherPrograms = ['--no-index', '--profile', '--find-links', '--long=31'];
   t.deepEqual(
     [...named].filter((word) => word.startsWith('--')).sort(),
     [...ours, ...ofOtherPrograms].sort(),

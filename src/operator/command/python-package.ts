@@ -8,7 +8,7 @@ import { embedded } from '../../core/index.ts';
 
 const FOLDER = 'operators/';
 const PARTS =
-  /^(?:pyproject\.toml|wheel\/backend\.py|rainstorm_fields\.py|rainstorm\/\w+\.(?:py|typed))$/;
+  /^(?:pyproject\.toml|wheel\/backend\.py|rainstorm_fields\.py|rainstorm(?:\/\w+)+\.(?:py|typed))$/;
 
 /** Its texts by their paths in its folder. */
 export function pythonPackage(): ReadonlyMap<string, string> {

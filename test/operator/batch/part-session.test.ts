@@ -26,7 +26,16 @@ function started(kind = 'transform') {
   const say = (head: object, data = ''): void => {
     session.push(Buffer.concat([frameHead(head, data.length), Buffer.from(data)]));
   };
-  say({ kind: 'stream', version: 2, source: { format: 'csv' }, steps: [{ name: 'step', kind }] });
+  const source = { format: 'csv' };
+  const part = { name: 'p', mode: 'serial', stateful: true, reason: '', steps: ['step'] };
+  const graph = {
+    source,
+    sources: [{ name: 's', path: null, options: source }],
+    steps: [{ name: 'step', kind }],
+    sinks: [{ name: 'output', path: null }],
+    plan: [{ ...part, sources: ['s'], outputs: [{ kind: 'sink', name: 'output' }] }],
+  };
+  say({ kind: 'stream', version: 2, ...graph });
   const answer = (members: object, data = ''): void =>
     say({ kind: 'results', records: 1, results: 0, ...members }, data);
   return { protocol, session, answer };
