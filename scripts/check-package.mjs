@@ -32,6 +32,7 @@ import { judgeDemoJob, writeDemoJob } from './lib/demo-job.mjs';
 import { probeLibraries } from './lib/library-probes.mjs';
 import { Complaint, root, withComplaints } from './lib/setup.mjs';
 import { makeSigns } from './make-signs.mjs';
+import { checkWheel } from './packaging/check-wheel.mjs';
 import { runnerFor } from './packaging/node-bases.mjs';
 
 /** For a busy machine, on which also an end takes its time. */
@@ -87,7 +88,9 @@ await withComplaints(async () => {
     await check('runs a job and stores files on a three-node cluster', clusterRuns);
     await check('embeds the web UI and the Prometheus alerts', pageIsInside);
     await check('loads the client library of each connector', librariesLoad);
-    await check('comes in a wheel that gives both the package and the command', wheelWorks);
+    await check('comes in a wheel that gives both the package and the command', () =>
+      checkWheel(place),
+    );
     await check('embeds the manual', manualIsInside);
     await check('reaps orphans and exits on SIGTERM as PID 1 of a container', containerEnds);
     await check('runs the demo job on emulated ARM with exact results', emulatedRuns);
@@ -145,33 +148,6 @@ function versionAnswers() {
     );
   }
   return version;
-}
-
-/** The wheel in a fresh environment that is not activated, with no Node and no other Python on the PATH. */
-function wheelWorks() {
-  const wheel = readdirSync(join(root, 'bin')).find((name) => name.endsWith('_x86_64.whl'));
-  insist(wheel !== undefined, 'there is no wheel beside it');
-  const [dir, bin] = [join(place, 'wheel'), join(place, 'wheel', 'env', 'bin')];
-  mkdirSync(dir);
-  const run = (command, words, env = { HOME: dir }) => {
-    const ran = spawnSync(command, words, { cwd: dir, env, encoding: 'utf8' });
-    insist(ran.status === 0, `${command} failed: ${ran.error?.message ?? ran.stderr}`);
-    return ran.stdout;
-  };
-  run('python3', ['-m', 'venv', 'env'], process.env);
-  run(join(bin, 'pip'), ['install', '-q', '--no-index', join(root, 'bin', wheel)], process.env);
-  const job = ['import rainstorm', "sums = {'total': rainstorm.agg.sum('price')}"];
-  writeFileSync(join(dir, 'job.py'), [...job, 'rainstorm.csv().aggregate(sums).run()'].join('\n'));
-  writeFileSync(join(dir, 'in.csv'), 'item,price\ntea,0.1\njam,0.2\n');
-  const env = { HOME: dir, PATH: join(place, 'tools') };
-  mkdirSync(env.PATH);
-  for (const tool of ['sh', 'env']) symlinkSync(`/usr/bin/${tool}`, join(env.PATH, tool));
-  const results = [
-    run(join(bin, 'python3'), ['job.py', 'in.csv'], env),
-    run(join(bin, 'rainstorm'), ['run', 'job.py', 'in.csv'], env),
-  ];
-  insist(results.join('') === '{"total": 0.3}\n'.repeat(2), `the wheel's job printed ${results}`);
-  return wheel;
 }
 
 function librariesLoad() {

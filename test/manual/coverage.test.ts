@@ -83,7 +83,7 @@ test('every key of a job file is described on the page of its section', (t) => {
 test('every function and keyword argument of the Python API is described', async (t) => {
   const script = `import inspect, rainstorm
 from rainstorm.graph.aggregate import Aggregate
-steps = [getattr(rainstorm.Stream, name) for name in vars(rainstorm.Stream) if name[0] != '_']
+steps = [getattr(rainstorm.Stream, name) for name in dir(rainstorm.Stream) if name[0] != '_']
 print(*(name for name in rainstorm.__all__ if name.islower()))
 for fn in rainstorm.lines, rainstorm.csv, rainstorm.jsonl, Aggregate, *steps:
     print(*(p.name for p in inspect.signature(fn).parameters.values() if p.kind == p.KEYWORD_ONLY))`;

@@ -15,7 +15,7 @@ function project(top: string, files: Record<string, string>): string {
 
 test('new Python files are checked by default, and tests only by Ruff', (t) => {
   const top = project(tmpDir(t), {
-    'operators/rainstorm/_stream.py': '',
+    'operators/rainstorm/_steps.py': '',
     'operators/rainstorm/_added.py': '',
     'test/sdk/test_added.py': '',
     'node_modules/a/b.py': '',

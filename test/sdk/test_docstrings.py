@@ -8,7 +8,7 @@ import rainstorm
 
 
 def public_functions():
-    methods = [value for name, value in vars(rainstorm.Stream).items() if not name.startswith('_')]
+    methods = [value for name, value in inspect.getmembers(rainstorm.Stream) if not name.startswith('_')]
     methods += map(vars(rainstorm.agg).get, rainstorm.agg.__all__)
     return [value for value in (*map(rainstorm.__dict__.get, rainstorm.__all__), *methods) if inspect.isfunction(value)]
 

@@ -1,0 +1,212 @@
+"""The steps of a stream that need no key: `filter`, `transform` and `batch`."""
+
+from __future__ import annotations
+
+from .._steps import GENERATOR, Batch, Filter, Spread, Step, Transform
+from ..graph.calls import Calls, is_async
+from ..graph.frames import FrameBatch
+from ..graph.nodes import Map, Node
+
+# `overload` is replaced at run time, because importing `typing` would slow down every start.
+# ruff: noqa: F811
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Callable, Mapping
+    from typing import Any, Literal, TypeVar, overload
+
+    from .._time import Duration
+
+    Function = TypeVar('Function', bound=Callable[..., Any])
+else:
+
+    def overload(fn):
+        return fn
+
+
+class MappingSteps:
+    """The base of `Stream`."""
+
+    _node: Node
+
+    def _add(self, node: Node) -> None:
+        node.attach()
+        self._node = node
+
+    def _decorator(self, fn: Any, make: Callable[[Any], Node]) -> Any:
+        def add(fn: Function) -> Function:
+            self._add(make(fn))
+            return fn
+
+        return add if fn is None else add(fn)
+
+    def _map(self, kind: str, fn: Any, stateful: bool, size: int | None, *call_options: Any) -> Node:
+        step: Step
+        if is_async(fn) or any(option is not None for option in call_options):
+            step = Calls(kind, fn, stateful, size, *call_options)
+        elif kind == 'transform':
+            step = (Spread if Step(fn).flags & GENERATOR else Transform)(fn, stateful)
+        else:
+            step = Batch(fn, size, stateful) if kind == 'batch' else Filter(fn, stateful)
+        return Map(self._node, step)
+
+    @overload
+    def filter(self, fn: Function) -> Function: ...
+    @overload
+    def filter(
+        self,
+        *,
+        stateful: bool = False,
+        concurrency: int | None = None,
+        timeout: Duration | None = None,
+        retries: int | None = None,
+        rate: float | None = None,
+    ) -> Callable[[Function], Function]: ...
+
+    def filter(
+        self,
+        fn: Any = None,
+        *,
+        stateful: bool = False,
+        concurrency: int | None = None,
+        timeout: Duration | None = None,
+        retries: int | None = None,
+        rate: float | None = None,
+    ) -> Any:
+        """Keep the records for which the function returns a true value.
+
+        Args:
+            fn: Called as `fn(record)`.
+            stateful: True if the function keeps its own state, such as a set of ids. The job then runs in one process
+                and recovers that state by replaying its input.
+            concurrency: For slow calls; see `transform`, also for `timeout`, `retries` and `rate`.
+
+        Returns:
+            The function, unchanged.
+
+        Example:
+            >>> import rainstorm
+            >>> logs = rainstorm.lines()
+            >>> @logs.filter
+            ... def is_error(line):
+            ...     return 'ERROR' in line
+            >>> logs.test('INFO up', 'ERROR down')
+            ['ERROR down']
+        """
+        return self._decorator(
+            fn, lambda fn: self._map('filter', fn, stateful, None, concurrency, timeout, retries, rate)
+        )
+
+    @overload
+    def transform(self, fn: Function) -> Function: ...
+    @overload
+    def transform(
+        self,
+        *,
+        stateful: bool = False,
+        concurrency: int | None = None,
+        timeout: Duration | None = None,
+        retries: int | None = None,
+        rate: float | None = None,
+    ) -> Callable[[Function], Function]: ...
+
+    def transform(
+        self,
+        fn: Any = None,
+        *,
+        stateful: bool = False,
+        concurrency: int | None = None,
+        timeout: Duration | None = None,
+        retries: int | None = None,
+        rate: float | None = None,
+    ) -> Any:
+        """Map each record to a new one. Return None to drop it, or yield to emit several.
+
+        Args:
+            fn: Called as `fn(record)`.
+            stateful: True if the function keeps its own state; see `filter`.
+            concurrency: How many calls may run at once: 16 for an `async def` function. A plain function runs in that
+                many threads. Results keep their order.
+            timeout: How long one such call may take; 30 seconds by default.
+            retries: How often a call that fails or times out is repeated, after a growing pause.
+            rate: The most calls to start per second.
+
+        Returns:
+            The function, unchanged.
+
+        Example:
+            >>> import rainstorm
+            >>> text = rainstorm.lines()
+            >>> @text.transform
+            ... def words(line):
+            ...     yield from line.split()
+            >>> text.test('to be')
+            ['to', 'be']
+        """
+        return self._decorator(
+            fn, lambda fn: self._map('transform', fn, stateful, None, concurrency, timeout, retries, rate)
+        )
+
+    @overload
+    def batch(self, fn: Function) -> Function: ...
+    @overload
+    def batch(
+        self,
+        *,
+        size: int | None = None,
+        frame: Literal['pandas', 'polars', 'arrow'] | None = None,
+        types: Mapping[str, type] | None = None,
+        stateful: bool = False,
+        concurrency: int | None = None,
+        timeout: Duration | None = None,
+        retries: int | None = None,
+        rate: float | None = None,
+    ) -> Callable[[Function], Function]: ...
+
+    def batch(
+        self,
+        fn: Any = None,
+        *,
+        size: int | None = None,
+        frame: Literal['pandas', 'polars', 'arrow'] | None = None,
+        types: Mapping[str, type] | None = None,
+        stateful: bool = False,
+        concurrency: int | None = None,
+        timeout: Duration | None = None,
+        retries: int | None = None,
+        rate: float | None = None,
+    ) -> Any:
+        """Map a list of records to a list of results: for NumPy, models and bulk lookups.
+
+        Batch sizes vary; do not rely on where a batch ends. If the function raises, it is called again on smaller
+        lists to find the bad record. Before a step that needs event time, return one result for each record, in order,
+        or some of the records themselves.
+
+        Args:
+            fn: Called as `fn(records)`.
+            frame: Pass a pandas or Polars DataFrame or an Arrow Table instead of a list, and take one back.
+            types: With `frame`, the types of some columns, as in `{'zip': str}`. Others are inferred in each batch.
+            size: The largest number of records in a list; 100 by default if calls overlap.
+            concurrency: For slow calls; see `transform`, also for `timeout`, `retries` and `rate`.
+            stateful: True if the function keeps its own state; see `filter`.
+
+        Returns:
+            The function, unchanged.
+
+        Example:
+            >>> import rainstorm
+            >>> names = rainstorm.lines()
+            >>> @names.batch(size=100)
+            ... def lengths(batch):
+            ...     return [len(name) for name in batch]
+            >>> names.test('Oslo', 'Paris')
+            [4, 5]
+        """
+        if frame is not None:
+            if (concurrency, timeout, retries, rate) != (None,) * 4:
+                raise TypeError('frame= cannot be combined with concurrency=, timeout=, retries= or rate=')
+            return self._decorator(fn, lambda fn: Map(self._node, FrameBatch(fn, size, stateful, frame, types)))
+        if types is not None:
+            raise TypeError('types= applies only to a step with frame=')
+        return self._decorator(
+            fn, lambda fn: self._map('batch', fn, stateful, size, concurrency, timeout, retries, rate)
+        )
