@@ -93,9 +93,10 @@ export const failpointsAlone: readonly string[] = [
   // of a log that is followed, a local file: test/crash/rotation.test.ts
   'source.before-log',
   'source.logged-not-sent',
-  // of external sinks: test/connectors/soak/scenarios.ts
+  // of external sinks: test/connectors/http/webhook.test.ts
   'delivery.before-append',
   'delivery.appended-not-logged',
+  'delivery.rejected-not-written',
   // of inputs that are taken in again: test/crash/retry-kills.test.ts
   'retry.decided',
   'retry.entry-written',

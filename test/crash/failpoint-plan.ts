@@ -118,10 +118,11 @@ export const placesOfMoves: readonly string[] = [
 /** Those that only dead letters pass that are taken in again: `retry-kills.test.ts`. */
 export const placesOfRetries: readonly string[] = ['retry.entry-written', 'retry.decided'];
 
-/** Those that only the delivery to an external sink passes: `test/connectors/soak/scenarios.ts`. */
+/** Those that only the delivery to an external sink passes: `test/connectors/http/webhook.test.ts`. */
 export const placesOfDelivery: readonly string[] = [
   'delivery.before-append',
   'delivery.appended-not-logged',
+  'delivery.rejected-not-written',
 ];
 
 /** One kill. */

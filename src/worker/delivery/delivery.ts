@@ -215,6 +215,7 @@ export class Delivery {
       rejected: rejected + letters.length,
       letters,
     });
+    failpoint('delivery.rejected-not-written');
     await this.#writeLetters();
   }
 
