@@ -60,7 +60,7 @@ export interface ConnectorContext<Options, Spec> extends Endpoint<Options, Spec>
 }
 
 export interface CheckContext<Options, Spec> extends ConnectorContext<Options, Spec> {
-  /** Prints a sentence when the job starts. */
+  /** Prints a message when the job starts. */
   note(text: string): void;
 }
 

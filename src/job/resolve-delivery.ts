@@ -2,7 +2,7 @@ import type { JobSpec } from './job-spec.ts';
 
 export interface ResolvedDelivery {
   readonly exactlyOnce: boolean;
-  /** What was decided for the user, a sentence each. */
+  /** What was decided for the user, one message each. */
   readonly notes: readonly string[];
 }
 

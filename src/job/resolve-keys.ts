@@ -15,7 +15,7 @@ const KEEP_KEYS: ReadonlySet<string> = new Set(['identity', 'filter', 'replace',
 
 export interface ResolvedKeys {
   readonly stages: readonly StageSpec[];
-  /** What was decided for the user, a sentence each. */
+  /** What was decided for the user, one message each. */
   readonly notes: readonly string[];
 }
 

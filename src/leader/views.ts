@@ -81,7 +81,7 @@ export interface JobView {
   readonly warnings?: readonly string[];
   /** How many of its dead letters were taken in again; absent for none. */
   readonly retried?: number;
-  /** The external systems that its tasks wait for, a sentence each; absent when there is none. */
+  /** The external systems that its tasks wait for, one message each; absent when there is none. */
   readonly outages?: readonly string[];
   /** The lowest watermark of the stages that read its sources for event time. */
   readonly watermark?: WatermarkView;

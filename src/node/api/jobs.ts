@@ -106,7 +106,7 @@ export type Submitted =
   | {
       readonly kind: 'new';
       readonly job: string;
-      /** what was found out or decided for the user, a sentence each; older nodes say nothing */
+      /** what was found out or decided for the user, one message each; older nodes say nothing */
       readonly notes?: readonly string[];
     }
   /** the same job was unfinished and goes on; `atWork`: it was running already */

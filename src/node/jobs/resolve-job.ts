@@ -38,7 +38,7 @@ import { type InputFacts, planStreams } from './streams/plan-streams.ts';
 
 export interface ResolvedJob {
   readonly spec: JobSpec;
-  /** What was found out or decided for the user, a sentence each. */
+  /** What was found out or decided for the user, one message each. */
   readonly notes: readonly string[];
 }
 
@@ -75,7 +75,7 @@ export async function openJob(
 }
 
 /**
- * Fills in what `job` leaves to be found out.
+ * Fills in what `job` leaves to be detected.
  * @param listed the sources of `job.spec`, with `pattern` decided
  */
 export async function resolveJob(

@@ -80,7 +80,7 @@ const part = z.object({
   name: text,
   mode: z.enum(PART_MODES),
   stateful: z.boolean(),
-  /** Why the graph is cut before this part, as a sentence fragment; '' for the first part. */
+  /** Why the graph is cut before this part, as part of a message; '' for the first part. */
   reason: text.default(''),
   steps: texts,
   sources: texts,

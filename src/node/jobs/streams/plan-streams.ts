@@ -17,7 +17,7 @@ import { readAs, readerOf, readingSources, type SourceReader } from './source-re
 
 export interface PlannedJob {
   readonly spec: JobSpec;
-  /** What was decided for the user, a sentence each. */
+  /** What was decided for the user, one message each. */
   readonly notes: readonly string[];
   /** By source. */
   readonly readers: readonly SourceReader[];
