@@ -8,7 +8,9 @@
  *     jobs that set it need an upgraded node.
  * F2. Anything else that an older node would get wrong, such as a new meaning of a free-form value,
  *     needs a row in `BEHAVIOURS`.
- * F3. Names are exchanged between releases and never change.
+ * F3. A control-log command, stored format or request that other nodes must understand needs a row
+ *     in `CLUSTER_FEATURES`. Call `Leader.requireFeature` before its first use.
+ * F4. Names are exchanged between releases and never change.
  */
 import { z } from 'zod';
 import { type JobSpec, storedSpec } from './job-spec.ts';
@@ -19,6 +21,11 @@ export const TASK_LOG_FEATURE = 'task-log-format-2';
 
 /** Every node must decode the control commands for rescaling and for retrying dead letters. */
 export const CONTROL_LOG_FEATURE = 'control-log-format-2';
+
+/** Features that may be used only when every node of the cluster supports them (F3). */
+const CLUSTER_FEATURES = [CONTROL_LOG_FEATURE] as const;
+
+export type ClusterFeature = (typeof CLUSTER_FEATURES)[number];
 
 /** The version of the Python package that is embedded in this release. */
 export const PYTHON_API = 3;
@@ -37,7 +44,7 @@ export function supportedFeatures(): ReadonlySet<string> {
   supported ??= new Set([
     ...schemaFeatures(z.toJSONSchema(jobSpecSchema, { io: 'input' }), ''),
     ...Object.keys(BEHAVIOURS),
-    CONTROL_LOG_FEATURE,
+    ...CLUSTER_FEATURES,
   ]);
   return supported;
 }

@@ -44,6 +44,7 @@ export {
   explainPlan,
 } from './explain-plan.ts';
 export {
+  type ClusterFeature,
   CONTROL_LOG_FEATURE,
   missingFeatures,
   PYTHON_API,

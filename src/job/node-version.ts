@@ -1,6 +1,11 @@
 /** The version of a node, and how to tell the user which nodes cannot run a job. */
 import { fault } from '../core/index.ts';
-import { CONTROL_LOG_FEATURE, missingFeatures, usedFeatures } from './features.ts';
+import {
+  type ClusterFeature,
+  CONTROL_LOG_FEATURE,
+  missingFeatures,
+  usedFeatures,
+} from './features.ts';
 import type { JobSpec } from './job-spec.ts';
 
 export interface NodeVersion {
@@ -54,7 +59,11 @@ export function notesOnOldNodes(nodes: readonly VersionedNode[], spec: JobSpec):
  * A voter that cannot decode a command stops following the log, which can cost the cluster its quorum.
  * @throws CLUSTER_NOT_UPGRADED when `action` needs a command that one of `nodes` does not know
  */
-export function checkControlLog(nodes: readonly VersionedNode[], action: string): void {
-  const shortfall = shortfallOf(nodes, [CONTROL_LOG_FEATURE]);
+export function checkControlLog(
+  nodes: readonly VersionedNode[],
+  action: string,
+  feature: ClusterFeature = CONTROL_LOG_FEATURE,
+): void {
+  const shortfall = shortfallOf(nodes, [feature]);
   if (shortfall !== null) throw fault('CLUSTER_NOT_UPGRADED', { action, nodes: shortfall.nodes });
 }

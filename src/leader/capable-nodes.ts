@@ -8,7 +8,9 @@
  */
 import { fault } from '../core/index.ts';
 import {
+  type ClusterFeature,
   CONTROL_LOG_FEATURE,
+  checkControlLog,
   type JobSpec,
   shortfallOf,
   supportsAll,
@@ -16,7 +18,7 @@ import {
   usedFeatures,
 } from '../job/index.ts';
 import type { JobTurn } from './job-turn.ts';
-import type { NodeFacts } from './state.ts';
+import type { LeaderState, NodeFacts } from './state.ts';
 
 const featuresBySpec = new WeakMap<JobSpec, readonly string[]>();
 
@@ -49,4 +51,20 @@ export function misplacedTasks(job: JobTurn): string | null {
 /** Whether every node can decode the command that rescales a stage. */
 export function canRescale({ turn }: JobTurn): boolean {
   return [...turn.state.links.values()].every((node) => supportsAll(node, [CONTROL_LOG_FEATURE]));
+}
+
+/**
+ * A node that is admitted but not connected may be of any release. It soon connects or is removed,
+ * and clients retry CONTROL_UNAVAILABLE.
+ */
+export function requireFeature(
+  { links, control }: Pick<LeaderState, 'links' | 'control'>,
+  feature: ClusterFeature,
+  action: string,
+): void {
+  checkControlLog([...links.values()], action, feature);
+  for (const { node, address } of control.nodes.values()) {
+    if (links.has(node)) continue;
+    throw fault('CONTROL_UNAVAILABLE', { reason: `the version of ${address} is not known yet` });
+  }
 }

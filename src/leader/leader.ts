@@ -20,8 +20,15 @@ import {
   reasonOf,
   type Timer,
 } from '../core/index.ts';
-import { type Attempt, checkControlLog, type DeadLetterLine, type JobSpec } from '../job/index.ts';
+import {
+  type Attempt,
+  type ClusterFeature,
+  checkControlLog,
+  type DeadLetterLine,
+  type JobSpec,
+} from '../job/index.ts';
 import type { TaskReport } from '../wire/index.ts';
+import { requireFeature } from './capable-nodes.ts';
 import { writeNote } from './job-notes.ts';
 import { Requests, type StopMode, type SubmitOptions } from './requests.ts';
 import { hasAutoscaling, LOOK_MS } from './stage-watch.ts';
@@ -218,6 +225,14 @@ export class Leader {
     await this.#watchers.whenShown(job);
     checkControlLog(this.nodes(), 'rescale a job');
     return this.#requests.scale(job, stage, tasks);
+  }
+
+  /**
+   * Checks that every node supports `feature`; `action` completes "cannot ...".
+   * @throws Fault CLUSTER_NOT_UPGRADED; CONTROL_UNAVAILABLE while the version of a node is unknown
+   */
+  requireFeature(feature: ClusterFeature, action: string): void {
+    requireFeature(this.#state, feature, action);
   }
 
   /** The nodes that are connected. */
