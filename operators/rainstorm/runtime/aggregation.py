@@ -150,8 +150,8 @@ class Aggregation(Windowed):
 
     def _write(self, inliner: Inliner | None, variables: str) -> tuple[Any, Loop]:
         given = variables.split(', ')
-        loop = Loop(self.context.is_counted, inliner, plain_steps(self.after), self.has_lines)
-        for step in plain_steps(self.before):
+        loop = Loop(self.context.is_counted, inliner, plain_steps(self.context, self.after, self.node), self.has_lines)
+        for step in plain_steps(self.context, self.before):
             step.write(loop)
             loop.count()
         if 'k' not in given:

@@ -72,7 +72,7 @@ class Builder:
     def _follow(self, operator: Operator, node: Node) -> None:
         """Connect the consumers of `node`, whose output `operator` emits."""
         consumers = [(one, side) for one, side in self.graph.consumers[node] if not isinstance(one, Late)]
-        operator.keeps_times = self._needs_times(node)
+        operator.keeps_times, operator.output_of = self._needs_times(node), node
         if isinstance(operator, Entry) and len(consumers) > 1:  # rows must exist before they can be shared
             operator = self._mapping(operator, node, [])
         for consumer, side in consumers:

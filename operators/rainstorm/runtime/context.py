@@ -16,6 +16,7 @@ if TYPE_CHECKING:
     from ..graph.graph import Graph
     from ..graph.nodes import Node, Source
     from ..variables.watch import Watch
+    from .tap import Tap
 
 
 class UnsupportedError(BaseException):
@@ -78,6 +79,7 @@ class Context:
         self.late: Counter[Node] = Counter()
         self.inliner: Inliner | None = None
         self.watch: Watch | None = None
+        self.tap: Tap | None = None
         self.least_records = 1  # a smaller slice would leave concurrent calls idle
         self.returns_results = False  # the caller reads them as objects
         # The records that are being processed.

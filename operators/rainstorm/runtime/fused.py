@@ -27,16 +27,16 @@ class FusedLoop:
     def __init__(self, operator: Operator, write: Callable[[Inliner | None, str], tuple[Any, Loop]]) -> None:
         self._operator = operator
         self._write = write
-        self._compiled_for: tuple[Inliner | None, str] | None = None
+        self._compiled_for: tuple[Inliner | None, str, object] | None = None
         self.function: Any = None
         self.roles: dict[int, str] = {}
 
     def run(self, chunk: Chunk, columns: dict[str, Any], *arguments: Any) -> tuple[list[int], list[Failed]]:
         """Run over `chunk`, with a loop variable for each of `columns`. Return the counts and the failed records."""
         context = self._operator.context
-        wanted = context.inliner, ', '.join(('r', *columns))
+        wanted = context.inliner, ', '.join(('r', *columns)), context.tap
         if wanted != self._compiled_for:
-            self.function, loop = self._write(*wanted)
+            self.function, loop = self._write(*wanted[:2])
             if self.function is None:
                 self.function, loop = self._write(None, wanted[1])
             self._compiled_for, self.roles = wanted, loop.roles
@@ -56,7 +56,9 @@ class FusedLoop:
         return [left - chunk.left(), *counts], failed
 
 
-def plain_steps(nodes: Sequence[Map]) -> list[Filter | Transform]:
+def plain_steps(context: Context, nodes: Sequence[Map], producer: Node | None = None) -> list[Filter | Transform]:
+    if context.tap is not None:
+        return context.tap.steps(nodes, producer)
     return [node.step for node in nodes if isinstance(node.step, (Filter, Transform))]
 
 
@@ -89,7 +91,7 @@ class Mapping(Operator):
 
     def _write(self, inliner: Inliner | None, variables: str) -> tuple[Any, Loop]:
         loop = Loop(self.context.is_counted, inliner, has_lines=self.has_lines)
-        steps = plain_steps(self.nodes)
+        steps = plain_steps(self.context, self.nodes)
         loop.write(steps)
         if steps and (self.spread or self.target):
             loop.count()

@@ -31,6 +31,7 @@ class Operator:
         self.outputs: list[tuple[Operator, int]] = []
         self.upstream: dict[int, Operator] = {}
         self.keeps_times = False  # a later step needs the times of the results
+        self.output_of: Node | None = None  # the node whose output it emits, if it is the first to do so
         self.name = context.graph.names[node]
 
     def connect(self, consumer: Operator, side: int = 0) -> None:
@@ -69,6 +70,8 @@ class Operator:
         """Each consumer gets its own copy of the records."""
         if not chunk.values:
             return
+        if self.context.tap is not None:
+            self.context.tap.emitted(self, chunk.values)
         if not self.keeps_times:
             chunk.times = chunk.ranks = None
         if len(self.outputs) == 1:
