@@ -1,7 +1,7 @@
 /**
  * `npm run package`: makes `bin/rainstorm`, one executable file that needs nothing beside it, and the same
  * for machines with an ARM processor as `bin/rainstorm-arm64`. Beside each it puts a wheel for pip, with
- * the executable and the Python package.
+ * the executable and the Python package. `npm run package -- --no-arm64` skips the second executable.
  *
  * 1. What the program reads from the tree in development travels inside as text (`embeddedTexts`).
  * 2. A file in `bin` is replaced only by one that has already run, where this machine can run it.
@@ -31,6 +31,7 @@ await withComplaints(async () => {
   const texts = embeddedTexts();
   const program = await bundleProgram(texts);
   await makeFor(process.arch, 'rainstorm', program, texts.version);
+  if (process.argv.includes('--no-arm64')) return 0;
   try {
     await makeFor('arm64', 'rainstorm-arm64', program, texts.version);
   } catch (error) {
@@ -78,7 +79,7 @@ function makeWheel(executable, processor) {
 }
 
 function againOnNode24() {
-  const again = spawnSync(node24, [join(root, 'scripts', 'package.mjs')], {
+  const again = spawnSync(node24, [join(root, 'scripts', 'package.mjs'), ...process.argv.slice(2)], {
     cwd: root,
     env: environment(),
     stdio: 'inherit',
