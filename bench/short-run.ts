@@ -3,9 +3,8 @@
  *
  *   RAINSTORM_BIN=bin/rainstorm node bench/short-run.ts [--small]
  *
- * Each run has a folder of its own; the last column is one that has run the job before. What `python3 -c pass` takes
- * stands beside it: a run starts one interpreter for its stream, and another one that says its version. Not measured:
- * a cold disk cache.
+ * The job runs three times a round: without the user's bytecode cache (once per machine), in a new folder, and again in
+ * that folder. The time of `python3 -c pass` is shown for comparison. Not measured: a cold disk cache.
  */
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -13,6 +12,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { systemClock } from '../src/core/index.ts';
+import { findPython } from '../src/operator/index.ts';
 import { benchOptions, machineLine, median, printTable } from './harness.ts';
 
 const { small } = benchOptions();
@@ -20,6 +20,7 @@ const rounds = small ? 2 : 21;
 const { RAINSTORM_BIN: executable = '' } = process.env;
 const main = fileURLToPath(new URL('../src/main.ts', import.meta.url));
 const engine = executable === '' ? [process.execPath, main] : [join(process.cwd(), executable)];
+const { path: interpreter } = await findPython('the benchmark', process.env);
 const STREAM = `import rainstorm
 lines = rainstorm.lines()
 
@@ -33,7 +34,11 @@ const TEN = 'abcdefghij'.split('').join('\n').concat('\n');
 /** Milliseconds of a command that has to print `expected`. */
 function time([program, ...words]: readonly string[], expected: string): number {
   const start = systemClock.now();
-  const printed = execFileSync(program, words, { cwd: dir, stdio: ['ignore', 'pipe', 'ignore'] });
+  const printed = execFileSync(program, words, {
+    cwd: dir,
+    env: { ...process.env, XDG_CACHE_HOME: join(dir, 'cache') },
+    stdio: ['ignore', 'pipe', 'ignore'],
+  });
   if (printed.toString() !== expected) throw new Error(`${program} printed ${printed}`);
   return systemClock.now() - start;
 }
@@ -46,13 +51,20 @@ try {
   const times: number[][] = [];
   // The first round reads everything from the disk.
   for (let round = -1; round < rounds; round++) {
-    rmSync(join(dir, '.rainstorm'), { recursive: true, force: true });
-    const python = time(['python3', '-c', 'pass'], '');
-    const own = [time(run, TEN.toUpperCase()), time(run, TEN.toUpperCase())];
+    const python = time([interpreter, '-c', 'pass'], '');
+    const own = [['cache', '.rainstorm'], ['.rainstorm'], []].map((removed) => {
+      for (const name of removed) rmSync(join(dir, name), { recursive: true, force: true });
+      return time(run, TEN.toUpperCase());
+    });
     if (round >= 0) times.push([python, ...own]);
   }
-  console.log(`${machineLine()}; ${rounds} rounds`);
-  const heads = ['python3 -c pass', 'first run in a folder', 'second run'];
+  console.log(`${machineLine()}; ${interpreter}; ${rounds} rounds`);
+  const heads = [
+    'python3 -c pass',
+    'first run on a machine',
+    'first run in a folder',
+    'second run',
+  ];
   const rows = heads.map((head, i) => {
     const column = times.map((round) => round[i]);
     const figures = [Math.min(...column), median(column), Math.max(...column)];

@@ -24,6 +24,11 @@ from __future__ import annotations
 from ._bytecode import IS_STARTED, kept_bytecode
 
 with kept_bytecode():
+    if IS_STARTED:
+        from . import _code_cache
+
+        _code_cache.install()
+
     from ._report import count
     from ._rows import Row
     from .variables.unwatched import unwatched

@@ -9,7 +9,8 @@
  * 4. Modules of Node.js that few commands use are loaded when something of them is used. A startup snapshot
  *    (launcher.cjs) cannot hold them.
  * 5. What the command line library would need to read a package.json (lists of licences, for the most
- *    part) is left unread until it does, which is never: that was a tenth of the start.
+ *    part) is left unread until it does, which is never: that was a tenth of the start. Translations of
+ *    zod's messages are left out.
  * 6. A tight text has no comments and few spaces: each start copies it. Functions keep their names, and lines are
  *    short enough to find the place of an error.
  */
@@ -146,6 +147,9 @@ function gettersOf(path) {
 const deferring = {
   name: 'deferring',
   setup(build) {
+    build.onLoad({ filter: /[\\/]zod[\\/]v4[\\/]locales[\\/]index\.js$/ }, () => ({
+      contents: 'export { default as en } from "./en.js";',
+    }));
     build.onLoad({ filter: /[\\/]meow[\\/]build[\\/]dependencies\.js$/ }, ({ path }) => {
       const eager = 'const normalizePackageData = getDefaultExportFromCjs(normalizeExports);';
       const before = `var normalizeExports = requireNormalize();\n${eager}`;
@@ -160,12 +164,20 @@ const deferring = {
   },
 };
 
+/** The packager runs the program once before it is an executable (compiled-code.mjs). Its assets are still files then. */
+const ASSET_READER = `import { readFileSync } from 'node:fs';
+import { getAsset, isSea } from 'node:sea';
+function asset(name) {
+  const folder = isSea() ? undefined : process.env.RAINSTORM_ASSETS;
+  return folder === undefined ? getAsset(name, 'utf8') : readFileSync(folder + '/' + name, 'utf8');
+}`;
+
 const embedding = (embedded, assets, files) => ({
   name: 'embedded',
   setup(build) {
     build.onLoad({ filter: /[\\/]src[\\/]core[\\/]embedded\.ts$/ }, () => ({
       contents: [
-        ...(assets.length === 0 ? [] : ["import { getAsset } from 'node:sea';"]),
+        ...(assets.length === 0 ? [] : [ASSET_READER]),
         `export const embedded = ${embedded === null ? null : objectOf(embedded, assets, files)};`,
       ].join('\n'),
       loader: 'js',
@@ -175,7 +187,7 @@ const embedding = (embedded, assets, files) => ({
 
 function objectOf(embedded, assets, files) {
   const lines = Object.entries(embedded).map((entry) => entry.map(quoted).join(': '));
-  const getters = assets.map(quoted).map((n) => `get ${n}() { return getAsset(${n}, 'utf8'); }`);
+  const getters = assets.map(quoted).map((n) => `get ${n}() { return asset(${n}); }`);
   const readers = Object.entries(files).map(([name, file]) => {
     const path = `require('node:path').resolve(__dirname, ${quoted(file)})`;
     return `get ${quoted(name)}() { return require('node:fs').readFileSync(${path}, 'utf8'); }`;

@@ -47,8 +47,8 @@ const joined = {
   keyEnds: column(),
   valueEnds: column(),
   fan: new ByteSink(64),
-  keys: new ByteSink(BLOCK_BYTES),
-  values: new ByteSink(BLOCK_BYTES),
+  keys: new ByteSink(64),
+  values: new ByteSink(64),
 };
 /** The ends of a fan-out column that is not there. */
 const NO_ENDS = column();

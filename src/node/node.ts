@@ -157,8 +157,8 @@ async function openParts(
   if (options.expected !== undefined) {
     operators.startAhead(options.expected, clock, dir.groupsFile);
   }
-  log.debug('the data directory is open'); // which opens the log, while Python starts
   await keepReserve(dir.root, random);
+  log.debug('the data directory is open'); // which opens the log, while Python starts
 
   const disk = fencedDisk(nodeDisk, lock);
   const control = await SingleVoterLog.open({ disk, dir: dir.control, sync, clock, log }).catch(
