@@ -94,7 +94,7 @@ export interface Source {
   /** How many records it has rejected since the job began. */
   readonly rejected?: number;
   /** `unreadBytes` in records, for a source that knows it. */
-  unreadRecords?(): Promise<number>;
+  unreadRecords?(): Promise<number | undefined>;
   /**
    * For a source that is not replayable: every record before `position` is durable, and no attempt
    * will open the source before it. Called in order, with values that `position` had after a `take`.

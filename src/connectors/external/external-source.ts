@@ -98,8 +98,8 @@ export class ExternalSource implements Source {
     return (await this.#connected?.unreadBytes()) ?? 0;
   }
 
-  async unreadRecords(): Promise<number> {
-    return (await this.#connected?.unreadRecords?.()) ?? 0;
+  async unreadRecords(): Promise<number | undefined> {
+    return this.#connected?.unreadRecords?.();
   }
 
   async take(first: number, most: number): Promise<SourceStep> {

@@ -9,6 +9,8 @@ export class PartitionQueue {
   fetchOffset: number;
   /** The end of the partition at the last fetch; null before the first one. */
   stableOffset: number | null = null;
+  /** The end of the partition when it was last looked up without a fetch. Only `lag` uses it. */
+  listedOffset = 0;
   bufferedBytes = 0;
   #batches: Batch[] = [];
   /** Of the first batch, if it was taken in part: its remaining messages, last first. */
@@ -50,7 +52,8 @@ export class PartitionQueue {
 
   /** How many offsets are unread. */
   get lag(): number {
-    const end = Number.isFinite(this.end) ? this.end : (this.stableOffset ?? 0);
+    const latest = Math.max(this.stableOffset ?? 0, this.listedOffset);
+    const end = Number.isFinite(this.end) ? this.end : latest;
     return Math.max(0, end - this.position);
   }
 

@@ -131,6 +131,7 @@ export class TopicReader {
       if (this.#stopped.signal.aborted) return;
       const topic = await cluster.topic(this.#topic.name);
       checkTopic(topic);
+      await this.#refreshLag(topic);
       const known = this.#topic.partitions;
       if (topic.partitions.length <= known.length) continue;
       // Known partitions keep their leaders: a fetch fails if one has moved.
@@ -138,6 +139,13 @@ export class TopicReader {
       this.#addPartitions();
       changed();
     }
+  }
+
+  /** A full queue is not fetched, so the lag of a stalled job would otherwise stop growing. */
+  async #refreshLag(topic: Topic): Promise<void> {
+    if (this.queues.every((queue) => this.#hasRoom(queue))) return;
+    const offsets = await listOffsets(this.#options.cluster, topic, LATEST);
+    for (const queue of this.queues) queue.listedOffset = offsets[queue.index] ?? 0;
   }
 
   async #fetchFrom(leader: Leader): Promise<void> {

@@ -131,7 +131,7 @@ export class SourceTask implements Task {
     this.#lookedAt = now;
     phase.live.source.unreadRecords?.().then(
       (unreadRecords) => {
-        this.#lag = { unreadRecords };
+        if (unreadRecords !== undefined) this.#lag = { unreadRecords };
       },
       () => undefined,
     );

@@ -1,5 +1,8 @@
 /** Jobs that read what confluent-kafka has written. */
+import { serviceHere } from '../../../src/node/index.ts';
+import { metricsText } from '../../../src/page/metrics.ts';
 import { range } from '../../e2e/helpers/place.ts';
+import { until } from '../../helpers/poll.ts';
 import { startRainstorm } from '../../helpers/processes.ts';
 import { copyJob, follow, lettersOf, readAll, untilNoLag } from './jobs.ts';
 import type { Sent } from './servers.ts';
@@ -83,6 +86,28 @@ kafkaTest(
     t.deepEqual(place.lines('latest.txt'), ['5']);
   },
 );
+
+kafkaTest('the consumer lag of a stalled job keeps growing', async (t, { client, url, place }) => {
+  await client.create('stalled', 1);
+  const large = range(0, 300).map(() => ({ value: 'x'.repeat(10_000), partition: 0 }));
+  await client.produce('stalled', large);
+  // At this rate the reader's buffer stays full, so it stops fetching.
+  const source = { url: url('stalled'), follow: true, rate: 0.01 };
+  follow(t, place, copyJob(place, 'stalled', source));
+  const untilLag = (total: number): Promise<unknown> => {
+    const hasLag = async (): Promise<boolean> => {
+      const service = serviceHere(place.path('.rainstorm'));
+      const text = service === null ? '' : await metricsText({ service, cluster: null, name: '' });
+      const [, lag] = /_consumer_lag_records\{job="stalled"\} (\d+)/.exec(text) ?? [];
+      return Number(lag) > total - 10 && Number(lag) <= total;
+    };
+    return until(hasLag, { what: `a lag of about ${total}` });
+  };
+  await untilLag(300);
+  await client.produce('stalled', valued(...range(0, 500).map(String)));
+  await untilLag(800);
+  t.pass();
+});
 
 kafkaTest(
   'a followed topic is read with its new partitions, and resumes where it stopped',
