@@ -36,6 +36,7 @@ export {
   type ResumePoint,
   type RetryRequest,
   type Service,
+  type StageSample,
   type StoredCopies,
   type StoredCopy,
   type StoreRow,

@@ -24,6 +24,8 @@ export interface BatchTags {
   readonly retry?: true;
   /** The records are ordinary ones that failed before. */
   readonly retried?: true;
+  /** The round of sampling, while the web UI shows samples. */
+  readonly sample?: number;
   /** Only in a format-2 job: a key for each task that gets outputs. */
   readonly marks?: readonly string[];
 }
@@ -46,7 +48,7 @@ export interface Watermark {
   readonly heldBy: string;
 }
 
-/** What a process reports about event time. Results never depend on it. */
+/** What a process reports about event time and for monitoring. Results never depend on it. */
 export interface InputFeedback {
   /** The producers from which the process wants nothing for now. */
   readonly paused: readonly number[];
@@ -54,6 +56,10 @@ export interface InputFeedback {
   readonly newest: Readonly<Record<string, Readonly<Record<string, number>>>>;
   /** Absent if it has not changed. */
   readonly watermark?: Watermark | undefined;
+  /** How many entries its state has; absent if that has not changed. */
+  readonly keys?: number | undefined;
+  /** Some output records as text, by step. */
+  readonly samples?: Readonly<Record<string, readonly string[]>> | undefined;
 }
 
 /** The feedback of two consecutive answers. */
@@ -66,5 +72,11 @@ export function mergeFeedback(
   for (const [input, splits] of Object.entries(later.newest)) {
     newest[input] = { ...newest[input], ...splits };
   }
-  return { paused: later.paused, newest, watermark: later.watermark ?? earlier.watermark };
+  return {
+    paused: later.paused,
+    newest,
+    watermark: later.watermark ?? earlier.watermark,
+    keys: later.keys ?? earlier.keys,
+    samples: earlier.samples ? { ...earlier.samples, ...later.samples } : later.samples,
+  };
 }

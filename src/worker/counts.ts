@@ -52,6 +52,10 @@ export interface TaskCounts
   delivered?: number;
   /** records that an external source has and that were not read */
   unreadRecords?: number;
+  /** entries in the state of its Python steps, once the operator has reported them */
+  stateKeys?: number;
+  /** bytes of its newest state snapshot and of the log after it */
+  stateBytes?: number;
   /** input tuples dropped because they had been taken before, since this attempt started */
   duplicates: number;
   /** output tuples sent more than once, since this attempt started */

@@ -20,6 +20,8 @@ export type { TaskCounts } from './counts.ts';
 export { readDelivery } from './delivery/delivery-log.ts';
 export { SourceRoutes } from './sources/source-routes.ts';
 export { readSourceLog, type SourceState } from './sources/source-state.ts';
+export type { StageGauges } from './task-gauges.ts';
+export type { OutputSample } from './tasks/output-samples.ts';
 export type { TaskServices, TaskState } from './tasks/task-context.ts';
 export type { StageTotals } from './work-totals.ts';
 export { Worker, type WorkerLoad, type WorkerOptions } from './worker.ts';

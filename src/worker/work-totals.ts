@@ -59,11 +59,12 @@ export class WorkTotals {
   }
 }
 
-/** Watermark lines and markers travel like records, but are none. */
+/** Watermark lines and markers travel like records, but are none. Rejected records are dead letters too. */
 function recordCount(
   counts: TaskCounts & { marks?: number; sentMarks?: number },
   name: (typeof counted)[number],
 ): number {
+  if (name === 'dead') return counts.dead + (counts.rejected ?? 0);
   const marks = name === 'in' ? counts.marks : name === 'out' ? counts.sentMarks : 0;
   return counts[name] - (marks ?? 0);
 }

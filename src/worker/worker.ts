@@ -66,7 +66,9 @@ import { Peers } from './channels/peers.ts';
 import { Routes } from './channels/routes.ts';
 import type { TaskCounts } from './counts.ts';
 import { SourceTask } from './sources/source-task.ts';
+import { type StageGauges, sumGauges } from './task-gauges.ts';
 import type { HotKey } from './tasks/hot-keys.ts';
+import type { OutputSample } from './tasks/output-samples.ts';
 import { producerIndex } from './tasks/producers.ts';
 import { StageTask } from './tasks/stage-task.ts';
 import type { Task, TaskContext, TaskServices, TaskState } from './tasks/task-context.ts';
@@ -174,11 +176,15 @@ export class Worker {
     return [...bytes].map(([job, unread]) => ({ job, bytes: unread }));
   }
 
+  get gauges(): StageGauges[] {
+    const live = [...this.#running.values()].filter(({ task }) => !hasEnded(task));
+    return sumGauges(live.map((running) => ({ ...placeOf(running), counts: running.task.counts })));
+  }
+
   /** The watermark of each task that runs here and has one, with the names of its job and stage. */
   get watermarks(): (TaskWatermark & Pick<StageTotals, 'job' | 'stage'>)[] {
-    return [...this.#running.values()].flatMap(({ attempt, plan, task }) => {
-      const place = { job: plan.spec.name, stage: stageOf(plan, attempt.stage).name };
-      return task.watermark && !hasEnded(task) ? { ...place, ...task.watermark } : [];
+    return [...this.#running.values()].flatMap(({ task, ...running }) => {
+      return task.watermark && !hasEnded(task) ? { ...placeOf(running), ...task.watermark } : [];
     });
   }
 
@@ -187,6 +193,14 @@ export class Worker {
     const running = [...this.#running.values()].filter(({ attempt }) => attempt.job === job);
     return running.flatMap(({ plan, attempt, task }) => {
       return task.hotKeys().map((hot) => ({ task: taskName(plan, attempt), ...hot }));
+    });
+  }
+
+  /** The latest outputs of a job's tasks here. A call starts or extends sampling. */
+  samples(job: string): (OutputSample & { readonly stage: number })[] {
+    const running = [...this.#running.values()].filter(({ attempt }) => attempt.job === job);
+    return running.flatMap(({ attempt: { stage }, task }) => {
+      return (task.samples?.() ?? []).map((sample) => ({ stage, ...sample }));
     });
   }
 
@@ -337,11 +351,10 @@ export class Worker {
   }
 
   #total(running: Running, counts = running.task.counts): void {
-    const { plan, attempt, totalled: before } = running;
+    const { totalled: before } = running;
     if (before === null) return;
     running.totalled = counts;
-    const place = { job: plan.spec.name, stage: stageOf(plan, attempt.stage).name };
-    this.#totals.add(place, { before, counts, now: this.#options.clock.now() });
+    this.#totals.add(placeOf(running), { before, counts, now: this.#options.clock.now() });
   }
 
   #make(plan: JobPlan, attempt: Attempt, journal: TaskJournal): Task {
@@ -468,6 +481,10 @@ export class Worker {
       rate: rates.in,
     };
   }
+}
+
+function placeOf({ plan, attempt }: Pick<Running, 'plan' | 'attempt'>) {
+  return { job: plan.spec.name, stage: stageOf(plan, attempt.stage).name };
 }
 
 function hasEnded({ state }: Task): boolean {

@@ -40,6 +40,7 @@ if TYPE_CHECKING:
     from ..runtime.context import Context
     from ..runtime.operator import Operator
     from ..state.store import Changes
+    from .samples import Sampler
 
     Head = dict[str, Any]
 
@@ -82,6 +83,8 @@ class Worker:
         self._blanks_at_end = 0  # of the previous batch
         self._overhead = 0.0  # seconds of the watch that have been reported
         self._watermark: Head | None = None
+        self._keys: int | None = None  # as last reported
+        self._sampler: Sampler | None = None
         self._snapshot: Iterator[Changes] | None = None
         self._leaving: Iterator[tuple[int, Changes]] | None = None
 
@@ -160,6 +163,8 @@ class Worker:
     def on_batch(self, head: Head, data: bytes) -> None:
         self._answered, self._blanks, self._is_opaque = 0, (), False
         self.built.route(head)
+        if self._sampler or 'sample' in head:
+            self._sample(head.get('sample'))
         index = -1 if head.get('retry') or head.get('retried') else head.get('input', 0)
         notice, records = head.get('notice'), head['records']
         self.done = self.runner.done
@@ -193,6 +198,14 @@ class Worker:
             members['more'] = True
         self.connection.write('ended', **members)
         self.has_ended = True
+
+    def _sample(self, round_number: int | None) -> None:
+        if self._sampler is None:
+            with kept_bytecode():
+                from .samples import Sampler
+
+            self._sampler = Sampler(self.context)
+        self._sampler.prepare(round_number)
 
     def _locate(self, head: Head, done: int = 0) -> None:
         """Set the position of what follows the first `done` records of the batch."""
@@ -304,12 +317,15 @@ class Worker:
             if not own_state:  # otherwise the engine recovers by replaying the input
                 data.append(self.codec.encode(changes))
                 members['state'] = len(data[-1])
+                if (keys := context.store.size()) != self._keys:
+                    members['keys'] = self._keys = keys
         optional = {
             'marks': self._marks + sum(self._answered <= index < self._answered + records for index in self._blanks),
             'failed': self._letters.take(),
             'late': {names[node]: number for node, number in context.late.items()},
             'counters': dict(counters),
             'warnings': take_warnings(),
+            'samples': self._sampler and self._sampler.take(),
             **(self._event_time() if self.built.has_hints and not self._is_ending else {}),
         }
         members.update((name, value) for name, value in optional.items() if value)

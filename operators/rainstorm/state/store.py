@@ -152,6 +152,11 @@ class Store:
             self._renamed[was] = name
         return state
 
+    def size(self) -> int:
+        """The number of entries at the last call of `changes`: keys, keys per window, and buffered records."""
+        tables = (named for step in self.steps.values() for named in step.tables.items())
+        return sum(len(table.data) for name, table in tables if name not in (TASK, 'splits'))
+
     def changes(self) -> Changes:
         """What has changed since the last call."""
         return {name: (step.signature, tables) for name, step in self.steps.items() if (tables := step.changes())}

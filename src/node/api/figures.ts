@@ -1,6 +1,6 @@
 /** What a node counts of its own work, for metrics. */
 import type { TaskWatermark } from '../../wire/index.ts';
-import type { StageTotals } from '../../worker/index.ts';
+import type { StageGauges, StageTotals } from '../../worker/index.ts';
 import { answer, type Requests } from './request.ts';
 
 export interface NodeFigures {
@@ -10,6 +10,10 @@ export interface NodeFigures {
   readonly unread: readonly { readonly job: string; readonly bytes: number }[];
   /** Of the tasks that run here; absent from earlier releases. */
   readonly watermarks?: readonly (TaskWatermark & Pick<StageTotals, 'job' | 'stage'>)[];
+  /** Of the tasks that run here; absent from earlier releases. */
+  readonly gauges?: readonly StageGauges[];
+  /** Seconds since 1970; absent from earlier releases. */
+  readonly startedSeconds?: number;
   readonly cpuSeconds: number;
   readonly memoryBytes: number;
   readonly diskFreeBytes: number;

@@ -67,6 +67,7 @@ export {
   type LogFile,
   type LogId,
   type LogPart,
+  type StageSample,
   type TaskHost,
   taskHostRequests,
 } from './task-logs.ts';

@@ -11,7 +11,13 @@ import type { JobView, StopMode, TaskView } from '../../leader/index.ts';
 import type { TraceStep, Verdict } from '../../verify/index.ts';
 import { manifestSchema, type PackageManifest } from './package-manifest.ts';
 import { answer, answerTo, items, list, type Requests } from './request.ts';
-import { type FoundLogs, type HotKeyView, type LogPart, logPart } from './task-logs.ts';
+import {
+  type FoundLogs,
+  type HotKeyView,
+  type LogPart,
+  logPart,
+  type StageSample,
+} from './task-logs.ts';
 
 export interface JobService {
   /**
@@ -44,6 +50,8 @@ export interface JobService {
   killTask(vm: string, pid: number): Promise<{ readonly task: string }>;
   /** The most frequent keys of each task. */
   hotKeys(job: string): Promise<readonly HotKeyView[]>;
+  /** The latest outputs of each step. Sampling starts with the first call and ends soon after the last. */
+  samples(job: string): Promise<readonly StageSample[]>;
   /** The log files of the tasks of a job on all nodes, and the nodes that did not answer. */
   logs(job: string): Promise<FoundLogs>;
   /** The bytes of one of them. */
@@ -196,6 +204,7 @@ export const jobRequests = {
   verify: answer('verify', ['job', text]),
   trace: answer('trace', ['job', text], ['tuple', z.string().max(4096)]),
   killTask: answer('kill-task', ['vm', text], ['pid', z.int().nonnegative()]),
+  samples: answer('samples', ['job', text]),
   hotKeys: answer('hot-keys', ['job', text]),
   logs: answer('logs', ['job', text]),
   readLog: items('read-log', ['vm', text], ['log', logPart]),

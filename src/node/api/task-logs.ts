@@ -1,5 +1,6 @@
 /** What the nodes of a cluster ask each other about their tasks: log files, keys, and to kill an operator. */
 import { z } from 'zod';
+import type { OutputSample } from '../../worker/index.ts';
 import { answer, itemsTo, type Requests } from './request.ts';
 
 /** What a job is called in requests: hexadecimal digits, as its id, and nothing that leads elsewhere. */
@@ -36,11 +37,18 @@ export interface HotKeyView {
   readonly share: number;
 }
 
+/** An output record of a stage, or of one of its steps. */
+export interface StageSample extends OutputSample {
+  readonly stage: number;
+}
+
 export interface TaskHost {
   /** Kills the operator with the process id `pid`; says whose it was. @throws PID_UNKNOWN */
   kill(pid: number): Promise<{ readonly task: string }>;
   /** The most frequent keys of each task of a job on this node. */
   hotKeys(job: string): Promise<readonly HotKeyView[]>;
+  /** The latest outputs of a job's tasks on this node. */
+  samples(job: string): Promise<readonly StageSample[]>;
   /** The log files of a job on this node, the oldest part first. */
   logs(job: string): Promise<readonly LogFile[]>;
   /** The bytes of a log file. @throws LOG_FILE_MISSING */
@@ -50,6 +58,7 @@ export interface TaskHost {
 export const taskHostRequests = {
   kill: answer('node.kill-operator', ['pid', index]),
   hotKeys: answer('node.hot-keys', ['job', jobId]),
+  samples: answer('node.samples', ['job', jobId]),
   logs: answer('node.logs', ['job', jobId]),
   readLog: itemsTo('node.read-log', logPart),
 } satisfies Requests<TaskHost>;

@@ -32,6 +32,7 @@ export function clusterJobs(options: ClusterJobsOptions): ClusterJobs {
     killTask: (vm, pid) => hosts.kill(vm, pid),
     logs: async (job) => hosts.logs((await leader.ask((jobs) => jobs.job(job))).job),
     hotKeys: async (job) => hosts.hotKeys((await leader.ask((jobs) => jobs.job(job))).job),
+    samples: async (job) => hosts.samples((await leader.ask((jobs) => jobs.job(job))).job),
     readLog: (vm, log) => hosts.readLog(vm, log),
     close: () => over.abort(),
   };

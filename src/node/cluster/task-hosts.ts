@@ -8,6 +8,7 @@ import {
   type HotKeyView,
   type LogId,
   remote,
+  type StageSample,
   type TaskHost,
   taskHostRequests,
 } from '../api/index.ts';
@@ -48,6 +49,11 @@ export class TaskHosts {
   /** The most frequent keys of its tasks, as far as nodes answer. */
   async hotKeys(job: string): Promise<readonly HotKeyView[]> {
     return (await this.#askAll((host) => host.hotKeys(job))).answers.flat();
+  }
+
+  /** The latest outputs of its tasks, from the nodes that answer. */
+  async samples(job: string): Promise<readonly StageSample[]> {
+    return (await this.#askAll((host) => host.samples(job))).answers.flat();
   }
 
   /** The release and the features of every node. */

@@ -42,6 +42,7 @@ import type {
   JobSize,
   LogPart,
   RetryRequest,
+  StageSample,
   SubmitRequest,
   Submitted,
 } from '../api/index.ts';
@@ -265,6 +266,10 @@ export class JobManager implements JobService {
 
   async killTask(vm: string, pid: number): Promise<{ readonly task: string }> {
     return this.#here(vm).kill(pid);
+  }
+
+  samples(job: string): Promise<readonly StageSample[]> {
+    return this.#options.here.samples(this.#known.find(job).job);
   }
 
   hotKeys(job: string): Promise<readonly HotKeyView[]> {

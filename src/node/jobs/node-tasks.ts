@@ -13,7 +13,15 @@ import { fault, isFault } from '../../core/index.ts';
 import type { TaskRef } from '../../job/index.ts';
 import { freeBytes } from '../../storage/index.ts';
 import type { Worker } from '../../worker/index.ts';
-import type { HotKeyView, LogFile, LogId, LogPart, NodeFigures, TaskHost } from '../api/index.ts';
+import type {
+  HotKeyView,
+  LogFile,
+  LogId,
+  LogPart,
+  NodeFigures,
+  StageSample,
+  TaskHost,
+} from '../api/index.ts';
 import type { DataDir } from '../data-dir.ts';
 
 const FILE_FORM = /^(\d+)-(\d+)\.log(\.1)?$/;
@@ -47,12 +55,18 @@ export class NodeTasks implements TaskHost {
     return this.#worker.hotKeys(job);
   }
 
+  async samples(job: string): Promise<readonly StageSample[]> {
+    return this.#worker.samples(job);
+  }
+
   async figures(): Promise<NodeFigures> {
     const { user, system } = process.cpuUsage();
     return {
       stages: this.#worker.totals,
       unread: this.#worker.unread,
       watermarks: this.#worker.watermarks,
+      gauges: this.#worker.gauges,
+      startedSeconds: Math.floor(performance.timeOrigin) / 1000,
       cpuSeconds: (user + system) / 1e6,
       memoryBytes: process.memoryUsage.rss(),
       diskFreeBytes: await freeBytes(this.#dir.root),

@@ -262,7 +262,7 @@ class BatchSession implements ProtocolSession {
   }
 
   #takeResults(message: ResultsMessage, data: Buffer): void {
-    const { records, failed, state, ownState, paused, newest, watermark } = message;
+    const { records, failed, state, ownState, paused, newest, watermark, keys, samples } = message;
     const { refusesOwnState, blame } = this.#options;
     if (ownState !== undefined && refusesOwnState !== undefined) {
       this.#refuse({ cause: 'own-state', step: ownState, reason: refusesOwnState });
@@ -284,7 +284,7 @@ class BatchSession implements ProtocolSession {
       records,
       results: lines,
       ...failuresIn(message),
-      feedback: { paused, newest, watermark },
+      feedback: { paused, newest, watermark, keys, samples },
       changes,
       counted,
       hasOwnState: ownState !== undefined,

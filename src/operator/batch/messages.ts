@@ -53,6 +53,10 @@ const results = z.object({
   ownState: text.optional(),
   /** Time spent on checking large variables, which smaller batches would not save. */
   overheadMs: z.number().default(0),
+  /** How many entries its state has, if that has changed. */
+  keys: count.optional(),
+  /** Some output records as text, by step. */
+  samples: z.record(text, z.array(text)).optional(),
   /** New warnings for the user, by topic. */
   warnings: z.record(text, text).default({}),
   /** How many bytes at the end of the data say what has changed in the state. */

@@ -66,6 +66,13 @@ export class StateSnapshots {
     this.#costMin = checkpointRecords === undefined ? COST_MIN : checkpointRecords * RECORD_COST;
   }
 
+  /** What a recovery would read: the newest snapshot and the log after it. */
+  get storedBytes(): number {
+    const { end, snapshot } = this.#options.log;
+    const { offset, from, to } = snapshot ?? { offset: 0, from: 0, to: 0 };
+    return to - from + end.offset - offset;
+  }
+
   /** Begins a snapshot when one is due; called after each commit. */
   progressed(maker: Maker): void {
     if (this.#isMaking || this.#isSuspended || !this.#isDue) return;

@@ -49,6 +49,8 @@ export interface PipelineOptions {
   readonly strategy: CommitStrategy;
   /** for an operator that may turn out to keep state of its own */
   readonly inputLog?: InputLog | null;
+  /** the round of sampling, while the outputs of Python steps are sampled */
+  readonly sampleRound?: () => number | undefined;
   /** these inputs are durable, and so are their outputs */
   readonly committed: (inputs: readonly ConsumedInput[], outputs: readonly StagedOutput[]) => void;
   /** there may be room for another batch */
@@ -207,9 +209,13 @@ export class Pipeline {
   ): Promise<{ part: Promise<BatchAnswer> }> {
     const before = [this.#lastSubmit, ready];
     const submitted = Promise.all([preparing, ...before]).then(([{ text, tuples, tags }]) => {
-      return {
-        part: this.#take(this.#options.operator.submit({ text, count: tuples, tags }), tags),
+      const sample = this.#options.sampleRound?.();
+      const batch = {
+        text,
+        count: tuples,
+        tags: sample === undefined ? tags : { ...tags, sample },
       };
+      return { part: this.#take(this.#options.operator.submit(batch), tags) };
     });
     this.#lastSubmit = submitted;
     return submitted;

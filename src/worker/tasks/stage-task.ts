@@ -36,6 +36,7 @@ import { BatchWork } from './batch-work.ts';
 import { type HotKey, HotKeys } from './hot-keys.ts';
 import { inputRules } from './input-rules.ts';
 import { LateOperator } from './late-operator.ts';
+import { type OutputSample, OutputSamples } from './output-samples.ts';
 import { Pipeline } from './pipeline.ts';
 import { unreadProducers } from './producers.ts';
 import { sentCounts } from './sent-counts.ts';
@@ -79,6 +80,8 @@ export class StageTask implements Task {
   /** Null where no stage behind it can grow. */
   readonly #pace: QueuePace | null;
   readonly #hotKeys = new HotKeys();
+  readonly #samples: OutputSamples;
+  #stateKeys: number | undefined;
   readonly #time: TimeSpent;
   #retries: TaskRetries | null = null;
   /** The producers from which the operator wants nothing for now. */
@@ -92,6 +95,7 @@ export class StageTask implements Task {
     this.#context = context;
     this.#pace = feedsElastic(context) ? new QueuePace() : null;
     this.#time = new TimeSpent(context.services.clock);
+    this.#samples = new OutputSamples(context.services.clock);
     this.#life = new TaskLife(context);
   }
 
@@ -118,7 +122,16 @@ export class StageTask implements Task {
       ...this.#time.counts,
       ...sentCounts(this.#context.plan, this.#context.attempt.stage, outputs.ports),
       ...slots.versions(phase.kind === 'ending'),
+      ...(phase.kind !== 'ending' && this.#stateSize(outputs)),
     };
+  }
+
+  #stateSize({ states }: TaskOutputs): Pick<TaskCounts, 'stateKeys' | 'stateBytes'> {
+    if (states === null) return {};
+    // A task that has lost all its slots gets no further batch, so its operator cannot report that.
+    const isEmpty = this.#share?.table.includes(this.#context.attempt.index) === false;
+    const stateKeys = isEmpty ? 0 : this.#stateKeys;
+    return { stateBytes: states.storedBytes, ...(stateKeys !== undefined && { stateKeys }) };
   }
 
   /** The inbox, once channels may open (T2); null before and after. */
@@ -139,6 +152,10 @@ export class StageTask implements Task {
 
   hotKeys(): readonly HotKey[] {
     return this.#hotKeys.top();
+  }
+
+  samples(): readonly OutputSample[] {
+    return this.#samples.request();
   }
 
   async start(): Promise<void> {
@@ -264,6 +281,7 @@ export class StageTask implements Task {
     moves?.use(operator);
     const { inbox: opened, slots } = this.#receive(outputs);
     inbox = opened;
+    const hasSteps = stageSpecOf(plan, attempt.stage).part !== undefined;
     pipeline = new Pipeline({
       work: new BatchWork(this.#context, outputs, operator.form),
       operator,
@@ -271,6 +289,7 @@ export class StageTask implements Task {
       clock: services.clock,
       strategy: outputs.strategy,
       inputLog,
+      ...(hasSteps && { sampleRound: () => this.#samples.round }),
       answered: (feedback) => {
         if (feedback !== undefined) this.#hear(feedback, opened);
         this.#resume();
@@ -278,6 +297,7 @@ export class StageTask implements Task {
       committed: (inputs, staged) => {
         opened.committed(inputs);
         this.#context.journal.emitted(staged, outputs.shape.kind);
+        if (!hasSteps) this.#samples.addOutputs(staged, outputs.shape.kind);
         outputs.states?.progressed({ operator, between: (change) => pipeline?.between(change) });
         failpoint('task.acked-not-sent');
         this.#resume();
@@ -287,7 +307,9 @@ export class StageTask implements Task {
     return { inbox: opened, outputs, operator, pipeline, slots };
   }
 
-  #hear({ paused, newest, watermark }: InputFeedback, inbox: Inbox): void {
+  #hear({ paused, newest, watermark, keys, samples }: InputFeedback, inbox: Inbox): void {
+    if (samples !== undefined) this.#samples.addSteps(samples);
+    this.#stateKeys = keys ?? this.#stateKeys;
     this.#paused = paused;
     this.watermark = watermark ?? this.watermark;
     for (const [producer, splits] of Object.entries(newest)) inbox.hint(Number(producer), splits);

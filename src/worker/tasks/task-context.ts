@@ -9,6 +9,7 @@ import type { ChannelPort } from '../channels/output-port.ts';
 import type { SlotChange } from '../channels/output-slots.ts';
 import type { TaskCounts } from '../counts.ts';
 import type { HotKey } from './hot-keys.ts';
+import type { OutputSample } from './output-samples.ts';
 import type { TaskJournal } from './task-journal.ts';
 
 /** States that a task reports; the leader moves the job by them. */
@@ -77,6 +78,8 @@ export interface Task {
   look?(): void;
   /** The keys that it gets most often; none of a source. */
   hotKeys(): readonly HotKey[];
+  /** Its latest outputs. A call starts or extends sampling. */
+  samples?(): readonly OutputSample[];
   /** Recovers and runs; never rejects: a failure is a state. */
   start(): Promise<void>;
   /** Takes nothing more; the state becomes `drained` when nothing is awaited (see each task). */
