@@ -1,8 +1,8 @@
 /**
- * Which requests the page answers, by their headers alone.
+ * Decides from its headers whether a request to the web UI is answered.
  *
- *   G1  `Host` is a name under which we can be reached. A site of somebody else whose name was made to lead here
- *       (DNS rebinding) has another one.
+ *   G1  `Host` must be one of the server's names, which defeats DNS rebinding. A scrape that presents the metrics
+ *       token may use any name, because Prometheus addresses nodes by names that they do not know.
  *   G2  `Origin`, which browsers send with what a site asks of another one, is our own.
  *   G3  Only the empty page is given without the token; it is compared in constant time. The token of the metrics
  *       opens nothing else.
@@ -32,7 +32,10 @@ export interface Refusal {
 /** Null for a request that may be answered. */
 export function refusalOf({ method, path, headers }: Asked, guard: Guard): Refusal | null {
   const { host, origin, authorization } = headers;
-  if (typeof host !== 'string' || !guard.hosts.has(hostName(host))) {
+  const { metricsToken } = guard;
+  const isScrape =
+    path === '/metrics' && metricsToken !== null && isSame(authorization, `Bearer ${metricsToken}`);
+  if (typeof host !== 'string' || !(isScrape || guard.hosts.has(hostName(host)))) {
     return {
       status: 421,
       problem: `the web UI is not served under the host name ${host ?? '(none)'}; open the link that rainstorm printed`,
@@ -45,7 +48,7 @@ export function refusalOf({ method, path, headers }: Asked, guard: Guard): Refus
     };
   }
   if (path === '/') return null;
-  const token = path === '/metrics' ? guard.metricsToken : guard.token;
+  const token = path === '/metrics' ? metricsToken : guard.token;
   if (token === null) {
     return {
       status: 404,

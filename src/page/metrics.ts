@@ -1,6 +1,7 @@
-/** What a node counts, in the text format of Prometheus. Labels hold no task, process or tuple: those are too many. */
-import { releaseVersion, systemClock } from '../core/index.ts';
-import type { MemberRow, NodeFigures, PointHealth, PointsRow } from '../node/index.ts';
+/** A node's metrics in the Prometheus text format. No label names a task, process or record, to limit cardinality. */
+import { fault, isFault, releaseVersion, systemClock, withTimeout } from '../core/index.ts';
+import type { JobView } from '../leader/index.ts';
+import type { MemberRow, NodeFigures, PointHealth, PointsRow, Service } from '../node/index.ts';
 import type { Answering } from './places.ts';
 
 type Labels = Readonly<Record<string, string>>;
@@ -22,17 +23,24 @@ const states = {
   syncing: 'syncing',
 } as const;
 
+/** An ended job is reported for this long, so that an alert about a failure that was given up on resolves. */
+const ENDED_JOB_MS = 24 * 3_600_000;
+/** Well below the default scrape timeout of 10 s. */
+const JOBS_LIMIT_MS = 3000;
+
 /** The media type of `metricsText`. */
 export const METRICS_TYPE = 'text/plain; version=0.0.4; charset=utf-8';
 
-export async function metricsText({ service, cluster }: Answering): Promise<string> {
+export async function metricsText({ service, cluster, name }: Answering): Promise<string> {
   const figures = await service.figures();
   const metrics = [
     ...workMetrics(figures),
     ...watermarkMetrics(figures, systemClock.wall()),
+    ...sizeMetrics(figures),
     ...processMetrics(figures),
   ];
-  if (cluster !== null) {
+  if (cluster === null) metrics.push(...jobMetrics(await service.jobs(), systemClock.wall()));
+  else {
     const [members, points, { leader }] = await Promise.all([
       cluster.members(),
       cluster.points(),
@@ -58,13 +66,74 @@ export async function metricsText({ service, cluster }: Answering): Promise<stri
         [{}, leader === null ? 0 : 1],
       ]),
     );
+    if (leader === name) metrics.push(...jobMetrics(await ledJobs(service), systemClock.wall()));
   }
   return metrics.map(textOf).join('');
 }
 
+/** A leader that is taking over, or has just been deposed, must still answer the scrape. */
+async function ledJobs(service: Service): Promise<readonly JobView[]> {
+  const late = () => fault('CONTROL_UNAVAILABLE', { reason: 'the leader did not list its jobs' });
+  try {
+    return await withTimeout(service.jobs(), { clock: systemClock, ms: JOBS_LIMIT_MS, late });
+  } catch (error) {
+    if (isFault(error)) return [];
+    throw error;
+  }
+}
+
+/** Series are labelled by name, so a live job or else the newest one stands for all jobs of its name. */
+function jobMetrics(jobs: readonly JobView[], nowMs: number): Metric[] {
+  const endOf = ({ endedAt }: JobView): number => endedAt ?? nowMs;
+  const recent = jobs.filter((job) => nowMs - endOf(job) < ENDED_JOB_MS);
+  const newest = new Map(
+    recent.toSorted((a, b) => endOf(a) - endOf(b)).map((job) => [job.name, job]),
+  );
+  const samples = (read: (view: JobView) => number): Sample[] =>
+    [...newest].map(([job, view]) => [{ job }, read(view)]);
+  return [
+    gauge(
+      'rainstorm_job_failed',
+      '1 if the job failed in the last 24 hours and has not been resumed, otherwise 0.',
+      samples(({ state }) => Number(state === 'failed')),
+    ),
+    gauge(
+      'rainstorm_job_outages',
+      'Tasks that are waiting for an unavailable external system.',
+      samples(({ outages = [] }) => outages.length),
+    ),
+  ];
+}
+
+function sizeMetrics({ gauges = [] }: NodeFigures): Metric[] {
+  const samples = (name: 'unreadRecords' | 'stateKeys' | 'stateBytes'): Sample[] =>
+    gauges.flatMap(({ job, stage, [name]: value }): Sample[] => {
+      return value === undefined
+        ? []
+        : [[name === 'unreadRecords' ? { job } : { job, stage }, value]];
+    });
+  return [
+    gauge(
+      'rainstorm_consumer_lag_records',
+      'Consumer lag: offsets of Kafka sources that have not been read yet.',
+      samples('unreadRecords'),
+    ),
+    gauge(
+      'rainstorm_state_keys',
+      'Entries in the state of Python steps: keys, keys per open window, and buffered records.',
+      samples('stateKeys'),
+    ),
+    gauge(
+      'rainstorm_state_bytes',
+      'Stored state that a recovery would read: the newest snapshot and the log after it.',
+      samples('stateBytes'),
+    ),
+  ];
+}
+
 /**
- * The health of points by the copies that are wanted. Decisions count a point as complete when it has as many copies
- * as nodes live; and while no node leads, they know of no death.
+ * The health of points, judged by the configured replication factor. The control log counts a point as complete when
+ * every live node has a replica, and records no failures while there is no leader.
  */
 function healthWanted(
   { health, copies, stores }: PointsRow,
@@ -141,13 +210,23 @@ function watermarkMetrics(
   return [gauge('rainstorm_watermark_lag_seconds', help, [...lowest.values()])];
 }
 
-function processMetrics({ diskFreeBytes, cpuSeconds, memoryBytes }: NodeFigures): Metric[] {
+function processMetrics({
+  diskFreeBytes,
+  startedSeconds,
+  cpuSeconds,
+  memoryBytes,
+}: NodeFigures): Metric[] {
   const build = { version: releaseVersion() };
   return [
     gauge('rainstorm_disk_free_bytes', 'Free space on the disk that holds the data directory.', [
       [{}, diskFreeBytes],
     ]),
     gauge('rainstorm_build_info', 'The running RainStorm version, as a label.', [[build, 1]]),
+    gauge(
+      'process_start_time_seconds',
+      'Start time of the node process, in seconds since 1970.',
+      startedSeconds === undefined ? [] : [[{}, startedSeconds]],
+    ),
     counter(
       'process_cpu_seconds_total',
       'CPU time of the node process, excluding operator processes.',

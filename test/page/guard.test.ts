@@ -73,6 +73,13 @@ test('the token of the metrics opens the metrics only, and that of the page does
   t.is(refusalOf(metrics, { ...guard, metricsToken: null })?.status, 404);
 });
 
+test('a scrape with its token may use any host name, and nothing else may', (t) => {
+  const [host, path] = ['node1:7080', '/metrics'];
+  t.is(statusOf({ host, authorization: 'Bearer figures' }, { path }), 200);
+  t.is(statusOf({ host, authorization: 'Bearer secret' }, { path }), 421);
+  t.is(statusOf({ host, authorization: 'Bearer figures' }), 421);
+});
+
 test('a change is asked for with JSON, which no form of another site can send', (t) => {
   const post = { method: 'POST', path: '/api/stop' };
   t.is(statusOf({ 'content-type': 'application/json; charset=utf-8' }, post), 200);

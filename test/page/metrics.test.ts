@@ -33,6 +33,9 @@ const named = [
   'rainstorm_operator_restarts_total',
   'rainstorm_stage_seconds_total',
   'rainstorm_source_unread_bytes',
+  'rainstorm_job_failed',
+  'rainstorm_job_outages',
+  'process_start_time_seconds',
   'rainstorm_members',
   'rainstorm_points',
   'rainstorm_has_leader',
@@ -40,6 +43,14 @@ const named = [
   'rainstorm_build_info',
   'process_cpu_seconds_total',
   'process_resident_memory_bytes',
+];
+
+/** Only for jobs with a Kafka source, event time or state. */
+const optional = [
+  'rainstorm_consumer_lag_records',
+  'rainstorm_watermark_lag_seconds',
+  'rainstorm_state_keys',
+  'rainstorm_state_bytes',
 ];
 
 type Sample = [name: string, labels: Record<string, string>, value: number];
@@ -126,11 +137,37 @@ test('the watermark lag of a stage is that of its slowest task, with the source 
     { job: 'j', stage: 'b', at: null, heldBy: 'silent' },
   ];
   const figures = { stages: [], unread: [], diskFreeBytes: 0, cpuSeconds: 0, memoryBytes: 0 };
-  const service = { figures: async () => ({ ...figures, watermarks }) };
+  const service = { figures: async () => ({ ...figures, watermarks }), jobs: async () => [] };
   const lags = (await metricsText({ service, cluster: null })).match(/^rainstorm_watermark.*/gm);
   t.is(lags?.length, 2);
   t.regex(lags?.[0] ?? '', /stage="a",held_by="my \\"slow\\" log"\} 36\d{4}\b/);
   t.regex(lags?.[1] ?? '', /stage="b",held_by="silent"\} \+Inf$/);
+});
+
+test('a job counts as failed for a day, unless a later one has its name', async (t) => {
+  const job = (name: string, state: string, hoursAgo: number | null, outages: string[] = []) => {
+    const endedAt = hoursAgo === null ? null : systemClock.wall() - hoursAgo * 3_600_000;
+    return { name, state, endedAt, outages };
+  };
+  const jobs = [
+    ...[job('again', 'running', null, ['Kafka is down']), job('again', 'failed', 1)],
+    ...[job('broken', 'failed', 1), job('broken', 'finished', 2), job('old', 'failed', 25)],
+  ];
+  const figures = { stages: [], unread: [], diskFreeBytes: 0, cpuSeconds: 0, memoryBytes: 0 };
+  const service = { figures: async () => figures, jobs: async () => jobs };
+  const lines = (await metricsText({ service, cluster: null })).match(/^rainstorm_job.* 1$/gm);
+  t.deepEqual(lines, [
+    'rainstorm_job_failed{job="broken"} 1',
+    'rainstorm_job_outages{job="again"} 1',
+  ]);
+  t.notRegex(await metricsText({ service, cluster: null }), /"old"/);
+});
+
+test('a record that a connector rejects counts as a dead letter', (t) => {
+  const totals = new WorkTotals();
+  const before = { dead: 1 };
+  totals.add({ job: 'j', stage: 's' }, { before, counts: { dead: 2, rejected: 3 }, now: 0 });
+  t.is(totals.all(0)[0].dead, 4);
 });
 
 test('the dashboard and the alerts ask for metrics that there are', async (t) => {
@@ -140,12 +177,12 @@ test('the dashboard and the alerts ask for metrics that there are', async (t) =>
     const asked = new Set(stdout.match(/\b(?:rainstorm|process)_[a-z_]+\b/g));
     t.true(asked.size >= 3);
     t.deepEqual(
-      [...asked].filter((name) => !named.includes(name)),
+      [...asked].filter((name) => ![...named, ...optional].includes(name)),
       [],
     );
   }
   const { panels } = JSON.parse(readFileSync('src/page/monitoring/grafana.json', 'utf8'));
-  t.is(panels.length, 6);
+  t.is(panels.length, 10);
 });
 
 test('the settings for Prometheus have the token of the node, which stays the same', async (t) => {
@@ -160,6 +197,10 @@ test('the settings for Prometheus have the token of the node, which stays the sa
   const [first, second] = [await scrape(), await scrape()];
   t.regex(first.stdout, /credentials: [\w-]{22} \}\n.*\n +- targets: \["10\.0\.0\.1:7080"\]/);
   t.is(first.stdout, second.stdout);
+  const mixed = await command(cwd, ['metrics', 'scrape', 'a:7080', 'https://b:7080/']);
+  t.regex(mixed.stdout, /\["a:7080"\]\n.*\["b:7080"\]\n +labels: \{ __scheme__: https \}\n$/);
+  const link = await command(cwd, ['metrics', 'scrape', 'http://a:7080/#token']);
+  t.regex(link.stderr, /must be HOST:PORT or https:\/\/HOST:PORT, without a path or token/);
 });
 
 test('a task that moves in adds what it does here, and ended jobs leave after an hour', (t) => {

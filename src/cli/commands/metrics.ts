@@ -33,13 +33,28 @@ async function metrics(line: CommandLine, io: Io): Promise<ExitCode> {
 }
 
 function scrapeConfig(token: string, targets: readonly string[]): string {
+  const all = targets.map(targetOf);
+  const configs = [...new Set(all.map(({ scheme }) => scheme))].map((scheme) => {
+    const group = all.filter((target) => target.scheme === scheme);
+    const addresses = group.map(({ address }) => JSON.stringify(address)).join(', ');
+    const labels = scheme === 'https' ? '        labels: { __scheme__: https }\n' : '';
+    return `      - targets: [${addresses}]\n${labels}`;
+  });
   return `scrape_configs:
-  - job_name: rainstorm
+  - job_name: rainstorm # the alerts and the dashboard select up{job="rainstorm"}
+    scrape_interval: 15s
     honor_labels: true # \`job\` is the name of a RainStorm job
     authorization: { credentials: ${token} }
     static_configs:
-      - targets: [${targets.map((target) => JSON.stringify(target)).join(', ')}]
-`;
+${configs.join('')}`;
+}
+
+/** @throws USAGE */
+function targetOf(text: string): { readonly scheme: string; readonly address: string } {
+  const [, scheme = 'http', address] = /^(?:(https?):\/\/)?([^\s/#]+)\/?$/.exec(text) ?? [];
+  if (address !== undefined) return { scheme, address };
+  const problem = 'a scrape target must be HOST:PORT or https://HOST:PORT, without a path or token';
+  throw fault('USAGE', { problem });
 }
 
 export const metricsCommand: Command = {
@@ -47,7 +62,8 @@ export const metricsCommand: Command = {
   summary: 'print a Prometheus scrape config, alert rules or a Grafana dashboard',
   help: `A node or run that serves the web UI (--ui) also exposes Prometheus metrics at /metrics. \`scrape\`
 prints a scrape config with a token that grants access to the metrics only. Pass --key-file for nodes
-that use a cluster key, and --data otherwise. HOST:PORT is the web UI address of each node.`,
+that use a cluster key, and --data otherwise. HOST:PORT is the web UI address of each node; write
+https://HOST:PORT for one that uses --ui-cert or an HTTPS proxy.`,
   flags: ['data', 'keyFile'],
   words: [1, Number.POSITIVE_INFINITY],
   run: metrics,

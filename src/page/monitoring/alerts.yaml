@@ -2,6 +2,62 @@
 groups:
   - name: rainstorm
     rules:
+      # The other alerts need metrics from a node, so they are silent when this one fires.
+      - alert: RainStormDown
+        expr: absent(up{job="rainstorm"} == 1)
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: 'No RainStorm node has answered Prometheus for a minute'
+          description: 'Restart the nodes. If they are running, the Targets page of Prometheus shows why scrapes fail.'
+      - alert: RainStormNodeUnreachable
+        expr: up{job="rainstorm"} == 0 and on () max(up{job="rainstorm"}) == 1
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: 'Node {{ $labels.instance }} has not answered Prometheus for 2 minutes'
+          description: 'Its metrics are missing. Check that it runs with `--ui`.'
+      - alert: RainStormJobFailed
+        expr: max by (job) (rainstorm_job_failed) == 1
+        labels: { severity: critical }
+        annotations:
+          summary: 'Job {{ $labels.job }} has failed'
+          description: '`rainstorm jobs` shows the cause. Fix it, then run the job again to resume it.'
+      - alert: RainStormJobPaused
+        expr: max by (job) (rainstorm_job_outages) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: 'Job {{ $labels.job }} has been waiting for an external system for 5 minutes'
+          description: 'The web UI names the system. The job continues when it is available again.'
+      - alert: RainStormConsumerLagGrowing
+        expr: >-
+          sum by (job) (rainstorm_consumer_lag_records) > 1000
+          > sum by (job) (rainstorm_consumer_lag_records offset 5m)
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: 'The Kafka consumer lag of job {{ $labels.job }} has been growing for 10 minutes'
+          description: 'It is {{ $value | humanize }} records. Run `rainstorm tasks` to find the bottleneck.'
+      # A job that replays old data has a large lag, but a shrinking one.
+      - alert: RainStormWatermarkLagGrowing
+        expr: >-
+          max by (job) (rainstorm_watermark_lag_seconds < +Inf) > 300
+          > max by (job) (rainstorm_watermark_lag_seconds offset 5m < +Inf) + 10
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: 'The watermark of job {{ $labels.job }} has been falling behind for 10 minutes'
+          description: >-
+            It is {{ $value | humanizeDuration }} behind, so windows close late. `rainstorm tasks` names the source
+            that holds it back.
+      - alert: RainStormNoWatermark
+        expr: max by (job) (rainstorm_watermark_lag_seconds) == +Inf
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: 'Job {{ $labels.job }} has had no watermark for 15 minutes, so no window can close'
+          description: '`rainstorm tasks` names the source that it waits for.'
       - alert: RainStormJobBehind
         expr: >-
           sum by (job) (rainstorm_source_unread_bytes) > 1e6
@@ -11,8 +67,14 @@ groups:
         annotations:
           summary: 'Job {{ $labels.job }} has been lagging behind its source for 10 minutes'
           description: 'The backlog is {{ $value | humanize1024 }}B. Run `rainstorm tasks` to find the bottleneck.'
+      # increase() misses what a counter reached before its first scrape, also after a restart of the node.
       - alert: RainStormDeadLetters
-        expr: sum by (job, stage) (increase(rainstorm_dead_letters_total[5m])) > 0
+        expr: >-
+          sum by (job, stage) (
+            increase(rainstorm_dead_letters_total[5m]) > 0
+            or (rainstorm_dead_letters_total > 0 unless rainstorm_dead_letters_total offset 5m)
+            or (rainstorm_dead_letters_total > 0 and on (instance) changes(process_start_time_seconds[5m]) > 0)
+          )
         labels: { severity: warning }
         annotations:
           summary: 'Records of job {{ $labels.job }} failed in stage {{ $labels.stage }}'
