@@ -103,7 +103,7 @@ def serve(graph: Graph, caller: FrameType) -> None:
         from .hosts import YOUNG_OBJECTS
         from .hosts.worker import Worker
         from .runtime.context import RetryUnsafeError, UnsupportedError
-        from .state.codec import UnserializableStateError
+        from .state.errors import UnreadableStateError, UnserializableStateError
         from .state.store import IncompatibleStateError
     gc.set_threshold(YOUNG_OBJECTS, 20, 20)
     sys.setswitchinterval(SWITCH_SECONDS)
@@ -116,6 +116,9 @@ def serve(graph: Graph, caller: FrameType) -> None:
     except UnserializableStateError as error:
         connection.write('refused', step=error.step, reason=error.reason)
         sys.exit(str(error))
+    except UnreadableStateError as error:
+        connection.write('refused', step=error.step, reason=error.reason, cause='load')
+        sys.exit(1)
     except IncompatibleStateError as error:
         connection.write('refused', step=error.step, reason=error.reason, cause='grouping')
         sys.exit(1)

@@ -102,6 +102,11 @@ export const operatorFaults = {
     exit: 1,
     says: 'cannot restore the state of {step} in {operator}, because {reason}; undo the change to resume, or run the job from the start with --restart',
   },
+  OPERATOR_STATE_UNREADABLE: {
+    domain: 'user',
+    exit: 1,
+    says: 'cannot load the stored state of {step} in {operator} ({reason}); the state is intact, so put back what it needs and resume (for a renamed class, add `OldName = NewName`), or run the job from the start with --restart',
+  },
   OPERATOR_RETRY_UNSAFE: {
     domain: 'user',
     exit: 1,

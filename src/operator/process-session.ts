@@ -101,6 +101,10 @@ export class ProcessSession<Process extends SessionProcess> {
     this.protocol.restore?.(Buffer.from(buffer, byteOffset, length));
   }
 
+  async #confirm(last: boolean): Promise<void> {
+    await Promise.race([this.protocol.confirm?.(last), this.#gone.promise]);
+  }
+
   /** The process has ended. */
   ended(): void {
     this.#gone.resolve(null);
@@ -125,6 +129,9 @@ export class ProcessSession<Process extends SessionProcess> {
     let bytes = 0;
     const failed: DeadInput[] = [];
     let expectedFailures = 0;
+    /** The process reads ahead without limit, so only confirmations keep state from piling up in its memory. */
+    let confirmed = Promise.resolve();
+    let unconfirmed = 0;
     const drained = (): boolean => {
       const { dead } = this.take(this.ready);
       failed.push(...dead.filter((input) => !hasGoneOn(input)));
@@ -135,9 +142,14 @@ export class ProcessSession<Process extends SessionProcess> {
     };
     for await (const batch of batches) {
       if ('state' in batch) {
+        if (unconfirmed >= REPLAY_BYTES) {
+          await confirmed;
+          [confirmed, unconfirmed] = [this.#confirm(false), 0];
+        }
         while (isWanted() && !this.process.canWrite) await this.#change();
         if (!isWanted()) return;
         this.#restore(batch.state);
+        unconfirmed += batch.state.length;
         onSend();
         continue;
       }
@@ -150,6 +162,8 @@ export class ProcessSession<Process extends SessionProcess> {
       unanswered.push({ end: this.sent, bytes: text.length });
       onSend();
     }
+    // A death while state is loaded must not be blamed on the first records.
+    if (unconfirmed > 0 && isWanted()) await this.#confirm(true);
     while (isWanted() && !drained()) await this.#change();
     if (!isWanted()) return;
     if (failed.length > expectedFailures) {

@@ -61,7 +61,7 @@ export interface Breach {
 
 /** Why a stream cannot continue. `step` names the step or variable concerned, if there is one. */
 export interface Refusal {
-  readonly cause: 'state' | 'source' | 'own-state' | 'retry' | 'grouping' | 'graph';
+  readonly cause: 'state' | 'source' | 'own-state' | 'retry' | 'grouping' | 'graph' | 'load';
   readonly step: string;
   readonly reason: string;
 }
@@ -105,6 +105,8 @@ export interface ProtocolSession {
   send(text: Buffer, inputs: number, tags?: BatchTags): void;
   /** Gives the process what an earlier one has said of its state. */
   restore?(state: Buffer): void;
+  /** Resolves when the process has loaded all state that it was given; after the `last`, when it is ready for input. */
+  confirm?(last: boolean): Promise<void>;
   /** The next part of a snapshot of its state, empty behind the last one. */
   states?(): Promise<Uint8Array>;
   /** See `Operator.release`. */

@@ -19,6 +19,7 @@ export type SupervisorFault = Extract<
   | 'OPERATOR_STATE_UNDECLARED'
   | 'OPERATOR_RETRY_UNSAFE'
   | 'OPERATOR_STATE_INCOMPATIBLE'
+  | 'OPERATOR_STATE_UNREADABLE'
   | 'OPERATOR_GRAPH_REFUSED'
   | 'OPERATOR_CRASH_UNTRACED'
   | 'OPERATOR_STOPPED_EARLY'
@@ -46,6 +47,7 @@ export const REFUSAL_FAULTS = {
   'own-state': 'OPERATOR_STATE_UNDECLARED',
   retry: 'OPERATOR_RETRY_UNSAFE',
   grouping: 'OPERATOR_STATE_INCOMPATIBLE',
+  load: 'OPERATOR_STATE_UNREADABLE',
   graph: 'OPERATOR_GRAPH_REFUSED',
 } as const satisfies Record<Refusal['cause'], SupervisorFault>;
 

@@ -13,13 +13,14 @@ from .._pickled import loads
 from .._slots import slot_of_number, slot_of_record
 from ..runtime.chunk import NEVER
 from ..runtime.clock import NEWEST, WHOLE_STREAM
-from ..state.codec import Codec
+from ..state.codec import Codec, pickled
+from ..state.errors import UnreadableStateError
 from ..state.store import TASK, IncompatibleStateError
 from .lines import lateness
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Callable, Sequence
     from typing import Any
 
     from ..graph.aggregate import Aggregate
@@ -32,7 +33,9 @@ class ChainCodec(Codec):
     """`has_numbers` means that the engine routes by the numbers in lines, and otherwise by the key's fields."""
 
     def __init__(self, context: Context, aggregates: Sequence[Aggregate], has_numbers: bool) -> None:
+        super().__init__()
         self._context = context
+        self._names = ' or '.join(node.label for node in aggregates)
         self._aggregates = aggregates
         self._has_numbers = has_numbers
         self._sessions = count()
@@ -44,9 +47,14 @@ class ChainCodec(Codec):
         """None if the node runs in the other stage."""
         return None if node is None else self._context.store.steps.get(self._context.graph.state_names[node])
 
-    def decode(self, data: bytes) -> Changes:
+    def decode(self, data: bytes, skip: Callable[[str, str], bool] | None = None) -> Changes:
+        """All steps are in one pickle, so none can be skipped."""
+        try:
+            stored = loads(data)
+        except Exception as error:
+            raise UnreadableStateError(self._names, error) from error
         changes: Changes = {}
-        for position, (times, states, gone) in loads(data).items():
+        for position, (times, states, gone) in stored.items():
             if position >= len(self._aggregates):
                 raise IncompatibleStateError(f'aggregate {position + 1}', 'the step has been removed')
             node = self._aggregates[position]
@@ -84,7 +92,10 @@ class ChainCodec(Codec):
                 if name != TASK and deleted:
                     gone[name] = [key for key in deleted if key not in values]
             stored[position] = (self._newest(node),) if has_times else None, states, gone
-        return self.pickled(stored, changes)
+        return pickled(self._names, stored) if stored else b''
+
+    def encode_logged(self, changes: Changes) -> bytes:
+        return self.encode(changes)
 
     def encode_moved(self, changes: Changes) -> bytes:
         return self.encode(changes, False)

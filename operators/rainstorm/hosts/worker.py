@@ -85,7 +85,7 @@ class Worker:
         self._watermark: Head | None = None
         self._keys: int | None = None  # as last reported
         self._sampler: Sampler | None = None
-        self._snapshot: Iterator[Changes] | None = None
+        self._snapshot: Iterator[bytes] | None = None
         self._leaving: Iterator[tuple[int, Changes]] | None = None
 
     def serve(self) -> None:
@@ -142,14 +142,17 @@ class Worker:
     def on_restore(self, _: Head, data: bytes) -> None:
         self.context.store.apply(self.codec.decode(data))
 
+    def on_confirm(self, head: Head, _: bytes) -> None:
+        if head.get('last'):
+            self.runner.refresh()
+        self.connection.write('confirmed')
+
     def on_snapshot(self, _: Head, __: bytes) -> None:
-        self._snapshot = self._snapshot or self.context.store.snapshot()
-        for part in self._snapshot:
-            if data := self.codec.encode(part):
-                self.connection.write('snapshot', data)
-                return
-        self._snapshot = None
-        self.connection.write('snapshot')
+        self._snapshot = self._snapshot or self.codec.snapshot(self.context.store)
+        data = next(self._snapshot, b'')
+        if not data:
+            self._snapshot = None
+        self.connection.write('snapshot', data)
 
     def on_release(self, head: Head, _: bytes) -> None:
         store = self.context.store
@@ -157,7 +160,7 @@ class Worker:
         share, states = next(self._leaving, (0, {}))
         if not states:
             self._leaving = None
-        changes = self.codec.encode(store.changes())
+        changes = self.codec.encode_logged(store.changes())
         self.connection.write('released', self.codec.encode_moved(states) + changes, share=share, state=len(changes))
 
     def on_batch(self, head: Head, data: bytes) -> None:
@@ -315,7 +318,7 @@ class Worker:
         if context.store.is_logged and not self._is_ending:
             changes = context.store.changes()
             if not own_state:  # otherwise the engine recovers by replaying the input
-                data.append(self.codec.encode(changes))
+                data.append(self.codec.encode_logged(changes))
                 members['state'] = len(data[-1])
                 if (keys := context.store.size()) != self._keys:
                     members['keys'] = self._keys = keys

@@ -14,6 +14,7 @@ from binascii import a2b_base64, b2a_base64
 from itertools import repeat
 
 from .._pickled import PROTOCOL, dumps
+from ..state.errors import UnreadableStateError
 from ..state.slots import slot_of
 from .chunk import FOREVER, NEVER, SCATTERED, Chunk
 from .merge import Merge
@@ -34,7 +35,10 @@ def encode_line(value: Any) -> bytes:
 
 
 def decode_lines(lines: Iterable[str]) -> list[Any]:
-    return list(map(pickle.loads, map(a2b_base64, lines)))
+    try:
+        return list(map(pickle.loads, map(a2b_base64, lines)))
+    except Exception as error:  # logged by other code, in which a class had another name
+        raise UnreadableStateError('the records between two steps', error) from error
 
 
 class Port:

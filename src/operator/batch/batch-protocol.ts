@@ -113,6 +113,7 @@ class BatchSession implements ProtocolSession {
   readonly #frames = new FrameReader();
   #parts: Part[] = [];
   readonly #snapshots: ((part: Uint8Array) => void)[] = [];
+  readonly #confirmations: (() => void)[] = [];
   readonly #releases: ((part: ReleasedStates) => void)[] = [];
   readonly #last: LastOutputs[] = [];
   readonly #lastFailed: DetachedFailure[] = [];
@@ -144,6 +145,11 @@ class BatchSession implements ProtocolSession {
 
   restore(state: Buffer): void {
     this.#process.write(frameHead({ kind: 'restore' }, state.length), state);
+  }
+
+  confirm(last: boolean): Promise<void> {
+    this.#process.write(frameHead({ kind: 'confirm', last }));
+    return new Promise((resolve) => this.#confirmations.push(resolve));
   }
 
   states(): Promise<Uint8Array> {
@@ -233,6 +239,10 @@ class BatchSession implements ProtocolSession {
         return;
       case 'inspected':
       case 'planned':
+        return;
+      case 'confirmed':
+        this.progress += 1;
+        this.#confirmations.shift()?.();
         return;
       case 'snapshot':
         this.progress += 1;

@@ -84,9 +84,10 @@ const refused = z.object({
   kind: z.literal('refused'),
   step: text.default(''),
   reason: text,
-  cause: z.enum(['retry', 'grouping', 'graph']).optional(),
+  cause: z.enum(['retry', 'grouping', 'graph', 'load']).optional(),
 });
 
+const confirmed = z.object({ kind: z.literal('confirmed') });
 const alive = z.object({ kind: z.literal('alive'), records: count });
 /** `silent`: steps whose function returns nothing, by which no record has passed them. */
 const ended = z.object({
@@ -102,6 +103,7 @@ const message = z.discriminatedUnion('kind', [
   inspected,
   snapshot,
   released,
+  confirmed,
   refused,
   alive,
   ended,

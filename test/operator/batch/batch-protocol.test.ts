@@ -244,6 +244,25 @@ test('a state that is no data is refused in a sentence', async (t) => {
   await t.throwsAsync(submit(pool, recordsOf(['a'])), { code: 'OPERATOR_STATE_REFUSED', message });
 });
 
+test('state that cannot be loaded ends the pool before any record is sent', async (t) => {
+  const steps = (body: string) =>
+    `${body}\n@lines.aggregate\ndef tally(line, state=None): return Tally()`;
+  const kept: Uint8Array[] = [];
+  async function* restore(): AsyncGenerator<KeptState> {
+    for (const state of kept) yield { state };
+  }
+  const { pool } = await streamOf(t, steps('class Tally: pass'), { restore });
+  await submit(pool, recordsOf(['a']), ({ changes = [] }) => kept.push(...changes));
+  await t.throwsAsync(streamOf(t, steps('class Totals: pass'), { restore }), {
+    code: 'OPERATOR_STATE_UNREADABLE',
+    message: /^cannot load the stored state of tally in stream\.py \(AttributeError: .*Tally/,
+  });
+  const crashing = 'class Tally:\n  def __new__(cls): os.abort()';
+  await t.throwsAsync(streamOf(t, steps(crashing), { restore }), {
+    code: 'OPERATOR_REBUILD_FAILED',
+  });
+});
+
 test('a process that writes something else into the socket breaks the protocol', async (t) => {
   const { pool } = await streamOf(
     t,
