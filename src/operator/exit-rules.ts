@@ -18,8 +18,11 @@ export function startTries({ signal, stopped }: Exit): number {
  * Whether a process of an operator that never answered has not read its input, where it cannot say so: it
  * exited before anything was sent, or with a shell's code for "cannot run".
  */
-export function neverRead({ sent }: Session, { began, stopped, code }: Exit): boolean {
-  if (began !== null || stopped) return false;
+export function neverRead(
+  { sent, hasState }: Session,
+  { began, stopped, code, signal }: Exit,
+): boolean {
+  if (began !== null || stopped || (hasState && signal !== 'SIGKILL')) return false;
   return sent === 0 || code === 126 || code === 127;
 }
 

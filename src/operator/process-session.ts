@@ -26,6 +26,8 @@ export class ProcessSession<Process extends SessionProcess> {
   /** Inputs sent, answers taken. */
   sent = 0;
   taken = 0;
+  /** The process has been sent stored state. */
+  hasState = false;
   #wake: (() => void) | null = null;
   readonly #gone = Promise.withResolvers<null>();
   /** The process has the operator's state. */
@@ -98,6 +100,7 @@ export class ProcessSession<Process extends SessionProcess> {
   }
 
   #restore({ buffer, byteOffset, length }: Uint8Array): void {
+    this.hasState = true;
     this.protocol.restore?.(Buffer.from(buffer, byteOffset, length));
   }
 

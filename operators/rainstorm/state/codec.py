@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
 
 class Codec:
-    """One instance must decode all entries of a task, in order, because an entry can patch a value of an earlier one."""
+    """One instance must decode all entries of a task, in order, because entries can patch earlier values."""
 
     def __init__(self) -> None:
         self._patches = Patches()
