@@ -32,6 +32,7 @@ if TYPE_CHECKING:
 
 VERSION = 2
 DESCRIPTOR = 'RAINSTORM_FD'
+CRASH_TEST = 'RAINSTORM_CRASH_TEST'
 SIZES = struct.Struct('<II')
 # How long the thread that reads may have to wait for its turn: much less than a batch takes.
 SWITCH_SECONDS = 0.0005
@@ -95,6 +96,11 @@ def serve(graph: Graph, caller: FrameType) -> None:
     if descriptor is None:
         sys.exit('rainstorm run supports one run() call per file; write each stream with to(), and call rainstorm.run() once')
     connection = Connection(int(descriptor))
+    test_settings = os.environ.pop(CRASH_TEST, None)
+    if test_settings is not None:
+        with kept_bytecode():
+            from .hosts.crash_test import CrashTestWorker, redirect
+        redirect(graph, test_settings)
     try:
         connection.write('stream', version=VERSION, **describe(graph))
     except (BrokenPipeError, ConnectionResetError):
@@ -110,7 +116,10 @@ def serve(graph: Graph, caller: FrameType) -> None:
     for file in (sys.stdout, sys.stderr):
         if isinstance(file, io.TextIOWrapper):
             file.reconfigure(line_buffering=True)
-    worker = Worker(graph, connection, partial(does_more, caller))
+    if test_settings is None:
+        worker = Worker(graph, connection, partial(does_more, caller))
+    else:
+        worker = CrashTestWorker(graph, connection, test_settings)
     try:
         worker.serve()
     except UnserializableStateError as error:
@@ -133,6 +142,8 @@ def serve(graph: Graph, caller: FrameType) -> None:
         sys.exit(1)
     except (BrokenPipeError, ConnectionResetError):
         pass
+    if test_settings is not None:  # code after run() expects the real sinks
+        sys.exit(0)
     if not worker.has_ended:  # somebody only wanted to know what the stream does, or has stopped it
         sys.exit(0)
 

@@ -2,6 +2,7 @@ import type { Command } from './command.ts';
 import { attachCommand } from './commands/attach.ts';
 import { cleanCommand } from './commands/clean.ts';
 import { clusterCommands } from './commands/cluster.ts';
+import { crashTestCommand } from './commands/crash-test.ts';
 import { dlqCommands } from './commands/dlq.ts';
 import { fsCommands } from './commands/fs.ts';
 import { fsCopyCommands } from './commands/fs-copies.ts';
@@ -93,6 +94,7 @@ output for this run only; --restart discards the progress of an unfinished run.`
     run: withPage(run),
   },
   plan: planCommand,
+  'crash-test': crashTestCommand,
   attach: attachCommand,
   jobs: jobsCommand,
   tasks: tasksCommand,

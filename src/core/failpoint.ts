@@ -8,7 +8,7 @@
  * `RAINSTORM_FAILPOINT=@FILE` lets a test choose while the processes of a cluster run: when FILE is
  * there it says `name:n pid pid ...`, and passes count from then on. The first of these processes
  * whose turn comes renames FILE to `FILE.<its pid>` and dies, so exactly one does, and it is known
- * where it died.
+ * where it died. Without pids, any process does. `a|b` stands for either place; `rainstorm crash-test` uses both.
  */
 import { readFileSync, renameSync, statSync } from 'node:fs';
 
@@ -78,7 +78,8 @@ function isTurnInFile(path: string, name: string): boolean {
     if (text !== said) passes = 0;
     said = text;
     const [place, ...pids] = text.trim().split(' ');
-    if (placeOf(place).name !== name || !pids.includes(String(process.pid))) return false;
+    const isMeant = pids.length === 0 || pids.includes(String(process.pid));
+    if (!isMeant || !placeOf(place).name.split('|').includes(name)) return false;
     passes += 1;
     if (passes !== placeOf(place).nth) return false;
     renameSync(path, `${path}.${process.pid}`);

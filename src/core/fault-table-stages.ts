@@ -7,6 +7,11 @@ export const stageFaults = {
     exit: 2,
     says: 'cannot run the job {name}: {problem}',
   },
+  CRASH_TEST_REFUSED: {
+    domain: 'user',
+    exit: 2,
+    says: 'cannot crash-test {script}: {problem}',
+  },
   STAGE_UNKNOWN: {
     domain: 'user',
     exit: 2,

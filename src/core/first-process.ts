@@ -37,9 +37,13 @@ exit $code
 /** Call it before anything else: what this process has begun is lost. */
 export function leaveFirstProcess(): void {
   if (process.pid !== 1 || !hasShell() || process.execve === undefined) return;
-  const program = isSea() ? [] : [...process.execArgv, process.argv[1]];
-  const command = [process.execPath, ...program, ...process.argv.slice(2)];
+  const command = [...ownCommand(), ...process.argv.slice(2)];
   process.execve(SHELL, [SHELL, '-c', INIT, 'rainstorm', ...command], process.env);
+}
+
+/** The words that start this program again. */
+export function ownCommand(): string[] {
+  return [process.execPath, ...(isSea() ? [] : [...process.execArgv, process.argv[1]])];
 }
 
 function hasShell(): boolean {

@@ -28,7 +28,7 @@ export {
 export { failpoint, failpointDuring, failpointsArmed } from './failpoint.ts';
 export type { FaultDomain } from './fault-row.ts';
 export { faultTable } from './fault-table.ts';
-export { leaveFirstProcess } from './first-process.ts';
+export { leaveFirstProcess, ownCommand } from './first-process.ts';
 export {
   type FileLogOptions,
   fileLog,

@@ -303,7 +303,8 @@ class BatchSession implements ProtocolSession {
     this.answered += records;
   }
 
-  #countsIn({ counts, late, counters, marks, sentMarks, warnings }: ReportedCounts): NamedCount[] {
+  #countsIn(message: ReportedCounts): NamedCount[] {
+    const { counts, late, counters, checksums, marks, sentMarks, warnings } = message;
     const steps = counts.flatMap(([inputs, outputs], i): NamedCount[] => {
       const step = this.#steps[i] ?? String(i);
       return inputs === 0 && outputs === 0
@@ -319,7 +320,8 @@ class BatchSession implements ProtocolSession {
     const warned = Object.entries(warnings).map(
       ([topic, message]): NamedCount => ['warnings', 1, { topic, message }],
     );
-    return [...steps, ...lates, ...own, ...reported, ...warned];
+    const sums = checksums.map((sum, i): NamedCount => [`checksum.${i}`, sum]);
+    return [...steps, ...lates, ...own, ...sums, ...reported, ...warned];
   }
 }
 

@@ -49,6 +49,7 @@ const results = z.object({
     .optional(),
   /** What the file counts under names of its own. */
   counters: z.record(text, z.number()).default({}),
+  checksums: z.array(z.number()).default([]),
   /** The name of the state that the process keeps in its own variables, once it has any. */
   ownState: text.optional(),
   /** Time spent on checking large variables, which smaller batches would not save. */
@@ -114,7 +115,7 @@ export type ProcessMessage = z.output<typeof message>;
 export type ResultsMessage = z.output<typeof results>;
 export type ReportedCounts = Pick<
   ResultsMessage,
-  'counts' | 'late' | 'counters' | 'marks' | 'sentMarks' | 'warnings'
+  'counts' | 'late' | 'counters' | 'checksums' | 'marks' | 'sentMarks' | 'warnings'
 >;
 
 /** @throws ZodError for anything that is no message */

@@ -93,7 +93,7 @@ export async function resolveOperator(options: ResolveOptions): Promise<Operator
   const python = await findPython(options.run, options.hostEnv, pythonOf(path));
   const script = [path, ...options.args];
   if (isBatch) {
-    const env = streamEnvironment(common.env, options.bundled);
+    const env = streamEnvironment(common.env, options.bundled, options.hostEnv);
     const data = options.args.length === 0 ? (options.data ?? []) : [];
     const argv = [python.path, '-B', ...script, ...data];
     return { ...common, protocol: 'batch', env, argv, kind: 'python', shim: false };

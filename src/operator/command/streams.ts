@@ -2,6 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { delimiter } from 'node:path';
 import type { BundledOperators } from './bundled.ts';
+import type { HostEnvironment } from './environment.ts';
 
 /** The socket of the batch protocol; the fourth descriptor of the process. */
 export const SOCKET_FD = 3;
@@ -18,6 +19,7 @@ export function isStream(path: string): boolean {
 export function streamEnvironment(
   env: Readonly<Record<string, string>>,
   bundled: BundledOperators,
+  { RAINSTORM_CRASH_TEST: crashTest }: HostEnvironment,
 ): Record<string, string> {
   const { PYTHONPATH: path = '' } = env;
   const packages = bundled.packages();
@@ -25,5 +27,6 @@ export function streamEnvironment(
     ...env,
     PYTHONPATH: path === '' ? packages : `${packages}${delimiter}${path}`,
     RAINSTORM_FD: String(SOCKET_FD),
+    ...(crashTest !== undefined && { RAINSTORM_CRASH_TEST: crashTest }),
   };
 }
