@@ -2,7 +2,8 @@
 import zlib from 'node:zlib';
 import type { ColumnMetaData, Compressors, SchemaTree } from 'hyparquet';
 import { crc32, present } from '../../core/index.ts';
-import { type Hyparquet, hyparquet } from './hyparquet.ts';
+import { type Decoder, type PageHeader, readDataPage, viewOf } from './data-page.ts';
+import { hyparquet } from './hyparquet.ts';
 
 /** Writers aim at 1 MiB, but DuckDB fills pages of up to 100 MB. */
 const PAGE_BYTES_MAX = 512 * 1024 * 1024;
@@ -13,6 +14,8 @@ const limit = (length: number): { maxOutputLength: number } => ({
   maxOutputLength: Math.max(1, length),
 });
 const compressors: Compressors = {
+  // The library's default decoder follows a negative length in a damaged block for minutes.
+  SNAPPY: (page, length) => (length === 0 ? NOTHING : hyparquet().decompressSnappy(page, length)),
   GZIP: (page, length) => zlib.gunzipSync(page, limit(length)),
   BROTLI: (page, length) => zlib.brotliDecompressSync(page, limit(length)),
   ZSTD: (page, length) => zlib.zstdDecompressSync(page, limit(length)),
@@ -20,9 +23,6 @@ const compressors: Compressors = {
   LZ4: (page, length) => (length === 0 ? NOTHING : hyparquet().decompressLz4(page, length)),
   LZ4_RAW: (page, length) => (length === 0 ? NOTHING : hyparquet().decompressLz4Raw(page, length)),
 };
-
-type PageHeader = ReturnType<Hyparquet['parquetHeader']>;
-type Decoder = Parameters<Hyparquet['readDataPage']>[2];
 
 export class ColumnCursor {
   /** The definition level of the current entry; -1 after the last one. */
@@ -62,7 +62,7 @@ export class ColumnCursor {
       compressors,
       parsers: hyparquet().DEFAULT_PARSERS,
     };
-    this.#reader = { view: new DataView(bytes.buffer, bytes.byteOffset, bytes.length), offset: 0 };
+    this.#reader = { view: viewOf(bytes), offset: 0 };
     this.#left = Number(num_values);
     this.#dictionary = null;
     this.#entries = 0;
@@ -103,29 +103,25 @@ export class ColumnCursor {
   }
 
   #readPage(decoder: Decoder): void {
-    const { parquetHeader, decompressPage, readDataPage, readDataPageV2, readPlain } = hyparquet();
+    const { parquetHeader, decompressPage, readPlain } = hyparquet();
     const header = parquetHeader(this.#reader);
     const stored = this.#storedPage(header);
-    const decompressed = (): Uint8Array =>
-      decompressPage(stored, header.uncompressed_page_size, decoder.codec, compressors);
-    const { dictionary_page_header: words, data_page_header: first } = header;
-    const about = first ?? header.data_page_header_v2;
+    const { dictionary_page_header: words, uncompressed_page_size: size } = header;
+    const about = header.data_page_header ?? header.data_page_header_v2;
     const count = (words ?? about)?.num_values ?? 0;
-    if (!(count >= 0 && count <= PAGE_VALUES_MAX)) throw new Error(`a page has ${count} values`);
+    const most = Math.min(PAGE_VALUES_MAX, words === undefined ? this.#left : 8 * size);
+    if (!(count >= 0 && count <= most)) throw new Error(`a page has ${count} values`);
     if (words !== undefined) {
-      const { buffer, byteOffset, length } = decompressed();
-      const reader = { view: new DataView(buffer, byteOffset, length), offset: 0 };
-      this.#dictionary = readPlain(reader, decoder.type, count, decoder.element.type_length);
+      const view = viewOf(decompressPage(stored, size, decoder.codec, compressors));
+      const { type, element } = decoder;
+      this.#dictionary = readPlain({ view, offset: 0 }, type, count, element.type_length);
     }
-    if (about === undefined) return;
-    const page =
-      first === undefined
-        ? readDataPageV2(stored, header, decoder)
-        : readDataPage(decompressed(), first, decoder);
+    if (words !== undefined || about === undefined) return;
+    const page = readDataPage(stored, header, { decoder, definitionMax: this.#definitionMax });
     this.#isIndexed = about.encoding.endsWith('_DICTIONARY');
-    this.#values = page.dataPage;
-    this.#definitions = page.definitionLevels ?? NOTHING;
-    this.#repetitions = page.repetitionLevels;
+    this.#values = page.values;
+    this.#definitions = page.definitions;
+    this.#repetitions = page.repetitions;
     this.#entries = count;
     this.#left -= count;
     this.#entry = 0;

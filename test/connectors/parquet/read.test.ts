@@ -3,6 +3,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test from 'ava';
+import { readDataPage } from '../../../src/connectors/parquet/data-page.ts';
 import { ParquetText } from '../../../src/connectors/parquet/parquet-text.ts';
 import { testUnless } from '../../helpers/skip.ts';
 import { oracle, toolsMissing } from './tools.ts';
@@ -74,4 +75,19 @@ testUnless(toolsMissing, 'a truncated or corrupt Parquet file is an error each t
   });
   const holed = Buffer.concat([file.subarray(0, 5000), file.subarray(9000)]);
   await t.throwsAsync(readFrom(textOf(holed)), { code: 'PARQUET_UNREADABLE' });
+});
+
+test('a damaged run length in a Parquet page is an error', (t) => {
+  const column = { decoder: { codec: 'UNCOMPRESSED', schemaPath: [] }, definitionMax: 0 };
+  const read = (...bytes: number[]): unknown[] => {
+    const about = { num_values: 10, encoding: 'RLE_DICTIONARY' };
+    const header = { uncompressed_page_size: bytes.length, data_page_header: about };
+    const page = readDataPage(Uint8Array.from(bytes), header as never, column as never);
+    return Array.from(page.values);
+  };
+  // The example of the Parquet specification, after a run of two fives.
+  t.deepEqual(read(3, 4, 5, 3, 0x88, 0xc6, 0xfa), [5, 5, 0, 1, 2, 3, 4, 5, 6, 7]);
+  t.throws(() => read(3, 0xfe, 0xff, 0xff, 0xff, 7, 5), { message: /longer than its page/ });
+  t.throws(() => read(3, 0xff, 0xff, 0xff, 0xff, 7, 5), { message: /longer than its page/ });
+  t.throws(() => read(3, 4, 5, 3, 0x88), { message: /too few values/ });
 });
