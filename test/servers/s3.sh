@@ -2,7 +2,7 @@
 # An S3 server for tests on 127.0.0.1. Needs curl.
 #
 #   s3.sh start PORT DIR   http://127.0.0.1:PORT, path style, region us-east-1, key test, secret test-secret,
-#                          with the bucket test; the server takes the ports up to PORT+7
+#                          with the bucket test; the key reader may not write; the server takes the ports up to PORT+7
 #   s3.sh stop DIR         kills it
 #   s3.sh install          downloads the server, unless it is installed
 #   s3.sh check            succeeds if the server is installed
@@ -37,7 +37,9 @@ prepare() {
   mkdir -p "$dir/data"
   cat >"$dir/identities.json" <<'JSON'
 { "identities": [{ "name": "test", "actions": ["Admin", "Read", "Write", "List", "Tagging"],
-                   "credentials": [{ "accessKey": "test", "secretKey": "test-secret" }] }] }
+                   "credentials": [{ "accessKey": "test", "secretKey": "test-secret" }] },
+                 { "name": "reader", "actions": ["Read", "List"],
+                   "credentials": [{ "accessKey": "reader", "secretKey": "test-secret" }] }] }
 JSON
   # It always creates these sockets, and a killed server leaves them behind.
   printf '/tmp/seaweedfs-%s.sock\n' "s3-$port" "s3-grpc-$((port + 1))" "master-grpc-$((port + 3))" \

@@ -20,7 +20,7 @@ const CERTIFICATE_ERROR = /CERT|SELF_SIGNED|UNABLE_TO_VERIFY/;
 type Context = ConnectorContext<ClientOptions, unknown>;
 
 export interface Request {
-  readonly method: 'GET' | 'POST';
+  readonly method: 'GET' | 'POST' | 'OPTIONS';
   /** Default: the client's. Another origin gets none of its headers. */
   readonly url?: URL;
   readonly headers?: Readonly<Record<string, string>>;
@@ -107,10 +107,15 @@ export class Client {
     const timeout = parseDuration(options.timeout) ?? 0;
     return new Promise((answered, reject) => {
       const settings = { method, agent, signal, timeout, headers: { ...headers, ...own } };
-      const request = transport.request(url, settings, answered);
-      request.on('timeout', () =>
-        request.destroy(new Error(`no answer within ${options.timeout}`)),
-      );
+      let response: IncomingMessage | null = null;
+      const request = transport.request(url, settings, (head) => {
+        response = head;
+        answered(head);
+      });
+      request.on('timeout', () => {
+        const silence = `no answer within ${options.timeout}, which is its \`timeout\``;
+        (response ?? request).destroy(new Error(silence));
+      });
       request.on('error', (error) => reject(this.faultOf(error)));
       request.end(body);
     });

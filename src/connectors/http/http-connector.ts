@@ -15,7 +15,7 @@ import {
   sourceOptions,
 } from './options.ts';
 import { BUSY, PostServer } from './post-server.ts';
-import { Webhook } from './webhook.ts';
+import { checkToken, Webhook } from './webhook.ts';
 
 const LOOPBACK = /^(?:localhost|127(?:\.\d+){3}|\[::1\])$/;
 const REQUEST_BYTES = 1024 * 1024;
@@ -94,7 +94,9 @@ const sink: SinkConnector<HttpSinkOptions, null> = {
       : 'at-least-once: a request may be repeated after a failure, with the same Idempotency-Key';
   },
   async check(context) {
-    await (await Client.open(context)).reach();
+    const client = await Client.open(context);
+    await client.reach();
+    if (context.options.token !== undefined) await checkToken(context, client);
     return null;
   },
 };

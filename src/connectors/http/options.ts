@@ -13,16 +13,19 @@ const OWN_HEADER = /^(?:idempotency-key|content-length|transfer-encoding|connect
 
 const path = z.string().min(1).describe('the path of a PEM file');
 
+const timeout = (usual: string) =>
+  z
+    .string()
+    .refine((text) => (parseDuration(text) ?? 0) > 0 && (parseDuration(text) ?? 0) <= 3_600_000)
+    .default(usual)
+    .describe('a duration of at most 1h, such as 30s');
+
 const clientFields = {
   token: secretSchema.optional(),
   headers: z.record(z.string(), z.union([z.string(), secretSchema])).default({}),
   suffix: secretSchema.optional(),
   ca: path.optional(),
-  timeout: z
-    .string()
-    .refine((text) => (parseDuration(text) ?? 0) > 0 && (parseDuration(text) ?? 0) <= 3_600_000)
-    .default('30s')
-    .describe('a duration of at most 1h, such as 30s'),
+  timeout: timeout('30s'),
 };
 
 export const sourceOptions = z.strictObject({
@@ -36,6 +39,8 @@ export const sourceOptions = z.strictObject({
   cert: path.optional(),
   key: secretSchema.optional(),
   ...clientFields,
+  // A download is part of the submission, which fails within ten seconds.
+  timeout: timeout('8s'),
 });
 
 export const sinkOptions = z.strictObject({

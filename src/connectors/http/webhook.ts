@@ -2,6 +2,7 @@
  * Posts each batch to a URL. The receiver stores no progress, so a request whose answer is lost is
  * sent again, with the same body and the same `Idempotency-Key`.
  */
+import { isFault, withTimeout } from '../../core/index.ts';
 import type { ConnectorContext } from '../connector.ts';
 import type { DeliveryBatch, Destination, Rejection } from '../destination.ts';
 import { failed, unavailable, unavailableFor } from '../external/errors.ts';
@@ -12,6 +13,7 @@ import type { HttpSinkOptions } from './options.ts';
 const REJECTED: readonly number[] = [400, 413, 422];
 /** 409 is the answer to a key whose first request is still being processed. */
 const RETRIED: readonly number[] = [408, 409, 425, 429];
+const OPTIONS_MS = 3000;
 const LINE_FEED = Buffer.from('\n');
 
 type Context = ConnectorContext<HttpSinkOptions, unknown>;
@@ -53,6 +55,23 @@ export class Webhook implements Destination {
   async close(): Promise<void> {
     this.#client.close();
   }
+}
+
+/**
+ * Sends OPTIONS, which has no effects. Only 401 proves that the token is wrong: servers and gateways
+ * answer a method that they do not expect with almost any other status, or not at all.
+ * @throws CONNECTOR_FAILED
+ */
+export async function checkToken(context: Context, client: Client): Promise<void> {
+  const late = (): Error => unavailable(context, 'no answer to OPTIONS');
+  const asking = client.send({ method: 'OPTIONS' });
+  const response = await withTimeout(asking, { clock: context.clock, ms: OPTIONS_MS, late }).catch(
+    (error: unknown) => {
+      if (!isFault(error, 'CONNECTOR_UNAVAILABLE')) throw error;
+    },
+  );
+  if (response?.statusCode !== 401) return void response?.destroy();
+  throw failed(context, `it answered ${await client.describe(response)}; check the token`);
 }
 
 function isJson(record: Buffer): boolean {

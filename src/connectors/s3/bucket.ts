@@ -24,6 +24,7 @@ import {
 const DOCUMENT_BYTES_MAX = 16 * 1024 * 1024;
 /** Temporary credentials last at least 15 minutes; their file or process is asked again well before. */
 const CREDENTIALS_MS = 60_000;
+const WRONG_MD5 = 'AAAAAAAAAAAAAAAAAAAAAA==';
 
 interface Request {
   readonly method: 'GET' | 'PUT';
@@ -124,18 +125,23 @@ export class Bucket {
 
   /** Stores an object, unless it exists. */
   async create(key: string, body: Uint8Array<ArrayBuffer>, contentType: string): Promise<void> {
-    const headers = {
-      'if-none-match': '*',
-      'content-type': contentType,
-      'x-amz-content-sha256': Buffer.from(await crypto.subtle.digest('SHA-256', body)).toString(
-        'hex',
-      ),
-    };
+    const headers = await createHeaders(body, contentType);
     const response = await this.#send({ method: 'PUT', key, headers, body });
     if (response.status === 200 && response.headers.etag === undefined) throw this.#notS3();
     if (response.status !== 200 && response.status !== 412) {
       throw errorOf(this.#context, `write ${key}`, response);
     }
+  }
+
+  /**
+   * Sends the request of `create` with a wrong checksum. A server checks the permission first, and then
+   * stores nothing.
+   */
+  async checkWritable(key: string): Promise<void> {
+    const body = Buffer.from('RainStorm checks that it may write here.\n');
+    const headers = { ...(await createHeaders(body, 'text/plain')), 'content-md5': WRONG_MD5 };
+    const response = await this.#send({ method: 'PUT', key, headers, body });
+    if (response.status === 403) throw errorOf(this.#context, 'write an object', response);
   }
 
   close(): void {
@@ -204,6 +210,14 @@ export function bucketUrl(bucket: string, { endpoint, region }: Server): string 
   if (endpoint !== null) return `${endpoint.replace(/\/$/, '')}/${bucket}`;
   const host = `s3.${region}.amazonaws.com${region.startsWith('cn-') ? '.cn' : ''}`;
   return /^[a-z0-9-]+$/.test(bucket) ? `https://${bucket}.${host}` : `https://${host}/${bucket}`;
+}
+
+async function createHeaders(
+  body: Uint8Array<ArrayBuffer>,
+  contentType: string,
+): Promise<Record<string, string>> {
+  const digest = Buffer.from(await crypto.subtle.digest('SHA-256', body)).toString('hex');
+  return { 'if-none-match': '*', 'content-type': contentType, 'x-amz-content-sha256': digest };
 }
 
 function errorCodeOf(response: HttpResponse): string | null {

@@ -81,6 +81,8 @@ export const s3Sink: SinkConnector<S3SinkOptions, Server> = {
         `it already has results, such as ${objects[0].key}, and RainStorm never deletes objects; delete them, choose another folder, or add to them with the option again=append`,
       );
     }
+    // Readers of a folder skip names with a leading underscore, in case a server does store it.
+    await bucket.checkWritable(`${folderOf(context.url)}_write-check`);
     return bucket.server;
   },
 
@@ -88,9 +90,13 @@ export const s3Sink: SinkConnector<S3SinkOptions, Server> = {
 };
 
 /** A sink's key is always a folder, even if it is called `out.parquet`. */
-function namePrefix(url: string): string {
+function folderOf(url: string): string {
   const { key } = parseS3Url(url);
-  return `${key}${key === '' || key.endsWith('/') ? '' : '/'}part-`;
+  return `${key}${key === '' || key.endsWith('/') ? '' : '/'}`;
+}
+
+function namePrefix(url: string): string {
+  return `${folderOf(url)}part-`;
 }
 
 type Context = CheckedContext<S3SinkOptions, SinkSpec, Server>;

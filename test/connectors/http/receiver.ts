@@ -33,7 +33,7 @@ export class Receiver {
       const received = { url, headers, body, key: String(headers['idempotency-key']) };
       this.requests.push(received);
       const status = this.answer(received, response);
-      if (status === 200) this.accepted.push(received);
+      if (status === 200 && request.method !== 'OPTIONS') this.accepted.push(received);
       if (status !== null) response.writeHead(status).end(status === 200 ? '' : 'no, thanks');
     });
     await once(this.#server.listen(this.port, '127.0.0.1'), 'listening');

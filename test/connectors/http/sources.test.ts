@@ -2,6 +2,7 @@
 import { execFileSync, spawnSync } from 'node:child_process';
 import { gzipSync } from 'node:zlib';
 import test from 'ava';
+import { sourceOptions } from '../../../src/connectors/http/options.ts';
 import { recordsOf } from '../../../src/connectors/http/request-body.ts';
 import { Place, range, same } from '../../e2e/helpers/place.ts';
 import { until } from '../../helpers/poll.ts';
@@ -56,13 +57,19 @@ test('a download that is missing or cut off starts no job', async (t) => {
   const [place, server] = [new Place(t), await startReceiver(t)];
   server.answer = ({ url }, response) => {
     if (url === '/missing') return 404;
-    response.writeHead(200, { 'content-length': 100 }).write('one\n', () => response.destroy());
+    if (url === '/silent') return null;
+    response.writeHead(200, { 'content-length': 100 });
+    response.write('one\n', () => url === '/stalled' || response.destroy());
     return null;
   };
   const run = (path: string) =>
     place.run(place.job({ sources: [{ url: server.url(path) }], stages: [same], sink }));
   t.regex((await run('/missing')).stderr, /answered 404 Not Found/);
   t.regex((await run('/cut')).stderr, /cannot reach .*\(aborted\)/);
+  for (const path of ['/silent', '/stalled']) {
+    t.regex((await run(`${path}?timeout=200ms`)).stderr, /no answer within 200ms/);
+  }
+  t.is(sourceOptions.parse({}).timeout, '8s');
   t.deepEqual(await place.list('jobs'), []);
 });
 

@@ -227,6 +227,11 @@ s3Test('mistakes in an S3 URL fail the submission and name the cause', async (t,
     ...sources.map(([url, message]) => [{ url }, 'out.txt', message] as const),
     ...sources.map(([url, message]) => ['in.txt', { url }, message] as const),
     [{ url }, 'out.txt', /no file matches s3:\/\/test\/nothing\//] as const,
+    [
+      'in.txt',
+      { url: url.replace('keyId=test', 'keyId=reader') },
+      /AccessDenied.*write an/,
+    ] as const,
     ['in.txt', { url, keep: 'last' }, /never rewritten/] as const,
     ['in.txt', { url, roll: { size: '1GiB' } }, /at most 256MiB/] as const,
   ];
