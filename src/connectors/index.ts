@@ -32,6 +32,7 @@ export {
   isExternal,
   secretFiles,
   secretVariables,
+  usualSecretVariables,
   withEnvelope,
 } from './external/endpoints.ts';
 export { failed } from './external/errors.ts';

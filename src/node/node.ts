@@ -152,7 +152,7 @@ async function openParts(
   const log = fileLog(dir.nodeLog);
   await reapOrphans(dir.groupsFile);
   const environments = pythonEnvironments({ dir, clock, log, vm: 'this machine' });
-  const operators = new OperatorCommands(bundledOperators(dir.operators), environments);
+  const operators = new OperatorCommands(bundledOperators(dir.operators), environments, clock);
   closers.push(() => operators.close());
   if (options.expected !== undefined) {
     operators.startAhead(options.expected, clock, dir.groupsFile);

@@ -98,6 +98,13 @@ export function secretVariables(spec: Job['spec']): string[] {
   });
 }
 
+/** The usual secret variables of the connectors whose URLs occur in `text`. */
+export function usualSecretVariables(text: string): string[] {
+  return connectors
+    .filter(({ schemes }) => schemes.some((scheme) => text.includes(`${scheme}://`)))
+    .flatMap(({ secretVariables = [] }) => secretVariables);
+}
+
 /** The absolute paths of the files that hold the secrets of a job's connectors. */
 export function secretFiles(spec: Job['spec']): string[] {
   const options = [...spec.sources, ...sinkSpecs(spec)].map(({ connector }) => connector?.options);

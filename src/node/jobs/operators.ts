@@ -26,6 +26,7 @@ import {
   startAhead,
 } from '../../operator/index.ts';
 import type { DataDir } from '../data-dir.ts';
+import { withoutDeclaredSecrets } from './declared-secrets.ts';
 import { digestBeside } from './package-files.ts';
 import { pathlessSource } from './streams/declared-files.ts';
 
@@ -43,12 +44,14 @@ export interface JobOperators {
 export class OperatorCommands implements JobOperators {
   readonly #bundled: BundledOperators;
   readonly #environments: PythonEnvironments;
+  readonly #clock: Clock;
   readonly #made = new Map<string, Promise<OperatorCommand>>();
   /** of jobs that other processes have submitted */
   readonly #hosts = new Map<string, HostEnvironment>();
   #isClosed = false;
 
-  constructor(bundled: BundledOperators, environments: PythonEnvironments) {
+  constructor(bundled: BundledOperators, environments: PythonEnvironments, clock: Clock) {
+    this.#clock = clock;
     this.#bundled = bundled;
     this.#environments = environments;
   }
@@ -143,7 +146,7 @@ export class OperatorCommands implements JobOperators {
       beside: () => digestBeside(spec),
     };
     const hostEnv = await hostFor(spec, this.#environments, where, withoutSecrets(host, spec));
-    return resolveOperator({
+    const command = await resolveOperator({
       run,
       args,
       data: filesRead(spec, stage),
@@ -156,6 +159,7 @@ export class OperatorCommands implements JobOperators {
       hostEnv,
       isOwn: true,
     });
+    return withoutDeclaredSecrets(command, { clock: this.#clock, given: env });
   }
 }
 

@@ -21,7 +21,7 @@ const ID = 'preview';
 export async function previewJob(spec: JobSpec, clock: Clock): Promise<ResolvedJob> {
   const dir = dataDir(await mkdtemp(join(tmpdir(), 'rainstorm-plan-')));
   const environments = pythonEnvironments({ dir, clock, log: silentLog, vm: 'this machine' });
-  const operators = new OperatorCommands(bundledOperators(dir.operators), environments);
+  const operators = new OperatorCommands(bundledOperators(dir.operators), environments, clock);
   try {
     const commands: OperatorCommand[] = [];
     for (const i of spec.stages.keys()) commands.push(await operators.of({ id: ID, spec }, i + 1));

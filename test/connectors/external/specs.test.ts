@@ -7,6 +7,7 @@ import { tagConnectors } from '../../../src/connectors/index.ts';
 import { parseJobFile, refusePassword, specFingerprint } from '../../../src/job/index.ts';
 import { collectPackage } from '../../../src/node/index.ts';
 import { Place, same } from '../../e2e/helpers/place.ts';
+import { rainstorm } from '../../helpers/processes.ts';
 
 function jobWith(sink: object, more: object = {}, baseDir = '/jobs') {
   const job = { sources: [{ file: 'in.txt' }], stages: [same], sink, ...more };
@@ -82,4 +83,26 @@ test('a library names the versions of Node.js that it needs', (t) => {
   for (const version of ['20.19.0', '22.21.1', '23.11.0', '24.5.0']) {
     t.throws(check(version), { message: /needs Node.js 22.22 or 24.6 or later, and this is/ });
   }
+});
+
+test('a Python file is imported without the usual secrets of a connector that it declares', async (t) => {
+  const place = new Place(t);
+  const seenBy = async (sink: string): Promise<string[]> => {
+    place.write('seen', '');
+    place.write(
+      'job.py',
+      `import os, rainstorm
+LOOKUP = 'postgres://app@127.0.0.1/shop/prices'
+with open('seen', 'a') as seen:
+    print(os.environ.get('PGPASSWORD'), file=seen)
+rainstorm.lines('seen').to(${sink})
+rainstorm.run()
+`,
+    );
+    const env = { PGPASSWORD: 'secret' };
+    t.like(await rainstorm(t, ['plan', 'job.py'], { cwd: place.dir, env }), { code: 0 });
+    return place.lines('seen');
+  };
+  t.deepEqual([...new Set(await seenBy('LOOKUP'))], ['None']);
+  t.is((await seenBy("'out.txt'")).at(-1), 'secret');
 });

@@ -1,0 +1,42 @@
+/**
+ * Keeps a connector's secrets from a Python file that names the URL itself. The job learns of that URL
+ * only when the file has been imported, so the variables are looked for in its text first.
+ */
+import { readFile } from 'node:fs/promises';
+import { usualSecretVariables } from '../../connectors/index.ts';
+import type { Clock } from '../../core/index.ts';
+import { isFault } from '../../core/index.ts';
+import { describeAhead, type OperatorCommand } from '../../operator/index.ts';
+
+const REFERENCE = /[?&][\w.-]+\.env=(\w+)/g;
+
+/**
+ * `command` without the variables that its file refers to as `OPTION.env=NAME`, and without the usual
+ * ones of the connectors that it declares. A URL such as `s3://...` may also be meant for the file's own
+ * client library, so the file is imported without them, and gets them back unless it declares the URL.
+ * @param given variables that the job file sets for the stage; they stay
+ */
+export async function withoutDeclaredSecrets(
+  command: OperatorCommand,
+  { clock, given }: { readonly clock: Clock; readonly given: Readonly<Record<string, string>> },
+): Promise<OperatorCommand> {
+  if (command.protocol !== 'batch') return command;
+  const [, , script, ...args] = command.argv;
+  const text = [await readFile(script, 'utf8'), ...args].join('\n');
+  const isInherited = (name: string): boolean => name in command.env && !(name in given);
+  const without = (usual: readonly string[]): OperatorCommand => {
+    const referenced = [...text.matchAll(REFERENCE)].map(([, name]) => name);
+    const names = [...referenced, ...usual].filter(isInherited);
+    const kept = Object.entries(command.env).filter(([name]) => !names.includes(name));
+    return { ...command, env: Object.fromEntries(kept) };
+  };
+  const suspected = usualSecretVariables(text).filter(isInherited);
+  if (suspected.length === 0) return without([]);
+  try {
+    const { sources, sinks } = await describeAhead(without(suspected), clock);
+    return without(usualSecretVariables([...sources, ...sinks].map(({ path }) => path).join('\n')));
+  } catch (error) {
+    if (!isFault(error, 'OPERATOR_START_FAILED')) throw error;
+    return without([]);
+  }
+}
