@@ -45,7 +45,7 @@ export const connectorFaults = {
   LETTER_REJECTED: {
     domain: 'user',
     exit: 2,
-    says: 'dead letter {number} of {name} cannot be retried, because a source or sink rejected it, not an operator; get its value with `rainstorm dlq show --json`, correct it and send it with another job',
+    says: 'dead letter {number} of {name} cannot be retried, because a source rejected it, or a sink that has `keep: last` or shares its URL with another; get its value with `rainstorm dlq show --json`, correct it and send it with another job',
   },
   URL_PASSWORD: {
     domain: 'user',

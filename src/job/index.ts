@@ -218,6 +218,7 @@ export {
   type NumberedLetter,
   type RetryEntry,
   readRetries,
+  rejectingSink,
   stageNamed,
   TaskRetries,
 } from './retries.ts';

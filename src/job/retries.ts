@@ -5,6 +5,7 @@
  *   entry   = { "letters": [+ [first, last]],       ; by their numbers in the dead letter file, from 1
  *               "of": n,                            ; dead letters that there were
  *               "stages": [+ stage],
+ *               ? "resent": { + "stage": n },                   ; results that the sink of the stage rejected
  *               "tasks": { * "stage/index": [epoch, n] } }      ; newest attempt, letters for the task
  *
  * Invariants
@@ -20,9 +21,12 @@
  *   R4  An attempt from before the entry, which may still live somewhere, is fenced by the consumers of its
  *       task: it would say once more that the task has ended.
  *   R5  A letter is in one entry at most. What fails again is another letter.
+ *   R6  A result that a sink rejected goes to no operator. The leader appends it to the sink's output log
+ *       before the entry takes effect, and the tasks of that stage start again to deliver it.
  */
 import { type DeadLetterLine, jsonLines } from './dead-letter.ts';
 import { type Attempt, consumersOf, type JobPlan, type TaskRef } from './job-plan.ts';
+import { type JobSink, sinksOf } from './job-sinks.ts';
 
 /** Numbers of dead letters, rising. */
 export type LetterRanges = readonly (readonly [first: number, last: number])[];
@@ -31,6 +35,7 @@ export interface RetryEntry {
   readonly letters: LetterRanges;
   readonly of: number;
   readonly stages: readonly number[];
+  readonly resent?: Readonly<Record<string, number>>;
   readonly tasks: Readonly<Record<string, readonly [epoch: number, letters: number]>>;
 }
 
@@ -72,8 +77,14 @@ export function makeRetry({ plan, letters, of, epochOf }: RetryQuestion): RetryE
   const ranges: [number, number][] = [];
   const counts = new Map<string, number>();
   const died = new Set<number>();
+  const resent: Record<string, number> = {};
   for (const { number, letter } of letters) {
     addToRanges(ranges, number);
+    const sink = rejectingSink(plan, letter);
+    if (sink !== undefined) {
+      resent[sink.stage] = (resent[sink.stage] ?? 0) + 1;
+      continue;
+    }
     const stage = stageNamed(plan, letter.stage);
     died.add(stage);
     const key = keyOf({ stage, index: letter.task });
@@ -85,7 +96,18 @@ export function makeRetry({ plan, letters, of, epochOf }: RetryQuestion): RetryE
     .map((task): [string, readonly [number, number]] => {
       return [keyOf(task), [epochOf(task), counts.get(keyOf(task)) ?? 0]];
     });
-  return { letters: ranges, of, stages, tasks: Object.fromEntries(tasks) };
+  const entry = { letters: ranges, of, stages, tasks: Object.fromEntries(tasks) };
+  return Object.keys(resent).length === 0 ? entry : { ...entry, resent };
+}
+
+/** The sink that rejected `letter`, whose id is a URL and a number; undefined if two sinks have that URL. */
+export function rejectingSink(
+  plan: JobPlan,
+  { stage, id }: Pick<DeadLetterLine, 'stage' | 'id'>,
+): JobSink | undefined {
+  if (stage !== 'sink') return undefined;
+  const found = sinksOf(plan).filter(({ sink }) => sink.file === id.slice(0, id.lastIndexOf(':')));
+  return found.length === 1 ? found[0] : undefined;
 }
 
 /** Adds a number that is higher than all of `ranges`. */

@@ -83,7 +83,9 @@ function rejectingEnd(job: JobTurn): RejectingEnd | undefined {
   const writers = sinksOf(plan).flatMap(({ stage }) => countsAt(stage));
   const rejected = sumOf(writers, 'rejected');
   if (rejected > 0)
-    return sumOf(writers, 'out') === rejected ? { name: 'sink', rejected } : undefined;
+    return sumOf(writers, 'out') <= rejected && sumOf(writers, 'delivered') === 0
+      ? { name: 'sink', rejected }
+      : undefined;
   const unreadable = sumOf(countsAt(0), 'rejected');
   const isEmpty = unreadable > 0 && sumOf(countsAt(0), 'in') === 0;
   return isEmpty ? { name: 'source', rejected: unreadable } : undefined;

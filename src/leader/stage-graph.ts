@@ -16,8 +16,9 @@ export function writingStages<T extends Stages[number]>(stages: readonly T[]): T
 
 /** How many records all sinks have been given; undefined while that is not known. */
 export function resultCount(stages: Stages): number | undefined {
-  const known = writingStages(stages).flatMap(({ counts }) =>
-    counts.out === undefined ? [] : counts.out - (counts.rejected ?? 0),
+  // Only `delivered` includes the rejected results that were sent again.
+  const known = writingStages(stages).flatMap(({ counts: { out, rejected = 0, delivered = 0 } }) =>
+    out === undefined ? [] : Math.max(out - rejected, delivered),
   );
   return known.length === 0 ? undefined : known.reduce((sum, count) => sum + count);
 }

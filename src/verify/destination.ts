@@ -7,6 +7,7 @@
  */
 import { crc32 } from '../core/index.ts';
 import type { FileEntry, FileSystem } from '../hydfs/index.ts';
+import { isRejectedWriter } from '../job/index.ts';
 import { decodeSinkMeta } from '../worker/index.ts';
 import { type CutFile, eachEntry } from './cut.ts';
 import type { Findings } from './findings.ts';
@@ -63,6 +64,7 @@ export class Destination {
 
   take(entry: FileEntry): void {
     const { findings, newest, commit } = this.#options;
+    if (isRejectedWriter(entry.writer)) return; // results that `dlq retry` has sent again
     const known = newest(entry.writer) !== undefined;
     const whose = findings.expect('sink', known, () => {
       const { name } = this.#options;

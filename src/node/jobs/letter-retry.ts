@@ -22,6 +22,7 @@ import { type FileSystem, lengthOf } from '../../hydfs/index.ts';
 import {
   addToRanges,
   cleanedFileName,
+  type DeadLetterLine,
   deadLettersFileName,
   decodeJobSpec,
   exportedFileName,
@@ -34,6 +35,7 @@ import {
   type RetryEntry,
   readDeadLetters,
   readRetries,
+  rejectingSink,
   retriesFileName,
   sinksOf,
 } from '../../job/index.ts';
@@ -42,6 +44,7 @@ import type { OpenLetters } from '../api/index.ts';
 import { modifiedOutput } from '../results/own-output.ts';
 import { hasEnded, removeFile } from './job-disk.ts';
 import { hasWholeStream, reasonToRerun } from './rerun.ts';
+import { resendRejected } from './resend-rejected.ts';
 
 /** Of the letters that are open, so many ranges are named. */
 const RANGES_SHOWN = 5;
@@ -94,7 +97,7 @@ export class LetterRetry {
     const entries = await this.#entries(job);
     const { retries } = this.#record(job);
     if (entries.length === retries) return false;
-    await this.#reopen(job, entries.length, entries[entries.length - 1]);
+    await this.#reopen(job, entries);
     return true;
   }
 
@@ -126,7 +129,7 @@ export class LetterRetry {
       epochOf: ({ stage, index }) => record.tasks.get(`${stage}/${index}`)?.epoch ?? 0,
     });
     await this.#append(job, record.retries + 1, entry);
-    await this.#reopen(job, record.retries + 1, entry);
+    await this.#reopen(job, await this.#entries(job));
     return taken(letters.length);
   }
 
@@ -135,7 +138,8 @@ export class LetterRetry {
     const { stages } = makeRetry({ plan, letters, of: 0, epochOf: () => 0 });
     const rescaled = [...record.slots.values()].filter(({ version }) => version > 1);
     return reasonToRerun(this.#options.fs, plan, {
-      ...{ letters, stages, isOver: hasEnded(record) },
+      letters: letters.filter(({ letter }) => !isRejected(letter)),
+      ...{ stages, isOver: hasEnded(record) },
       rescaled: new Set(rescaled.map(({ stage }) => stage)),
     });
   }
@@ -165,6 +169,7 @@ export class LetterRetry {
   }: RetryWish): Promise<{ letters: NumberedLetter[]; open: OpenLetters; of: number }> {
     const { fs } = this.#options;
     const entries = await this.#entries(job);
+    const plan = planOf(this.#record(job));
     const numbers = wanted === null ? null : new Set(wanted);
     const letters: NumberedLetter[] = [];
     const open: [number, number][] = [];
@@ -175,7 +180,7 @@ export class LetterRetry {
       for await (const letter of readDeadLetters(fs.read(deadLettersFileName(job)))) {
         number += 1;
         if (isRetried(entries, number)) continue;
-        if (isRejected(letter)) {
+        if (isRejected(letter) && !canResend(plan, letter)) {
           if (numbers?.has(number) !== false) rejected ??= number;
           continue;
         }
@@ -215,15 +220,18 @@ export class LetterRetry {
     failpoint('retry.entry-written');
   }
 
-  async #reopen(job: string, retry: number, { letters, stages }: RetryEntry): Promise<void> {
+  async #reopen(job: string, entries: readonly RetryEntry[]): Promise<void> {
     const { control, fs } = this.#options;
-    for (const output of sinksOf(planOf(this.#record(job)))) {
-      await removeFile(fs, exportedFileName(output));
-    }
-    const count = letters.reduce((sum, [first, last]) => sum + last - first + 1, 0);
     const { term } = control;
+    const retry = entries.length;
+    const { letters, stages: reprocessing, resent = {} } = entries[retry - 1];
+    const stages = [...new Set([...reprocessing, ...Object.keys(resent).map(Number)])];
+    const plan = planOf(this.#record(job));
+    for (const output of sinksOf(plan)) await removeFile(fs, exportedFileName(output));
+    await resendRejected(fs, plan, { entries, term });
+    const count = letters.reduce((sum, [first, last]) => sum + last - first + 1, 0);
     const outcome = await control.propose({
-      ...{ kind: 'job-reopen', term, job, retry, letters: count, stages: [...stages], at: 0 },
+      ...{ kind: 'job-reopen', term, job, retry, letters: count, stages, at: 0 },
     });
     failpoint('retry.decided');
     if (outcome.ok) return;
@@ -242,6 +250,12 @@ export class LetterRetry {
     if (record === undefined) throw fault('JOB_UNKNOWN', { job });
     return record;
   }
+}
+
+/** With `keep: last`, an old result could replace a newer one. */
+function canResend(plan: JobPlan, letter: DeadLetterLine): boolean {
+  const output = rejectingSink(plan, letter);
+  return output !== undefined && output.sink.keep !== 'last';
 }
 
 function taken(letters: number): Retried {

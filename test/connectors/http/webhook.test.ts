@@ -61,7 +61,16 @@ test('results that the receiver rejects become dead letters once, despite crashe
     bad,
   );
   t.like(letters[0], { stage: 'sink', reason: 'it answered 422 Unprocessable Entity: no, thanks' });
-  t.regex((await place.run(['dlq', 'retry', 'job'])).stderr, /dead letter 1 of job cannot be/);
+
+  bad.length = 1;
+  const env = { RAINSTORM_FAILPOINT: 'retry.decided' };
+  const killed = await rainstorm(t, ['dlq', 'retry', 'job', '3'], { cwd: place.dir, env });
+  t.is(killed.signal, 'SIGKILL');
+  await place.run(['dlq', 'retry', 'job']);
+  t.deepEqual(idsOf(receiver.lines().slice(97)), [77, 14]);
+  bad.length = 0;
+  t.regex(await place.done(t, ['dlq', 'retry', 'job']), /records out +100\b/);
+  t.deepEqual(idsOf(receiver.lines().slice(97)), [77, 14, 13]);
   t.regex((await place.run(['verify', 'job'])).stdout, /PROVED/);
 });
 
@@ -76,6 +85,32 @@ test('a job whose results are all rejected fails, and then starts over', async (
   receiver.answer = () => 200;
   await place.done(t, words);
   t.deepEqual(receiver.lines(), records(3));
+});
+
+test('rejected totals are sent again without running the aggregate again', async (t) => {
+  const [place, receiver] = [new Place(t), await startReceiver(t)];
+  receiver.answer = () => 400;
+  place.write('in.txt', 'a\nb\na\n');
+  place.write(
+    'totals.py',
+    `import rainstorm
+
+lines = rainstorm.lines()
+
+@lines.aggregate(key=lambda line: line)
+def count(line, n=0):
+    return n + 1
+
+lines.run()
+`,
+  );
+  const words = ['run', 'totals.py', 'in.txt', '--tasks', '2', '--to', receiver.url()];
+  t.regex((await place.run(words)).stderr, /rejected every record, 2 in all/);
+  receiver.answer = () => 200;
+  await place.done(t, ['dlq', 'retry', 'totals']);
+  const results = receiver.accepted.map(({ body }) => Object.values(JSON.parse(body)).join());
+  t.deepEqual(results.toSorted(), ['a,2', 'b,1']);
+  t.regex((await place.run(['verify', 'totals'])).stdout, /PROVED/);
 });
 
 test('a job that is suspended during an outage delivers the rest when it resumes', async (t) => {
@@ -137,7 +172,8 @@ test('an outage pauses the job with its reason, and bounds what waits on disk', 
   t.regex((await place.run(['verify', 'job'])).stdout, /PROVED/);
 });
 
-test('a secret reaches the receiver, but no file, message or operator', async (t) => {
+// Serial, because an engine that closes ends every Python file that this process has started ahead.
+test.serial('a secret reaches the receiver, but no file, message or operator', async (t) => {
   const [place, receiver] = [new Place(t), await startReceiver(t)];
   receiver.answer = ({ headers }, response) => {
     if (headers.authorization === 'Bearer right-secret') return 200;
@@ -149,6 +185,7 @@ test('a secret reaches the receiver, but no file, message or operator', async (t
     'spy.py',
     `import os, rainstorm
 lines = rainstorm.lines('in.txt')
+assert 'HOOK_TOKEN' not in os.environ
 
 @lines.transform
 def spy(line):
@@ -166,13 +203,15 @@ rainstorm.run()
   // The job runs in the process of this one, which has no such variable.
   const sources = [{ file: 'in.txt', follow: true }];
   const host = place.start(place.job({ sources, stages: [same] }));
+  t.teardown(() => host.interrupt());
   await place.untilLines(1);
   t.regex((await run('')).stderr, /environment variable HOOK_TOKEN \(it is not set/);
   const refused = await run('wrong-secret');
   t.is(refused.code, 1);
   t.regex(refused.stderr, /401 Unauthorized: unknown Bearer \*\*\*; check/);
-  const resumed = await run('right-secret');
-  t.is(resumed.code, 0, resumed.stderr);
+  t.notRegex(refused.stderr, /\) starts/);
+  const accepted = await run('right-secret');
+  t.is(accepted.code, 0, accepted.stderr);
   host.interrupt();
   await host.ended;
   t.deepEqual(JSON.parse(receiver.lines().join()), { seen: ['HOOK_PLAIN'] });
