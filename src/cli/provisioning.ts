@@ -155,8 +155,10 @@ export async function withSession<T>(
   try {
     const secrets = new CliSecrets({ flags, io, env: io.env, interrupt: stop });
     const session: SessionOptions = {
-      credentials: { secrets, agent: io.env.SSH_AUTH_SOCK || null, home: homedir() },
-      trust: await HostTrust.read(knownHostsFiles(flags, io)),
+      credentials: { secrets, agent: io.env.SSH_AUTH_SOCK || null, home: homedir(), env: io.env },
+      ...(flags.knownHosts === undefined
+        ? {}
+        : { trust: await HostTrust.read([resolve(io.cwd, flags.knownHosts)]) }),
       clock: io.clock,
       signal: interrupted.signal,
     };
@@ -167,12 +169,6 @@ export async function withSession<T>(
     view.finish();
     off();
   }
-}
-
-function knownHostsFiles({ knownHosts }: Flags, io: Io): string[] {
-  if (knownHosts !== undefined) return [resolve(io.cwd, knownHosts)];
-  const own = join(homedir(), '.ssh');
-  return [join(own, 'known_hosts'), join(own, 'known_hosts2'), '/etc/ssh/ssh_known_hosts'];
 }
 
 /** Prints why hosts failed, unless the view has, and returns the fault of the command. */

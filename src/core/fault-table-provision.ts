@@ -47,6 +47,11 @@ export const provisionFaults = {
     exit: 3,
     says: 'the host key of {host} ({shown}) is revoked in {place}, so nothing was sent; ask the administrator of that machine for its new key',
   },
+  HOST_CERTIFICATE_INVALID: {
+    domain: 'environment',
+    exit: 3,
+    says: 'the host certificate of {host} (key {shown}) is not accepted because {reason}, so nothing was sent; ask the administrator of that machine for a new certificate',
+  },
   SSH_UNREACHABLE: {
     domain: 'environment',
     exit: 3,
@@ -106,6 +111,11 @@ export const provisionFaults = {
     domain: 'environment',
     exit: 3,
     says: 'the nodes have not formed a cluster after {seconds} s: {problems}; check that the network allows TCP and UDP between them',
+  },
+  UPGRADE_STOPPED: {
+    domain: 'environment',
+    exit: 3,
+    says: 'the upgrade stopped after {done} of {count} nodes because {reason}; the remaining nodes keep running the old version; fix the cause and run the same command to continue',
   },
   HOSTS_FAILED: {
     domain: 'environment',

@@ -15,6 +15,8 @@ export interface Credentials {
   readonly agent: string | null;
   /** home directory, where `~/` in paths, the default key files and the SSH configuration are */
   readonly home: string;
+  /** the environment variables that the SSH configuration may refer to */
+  readonly env?: Readonly<Record<string, string | undefined>>;
 }
 
 /** `path` with its leading `~/` replaced by the home directory. */

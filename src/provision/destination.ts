@@ -1,9 +1,10 @@
 /** Where and how to log in at a host: what its entry says, and what the SSH configuration adds. */
+import { fault } from '../core/index.ts';
 import { type Credentials, expandHome } from './credentials.ts';
 import type { Host } from './host.ts';
 import { parseHostPlace } from './host-place.ts';
 import { knownHostName } from './known-hosts.ts';
-import { expandTokens, readSshConfig, type SshConfig } from './ssh-config.ts';
+import { expandTokens, readSshConfig, type SshConfig, tokensOf } from './ssh-config.ts';
 
 /** Key files that `ssh` looks for when none is configured. */
 const DEFAULT_KEY = /\/\.ssh\/id_(rsa|dsa|xmss|ecdsa|ecdsa_sk|ed25519|ed25519_sk)$/;
@@ -29,6 +30,9 @@ export interface Destination {
   readonly agent: string | null;
   /** the name of its key in known_hosts */
   readonly keyName: string;
+  /** the name that its certificate must list: `keyName` without a port */
+  readonly principal: string;
+  readonly knownHostsFiles: readonly string[];
   readonly fingerprint: string | null;
   readonly proxy: Proxy;
 }
@@ -48,12 +52,22 @@ export async function destinationOf(
 function resolved(
   { name, identity, fingerprint, host: typed }: LoginHost,
   config: SshConfig,
-  { agent, home }: Credentials,
+  { agent, home, env = {} }: Credentials,
   proxy: Proxy,
 ): Destination {
   const { host, port, user, identityAgent, hostKeyAlias } = config;
-  const tokens = { '%': '%', d: home, h: host, n: typed, p: String(port), r: user };
-  const path = (text: string): string => expandHome(expandTokens(text, tokens), home);
+  const tokens = tokensOf(typed, config, home);
+  const variable = (key: string): string => {
+    const value = env[key];
+    if (value !== undefined) return value;
+    const reason = `it uses the environment variable ${key}, which is not set`;
+    throw fault('SSH_CONFIG_INVALID', { host: typed, reason });
+  };
+  const path = (text: string): string => expandHome(expandTokens(text, tokens, variable), home);
+  const agentAt = (text: string): string | null => {
+    if (/^\$\w+$/.test(text)) return env[text.slice(1)] || null;
+    return text === 'none' ? null : path(text);
+  };
   const files = config.identityFiles.map(path);
   const isDefault = (file: string): boolean => DEFAULT_KEY.test(file);
   return {
@@ -62,17 +76,20 @@ function resolved(
       identity === null ? files.filter((file) => !isDefault(file)) : [expandHome(identity, home)],
     defaultKeys: identity === null ? files.filter(isDefault) : [],
     identitiesOnly: config.identitiesOnly,
-    agent: identityAgent === null ? agent : identityAgent === 'none' ? null : path(identityAgent),
+    agent: identityAgent === null ? agent : agentAt(identityAgent),
     keyName: hostKeyAlias ?? knownHostName(host, port),
+    principal: hostKeyAlias ?? host.toLowerCase(),
+    knownHostsFiles: config.knownHostsFiles.map((file) => expandHome(file, home)),
   };
 }
 
 /** Each jump host is reached through the one before it, the first one as its own configuration says. */
 async function proxyOf(
   { host: typed }: LoginHost,
-  { proxyJump, proxyCommand, host, port, user }: SshConfig,
+  own: SshConfig,
   credentials: Credentials,
 ): Promise<Proxy> {
+  const { proxyJump, proxyCommand } = own;
   let through: Destination | null = null;
   for (const hop of proxyJump) {
     const place = parseHostPlace(hop.replace(/^ssh:\/\//, '').replace(/\/$/, ''));
@@ -88,6 +105,6 @@ async function proxyOf(
   }
   if (through !== null) return { kind: 'jump', through };
   if (proxyCommand === null) return { kind: 'none' };
-  const tokens = { '%': '%', h: host, n: typed, p: String(port), r: user };
+  const tokens = tokensOf(typed, own, credentials.home);
   return { kind: 'command', command: expandTokens(proxyCommand, tokens) };
 }

@@ -2,8 +2,7 @@
  * provision: a cluster on machines that are reached by SSH.
  *
  *   const { hosts } = parseHostsFile(text, 'hosts.yaml');
- *   const trust = await HostTrust.read([join(homedir(), '.ssh', 'known_hosts')]);
- *   const session = { credentials, trust, clock: systemClock, signal };
+ *   const session = { credentials, clock: systemClock, signal };
  *   const program = await Program.usual();
  *   const how = { restart: false, onlyMissing: false, voters: 5 };
  *   const { rows } = await ensureUp({ hosts, program, session, key, ...how, onProgress });

@@ -3,6 +3,7 @@ import { readFile } from 'node:fs/promises';
 import type { ParsedKey } from 'ssh2';
 import { reasonOf } from '../core/index.ts';
 import type { Secrets } from './credentials.ts';
+import { fromPkcs8, isPkcs8 } from './pkcs8.ts';
 
 export type PrivateKeyRead =
   | { readonly kind: 'key'; readonly key: ParsedKey }
@@ -48,6 +49,10 @@ export async function readPublicKey(path: string): Promise<Buffer | null> {
 
 async function parseKey(text: Buffer, passphrase?: string): Promise<ParsedKey | Error> {
   const { default: ssh2 } = await import('ssh2');
-  const key = ssh2.utils.parseKey(text, passphrase);
-  return Array.isArray(key) ? key[0] : key;
+  try {
+    const key = ssh2.utils.parseKey(isPkcs8(text) ? fromPkcs8(text, passphrase) : text, passphrase);
+    return Array.isArray(key) ? key[0] : key;
+  } catch (error) {
+    return new Error(reasonOf(error));
+  }
 }

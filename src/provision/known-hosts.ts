@@ -2,13 +2,14 @@
  * Which host keys are trusted: `known_hosts` files as OpenSSH writes them (sshd(8), "SSH_KNOWN_HOSTS
  * FILE FORMAT"), or one pinned fingerprint. Pure: texts and bytes only.
  *
- *   K1  A key is trusted only when an entry for that very host and port holds that very key.
+ *   K1  A key is trusted only when an entry for that very host and port holds that very key, or
+ *       is a `@cert-authority` that has signed a valid certificate for the host and the key.
  *   K2  A host with entries, none of which is its key, has changed: that is never the same as unknown.
  *   K3  A revoked key is refused whatever else says about it.
- *   K4  A line that cannot be read trusts nobody. Certificate authorities are not supported, so their
- *       lines trust nobody either.
+ *   K4  A line that cannot be read trusts nobody.
  */
 import { createHash, createHmac, timingSafeEqual } from 'node:crypto';
+import type { HostCertificate } from './host-certificate.ts';
 
 const SSH_PORT = 22;
 
@@ -16,7 +17,7 @@ const SSH_PORT = 22;
 export interface KnownHost {
   /** `file:line`, for people */
   readonly place: string;
-  readonly revoked: boolean;
+  readonly marker: '@revoked' | '@cert-authority' | null;
   readonly type: string;
   readonly key: Uint8Array;
   /** True when the line is about `name`, which is a host or `[host]:port`. */
@@ -60,13 +61,19 @@ export function parseKnownHosts(text: string, path: string): KnownHost[] {
 function parseLine(line: string, place: string): KnownHost | null {
   if (line === '' || line.startsWith('#')) return null;
   const words = line.split(/\s+/);
-  const marker = words[0].startsWith('@') ? words.shift() : undefined;
-  if (marker !== undefined && marker !== '@revoked') return null;
+  const marker = words[0].startsWith('@') ? words.shift() : null;
+  if (marker !== null && marker !== '@revoked' && marker !== '@cert-authority') return null;
   const [names, type, text] = words;
   if (text === undefined) return null;
   const key = Buffer.from(text, 'base64');
   if (keyTypeOf(key) !== type) return null;
-  return { place, revoked: marker !== undefined, type, key, matches: matcherOf(names) };
+  return {
+    place,
+    marker,
+    type,
+    key,
+    matches: matcherOf(names.startsWith('|') ? names : names.toLowerCase()),
+  };
 }
 
 function matcherOf(names: string): (name: string) => boolean {
@@ -95,7 +102,6 @@ function hashedMatcher(text: string): (name: string) => boolean {
 /** `*` and `?` are the only characters with a meaning. */
 function patternOf(text: string): RegExp {
   const source = text
-    .toLowerCase()
     .replace(/[.+^${}()|[\]\\]/g, '\\$&')
     .replaceAll('*', '.*')
     .replaceAll('?', '.');
@@ -110,15 +116,30 @@ export function judgeHostKey(
 ): HostKeyVerdict {
   const about = entries.filter((entry) => entry.matches(name));
   const same = about.filter((entry) => Buffer.from(entry.key).equals(key));
-  const revoked = same.find((entry) => entry.revoked);
+  const revoked = same.find(({ marker }) => marker === '@revoked');
   if (revoked !== undefined) return { kind: 'revoked', place: revoked.place };
-  if (same.length > 0) return { kind: 'known' };
-  const other = about.find((entry) => !entry.revoked);
+  if (same.some(({ marker }) => marker === null)) return { kind: 'known' };
+  const other = about.find(({ marker }) => marker === null);
   return other === undefined ? { kind: 'unknown' } : { kind: 'changed', place: other.place };
+}
+
+/** Why `certificate` is not valid for the host `principal` at `wallMs`; null when it is. */
+export function certificateProblem(
+  { principals, validAfter, validBefore }: HostCertificate,
+  principal: string,
+  wallMs: number,
+): string | null {
+  const now = BigInt(Math.floor(wallMs / 1000));
+  if (now < validAfter) return 'it is not valid yet';
+  if (now >= validBefore) return 'it has expired';
+  const isListed = principals.some((name) => patternOf(name).test(principal));
+  return isListed || principals.length === 0
+    ? null
+    : `it does not list ${principal} as a principal`;
 }
 
 /** The types of key that `entries` know of `name`, in their order; empty when it is unknown. */
 export function knownKeyTypes(entries: readonly KnownHost[], name: string): string[] {
-  const about = entries.filter((entry) => !entry.revoked && entry.matches(name));
+  const about = entries.filter((entry) => entry.marker === null && entry.matches(name));
   return [...new Set(about.map(({ type }) => type))];
 }

@@ -18,8 +18,8 @@ export function startProxyCommand(command: string): ProxyCommand {
     said = (said + text).slice(-SAID_CHARACTERS);
   });
   child.stdin.on('error', () => undefined); // it has ended, which the end of its output tells
-  const closed = new Promise((resolve) => {
-    child.once('close', resolve);
+  const exited = new Promise((resolve) => {
+    child.once('exit', resolve);
   });
   const stream = Duplex.from({ readable: child.stdout, writable: child.stdin });
   return {
@@ -27,7 +27,8 @@ export function startProxyCommand(command: string): ProxyCommand {
     end: async () => {
       stream.destroy();
       child.kill();
-      await closed;
+      await exited;
+      child.stderr.destroy(); // a child of the command may keep it open
       return said.trim().replace(/\s+/g, ' ');
     },
   };

@@ -5,17 +5,21 @@
  * On a machine without that client the defaults of OpenSSH hold, and `~/.ssh/config` is not read.
  */
 import { execFile } from 'node:child_process';
+import { createHash } from 'node:crypto';
 import { existsSync } from 'node:fs';
-import { userInfo } from 'node:os';
+import { hostname, userInfo } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { fault, reasonOf } from '../core/index.ts';
+import { parseHostPlace } from './host-place.ts';
 
 const SSH_PORT = 22;
 /** `CanonicalizeHostname` asks name servers, `Match exec` runs programs. */
 const CONFIG_MS = 15_000;
 /** The key files of users who configure none. */
 const DEFAULT_KEYS = ['~/.ssh/id_ed25519', '~/.ssh/id_ecdsa', '~/.ssh/id_rsa'];
+const USER_KNOWN_HOSTS = ['~/.ssh/known_hosts', '~/.ssh/known_hosts2'];
+const GLOBAL_KNOWN_HOSTS = ['/etc/ssh/ssh_known_hosts', '/etc/ssh/ssh_known_hosts2'];
 
 /** A host as somebody named it; null where the configuration decides. */
 export interface NamedHost {
@@ -34,6 +38,8 @@ export interface SshConfig {
   /** socket of the agent for this host, or `none`; null for that of the environment */
   readonly identityAgent: string | null;
   readonly hostKeyAlias: string | null;
+  /** the user's files, then the global ones; only a leading `~/` is not expanded yet */
+  readonly knownHostsFiles: readonly string[];
   /** hosts to go through, the first one first */
   readonly proxyJump: readonly string[];
   readonly proxyCommand: string | null;
@@ -88,20 +94,69 @@ export function parseSshConfig(text: string, { host, port, user }: NamedHost): S
   }
   const one = (key: string): string | null => values.get(key)?.at(0) ?? null;
   const unlessNone = (key: string): string | null => (one(key) === 'none' ? null : one(key));
+  // Host keys are checked even where the configuration discards them.
+  const userFiles = splitPaths(unlessNone('userknownhostsfile') ?? '').filter(
+    (path) => path !== '/dev/null',
+  );
+  const globalFiles = one('globalknownhostsfile') ?? GLOBAL_KNOWN_HOSTS.join(' ');
   return {
     host: one('hostname') ?? host,
     port: Number(one('port') ?? port ?? SSH_PORT),
     user: one('user') ?? user ?? userInfo().username,
-    identityFiles: values.get('identityfile') ?? DEFAULT_KEYS,
+    identityFiles: (values.get('identityfile') ?? DEFAULT_KEYS).filter((file) => file !== 'none'),
     identitiesOnly: one('identitiesonly') === 'yes',
     identityAgent: one('identityagent') === 'SSH_AUTH_SOCK' ? null : one('identityagent'),
     hostKeyAlias: one('hostkeyalias'),
+    knownHostsFiles: [
+      ...(userFiles.length === 0 ? USER_KNOWN_HOSTS : userFiles),
+      ...(globalFiles === 'none' ? [] : splitPaths(globalFiles)),
+    ],
     proxyJump: unlessNone('proxyjump')?.split(',') ?? [],
     proxyCommand: unlessNone('proxycommand'),
   };
 }
 
-/** Replaces `%h` and its like, as ssh_config(5) has them in "TOKENS"; unknown ones stay. */
-export function expandTokens(text: string, tokens: Readonly<Record<string, string>>): string {
-  return text.replace(/%(.)/g, (whole, token: string) => tokens[token] ?? whole);
+/**
+ * `ssh -G` joins paths with spaces and does not quote them, so a new one starts at `/` or `~`. It also
+ * expands `~` to the account's home directory; that is undone for `~/.ssh`, so that HOME applies.
+ */
+function splitPaths(text: string): string[] {
+  const own = `${join(userInfo().homedir, '.ssh')}/`;
+  return (text === '' ? [] : text.split(/ (?=[/~])/)).map((path) =>
+    path.startsWith(own) ? `~/.ssh/${path.slice(own.length)}` : path,
+  );
+}
+
+/** The values of `%h` and the other TOKENS of ssh_config(5), for the host that was typed as `typed`. */
+export function tokensOf(typed: string, config: SshConfig, home: string): Record<string, string> {
+  const { host, port, user, hostKeyAlias, proxyJump } = config;
+  const { username, uid } = userInfo();
+  const local = hostname();
+  const jump = proxyJump.length === 0 ? '' : parseHostPlace(proxyJump[proxyJump.length - 1]).host;
+  return {
+    '%': '%',
+    C: createHash('sha1').update(`${local}${host}${port}${user}${jump}`).digest('hex'),
+    d: home,
+    h: host,
+    i: String(uid),
+    j: jump,
+    k: hostKeyAlias ?? typed,
+    L: local.split('.')[0],
+    l: local,
+    n: typed,
+    p: String(port),
+    r: user,
+    u: username,
+  };
+}
+
+/** Replaces tokens, and `${NAME}` if `variable` is given. Unknown tokens stay. */
+export function expandTokens(
+  text: string,
+  tokens: Readonly<Record<string, string>>,
+  variable?: (name: string) => string,
+): string {
+  return text.replace(/%(.)|\$\{([^}]+)\}/g, (whole, token?: string, name?: string) => {
+    return (name === undefined ? tokens[token ?? ''] : variable?.(name)) ?? whole;
+  });
 }

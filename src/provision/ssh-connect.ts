@@ -6,14 +6,16 @@
  *   S2  Every wait has a limit, except for a person who types a secret.
  *   S3  When the signal aborts, the connection is dropped at once and every wait ends.
  */
+import { connect as connectTcp } from 'node:net';
 import type { Duplex } from 'node:stream';
 import type { Client, ConnectConfig, ServerHostKeyAlgorithm } from 'ssh2';
 import { type Clock, type Fault, fault, isFault, reasonOf, type Timer } from '../core/index.ts';
 import type { Credentials } from './credentials.ts';
 import type { Destination } from './destination.ts';
-import type { HostTrust } from './host-trust.ts';
+import { CERTIFICATE_ALGORITHMS, type Certified, HostTrust, NOT_CERTIFIED } from './host-trust.ts';
 import { LoginAttempts } from './login-attempts.ts';
 import { startProxyCommand } from './proxy-command.ts';
+import { scanCertificate } from './scan-certificate.ts';
 
 /** For connecting, and for each answer while logging in. */
 const CONNECT_MS = 20_000;
@@ -27,7 +29,8 @@ const LOGIN_CONNECTIONS_MAX = 3;
 
 export interface ConnectOptions {
   readonly credentials: Credentials;
-  readonly trust: HostTrust;
+  /** replaces the known_hosts files of the SSH configuration */
+  readonly trust?: HostTrust;
   readonly clock: Clock;
   readonly signal: AbortSignal;
   readonly connectMs?: number;
@@ -38,19 +41,24 @@ interface Connection {
   readonly destination: Destination;
   readonly options: ConnectOptions;
   readonly attempts: LoginAttempts;
+  readonly trust: HostTrust;
+  readonly certified: Certified;
   /** ways for the host to prove its key */
   readonly serverHostKey: ServerHostKeyAlgorithm[];
 }
 
 /**
  * Connects to `destination` and logs in.
- * @throws HOST_KEY_*, SSH_UNREACHABLE, SSH_AUTH_REFUSED, SSH_TOO_MANY_KEYS, PROVISION_INTERRUPTED
+ * @throws HOST_KEY_*, HOST_CERTIFICATE_INVALID, KNOWN_HOSTS_UNREADABLE,
+ *   SSH_UNREACHABLE, SSH_AUTH_REFUSED, SSH_TOO_MANY_KEYS, PROVISION_INTERRUPTED
  */
 export async function connect(destination: Destination, options: ConnectOptions): Promise<Client> {
   const attempts = new LoginAttempts(destination, options.credentials);
+  const trust = options.trust ?? (await HostTrust.read(destination.knownHostsFiles));
+  const certified = await checkCertificate(destination, options, trust);
   for (let connections = 1; ; connections++) {
     try {
-      return await connectByAnyKey(destination, options, attempts);
+      return await connectByAnyKey({ destination, options, attempts, trust, certified });
     } catch (error) {
       const ended = isFault(error, 'SSH_TOO_MANY_KEYS') && !options.signal.aborted;
       if (!ended || connections === LOGIN_CONNECTIONS_MAX) throw error;
@@ -58,17 +66,43 @@ export async function connect(destination: Destination, options: ConnectOptions)
   }
 }
 
-async function connectByAnyKey(
+async function checkCertificate(
   destination: Destination,
   options: ConnectOptions,
-  attempts: LoginAttempts,
-): Promise<Client> {
-  const groups = options.trust.algorithmsFor(destination);
+  trust: HostTrust,
+): Promise<Certified> {
+  if (!trust.hasAuthority(destination)) return NOT_CERTIFIED;
+  const { clock, signal, connectMs = CONNECT_MS } = options;
+  const route = await openRoute(destination, options);
+  const stream = route.stream ?? connectTcp(destination.port, destination.host);
+  const { promise: givenUp, reject } = Promise.withResolvers<never>();
+  const timer = clock.timer(connectMs, () => reject(noResponse(destination, connectMs)));
+  const stop = (): void => reject(interrupted(destination));
+  signal.addEventListener('abort', stop, { once: true });
+  if (signal.aborted) stop();
+  try {
+    const bytes = await Promise.race([scanCertificate(stream, CERTIFICATE_ALGORITHMS), givenUp]);
+    if (bytes === null) return NOT_CERTIFIED;
+    return trust.judgeCertificate(destination, bytes, clock.wall());
+  } catch (error) {
+    if (isFault(error)) throw error;
+    throw unreachable(destination, (await route.close()) || reasonOf(error), error);
+  } finally {
+    timer.cancel();
+    signal.removeEventListener('abort', stop);
+    stream.destroy();
+    await route.close();
+  }
+}
+
+async function connectByAnyKey(connection: Omit<Connection, 'serverHostKey'>): Promise<Client> {
+  const { destination, options, trust, certified } = connection;
+  const groups = trust.algorithmsFor(destination, certified);
   let refused: unknown = null;
   for (const serverHostKey of groups) {
     if (options.signal.aborted) throw interrupted(destination);
     try {
-      return await connectOnce({ destination, options, attempts, serverHostKey });
+      return await connectOnce({ ...connection, serverHostKey });
     } catch (error) {
       // With a pinned fingerprint the key may be one of another type.
       const another = isFault(error, 'HOST_KEY_CHANGED') || hasNoSuchKey(error);
@@ -80,34 +114,43 @@ async function connectByAnyKey(
 }
 
 async function connectOnce(connection: Connection): Promise<Client> {
-  const { proxy } = connection.destination;
-  if (proxy.kind === 'jump') return loginBehind(connection, proxy.through);
-  if (proxy.kind === 'command') return loginByCommand(connection, proxy.command);
-  return login(connection, null);
-}
-
-async function loginByCommand(connection: Connection, text: string): Promise<Client> {
-  const command = startProxyCommand(text);
+  const route = await openRoute(connection.destination, connection.options);
   try {
-    const client = await login(connection, command.stream);
-    client.once('close', () => void command.end());
+    const client = await login(connection, route.stream);
+    client.once('close', () => void route.close());
     return client;
   } catch (error) {
-    const said = await command.end();
+    const said = await route.close();
     if (!isFault(error, 'SSH_UNREACHABLE') || said === '') throw error;
     throw unreachable(connection.destination, said, error);
   }
 }
 
-async function loginBehind(connection: Connection, through: Destination): Promise<Client> {
-  const jump = await connect(through, connection.options);
+/** The path to the SSH server of a host. */
+interface Route {
+  /** null when the host is reached directly */
+  readonly stream: Duplex | null;
+  /** Resolves with the error output of a `ProxyCommand`, if any. Idempotent. */
+  close(): Promise<string>;
+}
+
+async function openRoute(destination: Destination, options: ConnectOptions): Promise<Route> {
+  const { proxy } = destination;
+  if (proxy.kind === 'none') return { stream: null, close: async () => '' };
+  if (proxy.kind === 'command') {
+    const { stream, end } = startProxyCommand(proxy.command);
+    return { stream, close: end };
+  }
+  const jump = await connect(proxy.through, options);
   jump.on('error', () => undefined); // its end is that of the connection through it
-  try {
-    const client = await login(connection, await forwarded(jump, connection.destination));
-    client.once('close', () => jump.end());
-    return client;
-  } catch (error) {
+  const close = async (): Promise<string> => {
     jump.end();
+    return '';
+  };
+  try {
+    return { stream: await forwarded(jump, destination), close };
+  } catch (error) {
+    await close();
     throw error;
   }
 }
@@ -129,17 +172,15 @@ function forwarded(jump: Client, destination: Destination): Promise<Duplex> {
 
 /** Logs in over `sock`, or over a connection of its own. */
 async function login(
-  { destination, options, attempts, serverHostKey }: Connection,
+  { destination, options, attempts, trust, certified, serverHostKey }: Connection,
   sock: Duplex | null,
 ): Promise<Client> {
-  const { trust, clock, signal, connectMs = CONNECT_MS } = options;
+  const { clock, signal, connectMs = CONNECT_MS } = options;
   // Loaded when it is needed: no other command waits for it.
   const { default: ssh2 } = await import('ssh2');
   const client = new ssh2.Client();
   const { promise, resolve, reject } = Promise.withResolvers<void>();
-  const patience = new Patience(clock, connectMs, () =>
-    reject(unreachable(destination, `no response for ${Math.round(connectMs / 1000)} s`)),
-  );
+  const patience = new Patience(clock, connectMs, () => reject(noResponse(destination, connectMs)));
   const config: ConnectConfig = {
     host: destination.host,
     port: destination.port,
@@ -150,7 +191,7 @@ async function login(
     keepaliveCountMax: KEEPALIVES_MISSED_MAX,
     algorithms: { serverHostKey },
     hostVerifier: (key: Buffer) => {
-      const problem = trust.problemOf(destination, key);
+      const problem = trust.problemOf(destination, key, certified);
       if (problem !== null) reject(problem);
       return problem === null;
     },
@@ -224,6 +265,10 @@ function connectFault(destination: Destination, error: unknown, { tried }: Login
 
 function unreachable({ name: host }: Destination, reason: string, cause?: unknown): Fault {
   return fault('SSH_UNREACHABLE', { host, reason }, cause);
+}
+
+function noResponse(destination: Destination, limitMs: number): Fault {
+  return unreachable(destination, `no response for ${Math.round(limitMs / 1000)} s`);
 }
 
 /** The host has no key of the type that was asked for. */

@@ -109,6 +109,7 @@ const host: Destination = {
   ...{ name: 'one', host: 'web1', port: 2222, user: 'me' },
   ...{ identities: [], defaultKeys: [], identitiesOnly: false, agent: null },
   ...{ keyName: '[web1]:2222', fingerprint: null, proxy: { kind: 'none' } },
+  ...{ principal: 'web1', knownHostsFiles: [] },
 };
 
 test('each refusal says what was shown and what to do about it', (t) => {
