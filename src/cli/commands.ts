@@ -20,6 +20,7 @@ import { planCommand } from './commands/plan.ts';
 import { downCommand, upCommand } from './commands/provision.ts';
 import { REACH_FLAGS } from './commands/reach.ts';
 import { scaleCommand } from './commands/scale.ts';
+import { serviceCommands } from './commands/service.ts';
 import { stopCommand } from './commands/stop.ts';
 import { tasksCommand } from './commands/tasks.ts';
 import { traceCommand } from './commands/trace.ts';
@@ -29,8 +30,7 @@ import { HOSTS_FLAGS } from './provisioning.ts';
 import { run } from './run.ts';
 import { PAGE_FLAGS, withPage } from './serve-page.ts';
 
-/** Every command by its name of one or two words. */
-export const commands: Readonly<Record<string, Command>> = {
+const direct: Readonly<Record<string, Command>> = {
   run: {
     usage: 'run JOB.yaml',
     summary: 'run a job file or a Python file; run it again to resume',
@@ -119,4 +119,10 @@ output for this run only; --restart discards the progress of an unfinished run.`
   ...clusterCommands,
   metrics: metricsCommand,
   licenses: licensesCommand,
+};
+
+/** Every command by its name of one or two words. */
+export const commands: Readonly<Record<string, Command>> = {
+  ...direct,
+  ...serviceCommands(direct.run),
 };

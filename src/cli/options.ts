@@ -129,16 +129,14 @@ export const options = {
   protocol: flag('--protocol', "show the cluster's failure detection protocol"),
   hosts: text('--hosts WHERE', 'a hosts file, or HOST,USER@HOST:PORT,... (or RAINSTORM_HOSTS)'),
   bin: text('--bin FILE', 'the executable to deploy (default: this one)'),
-  knownHosts: text(
-    '--known-hosts FILE',
-    'trusted host keys (default ~/.ssh/known_hosts and /etc/ssh)',
-  ),
+  knownHosts: text('--known-hosts FILE', 'trusted host keys (default: the files that ssh uses)'),
   passphraseFile: text(
     '--passphrase-file FILE',
     "read the SSH key's passphrase from FILE (mode 0600)",
   ),
   passwordFile: text('--password-file FILE', 'read the SSH password from FILE (mode 0600)'),
   clean: flag('--clean', "also remove each node's executable, key and data"),
+  user: flag('--user', "print a unit for the user's own service manager (systemctl --user)"),
   ui: flag('--ui', 'serve the web UI and print its link'),
   uiBind: textOr(
     '127.0.0.1:7080',

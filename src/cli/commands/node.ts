@@ -45,6 +45,11 @@ async function pageOf(node: ClusterNode, line: CommandLine, io: Io): Promise<Ope
   }
 }
 
+/** @throws USAGE for options that `rainstorm node` would refuse */
+export function checkNodeOptions(flags: Flags, io: Io): void {
+  optionsOf(flags, io);
+}
+
 function optionsOf(flags: Flags, io: Io): ClusterNodeOptions {
   const { bind, port, voters, copies, advertise, keyFile } = flags;
   if (bind.includes(':') && isIP(bind) !== 6) {

@@ -1,0 +1,121 @@
+/** `rainstorm service`: a systemd unit that keeps a node or a local job running. */
+import { existsSync } from 'node:fs';
+import { userInfo } from 'node:os';
+import { basename, resolve } from 'node:path';
+import process from 'node:process';
+import { isSea } from 'node:sea';
+import { fault } from '../../core/index.ts';
+import type { Command, ExitCode } from '../command.ts';
+import { type CommandLine, kebabCase } from '../command-line.ts';
+import { type Io, write } from '../io.ts';
+import type { FlagName } from '../options.ts';
+import { HOSTS_FLAGS } from '../provisioning.ts';
+import { checkNodeOptions, nodeCommand } from './node.ts';
+
+/** The variables that select the Python interpreter and its packages. Others may hold secrets. */
+const VARIABLES = ['PATH', 'PYTHON', 'PYTHONPATH', 'VIRTUAL_ENV'];
+
+/** Options of `run` that would discard work at every start of the service, or that need a cluster. */
+const NOT_FOR_SERVICES: readonly FlagName[] = [
+  ...(['restart', 'overwrite', 'detach', 'cluster', 'keyFile', 'bin'] as const),
+  ...HOSTS_FLAGS,
+];
+
+const HELP = `The unit runs the command with the same arguments, in the current directory and as the current
+user, and restarts it after a failure. It sets ${VARIABLES.join(', ')} to their current
+values; add other variables with \`systemctl edit\`. Save it in /etc/systemd/system, or with --user in
+~/.config/systemd/user, and start it with \`systemctl enable --now\`.`;
+
+async function printUnit(line: CommandLine, io: Io, description: string): Promise<ExitCode> {
+  const { user } = line.flags;
+  const program = isSea() ? [process.execPath] : [process.execPath, process.argv[1]];
+  const [executable, ...args] = [...program, ...argumentsOf(line)];
+  if (/\p{Cc}|[\s\\]$/u.test(io.cwd)) {
+    const problem = 'systemd cannot name the current directory; run this command in another one';
+    throw fault('USAGE', { problem });
+  }
+  const environment = VARIABLES.filter((name) => io.env[name] !== undefined);
+  const lines = [
+    '[Unit]',
+    `Description=${description.replace(/[\p{Cc}\\]/gu, '?').replaceAll('%', '%%')}`,
+    ...(user ? [] : ['Wants=network-online.target', 'After=network-online.target']),
+    '',
+    '[Service]',
+    ...(user ? [] : [`User=${userInfo().username}`]),
+    `WorkingDirectory=${io.cwd.replaceAll('%', '%%')}`,
+    ...environment.map((name) => `Environment=${quote(`${name}=${io.env[name]}`)}`),
+    `ExecStart=${[executable, ...args.map((word) => word.replaceAll('$', () => '$$'))].map(quote).join(' ')}`,
+    '# Only RainStorm gets SIGTERM, and then stops its operators itself.',
+    'KillMode=mixed',
+    'Restart=on-failure',
+    'RestartSec=10',
+    '# 130 means suspended, and 2 means a usage error.',
+    'SuccessExitStatus=130',
+    'RestartPreventExitStatus=2',
+    'LimitNOFILE=65536',
+    '',
+    '[Install]',
+    `WantedBy=${user ? 'default' : 'multi-user'}.target`,
+  ];
+  await write(io.stdout, `${lines.join('\n')}\n`);
+  return 0;
+}
+
+/** The command line without `service` and its own option. */
+function argumentsOf({ words, flags, given }: CommandLine): string[] {
+  const names = [...new Set(given)].filter((name) => name !== 'user');
+  const options = names.flatMap((name) =>
+    [flags[name]].flat().flatMap((value) => {
+      if (typeof value === 'boolean') return value ? [`--${kebabCase(name)}`] : [];
+      return [`--${kebabCase(name)}=${value}`];
+    }),
+  );
+  const [, command, ...rest] = words;
+  const needsSeparator = rest.some((word) => /^-./.test(word));
+  return needsSeparator ? [command, ...options, '--', ...rest] : [command, ...rest, ...options];
+}
+
+/** One word of a setting, as systemd.syntax(7) quotes it. */
+function quote(word: string): string {
+  if (/^[\w./:,=@+-]+$/.test(word)) return word;
+  const escaped = word
+    .replaceAll('%', '%%')
+    .replace(/["\\]/g, '\\$&')
+    .replace(/\p{Cc}/gu, (char) => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`);
+  return `"${escaped}"`;
+}
+
+function nodeUnit(line: CommandLine, io: Io): Promise<ExitCode> {
+  checkNodeOptions(line.flags, io);
+  return printUnit(line, io, 'RainStorm node');
+}
+
+function jobUnit(line: CommandLine, io: Io): Promise<ExitCode> {
+  const file = line.words[2];
+  if (!existsSync(resolve(io.cwd, file))) {
+    throw fault('USAGE', { problem: `${file} does not exist; pass a job file or a Python file` });
+  }
+  return printUnit(line, io, `RainStorm job ${line.flags.name ?? basename(file)}`);
+}
+
+/** Commands by name; `run` is the command that a job's unit starts. */
+export function serviceCommands(run: Command): Readonly<Record<string, Command>> {
+  return {
+    'service node': {
+      usage: 'service node',
+      summary: 'print a systemd unit for a node',
+      help: HELP,
+      flags: ['user', ...nodeCommand.flags],
+      words: [0, 0],
+      run: nodeUnit,
+    },
+    'service run': {
+      ...run,
+      usage: 'service run JOB.yaml',
+      summary: 'print a systemd unit for a local job',
+      help: HELP,
+      flags: ['user', ...run.flags.filter((name) => !NOT_FOR_SERVICES.includes(name))],
+      run: jobUnit,
+    },
+  };
+}
