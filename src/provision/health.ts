@@ -20,14 +20,18 @@ export type View =
 
 /** Reads what `members --json` and `voters --json` have printed on the host `name`. */
 export function readView(name: string, members: string, voters: string): View {
-  const [rows, control] = [memberRows.safeParse(json(members)), controlRow.safeParse(json(voters))];
+  const [rows, control] = [
+    memberRows.safeParse(parseJson(members)),
+    controlRow.safeParse(parseJson(voters)),
+  ];
   if (!rows.success || !control.success) {
     return { kind: 'silent', name, says: 'it runs an incompatible version' };
   }
   return { kind: 'answers', name, members: rows.data, leader: control.data.leader };
 }
 
-function json(text: string): unknown {
+/** Null when `text` is not JSON. */
+export function parseJson(text: string): unknown {
   try {
     return JSON.parse(text);
   } catch {

@@ -248,12 +248,12 @@ start() {
   say_node
 }
 
-# members: what its node says of the others and of who leads, each as JSON in one line.
-members() {
+# ask <command ...>: the output of each command with --json, in one line, if the node runs.
+ask() {
   find_node
   say node "$node"
   if [ "$node" = running ]; then
-    for question in members voters; do
+    for question in "$@"; do
       answer=$("$dir/versions/$hash/rainstorm" "$question" --json --data "$dir/data" 2>&1 </dev/null) ||
         { say silent "$(printf '%s' "$answer" | tail -n 1)"; return; }
       say "$question" "$(printf '%s' "$answer" | tr '\n' ' ')"
@@ -316,7 +316,7 @@ main() {
   dir=$base
   find_own
   case $task in
-    state | platform | probe | receive | install | adopt | place_key | start | members | stop | clean) "$task" "$@" ;;
+    state | platform | probe | receive | install | adopt | place_key | start | ask | stop | clean) "$task" "$@" ;;
     *) fail "unknown task $task" ;;
   esac
 }

@@ -17,7 +17,7 @@ export type RemoteTask =
   | 'adopt'
   | 'place_key'
   | 'start'
-  | 'members'
+  | 'ask'
   | 'stop'
   | 'clean';
 

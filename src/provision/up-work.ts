@@ -6,6 +6,7 @@ import type { ClusterKeyFile } from './key-choice.ts';
 import { type Platform, platformOf } from './platform.ts';
 import { type Compression, compressions, type Program, sha256Of, shortHash } from './program.ts';
 import type { Progress } from './progress.ts';
+import { type ClusterStatus, readStatus, STATUS_COMMANDS } from './recovery.ts';
 import type { RemoteHost } from './remote-host.ts';
 import type { RemoteFacts } from './remote-script.ts';
 import { stopNode } from './stop-node.ts';
@@ -15,9 +16,12 @@ const INSTALL_MS = 180_000;
 const ADOPT_MS = 60_000;
 /** From its start to a node's first answer. */
 const ANSWER_MS = 30_000;
+/** Two of its commands may each wait 20 s for a leader. */
+const STATUS_MS = 90_000;
 const POLL_MS = 100;
 const STARTED = 'started';
 const OTHER_VERSION = 'left running another version (--restart replaces it)';
+const NOT_UPGRADED = 'left running the old version';
 
 /** The state of a host before `up` changed anything. */
 interface Found {
@@ -92,7 +96,7 @@ export class UpWork {
   }
 
   get action(): string {
-    return this.#actions.join(', ');
+    return [...this.#actions, ...(this.wantsRestart ? [NOT_UPGRADED] : [])].join(', ');
   }
 
   get #runsThis(): boolean {
@@ -198,7 +202,7 @@ export class UpWork {
     if (!this.isRunning) {
       await this.#startNode(seeds, hasKey);
       this.#actions.push(STARTED);
-    } else if (!this.#actions.includes(STARTED)) {
+    } else if (!this.#actions.includes(STARTED) && !this.wantsRestart) {
       this.#actions.push(this.#runsThis ? 'left running' : OTHER_VERSION);
     }
   }
@@ -217,7 +221,7 @@ export class UpWork {
     }
   }
 
-  /** Ends the node and starts it anew with the version that was brought. */
+  /** Ends the node and starts it again with the deployed version. */
   async restart(seeds: readonly string[], hasKey: boolean): Promise<void> {
     this.say('stopping the old version');
     await stopNode(this.far);
@@ -247,15 +251,26 @@ export class UpWork {
    * @throws NODE_NOT_STARTED when it has ended
    */
   async view(): Promise<View> {
-    const facts = await this.far.task('members');
-    if (facts.get('node') !== 'running') {
-      this.#runs = null;
-      const words = facts.get('words')?.trim() || 'nothing';
-      throw fault('NODE_NOT_STARTED', { host: this.name, words });
-    }
+    const facts = await this.#ask(['members', 'voters']);
     const silent = facts.get('silent');
     if (silent !== undefined) return { kind: 'silent', name: this.name, says: silent };
     return readView(this.name, facts.get('members') ?? '', facts.get('voters') ?? '');
+  }
+
+  /**
+   * The voters, replicas and jobs as its node sees them; null while it does not answer.
+   * @throws NODE_NOT_STARTED when it has ended
+   */
+  async status(): Promise<ClusterStatus | null> {
+    return readStatus(await this.#ask(STATUS_COMMANDS, STATUS_MS));
+  }
+
+  async #ask(commands: readonly string[], limitMs?: number): Promise<RemoteFacts> {
+    const facts = await this.far.task('ask', commands, limitMs);
+    if (facts.get('node') === 'running') return facts;
+    this.#runs = null;
+    const words = facts.get('words')?.trim() || 'nothing';
+    throw fault('NODE_NOT_STARTED', { host: this.name, words });
   }
 }
 

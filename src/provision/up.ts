@@ -9,8 +9,7 @@
  *       run; when none runs, the first one that has data begins, so that an old cluster comes back
  *       instead of a second one being made; when none has data, the first host does. The others are
  *       started once that one answers, so that none ever waits for a node that did not come.
- *   U4  Nodes of another version are replaced one after the other, each only when the cluster is
- *       complete again: it keeps its majority all the time.
+ *   U4  Nodes of another version are replaced one at a time (`rolling-upgrade.ts`).
  */
 import { type Fault, fault, isFault, sleep } from '../core/index.ts';
 import { selfOf, troubles, type View } from './health.ts';
@@ -20,6 +19,7 @@ import { type ClusterKeyFile, chooseKey, type KeyChoice } from './key-choice.ts'
 import type { Program } from './program.ts';
 import type { Progress } from './progress.ts';
 import { RemoteHost } from './remote-host.ts';
+import { rollingUpgrade } from './rolling-upgrade.ts';
 import type { SessionOptions } from './ssh-session.ts';
 import { UpWork } from './up-work.ts';
 
@@ -108,8 +108,9 @@ class Up {
       await this.#begin();
       const running = this.#running;
       await this.#each((work) => work.start(addressesBut(work, running), this.#key !== null));
+      for (const { work } of this.#good) work.say('joining');
       await this.#untilWhole();
-      await this.#restartOneByOne();
+      await this.#upgrade();
     } finally {
       for (const { work } of this.#places) work.far.close();
     }
@@ -170,7 +171,6 @@ class Up {
   async #untilWhole(): Promise<void> {
     const { session, healthyMs = HEALTHY_MS } = this.#request;
     const deadline = session.clock.now() + healthyMs;
-    for (const { work } of this.#good) work.say('joining');
     for (;;) {
       const views = await this.#views();
       const missing = troubles(views);
@@ -196,13 +196,37 @@ class Up {
     return views.filter((view) => view !== null);
   }
 
-  async #restartOneByOne(): Promise<void> {
-    for (const place of this.#good.filter(({ work }) => work.wantsRestart)) {
-      if (this.#problem !== null) return;
-      const seeds = addressesBut(place.work, this.#running);
-      await this.#trying(place, (work) => work.restart(seeds, this.#key !== null));
-      await this.#untilWhole();
-    }
+  async #upgrade(): Promise<void> {
+    const { voters, session } = this.#request;
+    const nodes = this.#good
+      .filter(({ work }) => work.wantsRestart)
+      .map((place) => ({
+        name: place.work.name,
+        address: place.work.address,
+        say: (step: string) => {
+          if (place.failure === null) place.work.say(step);
+        },
+        status: () => this.#trying(place, (work) => work.status()),
+        restart: () => this.#restart(place),
+      }));
+    const problem = (): string | null => {
+      const failed = this.#places.find(({ failure }) => failure !== null);
+      if (failed !== undefined) return `the host ${failed.work.name} failed`;
+      if (this.#problem === null) return null;
+      const { seconds, problems } = this.#problem.parameters;
+      return `the cluster was incomplete after ${seconds} s (${problems})`;
+    };
+    const { clock, signal } = session;
+    const stopped = await rollingUpgrade({ nodes, voters, problem, clock, signal });
+    this.#problem = stopped ?? this.#problem;
+  }
+
+  async #restart(place: Place): Promise<void> {
+    const seeds = addressesBut(place.work, this.#running);
+    await this.#trying(place, (work) => work.restart(seeds, this.#key !== null));
+    if (place.failure !== null) return;
+    place.work.say('joining');
+    await this.#untilWhole();
   }
 
   #row({ work, failure, startedAt, endedAt, id }: Place): UpRow {

@@ -1,6 +1,7 @@
 import test from 'ava';
 import { present } from '../../src/core/index.ts';
 import {
+  CONTROL_LOG_FEATURE,
   FIRST_RELEASE_FEATURES,
   type JobSpec,
   type NodeVersion,
@@ -8,6 +9,7 @@ import {
   supportedFeatures,
 } from '../../src/job/index.ts';
 import { STORED } from '../../src/job/job-spec.ts';
+import { requireFeature } from '../../src/leader/capable-nodes.ts';
 import { Cluster } from './helpers/cluster.ts';
 import { specOf } from './helpers/specs.ts';
 import { Transcript } from './helpers/transcript.ts';
@@ -115,4 +117,19 @@ test('rescaling is refused while a node could not decode the command', async (t)
     code: 'CLUSTER_NOT_UPGRADED',
     message: /a:1 \(one\)/,
   });
+});
+
+test('a cluster feature is refused until every admitted node is known to support it', (t) => {
+  const leader = mixed();
+  const { control, links } = leader.leader;
+  const without = (nodes: readonly string[]) => (): void => {
+    const known = [...links].filter(
+      ([, { address }]) => !nodes.some((name) => address.includes(name)),
+    );
+    requireFeature({ control, links: new Map(known) }, CONTROL_LOG_FEATURE, 'do it');
+  };
+  t.throws(without([]), { code: 'CLUSTER_NOT_UPGRADED' });
+  t.throws(without(['a']), { code: 'CONTROL_UNAVAILABLE' });
+  leader.dead('a');
+  t.notThrows(() => requireFeature(leader.leader, CONTROL_LOG_FEATURE, 'do it'));
 });

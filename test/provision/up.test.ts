@@ -117,14 +117,28 @@ testUnless(
     for (const { action } of rowsOf(reported)) t.regex(action, /left running another version/);
     t.deepEqual(place.pids(), pids);
 
+    const broken = join(dir, 'broken');
+    writeFileSync(broken, '#!/bin/sh\n[ "$1" = version ]\n');
+    const stopped = await place.run('up', '--bin', broken, '--restart');
+    t.is(stopped.code, 3, stopped.stderr);
+    t.regex(stopped.stderr, /the upgrade stopped after 0 of 2 nodes because the host vm2 failed/);
+    t.deepEqual(pids.map(isRunning), [true, false], 'the leader is left alone');
+
     const restarted = await place.run('up', '--json', '--bin', fresh, '--restart');
     t.is(restarted.code, 0, restarted.stderr);
-    for (const { action, state, version } of rowsOf(restarted)) {
-      t.regex(action, /restarted/);
+    t.deepEqual(
+      rowsOf(restarted).map(({ action }) => action),
+      ['up to date, restarted', 'up to date, started'],
+    );
+    for (const { state, version } of rowsOf(restarted)) {
       t.is(state, 'healthy');
       t.regex(version ?? '', /^0\.0\.2 /);
     }
     t.false(pids.some(isRunning));
+
+    const members = await place.run('members', '--data', join(place.dir(0), 'data'));
+    t.regex(members.stdout, /BOOT ID +VERSION\n/);
+    t.is(members.stdout.match(/ alive .* \d+\.\d+\.\d+\S*$/gm)?.length, 2, members.stdout);
 
     await place.run('keygen', 'other.key');
     const foreign = await place.run('up', '--bin', fresh, '--key-file', 'other.key');

@@ -1,6 +1,6 @@
 /** `rainstorm members | switch | voters | points | leave | keygen`. */
 import { resolve } from 'node:path';
-import { fault } from '../../core/index.ts';
+import { fault, isFault } from '../../core/index.ts';
 import {
   type ClusterService,
   type MemberRow,
@@ -14,7 +14,7 @@ import type { CommandLine } from '../command-line.ts';
 import { type Io, write } from '../io.ts';
 import { pointsText, storeColumns } from './points.ts';
 import { printJson, printListing, printResult, type Shown } from './print.ts';
-import { REACH_FLAGS, targetOf } from './reach.ts';
+import { REACH_FLAGS, type Target, targetOf } from './reach.ts';
 
 async function askNode<T>(
   line: CommandLine,
@@ -40,6 +40,7 @@ const memberColumns: readonly Shown<MemberRow>[] = [
   { title: 'LOOP DELAY', align: 'right', cell: ({ load }) => unit(load?.loopDelayMs, 'ms') },
   { title: 'MEMORY', align: 'right', cell: ({ load }) => unit(load?.memoryMiB, 'MiB') },
   { title: 'BOOT ID', cell: ({ id }) => id.slice(id.indexOf('#') + 1).slice(0, 12) },
+  { title: 'VERSION', cell: ({ version }) => version ?? null },
 ];
 
 const idColumns: readonly Shown<MemberRow>[] = [
@@ -61,15 +62,30 @@ async function members(line: CommandLine, io: Io): Promise<ExitCode> {
   const { flags } = line;
   if (flags.protocol) return showProtocol(line, io);
   const all = await askNode(line, io, (cluster) => cluster.members());
-  const rows = all.filter(
+  const listed = all.filter(
     ({ isSelf, status }) => (!flags.self || isSelf) && (!flags.suspects || status === 'suspect'),
   );
+  const target = targetOf(line, io);
+  const rows = await Promise.all(listed.map((row) => withVersion(row, target)));
   await printListing(line, io, {
     rows: flags.ids ? rows : rows.toSorted((a, b) => (a.address < b.address ? -1 : 1)),
     columns: flags.ids ? idColumns : memberColumns,
     none: flags.suspects ? 'no members are suspected' : 'no members',
   });
   return 0;
+}
+
+/** A node of an earlier release lists no versions, so each live member is asked directly. */
+async function withVersion(row: MemberRow, target: Target): Promise<MemberRow> {
+  if (row.version !== undefined) return row;
+  if (target.kind !== 'cluster' || row.status !== 'alive') return { ...row, version: null };
+  try {
+    const node = await reachNode({ addresses: [row.address], keyFile: target.keyFile });
+    return { ...row, version: (await node.version().finally(node.close)).release };
+  } catch (error) {
+    if (!isFault(error)) throw error;
+    return { ...row, version: null };
+  }
 }
 
 async function showProtocol(line: CommandLine, io: Io): Promise<ExitCode> {
@@ -147,7 +163,7 @@ async function keygen(line: CommandLine, io: Io): Promise<ExitCode> {
 export const clusterCommands: Readonly<Record<string, Command>> = {
   members: {
     usage: 'members',
-    summary: 'list the members of the cluster',
+    summary: 'list the members of the cluster with their load and version',
     flags: [...REACH_FLAGS, 'json', 'self', 'ids', 'suspects', 'protocol'],
     words: [0, 0],
     run: members,

@@ -86,8 +86,17 @@ top level, user, port, identity, nodePort and dir set defaults, and keyFile name
 Host keys are verified against known_hosts or the fingerprint. Authentication uses the identity, the
 SSH agent or a default key. A passphrase is read from --passphrase-file or RAINSTORM_SSH_PASSPHRASE,
 and a password from --password-file; otherwise you are prompted. Nodes that other machines can reach
-need a cluster key, which is created if it does not exist.`,
+need a cluster key, which is created if it does not exist.
+
+--restart upgrades a running cluster one node at a time. After each node it waits until voters,
+replicas and jobs have recovered, and it stops at the first node or job that does not.`,
   flags: [...reaching, 'bin', 'keyFile', 'restart', 'voters'] satisfies readonly FlagName[],
+  optionTexts: {
+    restart: {
+      form: '--restart',
+      says: 'upgrade the nodes that run another version, one at a time',
+    },
+  },
   words: [0, 0],
   run: up,
 };

@@ -16,6 +16,8 @@ export interface MemberRow {
   readonly load: LoadFigures | null;
   /** milliseconds since this node heard that it died or left; older nodes do not say */
   readonly goneMs?: number;
+  /** as `0.1.0+d6f554d`; null until the member has answered; older nodes do not say */
+  readonly version?: string | null;
 }
 
 /** Where decisions are made, as this node knows it. */

@@ -70,6 +70,7 @@ import { ClusterCopies } from './cluster-copies.ts';
 import { ClusterFileParts, openNodeStore } from './cluster-files.ts';
 import { ConnectionRouter } from './connection-router.ts';
 import { JobParts } from './job-parts.ts';
+import { MemberReleases } from './member-releases.ts';
 import { NodeHistory } from './node-history.ts';
 import { openNodeSockets } from './node-sockets.ts';
 import { pointsRow } from './points-row.ts';
@@ -133,6 +134,7 @@ interface Parts {
   readonly logs: NodeLogs;
   readonly jobs: JobParts;
   readonly history: NodeHistory;
+  readonly releases: MemberReleases;
 }
 
 export class ClusterNode implements ClusterService {
@@ -140,16 +142,19 @@ export class ClusterNode implements ClusterService {
   readonly #membership: MembershipDriver;
   readonly #control: ClusterControl;
   readonly #history: NodeHistory;
+  readonly #releases: MemberReleases;
   /** Jobs and files, as this node answers for them. */
   readonly service: Service;
   readonly #ended = Promise.withResolvers<void>();
   #closing: Promise<void> | null = null;
 
-  private constructor(base: BaseParts, { membership, control, jobs, files, logs, history }: Parts) {
+  private constructor(base: BaseParts, parts: Parts) {
+    const { membership, control, jobs, files, logs, history, releases } = parts;
     this.#base = base;
     this.#membership = membership;
     this.#control = control;
     this.#history = history;
+    this.#releases = releases;
     this.service = nodeService({
       jobs: jobs.service,
       fs: files.fs,
@@ -199,6 +204,7 @@ export class ClusterNode implements ClusterService {
   }
 
   async members(): Promise<readonly MemberRow[]> {
+    this.#releases.refresh();
     const all = this.#membership.members();
     const order = new Map(ringOrder(all.map(({ address }) => address)).map((each, i) => [each, i]));
     const place = ({ address }: MemberRow): number => order.get(address) ?? 0;
@@ -211,6 +217,7 @@ export class ClusterNode implements ClusterService {
       incarnation: member.incarnation,
       ringId: ringPointOf(member.address),
       load: member.load,
+      version: this.#releases.of(member.id),
       ...(member.goneAt === undefined ? {} : { goneMs: Math.round(now - member.goneAt) }),
     }));
     return rows.sort((a, b) => place(a) - place(b) || (a.id < b.id ? -1 : 1));
@@ -373,7 +380,9 @@ async function openNode(options: ClusterNodeOptions, closers: Closer[]): Promise
     log,
   });
   closers.push(() => history.close());
-  const parts = { membership, control, files, logs, jobs, history };
+  const releases = new MemberReleases({ membership, transport, clock, log });
+  closers.push(() => releases.close());
+  const parts = { membership, control, files, logs, jobs, history, releases };
   const node = await ClusterNode.assemble(base, parts);
   const answers = {
     methods: () => ({ ...logs.methods(), ...clockMethods(clock), ...answersOf(node) }),

@@ -1,0 +1,22 @@
+/**
+ * `npm run soak:upgrade [-- OLD [NEW [SCENARIO]]]`: rolling upgrades under load, with `rainstorm up`
+ * and a real SSH server on loopback. OLD is the executable of commit d6f554d, and is built from the Git
+ * history unless given. NEW defaults to bin/rainstorm, which `npm run package` builds.
+ */
+import { join, resolve } from 'node:path';
+import { run } from './lib/children.mjs';
+import { buildRelease } from './lib/releases.mjs';
+import { environment, root, setUp, withComplaints } from './lib/setup.mjs';
+
+await withComplaints(async () => {
+  await setUp();
+  const [old = buildRelease('d6f554d'), current = join(root, 'bin', 'rainstorm'), only = ''] =
+    process.argv.slice(2);
+  const series = join('test', 'provision', 'upgrade-under-load.ts');
+  const { code } = await run('node', [series, resolve(old), resolve(current), only], {
+    cwd: root,
+    env: environment({}),
+    onText: (text) => process.stdout.write(text),
+  });
+  return code;
+});
