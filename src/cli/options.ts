@@ -149,6 +149,7 @@ export const options = {
   ),
   uiHost: text('--ui-host NAME', 'public host name of the web UI behind a reverse proxy'),
   uiActions: flag('--ui-actions', 'allow stopping jobs from the web UI'),
+  uiSamples: flag('--ui-samples', 'show live records in a web UI that other machines can reach'),
   yes: flag('--yes', 'delete the listed files'),
   help: flag('--help', 'print this help'),
   version: flag('--version', 'print the version'),

@@ -26,6 +26,7 @@ export const PAGE_FLAGS = [
   'uiCert',
   'uiHost',
   'uiActions',
+  'uiSamples',
 ] as const satisfies readonly FlagName[];
 
 /** `run`, which shows its job in the browser as well when --ui is given. */
@@ -120,6 +121,7 @@ export async function servePage(line: CommandLine, io: Io, place: Place): Promis
     token: tokenOf(keys, 'page'),
     metricsToken: place.isOneNode ? tokenOf(keys, 'metrics') : null,
     mayStop,
+    maySample: line.flags.uiSamples || !isOpen,
   });
   await write(io.stderr, `Open ${page.link}\n`);
   return page;

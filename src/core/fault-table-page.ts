@@ -22,6 +22,11 @@ export const pageFaults = {
     exit: 2,
     says: 'the web UI received an invalid request ({problem}); reload the page, or check the request parameters',
   },
+  PAGE_SAMPLES_OFF: {
+    domain: 'user',
+    exit: 2,
+    says: 'live samples are off because other machines can reach this web UI; restart it with --ui-samples, or run `rainstorm ui` on your own machine',
+  },
   PAGE_ONLY_LOOKS: {
     domain: 'user',
     exit: 2,

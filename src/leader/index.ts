@@ -33,7 +33,7 @@ export {
   type LeaderOptions,
   type NodeLink,
 } from './leader.ts';
-export { costOf, describeLimit, type Limit, limitOf, tuplesOfOne } from './limit.ts';
+export { backlogsOf, costOf, describeLimit, type Limit, limitOf, tuplesOfOne } from './limit.ts';
 export type { StopMode, SubmitOptions } from './requests.ts';
 export { TaskPlacement } from './scheduler.ts';
 export { inputStages, queuedFor, resultCount, sentTo, writingStages } from './stage-graph.ts';

@@ -95,6 +95,17 @@ export function tuplesOfOne(stages: readonly StageView[], stage: number): number
   return arriving[stage];
 }
 
+/** For each stage after the source, how many source records have not passed it, including unread ones. An estimate. */
+export function backlogsOf(stages: readonly StageView[]): number[] {
+  const { in: read = 0, bytes = 0, unread = 0, unreadRecords = 0 } = stages.at(0)?.counts ?? {};
+  const backlogs = [Math.max(unreadRecords, bytes === 0 ? 0 : (unread * read) / bytes)];
+  for (let stage = 1; stage < stages.length; stage++) {
+    const upstream = Math.max(...inputStages(stages, stage).map((input) => backlogs[input]));
+    backlogs.push(upstream + queuedFor(stages, stage) / (tuplesOfOne(stages, stage) || 1));
+  }
+  return backlogs.slice(1);
+}
+
 /** `match is the bottleneck; it needs 5 tasks to keep up and has 4`; null without a limit. */
 export function describeLimit(stages: readonly StageView[]): string | null {
   const limit = limitOf(stages);

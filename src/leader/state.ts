@@ -51,6 +51,7 @@ export interface JobEvent {
     | 'job-submitted'
     | 'job-started'
     | 'job-suspended'
+    | 'job-updated'
     | 'job-ended'
     | 'task-started'
     | 'task-restarted'

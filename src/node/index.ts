@@ -49,9 +49,16 @@ export { checkLeaderRelease, submitToCluster } from './cluster/submit-to-cluster
 export { type DataDir, dataDir } from './data-dir.ts';
 export { describeClient } from './jobs/client-versions.ts';
 export { type DeadLetterReader, firstDeadLetter } from './jobs/first-dead-letter.ts';
+export {
+  HISTORY_STEP_MS,
+  type MinuteLine,
+  minutesName,
+  type RecentLine,
+  recentLine,
+  recentName,
+} from './jobs/job-history.ts';
 export { jobLogName } from './jobs/job-log.ts';
 export { storePackage, unstorePackage } from './jobs/job-package.ts';
-export { type MinuteLine, minutesName } from './jobs/minute-counts.ts';
 export { collectPackage } from './jobs/package-files.ts';
 export { previewJob } from './jobs/preview-job.ts';
 export { isLocal, type LocalService, type RunService } from './local-service.ts';

@@ -59,9 +59,9 @@ import { firstDeadLetter } from './jobs/first-dead-letter.ts';
 import { onForgotten } from './jobs/forgotten-jobs.ts';
 import { guestHosts } from './jobs/guest-host.ts';
 import { JobFileCleaner, type JobFileCleanerOptions } from './jobs/job-file-cleaner.ts';
+import { JobHistory } from './jobs/job-history.ts';
 import { JobLog } from './jobs/job-log.ts';
 import { JobManager } from './jobs/job-manager.ts';
-import { MinuteCounts } from './jobs/minute-counts.ts';
 import { NodeTasks } from './jobs/node-tasks.ts';
 import { OperatorCommands, pythonEnvironments } from './jobs/operators.ts';
 import { sampleInput } from './jobs/sample-input.ts';
@@ -206,8 +206,8 @@ async function openParts(
   });
   closers.push(() => leader.close());
   if (!options.idle) {
-    const minutes = new MinuteCounts({ jobs: () => leader.jobs(), fs, clock, log });
-    closers.push(() => minutes.close());
+    const history = new JobHistory({ jobs: () => leader.jobs(), fs, clock, log });
+    closers.push(() => history.close());
   }
   if (!options.idle) for (const gone of control.state.nodes.keys()) leader.nodeLost(gone);
   const here = new NodeTasks({ worker, dir, vm: LOCAL });

@@ -189,13 +189,14 @@ interface SourceFacts {
 function sourceEnd(source: StageView, { spec, backlog, isLive }: SourceFacts): FlowPart {
   const names = spec?.sources.map(({ file }) => endName(file)) ?? ['source'];
   const name = names.length === 1 ? names[0] : `${names[0]} and ${names.length - 1} more`;
-  const { bytes = 0, unread = 0, in: read = 0 } = source.counts;
+  const { bytes = 0, unread = 0, in: read = 0, unreadRecords } = source.counts;
   const isFollowed = spec?.sources.some(({ follow }) => follow) ?? false;
+  const lag =
+    unreadRecords === undefined
+      ? `${shortCount(backlog.tuples)} unread`
+      : `consumer lag ${shortCount(unreadRecords)}`;
   const lines = isFollowed
-    ? [
-        `${humanRate(source.wanted ?? 0)} arriving`,
-        unread === 0 ? 'caught up' : `${shortCount(backlog.tuples)} unread`,
-      ]
+    ? [`${humanRate(source.wanted ?? 0)} arriving`, unread === 0 ? 'caught up' : lag]
     : [
         `${humanPercent(bytes, bytes + unread)} of ${humanBytes(bytes + unread)}`,
         `${humanCount(read)} read`,

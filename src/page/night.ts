@@ -4,15 +4,15 @@
  * Many events of one kind within a minute are one line: a node that dies takes all of its tasks along.
  */
 import { humanCount, isFault } from '../core/index.ts';
-import type { JobEvent, JobView } from '../leader/index.ts';
+import type { JobEvent } from '../leader/index.ts';
 import {
   type ClusterService,
-  jobLogName,
   type MinuteLine,
   minutesName,
   type NodeEvent,
   type Service,
 } from '../node/index.ts';
+import { eventsOf, linesOf } from './json-lines.ts';
 import type { Answering } from './places.ts';
 import type { Night, NightEvent } from './view.ts';
 
@@ -23,8 +23,6 @@ const MINUTE_MS = 60_000;
 const PARTS = 144;
 const JOBS_MAX = 8;
 const EVENTS_MAX = 40;
-/** Of the log of a job, so much of its end is read. */
-const LOG_BYTES = 256 * 1024;
 /** A followed source of which so much more than a minute's work waits is behind. */
 const BEHIND_MINUTES = 1;
 
@@ -58,7 +56,8 @@ async function jobsNight(service: Service, { from, to }: Span): Promise<JobsNigh
   for (const view of shown) {
     const minutes = await minutesOf(service, view.job, { from, to });
     jobs.push({ job: view.job, name: view.name, rates: ratesOf(minutes, from) });
-    events.push(...(await jobEvents(service, view, from)), ...turnsOf(view.name, minutes));
+    const logged = (await eventsOf(service, view.job)).filter(({ at }) => at >= from);
+    events.push(...describeEvents(logged, view.name), ...turnsOf(view.name, minutes));
   }
   return { jobs, events };
 }
@@ -98,22 +97,9 @@ async function minutesOf(
     minutesName(job, to),
   ]);
   const lines = await Promise.all(
-    [...days].sort().map((name) => linesOf<MinuteLine>(service, name, 0)),
+    [...days].sort().map((name) => linesOf<MinuteLine>(service, name)),
   );
   return lines.flat().filter(({ at }) => at >= from);
-}
-
-/** The lines of JSON in a file, from byte `from` on; none when it is not there. */
-async function linesOf<T>(service: Service, name: string, from: number): Promise<T[]> {
-  const pieces: Uint8Array[] = [];
-  try {
-    for await (const piece of service.read(name, from)) pieces.push(piece.slice());
-  } catch (error) {
-    if (isFault(error, 'FILE_MISSING')) return [];
-    throw error;
-  }
-  const lines = Buffer.concat(pieces).toString('utf8').split('\n').slice(0, -1);
-  return (from === 0 ? lines : lines.slice(1)).map((line) => JSON.parse(line));
 }
 
 /** How many tuples a second were read in each part of the time. */
@@ -162,6 +148,7 @@ type Descriptions = Readonly<
 const described: Descriptions = {
   'job-submitted': (_, name) => ({ text: `${name} was submitted`, isBad: false }),
   'job-suspended': (_, name) => ({ text: `${name} was suspended`, isBad: false }),
+  'job-updated': (_, name) => ({ text: `${name} was updated`, isBad: false }),
   'job-ended': ([{ text }], name) => {
     const how = text.replace(/^job \S+ \(\w+\) /, '').split('\n', 1)[0];
     return { text: `${name} ${how}`, isBad: how.startsWith('failed') };
@@ -185,21 +172,6 @@ function countOf({ length }: readonly JobEvent[], what: string): string {
 /** Without attempt, process and path, which are in the log. */
 function factsLeftOut(text: string): string {
   return text.split('\n', 1)[0].replace(/ \(attempt [^)]*\)/, '');
-}
-
-async function jobEvents(
-  service: Service,
-  { job, name }: JobView,
-  from: number,
-): Promise<NightEvent[]> {
-  const file = jobLogName(job);
-  const [info] = await service.list(file);
-  if (info === undefined) return [];
-  const events = await linesOf<JobEvent>(service, file, Math.max(0, info.length - LOG_BYTES));
-  return describeEvents(
-    events.filter(({ at }) => at >= from),
-    name,
-  );
 }
 
 export function describeEvents(events: readonly JobEvent[], name: string): NightEvent[] {

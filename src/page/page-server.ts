@@ -54,6 +54,8 @@ export interface PageOptions {
   /** Gives access to the metrics; null: there are none, because any node of a cluster answers. */
   readonly metricsToken: string | null;
   readonly mayStop: boolean;
+  /** Whether it shows live samples of records. */
+  readonly maySample: boolean;
 }
 
 export interface OpenPage {
@@ -72,7 +74,7 @@ export async function openPage(options: PageOptions): Promise<OpenPage> {
   const port = await listen(server, options);
   const guard: Guard = { hosts: hostsOf(host, names), token, metricsToken };
   const viewer = new Viewer({ place, clock, mayStop });
-  const answers = { place, mayStop, viewer };
+  const answers = { place, clock, mayStop, maySample: options.maySample, viewer };
   server.on('request', (request, response) => {
     new Exchange({ request, response, guard, answers, html, policy })
       .answer()

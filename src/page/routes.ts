@@ -1,18 +1,22 @@
 /** What the page can ask, a row each. The token was checked before. */
 import { z } from 'zod';
-import { fault, isFault } from '../core/index.ts';
+import { type Clock, fault, isFault } from '../core/index.ts';
 import type { Verdict } from '../verify/index.ts';
+import { readCharts } from './charts.ts';
 import { letterInputs, lettersOf } from './letters.ts';
 import { jobLog, searchText, taskLog } from './logs.ts';
 import { METRICS_TYPE, metricsText } from './metrics.ts';
 import type { Place } from './places.ts';
+import { readSamples } from './samples.ts';
 import type { Proof } from './view.ts';
 import type { Viewer } from './viewer.ts';
 
 export interface RouteOptions {
   readonly place: Place;
   readonly viewer: Viewer;
+  readonly clock: Clock;
   readonly mayStop: boolean;
+  readonly maySample: boolean;
 }
 
 /** What is sent as it is; other answers become JSON. */
@@ -39,6 +43,15 @@ const number = z.coerce.number().int().nonnegative();
 export const routes: Readonly<Record<string, Route>> = {
   'GET /api/view': ({ viewer }) => viewer.view(),
   'GET /api/night': ({ viewer }) => viewer.night(),
+  'GET /api/charts': ({ place, clock }, given) => {
+    const { job: id } = z.object({ job }).parse(given);
+    return place.ask(({ service }) => readCharts(service, id, clock.wall()));
+  },
+  'POST /api/samples': ({ place, maySample }, given) => {
+    const { job: id } = z.object({ job }).parse(given);
+    if (!maySample) throw fault('PAGE_SAMPLES_OFF', {});
+    return place.ask(({ service }) => readSamples(service, id));
+  },
   'GET /api/letters': ({ place }, given) => {
     const { job: id } = z.object({ job }).parse(given);
     return place.ask(({ service }) => lettersOf(service, id));
@@ -104,5 +117,6 @@ export function statusOf(error: unknown): number {
   if (isFault(error, 'JOB_UNKNOWN') || isFault(error, 'LOG_FILE_MISSING')) return 404;
   if (isFault(error, 'TUPLE_UNKNOWN')) return 404;
   if (isFault(error, 'PAGE_ONLY_LOOKS') || isFault(error, 'PAGE_NAME_WRONG')) return 403;
+  if (isFault(error, 'PAGE_SAMPLES_OFF')) return 403;
   return isFault(error) ? 503 : 500;
 }

@@ -35,7 +35,7 @@ export interface Answer {
 }
 
 /** What can be seen of one job. */
-export type Tab = 'tasks' | 'letters' | 'way' | 'log' | 'proof';
+export type Tab = 'charts' | 'tasks' | 'samples' | 'letters' | 'way' | 'log' | 'proof';
 
 export interface JobCard {
   readonly job: string;
@@ -190,6 +190,40 @@ export interface Proof {
     readonly outcome: string;
     readonly first: string;
   }[];
+}
+
+/** What `GET /api/charts` answers: the last hour of a job. */
+export interface JobCharts {
+  /** Milliseconds since 1970, ascending. */
+  readonly times: readonly number[];
+  readonly charts: readonly Chart[];
+  /** Oldest first. */
+  readonly marks: readonly ChartMark[];
+}
+
+export interface Chart {
+  readonly title: string;
+  readonly unit: 'rate' | 'count' | 'bytes' | 'ms';
+  /** One or two, each with a value for each time; null where it is unknown. */
+  readonly series: readonly {
+    readonly label: string;
+    readonly values: readonly (number | null)[];
+  }[];
+}
+
+export interface ChartMark {
+  readonly at: number;
+  readonly kind: 'restart' | 'rescale' | 'update';
+  readonly text: string;
+}
+
+/** `POST /api/samples` answers with one of these for each step. */
+export interface StepSamples {
+  readonly id: string;
+  readonly name: string;
+  readonly kind: string;
+  /** Newest first. */
+  readonly records: readonly { readonly at: number; readonly text: string }[];
 }
 
 /** What `GET /api/night` answers: what happened while nobody looked. */

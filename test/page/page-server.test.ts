@@ -10,6 +10,9 @@ import { silentLog, systemClock } from '../../src/core/index.ts';
 import { type OpenPage, openPage, type PageOptions } from '../../src/page/index.ts';
 import { searchText } from '../../src/page/logs.ts';
 import { command } from '../cli/helpers.ts';
+import { freePorts } from '../connectors/kafka/servers.ts';
+import { Place, same } from '../e2e/helpers/place.ts';
+import { until } from '../helpers/poll.ts';
 import { testUnless } from '../helpers/skip.ts';
 import { tmpDir } from '../helpers/tmp-dir.ts';
 
@@ -206,6 +209,28 @@ test('an address that others reach is refused without a certificate or a proxy',
     /an IP address and port such as 127\.0\.0\.1:7080, not here/,
   );
   t.regex((await run('--ui', '--hosts', 'a')).stderr, /--ui cannot be combined with --hosts/);
+});
+
+test('a web UI that others reach shows samples only with --ui-samples', async (t) => {
+  const place = new Place(t);
+  place.write('in.txt', 'one\n');
+  await place.done(t, place.job({ name: 'copy', sources: ['in.txt'], stages: [same] }));
+  const statusWith = async (...options: string[]): Promise<number> => {
+    const [port] = await freePorts(1);
+    const ui = place.start(['ui', '--ui-bind', `127.0.0.1:${port}`, ...options]);
+    const [, token] = await until(() => /#(\S+)\n/.exec(ui.stderr()), { what: 'the link' });
+    const { status } = await fetch(`http://127.0.0.1:${port}/api/samples`, {
+      method: 'POST',
+      headers: { authorization: `Bearer ${token}`, 'content-type': 'application/json' },
+      body: JSON.stringify({ job: 'copy' }),
+    });
+    ui.interrupt();
+    await ui.ended;
+    return status;
+  };
+  t.is(await statusWith(), 200);
+  t.is(await statusWith('--ui-host', 'rain.example'), 403);
+  t.is(await statusWith('--ui-host', 'rain.example', '--ui-samples'), 200);
 });
 
 test('a search is for the text as it stands', async (t) => {

@@ -26,7 +26,8 @@ export const uiCommand: Command = {
   help: `Serves the web UI on this machine and prints its link. The link contains an access token, so anyone
 who has the link can see everything. For a cluster, the web UI queries any node and fails over to
 another; the nodes need no additional open port. It is read-only unless you pass --ui-actions, which
-allows stopping jobs. \`rainstorm run JOB --ui\` and \`rainstorm node --ui\` serve the same web UI.`,
+allows stopping jobs. \`rainstorm run JOB --ui\` and \`rainstorm node --ui\` serve the same web UI.
+See \`rainstorm help monitoring\`.`,
   flags: [...REACH_FLAGS, ...PAGE_FLAGS],
   words: [0, 0],
   run: ui,

@@ -31,9 +31,9 @@ import { forAnyRelease } from '../jobs/client-versions.ts';
 import { firstDeadLetter } from '../jobs/first-dead-letter.ts';
 import { onEnded, onForgotten } from '../jobs/forgotten-jobs.ts';
 import { JobFileCleaner } from '../jobs/job-file-cleaner.ts';
+import { JobHistory } from '../jobs/job-history.ts';
 import { JobLog } from '../jobs/job-log.ts';
 import { JobManager } from '../jobs/job-manager.ts';
-import { MinuteCounts } from '../jobs/minute-counts.ts';
 import { NodeTasks } from '../jobs/node-tasks.ts';
 import { pythonEnvironments, pythonHere } from '../jobs/operators.ts';
 import { PackagedOperators } from '../jobs/packaged-operators.ts';
@@ -116,9 +116,9 @@ export class JobParts {
         const publisher = new ResultPublisher({ control: control.log, fs, clock, log });
         this.#publisher = publisher;
         const jobs = (): readonly JobView[] => this.#leadership.leader?.jobs() ?? [];
-        const minutes = new MinuteCounts({ jobs, fs, clock, log });
+        const history = new JobHistory({ jobs, fs, clock, log });
         return () => {
-          void minutes.close();
+          void history.close();
           publisher.close();
           cleaner.close();
         };

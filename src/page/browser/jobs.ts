@@ -17,7 +17,7 @@ export function JobSection({ card, show }: JobProps): ComponentChild {
     h(
       'div',
       { class: 'line' },
-      h('h2', {}, h('button', { onClick: () => show(job, 'tasks') }, name)),
+      h('h2', {}, h('button', { onClick: () => show(job, 'charts') }, name)),
       h('span', { class: 'soft' }, state),
       h(
         'span',
@@ -87,8 +87,8 @@ function End({ name, lines, isBad }: Extract<FlowPart, { kind: 'end' }>): Compon
     { class: 'cell end' },
     h('b', { title: name }, name),
     lines.map((line, i) => {
-      const needsSomebody = isBad && i === lines.length - 1;
-      return h('span', { key: i, class: needsSomebody ? 'row warn' : 'row soft' }, line);
+      const isWarning = isBad && i === lines.length - 1;
+      return h('span', { key: i, class: isWarning ? 'row warn' : 'row soft' }, line);
     }),
   );
 }

@@ -12,7 +12,7 @@ export interface Link {
 /** Opens a tab of a job. */
 export type Show = (job: string, tab: Tab, tuple?: string) => void;
 
-const tabs: readonly Tab[] = ['tasks', 'letters', 'way', 'log', 'proof'];
+const tabs: readonly Tab[] = ['charts', 'tasks', 'samples', 'letters', 'way', 'log', 'proof'];
 
 /** `TOKEN/JOB/TAB/TUPLE` */
 export function readLink(fragment: string): Link {
@@ -21,7 +21,7 @@ export function readLink(fragment: string): Link {
   return {
     token,
     job: job === '' ? null : decodeURIComponent(job),
-    tab: known ?? 'tasks',
+    tab: known ?? 'charts',
     tuple: decodeURIComponent(tuple),
   };
 }

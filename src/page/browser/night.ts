@@ -1,33 +1,17 @@
 import { type ComponentChild, h } from 'preact';
-import { useEffect, useState } from 'preact/hooks';
 import type { Night } from '../view.ts';
 import type { Api } from './api.ts';
+import { useRepeated } from './repeated.ts';
 
 const ASK_MS = 30_000;
 const WIDTH = 372;
 const ROW = 44;
 const HOUR_MS = 3_600_000;
 
-/** What happened while nobody looked: a curve for each job, and events. */
+/** The last twelve hours: the throughput of each job, and events. */
 export function NightPart({ api }: { readonly api: Api }): ComponentChild {
-  const [night, setNight] = useState<Night | null>(null);
-  useEffect(() => {
-    let timer = 0;
-    const ask = async (): Promise<void> => {
-      clearTimeout(timer);
-      if (document.hidden) return;
-      // the header says when nobody answers
-      const answer = await api.get<Night>('/api/night').catch(() => null);
-      if (answer !== null) setNight(answer);
-      timer = window.setTimeout(ask, ASK_MS);
-    };
-    document.addEventListener('visibilitychange', ask);
-    void ask();
-    return () => {
-      clearTimeout(timer);
-      document.removeEventListener('visibilitychange', ask);
-    };
-  }, [api]);
+  // The header reports a server that does not respond.
+  const { value: night } = useRepeated(() => api.get<Night>('/api/night'), ASK_MS);
   if (night === null) return null;
   const { from, events, isPart } = night;
   const jobs = night.jobs.filter(({ rates }) => rates.some((rate) => rate !== null));

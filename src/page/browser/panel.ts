@@ -1,9 +1,11 @@
 import { type ComponentChild, Fragment, h } from 'preact';
 import { useState } from 'preact/hooks';
 import type { Proof, Tab } from '../view.ts';
+import { ChartsTab } from './charts.ts';
 import { LettersTab } from './letters.ts';
 import type { Show } from './link.ts';
 import { LogTab } from './log.ts';
+import { SamplesTab } from './samples.ts';
 import type { TabProps } from './tab-props.ts';
 import { Table } from './table.ts';
 import { WayTab } from './way.ts';
@@ -16,7 +18,9 @@ interface PanelProps extends TabProps {
 }
 
 const tabs: Readonly<Record<Tab, string>> = {
+  charts: 'Charts',
   tasks: 'Tasks',
+  samples: 'Samples',
   letters: 'Dead letters',
   way: 'Trace',
   log: 'Log',
@@ -40,6 +44,8 @@ export function Panel({ api, card, tab, tuple, show, mayStop }: PanelProps): Com
         return h('button', { key: id, 'aria-pressed': id === tab, onClick: open }, name);
       }),
     ),
+    tab === 'charts' ? h(ChartsTab, props) : null,
+    tab === 'samples' ? h(SamplesTab, props) : null,
     tab === 'tasks' ? h(TasksTab, { ...props, mayStop }) : null,
     tab === 'letters' ? h(LettersTab, { ...props, follow }) : null,
     tab === 'way' ? h(WayTab, { ...props, tuple, follow }) : null,

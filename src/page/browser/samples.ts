@@ -1,0 +1,55 @@
+import { type ComponentChild, h } from 'preact';
+import { useState } from 'preact/hooks';
+import type { StepSamples } from '../view.ts';
+import { useRepeated } from './repeated.ts';
+import type { TabProps } from './tab-props.ts';
+
+const REFRESH_MS = 1500;
+
+/** The latest output of each step. The job is sampled only while this tab asks for it. */
+export function SamplesTab({ api, card }: TabProps): ComponentChild {
+  const [isPaused, setPaused] = useState(false);
+  const { value: steps, problem } = useRepeated(
+    () => api.post<StepSamples[]>('/api/samples', { job: card.job }),
+    isPaused || !card.isLive ? null : REFRESH_MS,
+  );
+  if (steps === null) {
+    const text = card.isLive ? problem || 'Loading samples…' : 'Only a running job has samples.';
+    return h('p', { class: 'none soft' }, text);
+  }
+  const toggle = (): void => setPaused(!isPaused);
+  return h(
+    'div',
+    { class: 'samples' },
+    h(
+      'p',
+      { class: 'none soft' },
+      'A few recent output records of each step, newest first. ',
+      card.isLive && h('button', { class: 'act', onClick: toggle }, isPaused ? 'Resume' : 'Pause'),
+    ),
+    problem === '' ? null : h('p', { class: 'warn' }, problem),
+    steps.map((step) => h(Step, { ...step, key: step.id })),
+  );
+}
+
+function Step({ name, kind, records }: StepSamples): ComponentChild {
+  return h(
+    'div',
+    { class: 'sample', role: 'group', 'aria-label': `Output of ${name}` },
+    h('div', {}, h('h3', {}, name), h('span', { class: 'soft' }, kind)),
+    records.length === 0
+      ? h('p', { class: 'soft' }, 'No output since sampling started.')
+      : h(
+          'ol',
+          {},
+          records.map(({ at, text }) =>
+            h(
+              'li',
+              {},
+              h('time', { class: 'soft wide' }, new Date(at).toLocaleTimeString()),
+              h('pre', {}, text),
+            ),
+          ),
+        ),
+  );
+}

@@ -1,0 +1,125 @@
+/** The charts of a job's last hour, from the lines that `JobHistory` records and the job's log. */
+import { isResting, type JobEvent } from '../leader/index.ts';
+import {
+  HISTORY_STEP_MS,
+  type RecentLine,
+  recentLine,
+  recentName,
+  type Service,
+} from '../node/index.ts';
+import { eventsOf, linesOf } from './json-lines.ts';
+import type { Chart, ChartMark, JobCharts } from './view.ts';
+
+const HOUR_MS = 3_600_000;
+/** Lines that are further apart have a gap between them: the job was suspended, or had no leader. */
+const GAP_MS = 2.5 * HISTORY_STEP_MS;
+/** Tasks report four times a second, so a rate over a shorter time would be noise. */
+const RATE_MS_MIN = 3000;
+const MARKS_MAX = 100;
+
+export async function readCharts(service: Service, name: string, now: number): Promise<JobCharts> {
+  const view = await service.job(name);
+  const from = now - HOUR_MS;
+  const [events, ...hours] = await Promise.all([
+    eventsOf(service, view.job),
+    ...[from, now].map((at) => linesOf<RecentLine>(service, recentName(view.job, at))),
+  ]);
+  const lines = hours.flat();
+  // A job that has just started need not wait for its second line.
+  const isYoung = lines.length < 2 && now - (lines.at(0)?.at ?? from) >= RATE_MS_MIN;
+  if (isYoung && !isResting(view.state)) lines.push(recentLine(view, now));
+  return chartsOf(lines, events, from);
+}
+
+export function chartsOf(
+  lines: readonly RecentLine[],
+  events: readonly JobEvent[],
+  from: number,
+): JobCharts {
+  // A new leader's clock may be behind that of the old one.
+  const sorted = lines.toSorted((a, b) => a.at - b.at);
+  const points = sorted.flatMap((line, i): Point[] => {
+    const isGap = i > 0 && line.at - sorted[i - 1].at > GAP_MS;
+    return isGap ? [{ at: sorted[i - 1].at + HISTORY_STEP_MS }, line] : [line];
+  });
+  const restarts = events.filter(({ kind }) => kind === 'task-restarted').map(({ at }) => at);
+  const shown = <T>(values: readonly T[]): T[] => values.filter((_, i) => points[i].at >= from);
+  const rate = (name: 'in' | 'out'): Values => shown(ratesOf(points, name, restarts));
+  const gauge = (name: keyof RecentLine): Values => shown(points.map((at) => at[name] ?? null));
+  const charts = [
+    chart('Throughput', 'rate', { in: rate('in'), out: rate('out') }),
+    chart('Lag', 'count', { unprocessed: gauge('backlog'), 'in Kafka': gauge('unreadRecords') }),
+    chart('Watermark lag', 'ms', { behind: gauge('watermarkLagMs') }),
+    chart('State size', 'count', { entries: gauge('stateKeys') }),
+    chart('Stored state', 'bytes', { 'snapshot and log': gauge('stateBytes') }),
+  ];
+  return {
+    times: shown(points.map(({ at }) => at)),
+    charts: charts.filter(({ series }) => series.length > 0),
+    marks: marksOf(events)
+      .filter(({ at }) => at >= from)
+      .slice(-MARKS_MAX),
+  };
+}
+
+type Point = Partial<RecentLine> & Pick<RecentLine, 'at'>;
+type Values = (number | null)[];
+
+function chart(title: string, unit: Chart['unit'], all: Record<string, Values>): Chart {
+  const known = Object.entries(all).filter(([, values]) => values.some((value) => value !== null));
+  return { title, unit, series: known.map(([label, values]) => ({ label, values })) };
+}
+
+/**
+ * A recovering task reports less than it had reached, and then jumps to its recovered count. So only growth beyond the
+ * highest total counts, and an interval in which a task came back has no rate.
+ */
+function ratesOf(
+  points: readonly Point[],
+  name: 'in' | 'out',
+  restarts: readonly number[],
+): Values {
+  let highest = 0;
+  return points.map(({ at, [name]: total }, i) => {
+    const before = points[i - 1];
+    const growth = Math.max(0, (total ?? 0) - highest);
+    highest += growth;
+    if (total === undefined || before?.[name] === undefined || before.at === at) return null;
+    if (restarts.some((restart) => before.at < restart && restart <= at)) return null;
+    return (growth * 1000) / (at - before.at);
+  });
+}
+
+/** Events of one kind that follow each other closely are one mark: a lost node restarts many tasks. */
+function marksOf(events: readonly JobEvent[]): ChartMark[] {
+  const groups: { readonly kind: ChartMark['kind']; readonly events: JobEvent[] }[] = [];
+  /** An update starts every task again, which is no restart. These tasks have started since the last one. */
+  let started: Set<string | undefined> | null = null;
+  for (const event of events) {
+    if (event.kind === 'job-updated') started = new Set();
+    const isStart = event.kind === 'task-started' || event.kind === 'task-restarted';
+    const isPlanned = isStart && started?.has(event.task) === false;
+    if (isStart) started?.add(event.task);
+    const kind = isPlanned ? null : kindOf(event);
+    const last = groups.at(-1);
+    if (kind === 'restart' && last?.kind === kind && event.at - last.events[0].at < HISTORY_STEP_MS)
+      last.events.push(event);
+    else if (kind !== null) groups.push({ kind, events: [event] });
+  }
+  return groups.map(({ kind, events: group }) => ({ at: group[0].at, kind, text: textOf(group) }));
+}
+
+function kindOf({ kind, text }: JobEvent): ChartMark['kind'] | null {
+  if (kind === 'task-restarted' || kind === 'operator-restarted') return 'restart';
+  if (kind === 'job-updated') return 'update';
+  // Other events of this kind are advice, or the end of a rescale.
+  return kind === 'stage-scaled' && text.includes(' is scaling from ') ? 'rescale' : null;
+}
+
+function textOf(group: readonly JobEvent[]): string {
+  const tasks = [...new Set(group.flatMap(({ task }) => task?.replace(/^.*\//, '') ?? []))];
+  if (tasks.length === 0) return group[0].text.replace(/^job (\S+) \(\w+\)/, '$1');
+  const names = tasks.length > 3 ? `${tasks.length} tasks` : tasks.join(', ');
+  const isOperator = group.every(({ kind }) => kind === 'operator-restarted');
+  return isOperator ? `the operator process of ${names}` : names;
+}
