@@ -17,7 +17,7 @@ from _csv import Error as CsvError
 from ._encoding import Unreadable
 from ._pieces import Piece
 from ._rows import fit, row_type
-from .formats.csv_text import lines_of, reader_of
+from .formats.csv_text import regular_lines, lines_of, reader_of
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -116,6 +116,8 @@ class TableReader:
             text = doubled_rows(text, self.delimiter, final)
         first = self.line
         is_plain = '"' not in text and len(self.delimiter) == 1
+        if is_plain and (piece := self.regular_piece(text)):
+            return piece
         rows, has_blank = self.cut_plain(text) if is_plain else self.cut_quoted(text, final)
         self.rest = given[len(given) - len(self.rest):]  # what follows may show another meaning of its backslashes
         if self.header and (not is_plain or self.delimiter.join(self.header) in text):
@@ -139,6 +141,19 @@ class TableReader:
         if not is_plain:
             line_of = partial(quoted_line, text, self.delimiter, first)
         return Piece(rows, line_of, made, self.names if is_usual else None, blanks)
+
+    def regular_piece(self, text: str) -> Piece | None:
+        """Rows that need no attention are split as they are read, which takes half the time."""
+        delimiter = self.delimiter
+        watches_thousands = self.integers != () and delimiter == ';' and self.dialect.decimal is None
+        if self.decimals or watches_thousands or self.header and delimiter.join(self.header) in text:
+            return None
+        lines = regular_lines(text, delimiter, len(self.names))
+        if lines is None:
+            return None
+        first, row = self.line, row_type(self.names)
+        self.line += len(lines)
+        return Piece(lines, first.__add__, lambda each: map(row, map(str.split, each, repeat(delimiter))), self.names)
 
     def cut_plain(self, text: str) -> tuple[Rows, bool]:
         """The rows of text without quotes, and whether any of them is empty."""

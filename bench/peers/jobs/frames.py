@@ -5,10 +5,12 @@ import polars
 import rainstorm
 from rainstorm import agg
 
+TYPES = {**dict.fromkeys('id at customer country category currency status'.split(), str), 'quantity': int, 'price': float}
+
 orders = rainstorm.csv()
 
 
-@orders.batch(frame='polars', types={'quantity': int, 'price': float})
+@orders.batch(frame='polars', types=TYPES)
 def groups(frame: polars.DataFrame) -> polars.DataFrame:
     return frame.group_by('country').agg(polars.len(), polars.sum('quantity'), polars.max('price'))
 

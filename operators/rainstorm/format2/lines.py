@@ -11,6 +11,8 @@ from __future__ import annotations
 
 import json
 from base64 import b64decode, b64encode
+from itertools import groupby, islice
+from operator import length_hint
 
 from .._pickled import dumps, loads
 from .._rows import Row, row_of
@@ -19,13 +21,14 @@ from ..formats.json_text import FLAT
 from ..graph.aggregate import Aggregate
 from ..runtime.builder import Builder
 from ..runtime.chunk import END, FOREVER, NEVER
-from ..runtime.exchange import Inlet, Outlet, Port
+from ..runtime.exchange import Inlet, Outlet, Port, Records
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Sequence
+    from collections.abc import Callable, Iterator, Sequence
     from typing import Any
 
+    from .._pieces import Piece
     from ..graph.nodes import Node
     from ..runtime.chunk import Chunk
     from ..runtime.context import Context
@@ -63,27 +66,30 @@ class ChainBuilder(Builder):
         inlet.has_keys = True
         return inlet
 
-    def decode(self, lines: Iterable[str]) -> list[Any]:
-        (edge,) = self.inlets
+    def read_lines(self, piece: Piece, limit: int) -> Iterator[tuple[str, Records | int]]:
         node = self.part.nodes[0]
         assert isinstance(node, Aggregate)
-        late, rows = lateness(self.context, node), list['Any']()
-        for line in lines:
-            value = json.loads(line.partition(',')[2])
-            if isinstance(value, int):
-                rows.append((edge, value - late))
+        late, last_line = lateness(self.context, node), piece.size - length_hint(piece.cursor) - 1
+        values = [json.loads(line.partition(',')[2]) for line in islice(piece.cursor, limit)]
+        for is_mark, run in groupby(values, lambda value: isinstance(value, int)):
+            found = list(run)
+            last_line += len(found)
+            if is_mark:
+                yield from (('back', newest - late) for newest in found)
                 continue
-            key, time, newest, record = loads(b64decode(value)) if isinstance(value, str) else _fields(*value)
-            rows.append((edge, newest - late, None, key, time, record))
-        return rows
+            rows = (loads(b64decode(one)) if isinstance(one, str) else _fields(*one) for one in found)
+            keys, events, newest, records = zip(*rows)
+            times = [time - late for time in newest]
+            yield 'back', Records([('back', 0, range(len(times)), times, None, keys, events, records)], last_line)
 
 
 class TimesInlet(Inlet):
     """The newest time in a record's line is also a watermark."""
 
-    def receive(self, producer: int, rows: Sequence[tuple[Any, ...]], first: int) -> None:
-        super().receive(producer, rows, first)
-        self.advance(0, rows[-1][1])
+    def receive(self, producer: int, found: Records | int) -> None:
+        super().receive(producer, found)
+        if isinstance(found, Records):
+            self.advance(0, found.times()[-1])
 
 
 class TimesOutlet(Outlet):

@@ -5,7 +5,7 @@ from __future__ import annotations
 import io
 import sys
 from _csv import field_size_limit, reader
-from itertools import islice
+from itertools import islice, repeat
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -23,6 +23,21 @@ def reader_of(lines: Iterable[str], delimiter: str) -> Any:
 
 def lines_of(text: str) -> list[str]:
     return list(io.StringIO(text, newline=''))
+
+
+def regular_lines(text: str, delimiter: str, fields: int) -> list[str] | None:
+    """The lines of text without quotes, if each has that many fields, ends with a line break, and is not blank."""
+    if not delimiter.isascii():
+        return None
+    if '\r' in text:
+        text = text.replace('\r\n', '\n').replace('\r', '\n')
+    others = bytes(range(256)).replace(b'\n', b'').replace(delimiter.encode(), b'')
+    lines = text.split('\n')
+    if lines.pop():
+        return None
+    expected = (delimiter * (fields - 1) + '\n').encode() * len(lines)
+    is_regular = text.encode('utf-8', 'ignore').translate(None, others) == expected
+    return lines if is_regular and all(map(str.lstrip, lines, repeat(delimiter + ' '))) else None
 
 
 def rows_in(text: str, delimiter: str) -> list[list[str]]:

@@ -7,7 +7,6 @@ and dates stay text too. A column with a number such as 01234 stays text, unless
 from __future__ import annotations
 
 import io
-import re
 
 from .record import Record
 
@@ -19,13 +18,18 @@ if TYPE_CHECKING:
 _LEADING_ZERO = r'^0\d+$'
 
 
+def _may_have_leading_zero(data: bytes, delimiter: str) -> bool:
+    """Whether a field begins with a zero and another digit. A regular expression would take longer than parsing."""
+    shape = (b'\n' + data).translate(bytes.maketrans(b'23456789"' + delimiter.encode(), b'11111111\n\n'))
+    return b'\n00' in shape or b'\n01' in shape
+
+
 class Frames:
     def __init__(self, types: Mapping[str, type]) -> None:
         self.types = dict(types)
 
     def of_csv(self, data: bytes, names: Sequence[str], delimiter: str) -> Any:
-        separator = re.escape(delimiter.encode())
-        if re.search(rb'[\n"%s]0\d+[\r\n"%s]' % (separator, separator), b'\n' + data):
+        if not self.types.keys() >= set(names) and _may_have_leading_zero(data, delimiter):
             self.types = {**dict.fromkeys(self._zero_padded(data, names, delimiter), str), **self.types}
         return self._read_csv(data, names, delimiter, {name: self.types[name] for name in names if name in self.types})
 
@@ -139,7 +143,7 @@ class PolarsFrames(Frames):
             new_columns=list(names),
             separator=delimiter,
             schema_overrides=dict(types),
-            infer_schema_length=None,
+            infer_schema_length=0 if len(types) == len(names) else None,
         )
         if frame.width != len(names):
             raise ValueError('a row has more fields than the header')

@@ -28,6 +28,9 @@ OFFSET = r'[+\u2212-](?:[01]\d|2[0-3])(?::?[0-5]\d){0,2}'
 ZONE = rf'(?: ?(Z|UTC|GMT|{OFFSET})(?:\[[^]]+\])*)?'
 
 RFC_3339 = rf'(\d{{4}})-(\d\d)-(\d\d)(?:[T ]{HOUR}:{MINUTE}(?::{SECONDS}(?:[.,](\d+))?)?{ZONE})?'
+# The same with seconds: the first SECOND_LENGTH characters name a second, and the rest is added to it.
+SECOND_LENGTH = 19
+WITH_SECONDS = rf'\d{{4}}-\d\d-\d\d[T ]\d\d:\d\d:\d\d(?:[.,](\d+))?{ZONE}'
 ISO_8601 = (rf'(\d{{4}})(?:(?!-\d{{4}})-?(\d\d)-?(\d\d)|-(0[1-9]|1[0-2])$|-?W(\d\d)(?:-?(\d))?|-?(\d{{3}}))'
             rf'(?:([T ]){HOUR}(?::?{MINUTE}(?::?{SECONDS})?)?(?:[.,](\d+))?{ZONE})?')
 # Digits only. As Unix time they would be a day in 1970 or, with the hour, a day from 2033 on.
@@ -63,6 +66,12 @@ def parse_text(text: str) -> int | None:
         if found := _compiled(pattern).fullmatch(text):
             return parse(found)
     return None
+
+
+def ending_of(text: str) -> int | None:
+    """What the fraction and the zone of an RFC 3339 time add to its second; None for other text."""
+    found = _compiled(WITH_SECONDS).fullmatch(text)
+    return None if found is None else _instant(EPOCH, None, None, None, *found.groups())
 
 
 def parse_compact(text: str) -> int | None:

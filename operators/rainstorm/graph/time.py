@@ -15,8 +15,6 @@ if TYPE_CHECKING:
     from .._steps import Field
     from .._time import Duration
 
-_CACHED_TIMES = frozenset((str, int))
-
 
 class Arrival:
     """The type of `rainstorm.ARRIVAL`."""
@@ -96,6 +94,8 @@ class Timed(Node):
 
     def write(self, loop: Loop, is_row: bool) -> None:
         """Add the lines that assign the event time to `t`."""
+        from ..formats.timestamps import SECOND_LENGTH
+
         role = f'the time of {self.step}'
         if isinstance(self.time, Arrival):
             loop.add('t = 0')
@@ -104,11 +104,15 @@ class Timed(Node):
             write_fields(loop, 't', (self.time,), is_row, role)
         else:
             loop.add(f't = {loop.call(self.time)}', role)
-        cached, read = loop.bind(self.reader.cached), loop.bind(self.reader.read)
-        if is_row and isinstance(self.time, str):
-            loop.add(f't = {cached}(t)', role)
-        else:
-            loop.add(f't = {cached}(t) if {loop.bind(type)}(t) in {loop.bind(_CACHED_TIMES)} else {read}(t)', role)
+        reader, kind = self.reader, loop.bind(type)
+        cached, seconds = loop.bind(reader.cached), loop.bind(reader.seconds)
+        loop.add(f'if {kind}(t) is not {loop.bind(str)}:')
+        loop.add(f'    t = {cached}(t) if {kind}(t) is {loop.bind(int)} else {loop.bind(reader.read)}(t)', role)
+        loop.add(f'elif {seconds} and (h := {seconds}.get(t[:{SECOND_LENGTH}])) is not None and (')
+        loop.add(f'        x := {loop.bind(reader.endings)}.get(t[{SECOND_LENGTH}:])) is not None:')
+        loop.add('    t = h + x')
+        loop.add('else:')
+        loop.add(f'    t = {cached}(t)', role)
 
 
 class Late(Node):

@@ -26,7 +26,8 @@ if TYPE_CHECKING:
     from ..graph.nodes import Map
     from .context import Context
 
-    States = tuple[dict[Any, Any], Callable[..., Any]]  # where the loop writes states, and how it reads them
+    # Where the loop writes states, how it reads them, and how it reads those that are already in the changelog.
+    States = tuple[dict[Any, Any], Callable[..., Any], Callable[..., Any]]
 
 MISSING = object()
 OPENED = 'opened'  # with a window's start: the table of the time and rank at which each key entered it
@@ -120,7 +121,7 @@ class Aggregation(Windowed):
             self.is_open.add(start)
             heappush(self.starts, start)
         states = table.fresh if table.is_logged else table.data
-        return states, states.get
+        return states, states.get, table.data.get
 
     def _windows(self, starts: Sequence[int]) -> list[tuple[int, States]]:
         return list(zip(starts, map(self._window, starts)))
@@ -138,6 +139,13 @@ class Aggregation(Windowed):
         table = self.state.temporary((OPENED, start))
         if key not in table.data:
             table.put(key, (time, rank))
+
+    def _sliding_windows(self, newest: int, now: int) -> tuple[int, int, int, list[tuple[int, States]]]:
+        """Like `_calendar_windows`, for the windows that start at `newest` or earlier and end after `now`."""
+        every, last = self.node.every, self.node.last
+        starts = range(newest, now - last, -every)
+        closes = newest - (len(starts) - 1) * every + last
+        return max(newest, closes - every), min(newest + every, closes), closes, self._windows(starts)
 
     def _calendar_windows(self, time: int, now: int) -> tuple[int, int, int, list[tuple[int, States]]]:
         """The range of times that have the same open windows, when the first of those closes, and the windows."""
@@ -160,10 +168,10 @@ class Aggregation(Windowed):
             prologue = ['low = high = z = 0']
             self._write_calendar_windows(loop, 't' if 't' in given else 'n')
         elif self.node.every:
-            prologue = ['a = z = 0', 'starts = None']
+            prologue = ['low = high = a = z = 0']
             self._write_windows(loop, 't' in given)
         else:
-            prologue = ['a = None', f'state, get = {loop.bind(self._window)}(a)']
+            prologue = ['a = None', f'state, get, logged = {loop.bind(self._window)}(a)']
             self._write_take(loop)
         around = PLAIN.replace('for r in', f'for {variables} in')
         return loop.function('remaining, put, left', ['r = None', *prologue], '()', around), loop
@@ -182,17 +190,16 @@ class Aggregation(Windowed):
             loop.add('continue')
             loop.leave()
             loop.add(f'z = a + {last}')
-            loop.add(f'state, get = {loop.bind(self._window)}(a)')
+            loop.add(f'state, get, logged = {loop.bind(self._window)}(a)')
             loop.leave()
             self._write_take(loop)
             return
+        loop.enter(f'if not (low <= {t} < high and n < z):')
         loop.add(f'a = {newest_start}')
         loop.enter(f'if {t} < a + {last} <= n:')
         loop.add(late)
         loop.leave()
-        loop.add(f'z = {loop.bind(range)}(a, ({t} if {t} > n else n) - {last}, -{every})')
-        loop.enter('if z != starts:')
-        loop.add(f'starts, windows = z, {loop.bind(self._windows)}(z)')
+        loop.add(f'low, high, z, windows = {loop.bind(self._sliding_windows)}(a, {t} if {t} > n else n)')
         loop.leave()
         self._write_each_window(loop, last > every)
 
@@ -209,7 +216,7 @@ class Aggregation(Windowed):
         """The function may keep or change the record, so each window gets a copy. Rows and lines are immutable."""
         needs_copies = is_overlapping and self.node.reducer.changes_records and not (self.has_rows or loop.is_text)
         copy = loop.keep(f'{loop.bind(copier)}({loop.record})') if needs_copies else None
-        loop.enter('for a, (state, get) in windows:')
+        loop.enter('for a, (state, get, logged) in windows:')
         if copy:
             loop.form = loop.keep(f'{copy}()', self.node.label)
         self._write_take(loop)
@@ -243,6 +250,8 @@ class Aggregation(Windowed):
         new = f'{loop.bind(self._recall)}(a, k)' if is_logged else constant or f'{loop.bind(reducer.new)}()'
         missing = loop.bind(MISSING)
         loop.add(f's = get(k, {missing})')
+        if is_logged:  # the function may change the state in place and then raise
+            loop.add(f'if s is {missing} and (s := logged(k, s)) is not {missing}: state[k] = s')
         loop.enter(f'if s is {missing}:')
         if not has_string_keys:
             loop.enter(f'if {loop.bind(type)}(k) not in {loop.bind(key.clashes.skipped)}:')

@@ -20,12 +20,13 @@ from .sinks import Entry
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
+    from collections.abc import Callable, Iterator
     from typing import Any
 
+    from .._pieces import Piece
     from .clock import Clock
     from .context import Context
-    from .exchange import Inlet, Outlet, Port
+    from .exchange import Inlet, Outlet, Port, Records
     from .frames import FrameBatches
 
 
@@ -243,10 +244,10 @@ class Builder:
         for name, slots in head.get('slots', {}).items():
             self.ports[name].tasks, self.ports[name].table = slots['tasks'], slots['table']
 
-    def decode(self, lines: Iterable[str]) -> list[Any]:
-        from .exchange import decode_lines
+    def read_lines(self, piece: Piece, limit: int) -> Iterator[tuple[str, Records | int]]:
+        from .exchange import read_lines
 
-        return decode_lines(lines)
+        return read_lines(piece, limit)
 
     def check_key(self) -> Callable[[object], object]:
         from ..state.slots import slot_of

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from operator import length_hint
+from operator import itemgetter, length_hint
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -85,8 +85,8 @@ class Chunk:
         return chunk
 
     def select(self, picks: Sequence[int]) -> Chunk:
-        chunk = self.derive([self.values[index] for index in picks], lambda: picks)
-        chunk.keys, chunk.events = gather(self.keys, picks), gather(self.events, picks)
+        chunk = self.derive(gather(self.values, picks) or (), lambda: picks)
+        chunk.keys, chunk.events = gather(self.keys, picks), chunk.events or gather(self.events, picks)
         return chunk
 
     def replace(self, values: Sequence[Any]) -> Chunk:
@@ -107,7 +107,11 @@ class SourceChunk(Chunk):
 
 
 def gather(column: Sequence[Any] | None, picks: Sequence[int]) -> list[Any] | None:
-    return None if column is None else list(map(column.__getitem__, picks))
+    if column is None:
+        return None
+    if type(picks) is range and picks.step == 1:
+        return list(column[picks.start : picks.stop])
+    return list(itemgetter(*picks)(column)) if len(picks) > 1 else [column[index] for index in picks]
 
 
 def chunks_of(entries: Sequence[tuple[Any, ...]], siblings: int = SCATTERED) -> Iterator[tuple[Chunk, Sequence[int]]]:

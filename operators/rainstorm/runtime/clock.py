@@ -10,15 +10,17 @@
 
 from __future__ import annotations
 
+from bisect import bisect_left, bisect_right
 from heapq import heappop, heappush
-from itertools import accumulate, repeat
+from itertools import repeat
+from operator import sub
 from time import time_ns
 
 from .._time import iso
 from .._warnings import warn
 from ..graph.time import ARRIVAL
 from ..state.buffer import SortBuffer
-from .chunk import ALONE, END, FOREVER, NEVER, SCATTERED, Chunk, chunks_of
+from .chunk import ALONE, END, FOREVER, NEVER, SCATTERED, Chunk, chunks_of, gather
 from .operator import Operator, StatefulOperator
 
 TYPE_CHECKING = False
@@ -86,30 +88,49 @@ class Clock(StatefulOperator):
         is_alone = len(self.tracked) <= 1 and len(self.splits.data) == 1
         if is_alone and not self.buffer.size and not (self.sorts and self.late):
             self._give(chunk)
-            self._release([])
+            self._release()
             return
         self._siblings = ALONE if chunk.siblings == ALONE else SCATTERED
-        origins = repeat(None) if chunk.origins is None else chunk.origins
+        self._sort(chunk, split[ORDER])
+
+    def _sort(self, chunk: Chunk, split_order: int) -> None:
+        """Records that are later than all buffered ones, and earlier than the watermark, bypass the buffer."""
+        watermark, order = self._output_mark()
+        times = chunk.times or []
+        picks = sorted(range(len(times)), key=times.__getitem__)
+        ascending = sorted(times)
+        start = bisect_right(ascending, self.buffer.latest) if self.buffer.size else 0
+        end = max(start, bisect_left(ascending, watermark))
         chunk.ranks = None
-        columns = chunk.times or (), repeat(split[ORDER]), self.ranks_of(chunk), repeat(None), chunk.values, origins
-        self._release(list(zip(*columns, chunk.events or repeat(None))))
+        ranks, buffered = self.ranks_of(chunk), picks[:start] + picks[end:]
+        rest = chunk.select(buffered)
+        origins, events = rest.origins or repeat(None), rest.events or repeat(None)
+        columns = rest.times or (), repeat(split_order), gather(ranks, buffered) or (), repeat(None), rest.values
+        entries = list(zip(*columns, origins, events))
+        if start < end:
+            self._give_ready(entries[:start], watermark, order)
+            direct = chunk.select(picks[start:end])
+            direct.siblings = self._siblings
+            self._give(direct)
+            del entries[:start]
+        self._flush(entries, watermark, order)
 
     def _stamp(self, chunk: Chunk, newest: int, is_retried: bool) -> Chunk:
         """Set the times at which the records leave, and remove those that are rejected. A retried record never is."""
         events, late = chunk.events or (), self.late
-        highest = list(accumulate(events, max, initial=newest))
-        del highest[0]
+        highest = [newest := t if t > newest else newest for t in events]
+        is_punctual = max(map(sub, highest, events)) <= late
         chunk.ranks = None
         if not self.is_strict or is_retried:
             if self.sorts and late:
-                chunk.times = [t if t > n - late else n - late for t, n in zip(events, highest)]
+                chunk.times = list(events) if is_punctual else [max(t, n - late) for t, n in zip(events, highest)]
             else:
                 chunk.times = [n - late for n in highest] if late else highest
             return chunk
         chunk.times, chunk.events = list(events), None
-        rejected = [index for index, (t, n) in enumerate(zip(events, highest)) if t < n - late]
-        if not rejected:
+        if is_punctual:
             return chunk
+        rejected = [index for index, (t, n) in enumerate(zip(events, highest)) if t < n - late]
         self.context.late[self.node] += len(rejected)
         if self.rejected.outputs:
             late_chunk = chunk.select(rejected)
@@ -158,14 +179,14 @@ class Clock(StatefulOperator):
             self._open((index, name))[IS_DRAINED] = True
         for name in notice.get('ended', ()):
             self._close((index, name))
-        self._release([])
+        self._release()
 
     def input_ended(self, index: int) -> None:
         self._ended |= {index}
         self.state.task.put('ended', self._ended)
         for split_id in [split_id for split_id in self.splits.data if split_id[0] == index]:
             self._close(split_id)
-        self._release([])
+        self._release()
 
     def _close(self, split_id: SplitId) -> None:
         split = self.splits.data.get(split_id)
@@ -210,7 +231,11 @@ class Clock(StatefulOperator):
                 heappush(marks, mark)
         return marks[0] if marks else None
 
-    def _release(self, entries: list[tuple[Any, ...]]) -> None:
+    def _release(self) -> None:
+        self._flush([], *self._output_mark())
+
+    def _output_mark(self) -> tuple[int, int]:
+        """The output watermark, and the order of the last split whose records at that time may leave."""
         lowest = self._lowest()
         if lowest is not None:
             watermark, order, self.held_by = lowest
@@ -219,14 +244,17 @@ class Clock(StatefulOperator):
             if self.context.now is not None and self.node.needs_ticks:
                 known.append(self.context.now - self.node.idle)
             watermark, order, self.held_by = max(known) - self.late, FOREVER, None
-        self._flush(entries, max(watermark, self.watermark), order if watermark >= self.watermark else -1)
+        return max(watermark, self.watermark), order if watermark >= self.watermark else -1
 
     def _flush(self, entries: list[tuple[Any, ...]], watermark: int, order: int) -> None:
+        self._give_ready(entries, watermark, order)
+        self.forward(watermark if watermark > -END // 2 else NEVER)
+
+    def _give_ready(self, entries: list[tuple[Any, ...]], watermark: int, order: int) -> None:
         if entries or self.buffer.size:
             ready = self.buffer.exchange(entries, (watermark, order + 1), self.context.detach)
             for chunk, _ in chunks_of(ready, self._siblings):
                 self._give(chunk)
-        self.forward(watermark if watermark > -END // 2 else NEVER)
 
     def slowest(self) -> set[int]:
         return {self.held_by[0]} if self.tracked and self.held_by is not None else super().slowest()

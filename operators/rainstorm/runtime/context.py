@@ -87,6 +87,7 @@ class Context:
         self.split: str | None = None
         self.now: int | None = None  # the logged wall clock in microseconds
         self.position = NEVER
+        self.parse_json: Callable[[str], Any] | None = None  # a faster parser that suits the current lines
         self.detach: Callable[[int], Any] = lambda index: None
         self.active = Chunk(())
         self.beats = 0  # rises during work that belongs to no record

@@ -1,6 +1,8 @@
 """Carries streams from one part of a graph to another, as one line for each record or watermark.
 
-A line is a pickled tuple in base64: `(edge, time, rank, key, event time, record)` or `(edge, watermark)`.
+A line is empty, or a pickled tuple in base64: `(edge, watermark)`, or `(edge, position, *columns)` for a group of
+records. Pickling records one by one would take longer than most steps. A group of n records is written as n - 1 empty
+lines and then the tuple, so the engine still counts records, and may cut a batch between any two lines.
 
 Results must not depend on the number of tasks, so a consumer merges the tasks of a keyed part by time and rank, which
 restores the order of a single process. A part with one task ranks its records by their position in its input, which
@@ -11,23 +13,30 @@ from __future__ import annotations
 
 import pickle
 from binascii import a2b_base64, b2a_base64
-from itertools import repeat
+from itertools import chain, compress, count, groupby, islice, repeat
+from operator import length_hint
 
-from .._pickled import PROTOCOL, dumps
+from .._pickled import dumps
 from ..state.errors import UnreadableStateError
-from ..state.slots import slot_of
-from .chunk import FOREVER, NEVER, SCATTERED, Chunk
+from ..state.slots import slots_of
+from .chunk import FOREVER, NEVER, SCATTERED, Chunk, gather
 from .merge import Merge
 from .operator import Operator
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Sequence
+    from collections.abc import Iterable, Iterator, Sequence
     from typing import Any
 
+    from .._pieces import Piece
     from ..graph.nodes import Node
     from .context import Context
     from .operator import Failed
+
+# A group commits as a whole, so groups only grow once many records have been sent: by one for each GROWTH records.
+GROUP_RECORDS = 128
+GROWTH = 32
+GROUP_BYTES = 256 * 1024
 
 
 def encode_line(value: Any) -> bytes:
@@ -39,6 +48,53 @@ def decode_lines(lines: Iterable[str]) -> list[Any]:
         return list(map(pickle.loads, map(a2b_base64, lines)))
     except Exception as error:  # logged by other code, in which a class had another name
         raise UnreadableStateError('the records between two steps', error) from error
+
+
+class Records:
+    """Consecutive groups of one edge. `origins` has the line of each record, unless some were in an earlier batch."""
+
+    def __init__(self, groups: Sequence[tuple[Any, ...]], last_line: int) -> None:
+        _, self._positions, self._numbers, times, causes, keys, events, values = zip(*groups)
+        self.values = list(chain.from_iterable(values))
+        self._times, self._causes = times, causes
+        self.keys = None if keys[0] is None else list(chain.from_iterable(keys))
+        self.events = None if events[0] is None else list(chain.from_iterable(events))
+        first_line = last_line + 1 - len(self.values)
+        self.origins = range(first_line, last_line + 1) if first_line >= 0 else None
+
+    def times(self) -> list[int]:
+        return list(self._or_positions(self._times))
+
+    def ranks(self) -> list[Any]:
+        return list(zip(self._or_positions(self._causes), chain.from_iterable(self._numbers)))
+
+    def _or_positions(self, columns: Sequence[Sequence[Any] | None]) -> Iterator[Any]:
+        groups = zip(columns, self._positions, self._numbers)
+        return chain.from_iterable(column or repeat(position, len(numbers)) for column, position, numbers in groups)
+
+
+def read_lines(piece: Piece, limit: int) -> Iterator[tuple[str, Records | int]]:
+    """The records and watermarks in the next `limit` lines, and in the rest of the last group, with their edges."""
+    first = piece.size - length_hint(piece.cursor)
+    lines = list(islice(piece.cursor, limit))
+    if not lines[-1]:
+        for line in piece.cursor:
+            lines.append(line)
+            if line:
+                break
+    rows = zip(decode_lines(filter(None, lines)), compress(count(first), lines))
+    for (edge, *columns), run in groupby(rows, _shape_of):
+        found, places = zip(*run)
+        if columns:
+            yield edge, Records(found, places[-1])
+        else:
+            yield from found
+
+
+def _shape_of(row: tuple[tuple[Any, ...], int]) -> tuple[Any, ...]:
+    """The edge, and which columns a group lacks."""
+    edge, _, *columns = row[0]
+    return edge, *(column is None for column in columns)
 
 
 class Port:
@@ -65,41 +121,57 @@ class Outlet(Operator):
         self._position, self._count = NEVER, 0
         self._finite, self._has_ended = NEVER, False
         self._sent: dict[int, int] = {}
+        self._records_sent = 0
 
     def push(self, side: int, chunk: Chunk) -> None:
         size, position = len(chunk.values), self.context.position
         if position != self._position:
             self._position, self._count = position, 0
-        numbers = range(self._count, self._count + size)
+        columns = (
+            range(self._count, self._count + size),
+            chunk.times if self.has_times else None,
+            chunk.ranks,
+            chunk.keys,
+            chunk.events,
+            chunk.values,
+        )
         self._count += size
-        ranks: Iterable[Any] = zip(chunk.ranks or repeat(position), numbers)
-        times = chunk.times if self.has_times and chunk.times else repeat(position)
-        keys, events = (repeat(None) if one is None else one for one in (chunk.keys, chunk.events))
-        rows = list(zip(repeat(self.edge), times, ranks, keys, events, chunk.values))
-        try:
-            lines = list(map(b2a_base64, map(pickle.dumps, rows, repeat(PROTOCOL))))
-        except Exception:
-            lines = self._encode_each(chunk, rows)
-        table, by_task = self.port.table, self.port.lines
-        if table is None or chunk.keys is None:
-            by_task.setdefault(0, []).extend(filter(None, lines))
-            return
-        for slot, line in zip(map(slot_of, chunk.keys), lines):
-            if line:
-                by_task.setdefault(table[slot], []).append(line)
-
-    def _encode_each(self, chunk: Chunk, rows: Sequence[tuple[Any, ...]]) -> list[bytes]:
-        lines, failed = [], list['Failed']()
-        for index, row in enumerate(rows):
-            try:
-                lines.append(encode_line(row))
-            except Exception as error:
-                lines.append(b'')
-                reason = f'the record cannot be sent to another task: {error}; use plain data, or run with one task'
-                failed.append((index, TypeError(reason), row[-1]))
+        self._records_sent += size
+        most = min(GROUP_RECORDS, 1 + self._records_sent // GROWTH)
+        failed: list[Failed] = []
+        for task, picks in self._route(chunk).items():
+            lines = self.port.lines.setdefault(task, [])
+            for start in range(0, len(picks), most):
+                self._encode(columns, picks[start : start + most], lines, failed)
         if failed:
-            self.report(chunk, failed, {0: self.node.label})
-        return lines
+            self.report(chunk, sorted(failed, key=lambda one: one[0]), {0: self.node.label})
+
+    def _route(self, chunk: Chunk) -> dict[int, Sequence[int]]:
+        """The indexes of the records for each task."""
+        table = self.port.table
+        if table is None or chunk.keys is None:
+            return {0: range(len(chunk.values))}
+        picks: list[list[int]] = [[] for _ in range(max(table) + 1)]
+        for index, slot in enumerate(slots_of(chunk.keys)):
+            picks[table[slot]].append(index)
+        return dict(enumerate(picks))
+
+    def _encode(self, columns: Sequence[Any], picks: Sequence[int], lines: list[bytes], failed: list[Failed]) -> None:
+        """A group that is too large, or has a record that cannot be pickled, is halved."""
+        try:
+            line = encode_line((self.edge, self._position, *(gather(column, picks) for column in columns)))
+        except Exception as error:
+            if len(picks) == 1:
+                reason = f'the record cannot be sent to another task: {error}; use plain data, or run with one task'
+                failed.append((picks[0], TypeError(reason), columns[-1][picks[0]]))
+                return
+        else:
+            if len(line) <= GROUP_BYTES or len(picks) == 1:
+                lines += [b'\n'] * (len(picks) - 1)
+                lines.append(line)
+                return
+        for half in (picks[: len(picks) // 2], picks[len(picks) // 2 :]):
+            self._encode(columns, half, lines, failed)
 
     def advance(self, side: int, watermark: int) -> None:
         if watermark == FOREVER:
@@ -133,20 +205,18 @@ class Inlet(Merge):
         self.keeps_times = keeps_ranks or node.is_timed
         self.has_keys = False
 
-    def receive(self, producer: int, rows: Sequence[tuple[Any, ...]], first: int) -> None:
-        """`rows` are the decoded lines of one kind, from index `first` of the batch on."""
+    def receive(self, producer: int, found: Records | int) -> None:
         side = self.producers.index(producer)
-        if len(rows[0]) == 2:
-            for _, watermark in rows:
-                self.advance(side, watermark)
-            return
-        _, times, ranks, keys, events, values = zip(*rows)
-        if len(self.producers) > 1:
-            self.release(list(zip(times, repeat(0), ranks, keys, values, repeat(None), events)))
-            return
-        chunk = Chunk(values, list(times), ranks, range(first, first + len(rows)), SCATTERED)
-        chunk.keys, chunk.events = keys, None if events[0] is None else events
-        self.consume(chunk, ())
+        if isinstance(found, int):
+            self.advance(side, found)
+        elif len(self.producers) > 1:
+            keys, events = found.keys or repeat(None), found.events or repeat(None)
+            self.release(list(zip(found.times(), repeat(0), found.ranks(), keys, found.values, repeat(None), events)))
+        else:
+            times, ranks = found.times() if self.keeps_times else None, found.ranks() if self.is_ranked else None
+            chunk = Chunk(found.values, times, ranks, found.origins, SCATTERED)
+            chunk.keys, chunk.events = found.keys, found.events
+            self.consume(chunk, ())
 
     def advance(self, side: int, watermark: int) -> None:
         if len(self.producers) > 1:

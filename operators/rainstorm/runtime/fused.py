@@ -27,14 +27,14 @@ class FusedLoop:
     def __init__(self, operator: Operator, write: Callable[[Inliner | None, str], tuple[Any, Loop]]) -> None:
         self._operator = operator
         self._write = write
-        self._compiled_for: tuple[Inliner | None, str, object] | None = None
+        self._compiled_for: tuple[Inliner | None, str, object, object] | None = None
         self.function: Any = None
         self.roles: dict[int, str] = {}
 
     def run(self, chunk: Chunk, columns: dict[str, Any], *arguments: Any) -> tuple[list[int], list[Failed]]:
         """Run over `chunk`, with a loop variable for each of `columns`. Return the counts and the failed records."""
         context = self._operator.context
-        wanted = context.inliner, ', '.join(('r', *columns)), context.tap
+        wanted = context.inliner, ', '.join(('r', *columns)), context.tap, context.parse_json
         if wanted != self._compiled_for:
             self.function, loop = self._write(*wanted[:2])
             if self.function is None:
@@ -59,7 +59,27 @@ class FusedLoop:
 def plain_steps(context: Context, nodes: Sequence[Map], producer: Node | None = None) -> list[Filter | Transform]:
     if context.tap is not None:
         return context.tap.steps(nodes, producer)
-    return [node.step for node in nodes if isinstance(node.step, (Filter, Transform))]
+    steps = [node.step for node in nodes if isinstance(node.step, (Filter, Transform))]
+    if context.parse_json is not None and steps and nodes[0].is_hidden and nodes[0].inputs[0].kind == 'source':
+        steps[0] = _FastJson(steps[0].fn, context.parse_json)
+    return steps
+
+
+class _FastJson(Transform):
+    """Parses lines of JSON with `parse`, and those that it refuses with `fn`."""
+
+    def __init__(self, fn: Callable[[str], Any], parse: Callable[[str], Any]) -> None:
+        super().__init__(fn)
+        self._parse = parse
+
+    def write(self, loop: Loop) -> None:
+        loop.enter('try:')
+        value = loop.keep(f'{loop.bind(self._parse)}({loop.record})', self.name)
+        loop.leave()
+        loop.add('except ValueError:')
+        loop.add(f'    {value} = None')
+        loop.form, line = value, loop.record
+        loop.drop(f'if {value} is not None or ({value} := {loop.bind(self.fn)}({line})) is not None:', self.name)
 
 
 def count_steps(operator: Operator, nodes: Sequence[Node], reached: Sequence[int]) -> None:
@@ -105,9 +125,10 @@ class Mapping(Operator):
         if self.key is not None:
             role = f'the key of {self.key.step}'
             self.key.write(loop, self.has_rows)
-            loop.enter(f'if {loop.bind(type)}(k) not in {loop.bind(self.key.clashes.skipped)}:')
-            loop.add(f'k = {loop.bind(self.key.clashes.add)}(k)', role)
+            skipped, known = loop.bind(self.key.clashes.skipped), loop.bind(self.key.clashes.known)
+            loop.enter(f'if {loop.bind(type)}(k) not in {skipped} and k not in {known}:', role)
             loop.add(f'{loop.bind(self.check_key)}(k)', role)
+            loop.add(f'k = {loop.bind(self.key.clashes.add)}(k)', role)
             loop.leave()
             loop.add('note(k)')
         elif self.timed is not None:

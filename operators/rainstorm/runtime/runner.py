@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import sys
-from itertools import groupby, islice
-from operator import itemgetter, length_hint
+from itertools import islice
+from operator import length_hint
 
 from .._bytecode import kept_bytecode
 from .._pieces import Piece
@@ -12,7 +12,7 @@ from .chunk import ALONE, FOREVER, Chunk, SourceChunk
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Sequence
+    from collections.abc import Callable, Sequence
     from typing import Any
 
     from ..formats.decimal_check import DecimalCheck
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from .builder import Builder
     from .context import Failure
 
-# From this many records on, compiling the loops again with inlined functions costs less than a tenth of the work.
+# From this many records on, inlining functions and importing orjson cost less than a tenth of the work.
 MANY_RECORDS = 20_000
 
 
@@ -33,6 +33,7 @@ class Runner:
         self._report, context.failed = context.failed, self._failed
         self._taken = 0
         self._piece: Piece | None = None
+        self._parsed: tuple[Piece | None, Callable[[str], Any] | None] = None, None
         self._checks: dict[Source, DecimalCheck | None] = {}
         self._decimals: DecimalCheck | None = None
         self.ended: frozenset[int] = frozenset()
@@ -49,7 +50,7 @@ class Runner:
 
     def _prepare(self, index: int, records: int = 0) -> None:
         context = self.context
-        context.input, context.beats, self._piece = index, 0, None
+        context.input, context.beats, context.parse_json, self._piece = index, 0, None, None
         self.refresh()
         self._taken += records
         if self._taken >= MANY_RECORDS and context.inliner is None and not _is_traced():
@@ -74,8 +75,18 @@ class Runner:
         size = left if limit is None else min(left, limit)
         self._prepare(-1 if is_retried else index, size)
         self._watch_decimals([source], piece)
+        if source.form.kind == 'jsonl' and self.context.inliner is not None:
+            self.context.parse_json = self._json_parser(piece)
         records = piece.records if size == left else islice(piece.records, size)
         self.built.entries[source].emit(SourceChunk(piece.origins, records, piece.cursor))
+
+    def _json_parser(self, piece: Piece) -> Callable[[str], Any] | None:
+        if piece is not self._parsed[0]:
+            with kept_bytecode():
+                from ..formats.fast_json import parser_for
+
+            self._parsed = piece, parser_for(piece.origins)
+        return self._parsed[1]
 
     def take_text(
         self, index: int, data: bytes, count: int, form: dict[str, Any], read: Callable[[str], Piece]
@@ -101,16 +112,19 @@ class Runner:
         return True
 
     def receive(self, index: int, piece: Piece, limit: int) -> int:
-        """Process the next `limit` lines from another part. Return how many of them were watermarks."""
-        first = piece.size - length_hint(piece.cursor)
-        rows = self.built.decode(islice(piece.cursor, limit))
-        self._prepare(index, len(rows))
-        self._watch_decimals(self.context.graph.sources, Piece([row[-1] for row in rows if len(row) > 2], int))
-        self._piece, marks = piece, 0
-        for edge, group in _groups_of(rows):
-            self.built.inlets[edge].receive(index, group, first)
-            first += len(group)
-            marks += len(group) if len(group[0]) == 2 else 0
+        """Process about `limit` lines from another part. Return how many of them were watermarks."""
+        from .exchange import Records
+
+        marks = 0
+        for edge, found in self.built.read_lines(piece, limit):
+            if isinstance(found, Records):
+                self._prepare(index, len(found.values))
+                self._watch_decimals(self.context.graph.sources, Piece(found.values, int))
+            else:
+                self._prepare(index)
+                marks += 1
+            self._piece = piece
+            self.built.inlets[edge].receive(index, found)
         return marks
 
     def retry(self, saved: Sequence[tuple[str, int, Any]]) -> bool:
@@ -184,13 +198,6 @@ class Runner:
             line = piece.line_of(max(origin, ~origin))
             failure.line, failure.near = (line, None) if origin >= 0 else (None, line)
         self._report(failure)
-
-
-def _groups_of(rows: Sequence[tuple[Any, ...]]) -> Iterator[tuple[str, list[tuple[Any, ...]]]]:
-    """Runs of records, or of watermarks, of one edge."""
-    for edge, of_edge in groupby(rows, itemgetter(0)):
-        for _, group in groupby(of_edge, len):
-            yield edge, list(group)
 
 
 def _is_traced() -> bool:

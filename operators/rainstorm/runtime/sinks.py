@@ -41,8 +41,14 @@ class LineSink(Operator):
         self.has_rows = any(source.form.dialect is not None for source in context.graph.sources)
 
     def push(self, side: int, chunk: Chunk) -> None:
-        errors: dict[int, Exception] = {}
         results = chunk.values
+        if self.context.inliner is not None:
+            from ..formats.fast_json import flat_lines
+
+            if lines := flat_lines(results):
+                self.write(len(results), lines)
+                return
+        errors: dict[int, Exception] = {}
         written = lines_of(results, self.has_rows, lambda error, result: errors.update({id(result): error}))
         if errors:
             failed = [(index, errors[id(one)], one) for index, one in enumerate(results) if id(one) in errors]

@@ -23,11 +23,13 @@ class SortBuffer:
         self._table = state.table('waiting')
         self._runs: list[list[Entry]] = []
         self.size = 0
+        self.latest = 0  # if there are entries, none has a later time
 
     def rebuild(self) -> None:
         entries = sorted(self._table.data.values())
         self._runs = [entries] if entries else []
         self.size = len(entries)
+        self.latest = entries[-1][0] if entries else 0
 
     def exchange(self, entries: list[Entry], bound: tuple[Any, ...], detach: Callable[[int], Any]) -> list[Entry]:
         """Add `entries`, then remove and return, in order, all entries below `bound`.
@@ -51,6 +53,7 @@ class SortBuffer:
         if run:
             run = [(t, i, q, k, r, detach(o) if type(o) is int else o, e) for t, i, q, k, r, o, e in run]
             self._table.log((entry[:3], entry) for entry in run)
+            self.latest = max(self.latest, run[-1][0]) if self.size else run[-1][0]
             self.size += len(run)
             heappush(self._runs, run)
         ready.sort()

@@ -15,24 +15,27 @@ COMPARED_KEYS = 10_000
 
 
 class KeyClashes:
-    """Compares the first distinct keys of one aggregate. Keys of the types in `skipped` can bypass `add`."""
+    """Compares the first distinct keys of one aggregate.
+
+    Keys of the types in `skipped`, and the keys in `known`, can bypass `add`.
+    """
 
     def __init__(self, name: str) -> None:
         self.name = name
         self.skipped: set[type] = set()
-        self._keys: set[Any] = set()
+        self.known: set[Any] = set()
         self._by_text: dict[Any, Any] = {}
 
     def add(self, key: Any) -> Any:
         """Return the canonical form of `key`."""
         key = canonical(key)
-        if self.skipped or key in self._keys:
+        if self.skipped or key in self.known:
             return key
-        self._keys.add(key)
+        self.known.add(key)
         self._compare(key)
-        if len(self._keys) >= COMPARED_KEYS:
+        if len(self.known) >= COMPARED_KEYS:
             self.skipped.update(NEVER_NAN)
-            self._keys.clear()
+            self.known.clear()
             self._by_text.clear()
         return key
 

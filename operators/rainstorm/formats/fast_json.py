@@ -1,0 +1,65 @@
+"""Reads and writes JSON with orjson, if it is installed, wherever it gives the same result as the standard library.
+
+1. orjson reads integers beyond 64 bits as floats, so text that may contain one is left to the standard library.
+2. It refuses NaN, infinity and unpaired surrogates. The caller then parses that line again.
+3. It writes exponents and NaN differently, and accepts more types, so it only writes flat records of ordinary values.
+"""
+
+from __future__ import annotations
+
+from functools import cache
+from itertools import chain
+
+from .json_text import FLAT
+from .record import Record
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Callable, Sequence
+    from typing import Any
+
+_DIGITS_TO_ZERO = bytes.maketrans(b'123456789', b'0' * 9)
+_LONG_NUMBER = b'0' * 19
+_DICTIONARIES = frozenset((dict, Record))
+# Between these magnitudes, Python writes a float without an exponent.
+_SMALLEST, _LARGEST = 1e-4, 1e16
+_OLDEST_VERSION = 3, 9, 15  # earlier ones do not limit nesting
+
+
+@cache
+def _orjson() -> Any:
+    try:
+        import orjson
+    except ImportError:
+        return None
+    return orjson if tuple(map(int, orjson.__version__.split('.')[:3])) >= _OLDEST_VERSION else None
+
+
+def parser_for(lines: Sequence[str]) -> Callable[[str], Any] | None:
+    """A faster `json.loads` for these lines, which raises ValueError for those that it cannot parse."""
+    orjson = _orjson()
+    if orjson is None:
+        return None
+    text = '\n'.join(lines).encode('utf-8', 'replace').translate(_DIGITS_TO_ZERO)
+    may_overflow = _LONG_NUMBER in text and (b'0' + _LONG_NUMBER in text or b'-' + _LONG_NUMBER in text)
+    return None if may_overflow else orjson.loads
+
+
+def flat_lines(records: Sequence[Any]) -> bytes | None:
+    """A line for each of one or more dictionaries; None if the standard library has to write them."""
+    orjson = _orjson()
+    if orjson is None or not _DICTIONARIES.issuperset(map(type, records)) or not all(records):
+        return None
+    values = list(chain.from_iterable(map(dict.values, records)))
+    kinds = set(map(type, values))
+    if not kinds <= FLAT:
+        return None
+    if float in kinds and not all(_SMALLEST <= abs(x) < _LARGEST for x in values if type(x) is float and x):
+        return None
+    try:
+        indented: bytes = orjson.dumps(records, option=orjson.OPT_INDENT_2)
+    except TypeError:  # a key that is no string, a large integer or a surrogate
+        return None
+    # Only indented output has a space after each colon. Strings never contain a raw line break.
+    fields = indented[len(b'[\n  {\n    ') : -len(b'\n  }\n]')].replace(b',\n    ', b', ')
+    return b'{%s}\n' % fields.replace(b'\n  },\n  {\n    ', b'}\n{')
