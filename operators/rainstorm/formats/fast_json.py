@@ -54,7 +54,8 @@ def flat_lines(records: Sequence[Any]) -> bytes | None:
     kinds = set(map(type, values))
     if not kinds <= FLAT:
         return None
-    if float in kinds and not all(_SMALLEST <= abs(x) < _LARGEST for x in values if type(x) is float and x):
+    sizes = [abs(value) for value in values if type(value) is float and value] if float in kinds else None
+    if sizes and not (min(sizes) >= _SMALLEST and sum(sizes) < _LARGEST):  # the sum of any NaN is NaN
         return None
     try:
         indented: bytes = orjson.dumps(records, option=orjson.OPT_INDENT_2)

@@ -61,6 +61,9 @@ def ordered(value: Any) -> Any:
     return exact(value) if isinstance(value, float) else value
 
 
+ordered_of_text = lru_cache(maxsize=65536)(ordered)
+
+
 def ordered_or_text(value: Any) -> Any:
     """What a function has returned for comparison."""
     is_text = isinstance(value, str) and not _PLAIN_NUMBER.fullmatch(value)

@@ -100,6 +100,8 @@ class Mean(Sum):
 
 class Extreme(Aggregation):
     def convert(self, is_text: bool) -> Callable[[Any], Any]:
+        if is_text:
+            return numbers.ordered_of_text
         return numbers.ordered if isinstance(self.field, str) else numbers.ordered_or_text
 
     def check(self, loop: Loop, slot: str, value: str) -> str:

@@ -63,11 +63,12 @@ class FrameBatches(Batches):
         if is_csv:
             delimiter, header = form['delimiter'], form.get('repeated')
             has_blank_row = re.search(b'\n[ %s]*\r?\n' % re.escape(delimiter.encode()), b'\n' + data)
-            may_repeat_header = header and header[0].encode() in data
+            may_repeat_header = header and all(name.partition('"')[0].encode() in data for name in reversed(header))
             if len(delimiter.encode()) > 1 or form.get('decimals') or has_blank_row or may_repeat_header:
                 return None
         try:
-            data.decode()
+            if not data.isascii():
+                data.decode()
             frame = (
                 self._frames.of_csv(data, form['names'], form['delimiter']) if is_csv else self._frames.of_json(data)
             )
