@@ -1,6 +1,6 @@
 #!/bin/sh
-# install.sh: installs Bytewax beside the project's other generated files, for `compare.ts`.
+# install.sh: installs Bytewax, Polars and orjson beside the project's other generated files, for `compare.ts`.
 set -e
 cd "$(dirname "$0")/../.."
 python3 -m venv dist/peers
-dist/peers/bin/pip install --quiet --disable-pip-version-check bytewax==0.21.1
+dist/peers/bin/pip install --quiet --disable-pip-version-check bytewax==0.21.1 orjson==3.13.0 polars==2.2.0

@@ -8,7 +8,7 @@ from rainstorm.graph.description import describe
 from rainstorm.graph.graph import Graph
 from rainstorm.graph.nodes import Sink
 from rainstorm.hosts import worker
-from rainstorm.runtime import aggregation, chunk, results
+from rainstorm.runtime import aggregation, chunk, exchange, results
 from rainstorm.state import store
 from rainstorm.variables import watch
 
@@ -29,6 +29,7 @@ def small_limits(random):
     size = random.choice((2, 10, 1000))
     patches = [
         (worker, {'monotonic': monotonic, 'WAITING_RECORDS': random.choice((2, 20)), 'LAST_PART_BYTES': 200}),
+        (exchange, {'GROWTH': random.choice((1, 1, 32)), 'GROUP_BYTES': random.choice((400, 1 << 18))}),
         (store, {'SNAPSHOT_KEYS': size}),
         *((module, {'CHUNK_RECORDS': size}) for module in (aggregation, chunk, results)),
         (watch, {'is_user_module': lambda module: False, 'perf_counter': lambda: 0}),

@@ -215,9 +215,9 @@ class Tasks(unittest.TestCase):
                 line = format2._line(key, 5, 7, record)
                 self.assertNotIn('\n', line)
                 task = Task(self.stream({'every': '1s'}), random.Random(1), times='taken', records={'format': 'lines'})
-                arrived, = task.worker.built.decode([line])
-                self.assertEqual(arrived[1:], (7, None, key, 5, record))
-                self.assertEqual(type(arrived[-1]), type(record))
+                (_, arrived), = task.worker.built.read_lines(rainstorm._pieces.Piece([line], int), 1)
+                self.assertEqual((arrived.times(), arrived.keys, arrived.events, arrived.values), ([7], [key], [5], [record]))
+                self.assertEqual(type(arrived.values[0]), type(record))
 
     def test_numbers_are_the_same_for_equal_keys_and_for_ever(self):
         numbers = [number_of_key(key) for key in ('', 'DE', 'Köln', 1, ('a', None))]

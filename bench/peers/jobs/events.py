@@ -7,5 +7,5 @@ import rainstorm
 events = rainstorm.jsonl()
 events.filter(steps.is_human)
 events.transform(steps.shape_event)
-events.aggregate(steps.activity, key='user')
+events.aggregate(key='user')(steps.activity)
 events.run()

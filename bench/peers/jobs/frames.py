@@ -5,12 +5,13 @@ import polars
 import rainstorm
 from rainstorm import agg
 
-TYPES = {**dict.fromkeys('id at customer country category currency status'.split(), str), 'quantity': int, 'price': float}
+# With every type declared, Polars does not have to infer any.
+TEXT = dict.fromkeys(['id', 'at', 'customer', 'country', 'category', 'currency', 'status'], str)
 
 orders = rainstorm.csv()
 
 
-@orders.batch(frame='polars', types=TYPES)
+@orders.batch(frame='polars', types={**TEXT, 'quantity': int, 'price': float})
 def groups(frame: polars.DataFrame) -> polars.DataFrame:
     return frame.group_by('country').agg(polars.len(), polars.sum('quantity'), polars.max('price'))
 

@@ -7,5 +7,5 @@ import rainstorm
 requests = rainstorm.lines()
 requests.transform(steps.parse_request)
 requests.filter(steps.is_page)
-requests.aggregate(steps.traffic, key='path', time='at', every='1min', late='5s')
+requests.aggregate(key='path', time='at', every='1min', late='5s')(steps.traffic)
 requests.run()

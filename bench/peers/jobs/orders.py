@@ -7,5 +7,5 @@ import rainstorm
 orders = rainstorm.csv()
 orders.filter(steps.is_paid)
 orders.transform(steps.price_order)
-orders.aggregate(steps.revenue, key=['country', 'category'])
+orders.aggregate(key=['country', 'category'])(steps.revenue)
 orders.run()

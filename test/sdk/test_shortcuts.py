@@ -1,0 +1,60 @@
+"""The faster ways to read times and CSV rows, and to route keys, give the results of the general ones."""
+
+import random
+import unittest
+from unittest import mock
+
+import rainstorm
+from harness import Pipeline, form_of
+from rainstorm._table import Dialect, TableReader
+from rainstorm._time import TimeReader, iso
+from rainstorm.state.slots import slot_of, slots_of
+
+SECONDS = ['2026-03-01T10:00:00', '2026-03-01 23:59:60', '2026-02-30T10:00:00', '2026-03-01t24:00:00',
+           '0001-01-01T00:00:00', '9999-12-31T23:59:59', '2026-03-01T10:00+01', '2026-03-01T10:61:00',
+           '01/Mar/2026:10:00:0']
+ENDINGS = ['', 'Z', '.5Z', ',25', '.1234567+02:00', '-23:00', '+23:00', ' UTC', 'Z[UTC]', ' ', '0 +0000', '.', ':30']
+
+
+class Shortcuts(unittest.TestCase):
+    def test_a_time_is_the_sum_of_its_cached_parts(self):
+        def expected(text):
+            try:
+                with mock.patch('rainstorm._time.ending_of', return_value=None):
+                    return iso(TimeReader('start').read(text))
+            except ValueError:
+                return None
+
+        texts = [second + ending for second in SECONDS for ending in ENDINGS]
+        random.Random(1).shuffle(texts)
+        stream = rainstorm.lines()
+        stream.aggregate(lambda line, n=0: n, name='n', key=lambda line: line, time=lambda line: line, gap='1ms')
+        pipeline = Pipeline(stream, lambda failure: None, is_short=True)
+        pipeline.take(form_of(stream).reader('test').take(''.join(f'{text}\n' for text in texts), False))
+        found = {result['key']: result['start'] for result in pipeline.finish()}
+        self.assertEqual(found, {text: time for text in texts if (time := expected(text))})
+        self.assertGreater(len(found), 40)
+
+    def test_regular_rows_are_those_of_the_general_reader(self):
+        def rows(text):
+            reader = TableReader(Dialect(delimiter), 'test')
+            reader.take(f'a{delimiter}b\n1{delimiter}2\n', False)
+            piece = reader.take(text, True)
+            return [(piece.line(), dict(row)) for row in piece.records], set(piece.blanks), reader.line
+
+        dice = random.Random(2)
+        for _ in range(1000):
+            delimiter = dice.choice(',\t|§')
+            fields = (dice.choices(['a', 'b', '', ' ', 'é', '\udc80'], k=dice.choice((2, 2, 2, 1, 3))) for _ in '12')
+            text = ''.join(delimiter.join(row) + dice.choice(('\n', '\n', '\r\n', '\r', '')) for row in fields)
+            with mock.patch('rainstorm._table.regular_lines', return_value=None):
+                general = rows(text)
+            self.assertEqual(rows(text), general, repr(text))
+
+    def test_keys_have_the_same_slots_together_as_alone(self):
+        for keys in ['a', 'é', ''], ['a', '\udc80'], ['a', 1, (1, 'b')]:
+            self.assertEqual(slots_of(keys), list(map(slot_of, keys)))
+
+
+if __name__ == '__main__':
+    unittest.main()
