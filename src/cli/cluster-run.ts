@@ -191,7 +191,7 @@ async function submit(
   { target, io, flags, retry }: ClusterRun,
 ): Promise<Submitted> {
   const { service } = reached;
-  const { overwrite, restart, to } = flags;
+  const { overwrite, restart, to, dropState } = flags;
   const id = randomId(systemRandom);
   const local = await collectPackage(spec);
   const title = `uploading the files of ${spec.name}`;
@@ -202,7 +202,15 @@ async function submit(
   try {
     const { manifest } = local;
     const own = to === undefined ? {} : { ownOnly: true };
-    const request = { spec, overwrite, restart, id, manifest, ...own };
+    const request = {
+      spec,
+      overwrite,
+      restart,
+      id,
+      manifest,
+      ...(dropState && { dropState }),
+      ...own,
+    };
     submitted = await submitToCluster(
       reached,
       target,

@@ -25,6 +25,7 @@ import { stopCommand } from './commands/stop.ts';
 import { tasksCommand } from './commands/tasks.ts';
 import { traceCommand } from './commands/trace.ts';
 import { uiCommand } from './commands/ui.ts';
+import { updateCommand } from './commands/update.ts';
 import { verifyCommand } from './commands/verify.ts';
 import { HOSTS_FLAGS } from './provisioning.ts';
 import { run } from './run.ts';
@@ -65,6 +66,7 @@ output for this run only; --restart discards the progress of an unfinished run.`
       'bin',
       'overwrite',
       'restart',
+      'dropState',
       'threads',
       'transport',
       'sync',
@@ -100,6 +102,7 @@ output for this run only; --restart discards the progress of an unfinished run.`
   tasks: tasksCommand,
   'kill-task': killTaskCommand,
   scale: scaleCommand,
+  update: updateCommand,
   stop: stopCommand,
   logs: logsCommand,
   ui: uiCommand,

@@ -224,10 +224,17 @@ export class LocalRun {
 
   /** The stored beginning of a stream is removed if its job is not accepted. */
   async #submit(service: RunService, opened: OpenedInput | null): Promise<Submitted> {
-    const { overwrite, restart, to } = this.#flags;
+    const { overwrite, restart, to, dropState } = this.#flags;
     const retry = this.#retry === null ? {} : { retry: this.#retry.request };
     const own = to === undefined ? {} : { ownOnly: true };
-    const request = { spec: this.#spec, overwrite, restart, ...own, ...retry };
+    const request = {
+      spec: this.#spec,
+      overwrite,
+      restart,
+      ...(dropState && { dropState }),
+      ...own,
+      ...retry,
+    };
     const id = opened?.begun ?? null;
     if (id === null) return service.submit(request);
     let submitted: Submitted | null = null;

@@ -44,6 +44,7 @@ export const options = {
     '--restart',
     'discard an unfinished run and start over (results sent to a URL stay); replace nodes that run another version',
   ),
+  dropState: texts('--drop-state STEP', 'discard the stored state of a step; may be repeated'),
   now: flag('--now', 'cancel immediately, without finishing in-flight records'),
   detach: flag('--detach', 'submit the job, print its id and exit'),
   print: flag('--print', 'stream the results to stdout'),

@@ -165,6 +165,15 @@ export const commandSchema = z.discriminatedUnion('kind', [
     stages: z.array(stage).min(1),
     at,
   }),
+  /** Replaces the spec of a job with one that has the same stages and tasks. */
+  z.strictObject({
+    kind: z.literal('job-update'),
+    term,
+    job: id,
+    spec: z.record(z.string(), z.unknown()),
+    fingerprint: id,
+    at,
+  }),
   z.strictObject({ kind: z.literal('job-forget'), term, job: id, at }),
   z.strictObject({
     kind: z.literal('hydfs-copies'),

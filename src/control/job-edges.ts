@@ -3,6 +3,7 @@
  *
  *   submitted -> starting -> running -> finishing -> finished
  *   submitted | starting | running | finishing | stopping -> suspending -> suspended   (Ctrl-C)
+ *   starting | running | finishing -> updating -> starting           (new code, by `job-update`)
  *   suspended | failed -> starting                                                     (resume)
  *   suspended | failed -> stopping                                (resume, once it was to be stopped)
  *   submitted | starting | running | suspended -> stopping -> stopped                  (drain)
@@ -20,6 +21,7 @@ export const jobEdges = {
   starting: ['running', 'suspending', 'stopping', 'cancelling', 'failed'],
   running: ['finishing', 'suspending', 'stopping', 'cancelling', 'failed'],
   finishing: ['finished', 'suspending', 'cancelling', 'failed'],
+  updating: ['starting', 'suspending', 'stopping', 'cancelling', 'failed'],
   finished: [],
   suspending: ['suspended', 'cancelling', 'failed'],
   suspended: ['starting', 'stopping', 'cancelling', 'failed'],
@@ -52,6 +54,13 @@ export function mayResume(from: JobState, to: JobState, draining: boolean): bool
 /** True when dead letters may be taken in again: nothing of the job runs, and all that it did is kept. */
 export function mayReopen(from: JobState): boolean {
   return from === 'suspended' || from === 'failed' || from === 'finished' || from === 'stopped';
+}
+
+/** The state of a job once it has been given new code; null if it cannot be. */
+export function afterUpdate(from: JobState): JobState | null {
+  if (from === 'submitted' || from === 'suspended' || from === 'failed') return from;
+  const isAtWork = ['starting', 'running', 'finishing', 'updating'].includes(from);
+  return isAtWork ? 'updating' : null;
 }
 
 const ends: ReadonlySet<JobState> = new Set<JobState>([

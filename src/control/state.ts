@@ -19,12 +19,13 @@
  * 10. A job that has ended or rests takes inputs in again by `job-reopen` alone, each retry once and in order.
  *    Its tasks at these stages are not done any more, and their epochs grow: an attempt from before, wherever it
  *    may live, has no right to go on. A job that was to be stopped is stopped in the end.
+ * 11. No attempt outlives its spec: epochs grow when a job leaves `updating`, or is updated at rest.
  * What holds of replicated files is in `hydfs-state.ts`.
  */
 import { unreachable } from '../core/index.ts';
 import type { Command, Counts, Outcome, Refusal } from './command.ts';
 import { applyHydfs, emptyHydfs, type HydfsCommand, type HydfsState } from './hydfs-state.ts';
-import { isLive, type JobState, mayMove, mayReopen, mayResume } from './job-edges.ts';
+import { afterUpdate, isLive, type JobState, mayMove, mayReopen, mayResume } from './job-edges.ts';
 
 /** Ended jobs kept for listings; each holds its specification and a line per task. */
 export const JOBS_ENDED_MAX = 256;
@@ -139,6 +140,8 @@ function decide(state: ControlState, command: Command): Step {
       return wish(state, command);
     case 'job-reopen':
       return reopen(state, command);
+    case 'job-update':
+      return update(state, command);
     case 'job-forget':
       return forget(state, command);
     case 'hydfs-copies':
@@ -259,8 +262,25 @@ function move(state: ControlState, { job: id, from, to, reason, at }: Of<'job-st
     draining: job.draining || to === 'stopping',
     startedAt: to === 'starting' ? (job.startedAt ?? at) : job.startedAt,
     endedAt: isLive(to) ? null : at,
+    tasks: job.state === 'updating' ? superseded(job) : job.tasks,
   };
   return accept(withJob(state, next));
+}
+
+function update(state: ControlState, { job: id, spec, fingerprint }: Of<'job-update'>): Step {
+  const job = state.jobs.get(id);
+  if (job === undefined) return refuse(state, 'no-such-job', id);
+  const to = afterUpdate(job.state);
+  if (to === null) return refuse(state, 'illegal-transition', job.state);
+  const tasks = to === 'updating' ? job.tasks : superseded(job);
+  return accept(withJob(state, { ...job, spec, fingerprint, state: to, tasks }));
+}
+
+/** The tasks of a job whose present attempts must not continue (11). */
+function superseded({ tasks }: JobRecord): JobRecord['tasks'] {
+  return new Map(
+    [...tasks].map(([key, task]) => [key, task.done ? task : { ...task, epoch: task.epoch + 1 }]),
+  );
 }
 
 /** 10. */

@@ -100,7 +100,7 @@ export const operatorFaults = {
   OPERATOR_STATE_INCOMPATIBLE: {
     domain: 'user',
     exit: 1,
-    says: 'cannot restore the state of {step} in {operator}, because {reason}; undo the change to resume, or run the job from the start with --restart',
+    says: 'cannot restore the state of {step} in {operator}, because {reason}; undo the change, discard that state with --drop-state {step}, or run the job from the start with --restart',
   },
   OPERATOR_STATE_UNREADABLE: {
     domain: 'user',

@@ -12,6 +12,11 @@ export const stageFaults = {
     exit: 2,
     says: 'cannot crash-test {script}: {problem}',
   },
+  UPDATE_UNSUPPORTED: {
+    domain: 'user',
+    exit: 2,
+    says: 'the job {name} cannot continue with this change, because {change}; undo it, move the state to a new job with `rainstorm savepoint` and `rainstorm run --from`, or start over with `rainstorm run --restart`',
+  },
   STAGE_UNKNOWN: {
     domain: 'user',
     exit: 2,

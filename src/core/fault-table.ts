@@ -51,7 +51,7 @@ export const faultTable = {
   JOB_UNFINISHED: {
     domain: 'user',
     exit: 2,
-    says: 'an unfinished job named {name} ({job}) exists with different settings; run its original command to resume it, add --restart to discard it and start over, or use --name to run a separate job',
+    says: 'an unfinished job named {name} ({job}) exists with different settings{difference}; run its original command to resume it, add --restart to discard it and start over, or use --name to run a separate job',
   },
   NODE_NOT_RUNNING: {
     domain: 'user',

@@ -22,8 +22,11 @@ export const TASK_LOG_FEATURE = 'task-log-format-2';
 /** Every node must decode the control commands for rescaling and for retrying dead letters. */
 export const CONTROL_LOG_FEATURE = 'control-log-format-2';
 
+/** Every node must decode the command that gives a job new code. */
+export const UPDATE_FEATURE = 'job-update';
+
 /** Features that may be used only when every node of the cluster supports them (F3). */
-const CLUSTER_FEATURES = [CONTROL_LOG_FEATURE] as const;
+const CLUSTER_FEATURES = [CONTROL_LOG_FEATURE, UPDATE_FEATURE] as const;
 
 export type ClusterFeature = (typeof CLUSTER_FEATURES)[number];
 

@@ -50,9 +50,11 @@ export {
   PYTHON_API,
   supportedFeatures,
   TASK_LOG_FEATURE,
+  UPDATE_FEATURE,
   usedFeatures,
   withPythonApi,
 } from './features.ts';
+export { type JobCode, nextCode } from './job-code.ts';
 export {
   checkJob,
   formatJobFile,
@@ -116,6 +118,7 @@ export {
   topologicalOrder,
   walFileName,
   writerEndFileName,
+  writtenFileName,
 } from './job-plan.ts';
 export { describe, formatKeyPath } from './job-problems.ts';
 export {

@@ -277,6 +277,11 @@ export function scriptsFileName(job: string): string {
   return `jobs/${job}/scripts`;
 }
 
+/** The job as the user wrote it. */
+export function writtenFileName(job: string): string {
+  return `jobs/${job}/written`;
+}
+
 /** The HyDFS name of an empty file that says that nothing more comes from that pipe (G5). */
 export function pipedEndFileName(job: string, source: number): string {
   return `jobs/${job}/input-end-${source}`;

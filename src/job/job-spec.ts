@@ -9,6 +9,7 @@
  */
 import { createHash } from 'node:crypto';
 import { isAbsolute, join } from 'node:path';
+import type { JobCode } from './job-code.ts';
 import type { StagePart } from './stage-part.ts';
 
 /** What a stage does to a tuple; only `aggregate` keeps state. */
@@ -259,6 +260,8 @@ export interface JobSpec {
   readonly strict?: boolean | undefined;
   /** The version of the Python package that its streams need, set on submission; absent: any. */
   readonly pythonApi?: 2 | 3 | undefined;
+  /** Set by the first update. */
+  readonly code?: JobCode | undefined;
 }
 
 /** A place to look for a stage's operator. */

@@ -46,7 +46,7 @@ export const SECOND_RELEASE_FEATURES: readonly string[] = [
 ];
 
 /** `spec` without what planning its Python files has added. Those releases can follow such a job, but not decode these fields. */
-export function withoutParts(spec: JobSpec): JobSpec {
+export function withoutParts({ code, ...spec }: JobSpec): JobSpec {
   return {
     ...spec,
     sources: spec.sources.map(({ declaredBy, splits, ...source }) => source),

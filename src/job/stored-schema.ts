@@ -1,6 +1,7 @@
 /** The schema of a job as the control log keeps it: the fields of `job-schema.ts`, and what submission decides. */
 import { z } from 'zod';
 import { fault } from '../core/index.ts';
+import { jobCodeSchema } from './job-code.ts';
 import { isGraph, readsEachSource } from './job-graph.ts';
 import {
   DEADLINE_MS_MAX,
@@ -77,6 +78,7 @@ const storedJob = z.strictObject({
   }),
   ...jobFields,
   sourcePaths: z.record(z.string(), z.string()).optional(),
+  code: jobCodeSchema.optional(),
   pythonApi: z.literal([2, 3]).optional(),
   sink: storedSink.optional(),
   sinks: z

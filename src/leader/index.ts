@@ -35,6 +35,7 @@ export {
 } from './leader.ts';
 export { backlogsOf, costOf, describeLimit, type Limit, limitOf, tuplesOfOne } from './limit.ts';
 export type { StopMode, SubmitOptions } from './requests.ts';
+export { checkUpdatable } from './requests.ts';
 export { TaskPlacement } from './scheduler.ts';
 export { inputStages, queuedFor, resultCount, sentTo, writingStages } from './stage-graph.ts';
 export {

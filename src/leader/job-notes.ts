@@ -32,6 +32,12 @@ export function noteRetry(job: JobTurn, letters: number): void {
   job.note({ kind: 'job-started', text });
 }
 
+export function noteUpdate(job: JobTurn): void {
+  const { name, code } = job.plan.spec;
+  const text = `job ${name} (${job.id}) is updated to revision ${code?.revision ?? 1}`;
+  job.note({ kind: 'job-updated', text });
+}
+
 /** Writes a line of the job log to the program's own. */
 export function writeNote(log: Logger, job: string, event: JobEvent): void {
   const { kind, text, vm, task, epoch, pids, operator, logFile } = event;

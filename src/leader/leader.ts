@@ -217,6 +217,15 @@ export class Leader {
   }
 
   /**
+   * Replaces the spec of a job with one that has the same stages and tasks; resolves when that is
+   * decided. A running job pauses and starts again.
+   * @throws Fault JOB_UNKNOWN, JOB_STATE_REFUSED
+   */
+  update(job: string, spec: JobSpec, fingerprint: string): Promise<void> {
+    return this.#requests.update(job, spec, fingerprint);
+  }
+
+  /**
    * Has `tasks` tasks share the keys of a stage from now on; resolves when that is decided. The keys follow.
    * @throws Fault JOB_UNKNOWN, JOB_STATE_REFUSED, STAGE_UNKNOWN, STAGE_KEEPS_STATE, STAGE_HAS_TIMES,
    *   STAGE_FULL

@@ -8,13 +8,13 @@ import {
 } from '../control/index.ts';
 import { reasonOf, unreachable } from '../core/index.ts';
 import { type DeadLetterLine, decodeJobSpec, planJob } from '../job/index.ts';
-import { noteMove, noteRetry } from './job-notes.ts';
+import { noteMove, noteRetry, noteUpdate } from './job-notes.ts';
 import { type JobTurn, jobTurn } from './job-turn.ts';
 import { dropLost, recordConnected, removeNode, unlink } from './record-nodes.ts';
 import { recordReport } from './record-report.ts';
 import { watchStages } from './stage-watch.ts';
 import { freshAttempt, type Input } from './state.ts';
-import { letGo } from './tasks.ts';
+import { letGo, stopAll } from './tasks.ts';
 import { decisionOf, type Turn } from './turn.ts';
 
 type Moved = Extract<Command, { kind: 'job-state' }>;
@@ -106,7 +106,11 @@ function recordApplied(turn: Turn, { command, outcome, state: control }: Applied
   if (control.nodes !== before.nodes) dropLost(turn);
   if ('job' in command) turn.changed(command.job);
   recordDecision(turn, command, outcome.epoch ?? 0);
-  if (command.kind === 'job-state') forgetFault(turn, command, before.jobs.get(command.job)?.state);
+  if (command.kind !== 'job-state') return;
+  const from = before.jobs.get(command.job)?.state;
+  const updated = from === 'updating' ? jobTurn(turn, command.job) : null;
+  if (updated !== null) stopAll(updated); // the control log has superseded its attempts
+  forgetFault(turn, command, from);
 }
 
 /** A failed job that goes on, to its end or to a stop, has no fault any more. */
@@ -134,6 +138,10 @@ function recordDecision(turn: Turn, command: Command, epoch: number): void {
   if (job === null) return;
   if (command.kind === 'job-submit' || command.kind === 'job-state') noteMove(job);
   if (command.kind === 'job-reopen') reopen(job, command.letters);
+  if (command.kind === 'job-update') {
+    turn.setRun({ ...job.run, plan: planJob(job.id, decodeJobSpec(command.spec)) });
+    noteUpdate(job);
+  }
   if (command.kind === 'assign' || command.kind === 'task-done') {
     const attempt = job.attempt(command);
     if (attempt !== undefined) letGo(job, attempt);

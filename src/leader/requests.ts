@@ -1,6 +1,7 @@
 /** What clients ask for, as decisions of the control log; refusals become sentences. */
 
 import {
+  afterUpdate,
   type Command,
   type ControlState,
   isLive,
@@ -104,6 +105,14 @@ export class Requests {
     await this.#move(job, draining ? 'stopping' : 'starting', 'resumed');
   }
 
+  async update(job: string, spec: JobSpec, fingerprint: string): Promise<void> {
+    const wish = { kind: 'job-update', job, spec: storedSpec(spec), fingerprint } as const;
+    const outcome = await this.#options.propose(wish);
+    if (outcome.ok) return;
+    checkUpdatable(this.#known(job));
+    throw fault('CONTROL_UNAVAILABLE', { reason: outcome.why });
+  }
+
   /** Nothing is waited for: the leader moves the keys one step after the other. */
   async scale(job: string, name: string, tasks: number): Promise<void> {
     const { state, spec, name: called } = this.#known(job);
@@ -135,6 +144,12 @@ export class Requests {
     if (record === undefined) throw fault('JOB_UNKNOWN', { job });
     return record;
   }
+}
+
+/** @throws JOB_STATE_REFUSED */
+export function checkUpdatable({ name, state }: JobRecord): void {
+  if (afterUpdate(state) !== null) return;
+  throw fault('JOB_STATE_REFUSED', { job: name, state, wish: 'updated' });
 }
 
 /** The name of a written Python stage stands for all of its keyed parts. */
@@ -174,7 +189,7 @@ function elasticStage(plan: JobPlan, name: string, tasks: number): number {
   throw fault('STAGE_FULL', { stage: name, job, most, tasks });
 }
 
-const atWork: readonly JobState[] = ['submitted', 'starting', 'running', 'finishing'];
+const atWork: readonly JobState[] = ['submitted', 'starting', 'running', 'finishing', 'updating'];
 
 /** For each way to stop: where the job is sent, and the live states from which it ends anyway. */
 const stopMoves: Readonly<Record<StopMode, readonly [JobState, readonly JobState[]]>> = {

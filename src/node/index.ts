@@ -42,6 +42,7 @@ export {
   type StoreRow,
   type SubmitRequest,
   type Submitted,
+  type Updated,
 } from './api/index.ts';
 export { appendTrouble } from './append-file.ts';
 export { ClusterNode, type ClusterNodeOptions } from './cluster/cluster-node.ts';

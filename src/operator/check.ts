@@ -1,8 +1,12 @@
 import { type Clock, isFault, type Logger, type Random } from '../core/index.ts';
 import { operatorName } from './command/resolve-operator.ts';
+import { checkSyntax } from './command/syntax.ts';
 import { openOperator } from './open-operator.ts';
 import { quoteTrace } from './stderr-tail.ts';
 import type { BatchAnswer, OperatorCommand } from './types.ts';
+
+/** Imports of large libraries take their time. */
+const LOAD_MS = 120_000;
 
 /** A tuple to try; neither part has a newline. */
 export interface SampleTuple {
@@ -24,6 +28,21 @@ export interface CheckReport {
   readonly ok: boolean;
   /** The answers and a summary, a line each. */
   readonly lines: readonly string[];
+}
+
+/**
+ * Starts a Python script of the line protocol until it first reads its input. Whether another program
+ * works shows only with records.
+ * @throws OPERATOR_START_FAILED
+ */
+export async function checkLoads(
+  options: Omit<CheckOptions, 'sample' | 'deadlineMs'>,
+): Promise<void> {
+  const { command } = options;
+  if (command.protocol === 'batch') return;
+  if (!command.shim) return checkSyntax(command);
+  const operator = openOperator({ ...options, deadlineMs: LOAD_MS, crashLimit: 1 });
+  await operator.start().finally(() => operator.kill());
 }
 
 /** Runs a few tuples through an operator, one at a time, and says in words how it answers them. */

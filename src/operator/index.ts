@@ -35,6 +35,7 @@ export type {
 export { FunctionProcess, ProcessEnded } from './batch/function-process.ts';
 export { hasSections, isOpaque, type OpenedInput, type PartOpening } from './batch/part-opening.ts';
 export type { RecordsFormat } from './batch/records.ts';
+export { StateCheck } from './batch/state-check.ts';
 export {
   type BatchTags,
   type InputFeedback,
@@ -42,7 +43,7 @@ export {
   tagsAfter,
   type Watermark,
 } from './batch-tags.ts';
-export { type CheckReport, checkOperator, type SampleTuple } from './check.ts';
+export { type CheckReport, checkLoads, checkOperator, type SampleTuple } from './check.ts';
 export {
   type BundledOperators,
   bundledOperators,

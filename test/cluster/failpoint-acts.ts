@@ -100,6 +100,9 @@ export const failpointsAlone: readonly string[] = [
   // of inputs that are taken in again: test/crash/retry-kills.test.ts
   'retry.decided',
   'retry.entry-written',
+  // of updates: test/e2e/update.test.ts
+  'update.checked',
+  'update.decided',
   // of operators that tell their state: test/crash/stream-kills.test.ts
   'task.snapshot-part',
   'task.snapshot-logged',

@@ -118,6 +118,9 @@ export const placesOfMoves: readonly string[] = [
 /** Those that only dead letters pass that are taken in again: `retry-kills.test.ts`. */
 export const placesOfRetries: readonly string[] = ['retry.entry-written', 'retry.decided'];
 
+/** Those that only an update of the code passes: `test/e2e/update.test.ts`. */
+export const placesOfUpdates: readonly string[] = ['update.checked', 'update.decided'];
+
 /** Those that only the delivery to an external sink passes: `test/connectors/http/webhook.test.ts`. */
 export const placesOfDelivery: readonly string[] = [
   'delivery.before-append',

@@ -20,6 +20,7 @@ import {
   placesOfReplication,
   placesOfResults,
   placesOfRetries,
+  placesOfUpdates,
   placesOfStates,
 } from './failpoint-plan.ts';
 import { writeJob } from './jobs.ts';
@@ -64,6 +65,7 @@ test('every failpoint of the program is in the plan, with every seed', (t) => {
     ...placesOfReplication,
     ...placesOfResults,
     ...placesOfRetries,
+    ...placesOfUpdates,
     ...placesOfLogs,
     ...placesOfDelivery,
     ...placesOfStates,

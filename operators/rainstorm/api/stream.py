@@ -74,6 +74,8 @@ class Stream(MappingSteps):
         stateful: bool = False,
         name: str | None = None,
         was: str | None = None,
+        version: int = 1,
+        upgrade: Callable[[Any, int], Any] | None = None,
     ) -> Callable[[Function], Function]: ...
     @overload
     def aggregate(
@@ -124,6 +126,8 @@ class Stream(MappingSteps):
             stateful: True if the function also keeps state outside its second parameter; see `filter`.
             name: The name of the step.
             was: Its earlier name, whose stored state it takes over.
+            version: Raise it when the form of the state changes.
+            upgrade: `upgrade(state, version)` converts a stored state of an earlier version.
 
         Returns:
             The function, unchanged; with a dictionary, this stream.
@@ -261,6 +265,8 @@ class Stream(MappingSteps):
         ttl: Duration | None = None,
         name: str | None = None,
         was: str | None = None,
+        version: int = 1,
+        upgrade: Callable[[Any, int], Any] | None = None,
     ) -> Callable[[Function], Function]: ...
 
     def process(
@@ -272,6 +278,8 @@ class Stream(MappingSteps):
         ttl: Duration | None = None,
         name: str | None = None,
         was: str | None = None,
+        version: int = 1,
+        upgrade: Callable[[Any, int], Any] | None = None,
     ) -> Any:
         """Run a function with state and timers for each key.
 
@@ -285,6 +293,8 @@ class Stream(MappingSteps):
             ttl: Forget a key and its timers when it has had no record for this long.
             name: The name of the step.
             was: Its earlier name, whose stored state it takes over.
+            version: Raise it when the form of the state changes.
+            upgrade: `upgrade(state, version)` converts a stored state of an earlier version.
 
         Returns:
             The function, unchanged.
@@ -300,7 +310,7 @@ class Stream(MappingSteps):
             >>> readings.test({'meter': 'a', 'total': 10}, {'meter': 'a', 'total': 14})
             [4]
         """
-        return self._decorator(fn, lambda fn: Process(self._node, fn, key, on_timer, ttl, name, was))
+        return self._decorator(fn, lambda fn: Process(self._node, fn, key, on_timer, ttl, name, was, version, upgrade))
 
     def unique(
         self, key: KeyOption, ttl: Duration | None = None, *, name: str | None = None, was: str | None = None

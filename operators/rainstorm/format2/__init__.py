@@ -34,6 +34,8 @@ def open_chain(
         is_new |= isinstance(node, Aggregate) and bool(node.calendar or node.size or node.period or not node.steps())
         if is_new or len(graph.consumers[node]) > 1:
             raise IncompatibleStateError(node.label, 'an earlier release started the job, which must remain one chain')
+        if node.version != 1:
+            raise IncompatibleStateError(node.label, 'an earlier release started the job, whose state has no versions')
     times = head.get('times')
     first = next((node for node in graph.nodes if isinstance(node, Aggregate)), None)
     front, back = Part('front', 'serial'), Part('back', 'serial')

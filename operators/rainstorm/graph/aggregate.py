@@ -55,6 +55,8 @@ class Aggregate(Node):
         stateful: bool = False,
         name: str | None = None,
         was: str | None = None,
+        version: int = 1,
+        upgrade: Callable[[Any, int], Any] | None = None,
     ) -> None:
         self.reducer: Reducer
         if isinstance(fn, dict):
@@ -88,6 +90,9 @@ class Aggregate(Node):
         if time is not None:
             stream = self.clock = self._own_clock(stream, label, time, time_format, late, idle)
         super().__init__(label, [stream])
+        self.set_version(version, upgrade)
+        if version != 1 and isinstance(fn, dict):
+            raise ValueError(f'{label}: version= applies only to a function with a state of its own')
         self._check_time(stream, time_format=time_format, late=late, idle=idle)
         if self.is_running or self.size:  # the results of a stream that is not sorted have no event time
             self.is_timed = stream.is_timed and self.clock is None

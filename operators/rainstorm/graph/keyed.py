@@ -111,6 +111,8 @@ class Process(Node):
         ttl: Duration | None,
         name: str | None,
         was: str | None,
+        version: int = 1,
+        upgrade: Callable[[Any, int], Any] | None = None,
     ) -> None:
         self.step = Step(fn)
         self.step.kind = 'aggregate'  # its second parameter is state that the runtime manages
@@ -121,6 +123,7 @@ class Process(Node):
         self.on_timer = None if on_timer is None else Step(on_timer)
         self.ttl = microseconds(label, 'ttl', ttl, is_positive=True)
         self.was = was
+        self.set_version(version, upgrade)
         if self.on_timer is not None:
             self.on_timer.kind = 'aggregate'
         if not any(step.flags & GENERATOR for step in self.steps()):

@@ -34,6 +34,8 @@ class Node:
     is_hidden = False  # the user did not write it, so it has no counts
     keys: Sequence[Key] = ()  # for each input of a keyed step
     was: str | None = None
+    version = 1
+    upgrade: Callable[[Any, int], Any] | None = None
 
     def __init__(self, label: str, inputs: Sequence[Node]) -> None:
         self.number = next(_numbers)
@@ -78,6 +80,15 @@ class Node:
     def columns(self, side: int) -> tuple[str, ...]:
         """The columns that the node needs if input `side` is a CSV file."""
         return (self.keys[side].fields or ()) if self.keys else ()
+
+    def set_version(self, version: int, upgrade: Callable[[Any, int], Any] | None) -> None:
+        if isinstance(version, bool) or not isinstance(version, int) or version < 1:
+            raise ValueError(f'{self.label}: version= must be a whole number, at least 1, not {version!r}')
+        if upgrade is not None and not callable(upgrade):
+            raise TypeError(f'{self.label}: upgrade= must be a function, called as upgrade(state, version)')
+        if upgrade is not None and version == 1:
+            raise ValueError(f'{self.label}: upgrade= converts the states of earlier versions; add version=2')
+        self.version, self.upgrade = version, upgrade
 
     def signature(self) -> str:
         """How state is grouped. Stored state with another signature is refused."""

@@ -30,6 +30,9 @@ def open_part(graph: Graph, head: dict[str, Any], failed: Callable[[Failure], No
     sources = _sources_by_name(graph, head)
     split_sources = [graph.names[sources[name]] for name in wanted['plan']['splitSources'] if name in sources]
     parts = plan(graph, wanted['plan']['parallel'], split_sources)
+    names = wanted.get('names', ())  # a renamed step must not rename its part, which logged records refer to
+    for each, name in zip(parts, names) if len(names) == len(parts) else ():
+        each.name = name
     part = next((each for each in parts if each.name == wanted['name']), None)
     outputs = [{'kind': output['kind'], 'name': output['name']} for output in wanted['outputs']]
     if part is None or describe_outputs(graph, part) != outputs:

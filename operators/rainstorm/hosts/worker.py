@@ -26,6 +26,7 @@ from ..runtime.sinks import LineSink
 from ..state.codec import Codec
 from ..variables.watch import CHEAP_CHECK_REFERENCES, Watch
 from .letters import Letters
+from .migration import Migration
 from .opening import open_part, reader_of
 from .state_guard import StateGuard
 
@@ -75,6 +76,7 @@ class Worker:
         self._lines: dict[Node, list[bytes]] = {}  # by sink, the results that have not been sent
         self._results: dict[Node, int] = {}
         self._is_ending = False
+        self._is_restoring = False
         self._slice_records = 1
         self._answered = 0  # records of the batch that earlier answers covered
         self._marks = 0
@@ -96,6 +98,8 @@ class Worker:
             handle = getattr(self, f'on_{head["kind"]}', None)
             if handle is None:
                 raise ValueError(f'the engine sent a frame of unknown kind {head["kind"]!r}')
+            if self._is_restoring and head['kind'] not in ('restore', 'check'):
+                self._finish_restore()
             handle(head, data)
 
     def on_inspect(self, _: Head, __: bytes) -> None:
@@ -128,6 +132,7 @@ class Worker:
         keeping = {node.label for node in graph.steps if isinstance(node, Aggregate) and node.keeps_failures()}
         self._letters = Letters(keeping, is_current)
         self.runner = Runner(builder)
+        self._migration = Migration(self.runner, head.get('dropped', {}))
 
     def on_take(self, head: Head, _: bytes) -> None:
         from .functions import GeneratorServer
@@ -140,7 +145,22 @@ class Worker:
         deliver(self.graph, self.connection, head, data)
 
     def on_restore(self, _: Head, data: bytes) -> None:
-        self.context.store.apply(self.codec.decode(data))
+        self._is_restoring = True
+        self._migration.apply(self.codec.decode(data))
+
+    def _finish_restore(self) -> None:
+        self._is_restoring = False
+        self._migration.finish()
+
+    def on_check(self, head: Head, data: bytes) -> None:
+        if 'open' in head:
+            self.on_open(head['open'], b'')
+        elif data:
+            self.on_restore(head, data)
+        else:
+            self._finish_restore()
+            self._migration.check_inputs()
+        self.connection.write('checked')
 
     def on_confirm(self, head: Head, _: bytes) -> None:
         if head.get('last'):

@@ -57,6 +57,9 @@ class Aggregation(Windowed):
         self.is_open = set(self.starts)
         heapify(self.starts)
 
+    def holds_states(self, table: Any) -> bool:
+        return table is None or isinstance(table, int)
+
     def fold(self, chunk: Chunk) -> None:
         node = self.node
         is_stamped = self.is_ranked or node.period

@@ -164,6 +164,13 @@ class Clock(StatefulOperator):
             heappush(self._marks, (split[NEWEST] - self.late, split[ORDER], split_id))
         return split
 
+    def follow(self, splits: dict[SplitId, list[Any]]) -> None:
+        """Take over the open splits of other clocks. A clock that an update has added missed their notices."""
+        self.rebuild()
+        for split_id, split in splits.items():
+            if split_id[0] in self.tracked:
+                self._open(split_id)[IS_DRAINED] = split[IS_DRAINED]
+
     def _start(self, index: int) -> None:
         if index not in self._started:
             self._started |= {index}

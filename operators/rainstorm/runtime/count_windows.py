@@ -10,6 +10,9 @@ from .windowed import Windowed
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
+    from collections.abc import Callable
+    from typing import Any
+
     from ..graph.aggregate import Aggregate
     from .chunk import Chunk
     from .context import Context
@@ -23,6 +26,12 @@ class CountWindows(Windowed):
     def __init__(self, context: Context, node: Aggregate) -> None:
         super().__init__(context, node)
         self.windows = self.state.table('windows')
+
+    def holds_states(self, table: Any) -> bool:
+        return bool(table == 'windows')
+
+    def converted(self, value: Any, convert: Callable[[Any], Any]) -> Any:
+        return [*value[:STATE], convert(value[STATE]), *value[STATE + 1 :]]
 
     def fold(self, chunk: Chunk) -> None:
         node, failed = self.node, list['Failed']()

@@ -9,7 +9,7 @@ from .context import Failure
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Callable, Sequence
     from typing import Any
 
     from ..graph.nodes import Node
@@ -150,6 +150,14 @@ class StatefulOperator(Operator):
     def rebuild(self) -> None:
         self.watermark = self.state.task.data.get('watermark', NEVER)
         self._numbered = self.state.task.data.get('numbered', 0)
+
+    def holds_states(self, table: Any) -> bool:
+        """Whether the values of a table contain states of the user's function."""
+        return False
+
+    def converted(self, value: Any, convert: Callable[[Any], Any]) -> Any:
+        """A value of such a table, with `convert` applied to each state in it."""
+        return convert(value)
 
     def ranks_of(self, chunk: Chunk) -> Sequence[Any]:
         """A unique, ascending value for each record."""

@@ -19,6 +19,7 @@ from .results import RECORD, TIMER, Results
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
+    from collections.abc import Callable
     from typing import Any, Optional
 
     from .._steps import Step
@@ -64,6 +65,12 @@ class ProcessOperator(StatefulOperator):
         heapify(heap)
         self._heap[:] = heap
         self._heap_limit = 2 * len(heap) + 1024
+
+    def holds_states(self, table: Any) -> bool:
+        return bool(table == 'keys')
+
+    def converted(self, value: Any, convert: Callable[[Any], Any]) -> Any:
+        return [*value[:STATE], convert(value[STATE]), *value[STATE + 1 :]]
 
     def push(self, side: int, chunk: Chunk) -> None:
         self.catch_up(chunk)

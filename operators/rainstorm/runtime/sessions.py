@@ -16,6 +16,7 @@ from .windowed import FINAL, Windowed
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
+    from collections.abc import Callable
     from typing import Any
 
     from ..graph.aggregate import Aggregate
@@ -43,6 +44,12 @@ class Sessions(Windowed):
 
     def _end(self, key: Any, session: list[Any]) -> tuple[int, Any, int, Any, list[Any]]:
         return session[LAST] + self.gap, session[OPENED], next(self._pushes), key, session
+
+    def holds_states(self, table: Any) -> bool:
+        return bool(table == 'sessions')
+
+    def converted(self, value: Any, convert: Callable[[Any], Any]) -> Any:
+        return [[*one[:STATE], convert(one[STATE]), *one[STATE + 1 :]] for one in value]
 
     def fold(self, chunk: Chunk) -> None:
         self.count(self.node, len(chunk.values), 0)

@@ -12,6 +12,7 @@ import { stopping } from './stopping.ts';
 import { submitted } from './submitted.ts';
 import { suspended } from './suspended.ts';
 import { suspending } from './suspending.ts';
+import { updating } from './updating.ts';
 
 /** One file per state; the ways between them are `jobEdges` of the control log. */
 export const jobBehaviours: Readonly<Record<JobState, JobBehaviour>> = {
@@ -19,6 +20,7 @@ export const jobBehaviours: Readonly<Record<JobState, JobBehaviour>> = {
   starting,
   running,
   finishing,
+  updating,
   finished,
   suspending,
   suspended,

@@ -43,6 +43,8 @@ export {
   type SubmitClient,
   type SubmitRequest,
   type Submitted,
+  type Updated,
+  type UpdateRequest,
 } from './jobs.ts';
 export { type FoundLines, type LogSearch, ownLogRequests } from './log-search.ts';
 export {

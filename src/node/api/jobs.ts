@@ -38,6 +38,12 @@ export interface JobService {
    * @throws STAGE_UNKNOWN, STAGE_KEEPS_STATE, STAGE_HAS_TIMES, STAGE_FULL, JOB_STATE_REFUSED
    */
   scale(job: string, stage: string, tasks: number): Promise<JobView>;
+  /**
+   * Gives a job new code, after checking that it loads and fits the stored state. Resolves when that
+   * is decided; a running job is `updating` then.
+   * @throws UPDATE_UNSUPPORTED, OPERATOR_START_FAILED, OPERATOR_STATE_INCOMPATIBLE, JOB_STATE_REFUSED
+   */
+  update(request: UpdateRequest): Promise<Updated>;
   /** Brings the job to rest; the same command resumes it later. */
   suspend(job: string): Promise<JobView>;
   verify(job: string): Promise<Verdict>;
@@ -90,8 +96,27 @@ export interface SubmitRequest {
   readonly manifest?: PackageManifest | undefined;
   /** takes dead letters of a job in again, which goes on or is run anew; `spec` is that of the job then */
   readonly retry?: RetryRequest | undefined;
+  /** steps of a resumed job that start empty */
+  readonly dropState?: readonly string[] | undefined;
   /** absent within one process, and from the first two releases */
   readonly client?: SubmitClient | undefined;
+}
+
+export interface UpdateRequest {
+  /** its id or name */
+  readonly job: string;
+  /** random; the files of `manifest` are stored under it */
+  readonly id: string;
+  /** the job file, if it was read again */
+  readonly spec?: JobSpec | undefined;
+  readonly manifest?: PackageManifest | undefined;
+  readonly dropState?: readonly string[] | undefined;
+}
+
+export interface Updated {
+  readonly job: string;
+  readonly revision: number;
+  readonly notes: readonly string[];
 }
 
 /** What the submitting process says about itself. */
@@ -159,6 +184,8 @@ export interface ResumePoint {
 }
 
 const text = z.string().max(1024);
+const jobId = z.string().regex(/^[0-9a-f]{32}$/);
+const dropState = z.array(text).max(256).readonly().optional();
 /** Dead letters that are named one by one. */
 const LETTERS_MAX = 10_000;
 
@@ -172,10 +199,8 @@ export const submitRequest = z.strictObject({
   overwrite: z.boolean(),
   ownOnly: z.boolean().optional(),
   restart: z.boolean(),
-  id: z
-    .string()
-    .regex(/^[0-9a-f]{32}$/)
-    .optional(),
+  id: jobId.optional(),
+  dropState,
   manifest: manifestSchema.optional(),
   client: z.object({ features: z.array(text).readonly(), hasStream: z.boolean() }).optional(),
   retry: z
@@ -186,6 +211,14 @@ export const submitRequest = z.strictObject({
     .optional(),
 });
 
+const updateRequest = z.strictObject({
+  job: text,
+  id: jobId,
+  spec: jobSpec.optional(),
+  manifest: manifestSchema.optional(),
+  dropState,
+});
+
 /** Released nodes say `end` for `drain`. */
 const stopMode = z.codec(z.enum(['end', 'now']), z.enum(['drain', 'now']), {
   decode: (word): StopMode => (word === 'end' ? 'drain' : word),
@@ -194,6 +227,7 @@ const stopMode = z.codec(z.enum(['end', 'now']), z.enum(['drain', 'now']), {
 
 export const jobRequests = {
   submit: answerTo('submit', submitRequest),
+  update: answerTo('update', updateRequest),
   jobs: list('jobs'),
   job: answer('job', ['job', text]),
   tasks: list('tasks', ['job', text.optional()]),

@@ -24,6 +24,7 @@ import {
 } from './resolve-job.ts';
 import { storeScripts } from './script-versions.ts';
 import { seenBy } from './seen-by.ts';
+import { storeWritten, writtenOf } from './update/written-job.ts';
 
 export interface AcceptedJob {
   readonly resolved: ResolvedJob;
@@ -57,6 +58,7 @@ export async function acceptJob(
   if (spec !== request.spec) await checkSources(spec, fs);
   refuseRedelivery(spec, await deliveredUrls(fs, known.newest(spec.name)));
   await storeScripts(fs, id, { ...request, spec });
+  await storeWritten(fs, id, writtenOf(job));
   const accepted = await acceptSinks(fs, known, { id, spec }, request);
   await makePipedFiles(fs, id, spec);
   const seen = await seenBefore(options, request);

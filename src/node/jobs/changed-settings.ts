@@ -49,7 +49,7 @@ export async function changedSetting(
 }
 
 /** A Python file may name other files than it did. */
-function changedFiles(stored: JobSpec, spec: JobSpec): ChangedSetting | null {
+export function changedFiles(stored: JobSpec, spec: JobSpec): ChangedSetting | null {
   const lists = {
     sources: ({ sources }: JobSpec) =>
       sources.map(({ file, follow }) => (follow ? `${file} (followed)` : file)),

@@ -45,29 +45,28 @@ import type {
   StageSample,
   SubmitRequest,
   Submitted,
+  Updated,
+  UpdateRequest,
 } from '../api/index.ts';
-import { hasResults } from '../results/export.ts';
 import { incompleteSinks, openResults } from '../results/open-results.ts';
 import { removeTemporaryOutput } from '../results/replace-file.ts';
 import { type AcceptedJob, acceptJob } from './accept-job.ts';
 import { prepareSinks } from './accept-sinks.ts';
-import { changedSetting } from './changed-settings.ts';
 import { checkMended, checkOperators } from './check-operators.ts';
 import { checkSources } from './checks.ts';
 import { checkClient, checkRetryClient } from './client-versions.ts';
 import { connectorHost, inheritDelivered, releaseJob } from './external-systems.ts';
 import { JobDisk, readablePlan, removeFile } from './job-disk.ts';
-import { adoptPackage } from './job-package.ts';
 import { destinationTaken, isSameJob, KnownJobs } from './known-jobs.ts';
 import { LetterRetry } from './letter-retry.ts';
 import type { NodeTasks } from './node-tasks.ts';
 import type { JobOperators } from './operators.ts';
 import { acceptRerun, copyInputs } from './rerun.ts';
 import { openJob } from './resolve-job.ts';
-import { resumePoints } from './resume-points.ts';
-import { noteOnScripts, storeScripts } from './script-versions.ts';
-import { hasLostSource, notesOnGrowth } from './source-changes.ts';
+import { adoptBrought, resumeJob, unfinishedFault } from './resume-job.ts';
+import { recordScripts, storeScripts } from './script-versions.ts';
 import { forgetUnreadable } from './unreadable-jobs.ts';
+import { updateCode } from './update/code-update.ts';
 
 interface Checked extends AcceptedJob {
   readonly rivals: readonly JobView[];
@@ -113,6 +112,16 @@ export class JobManager implements JobService {
     return this.#inTurn(() => this.#submit({ ...request, spec: tagConnectors(request.spec) }));
   }
 
+  update(request: UpdateRequest): Promise<Updated> {
+    return this.#inTurn(async () => {
+      await this.#certain();
+      const updated = await updateCode(this.#options, this.#known.record(request.job), request);
+      const { id, spec } = this.#known.planOf(updated.job);
+      await recordScripts(this.#options.fs, id, { spec, manifest: request.manifest });
+      return updated;
+    });
+  }
+
   /** B1. */
   #inTurn<T>(work: () => Promise<T>): Promise<T> {
     const done = this.#turn.then(work);
@@ -132,13 +141,13 @@ export class JobManager implements JobService {
     const same = before !== null && isSameJob(before, spec);
     if (before !== null && same && !restart) {
       checkClient(request.client, this.#known.planOf(before.job).spec);
-      return (await this.#mustRestart(before, request))
-        ? this.#submit({ ...request, restart: true })
-        : this.#goOn(before, request);
+      const options = { ...this.#options, known: this.#known, letters: this.#letters };
+      const resumed = await resumeJob(options, before, request);
+      return resumed ?? this.#submit({ ...request, restart: true });
     }
     const fromScratch = restart || overwrite;
     if (before !== null && !fromScratch && !(await this.#known.leftNothing(before))) {
-      throw fault('JOB_UNFINISHED', { name: before.name, job: before.job.slice(0, 8) });
+      throw await unfinishedFault(this.#options.fs, before, spec);
     }
     this.#rivals(spec, overwrite);
     if (before === null && !fromScratch) {
@@ -314,54 +323,6 @@ export class JobManager implements JobService {
     );
   }
 
-  /**
-   * True when a source has changed, or a Python file reads it in another way, and nothing came of the job yet.
-   * @throws SOURCE_SETTING_CHANGED
-   */
-  async #mustRestart(view: JobView, request: SubmitRequest): Promise<boolean> {
-    const { fs } = this.#options;
-    const { job, name } = view;
-    const plan = this.#known.planOf(job);
-    if (await hasLostSource(fs, view, plan)) return true;
-    if (isResting(view.state)) await this.#adopt(job, request);
-    const changed = isResting(view.state)
-      ? await changedSetting(plan, request.spec, this.#options)
-      : null;
-    if (changed === null) return false;
-    if (await hasResults(fs, plan)) {
-      throw fault('SOURCE_SETTING_CHANGED', { name, job: job.slice(0, 8), ...changed });
-    }
-    const { id, manifest } = request;
-    if (id !== undefined && manifest !== undefined) {
-      await adoptPackage(fs, id, { from: job, manifest });
-    }
-    return true;
-  }
-
-  async #goOn(view: JobView, request: SubmitRequest): Promise<Submitted> {
-    const { control, leader, fs } = this.#options;
-    const plan = this.#known.planOf(view.job);
-    const sources = plan.spec.sources.map((source, i) => {
-      return source.declaredBy === undefined
-        ? request.spec.sources[i]
-        : { ...source, pattern: 'auto' as const };
-    });
-    await checkSources({ ...plan.spec, sources }, fs);
-    await this.#adopt(view.job, request);
-    const tasks = control.state.jobs.get(view.job)?.tasks ?? new Map();
-    const from = await resumePoints(fs, plan, tasks);
-    const note = await noteOnScripts(fs, plan, { ...request, spec: plan.spec });
-    const said = await notesOnGrowth(fs, plan);
-    if (note !== null) said.push(note);
-    const notes = said.length === 0 ? {} : { notes: said };
-    const isBegun = isResting(view.state) && (await this.#letters.complete(view.job));
-    const resumed = { kind: 'resumed', job: view.job, from, ...notes } as const;
-    if (isBegun) return { ...resumed, atWork: false };
-    if (view.state === 'stopping') await leader.stop(view.job, 'drain');
-    else await leader.resume(view.job);
-    return { ...resumed, atWork: !isResting(view.state) };
-  }
-
   /** Takes dead letters in again, by themselves or in a run over all inputs. */
   async #retry(request: SubmitRequest, { job: name, letters }: RetryRequest): Promise<Submitted> {
     checkControlLog(this.#options.leader.nodes(), 'retry dead letters');
@@ -371,7 +332,7 @@ export class JobManager implements JobService {
     const rivals = isResting(state) ? this.#known.rivals(plan.spec) : [];
     if (rivals.length > 0) throw destinationTaken(rivals[0]);
     const prepare = async (): Promise<void> => {
-      await this.#adopt(job, request);
+      await adoptBrought(this.#options, job, request);
       await checkMended(this.#options.operators, { id: job, spec: plan.spec });
     };
     const retried = await this.#letters.take({ job, letters, prepare });
@@ -393,7 +354,7 @@ export class JobManager implements JobService {
     const destinations = await acceptRerun({ fs, view, plan });
     return this.#unlessRefused(id, async () => {
       await copyInputs(fs, plan, id);
-      await this.#adopt(id, request);
+      await adoptBrought(this.#options, id, request);
       await checkOperators(this.#options.operators, { id, spec: plan.spec });
       await storeScripts(fs, id, { spec: plan.spec, manifest: request.manifest });
       await this.#giveUp(view);
@@ -439,18 +400,11 @@ export class JobManager implements JobService {
     return warnings;
   }
 
-  /** Takes over what the job brings; its operators can be started from it, or it is not taken. */
-  async #adopt(job: string, { spec, id, manifest }: SubmitRequest): Promise<void> {
-    if (manifest === undefined) return;
-    await adoptPackage(this.#options.fs, job, { from: id ?? job, manifest });
-    if (id !== job) await checkOperators(this.#options.operators, { id: job, spec });
-  }
-
   /** What must hold before anything of others is touched; what was found out on the way. */
   async #check(id: string, request: SubmitRequest): Promise<Checked> {
     await checkSources(request.spec, this.#options.fs);
     return this.#unlessRefused(id, async () => {
-      await this.#adopt(id, request);
+      await adoptBrought(this.#options, id, request);
       const job = await openJob(id, request.spec, this.#options);
       const rivals = this.#rivals(job.spec, request.overwrite);
       const accepted = await acceptJob(

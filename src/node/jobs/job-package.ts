@@ -13,6 +13,7 @@
  *   G5  A move that was broken off by a death is completed by the next one, whatever it left.
  *   G6  A job that goes on may bring other scripts: it has a new manifest then, and the old bytes stay
  *       until the job is forgotten.
+ *   G7  The manifest of an update is tagged with the id of its code, and counts only for a spec with that id.
  */
 import { createHash } from 'node:crypto';
 import { fault, isFault } from '../../core/index.ts';
@@ -29,6 +30,7 @@ import {
 const PIECE_BYTES = 1024 * 1024;
 /** Of all manifests that a job ever had: one of the largest package is a fifth of a mebibyte. */
 const MANIFESTS_BYTES_MAX = 16 * 1024 * 1024;
+const TAG = /^([0-9a-f]{32}) /;
 
 /** A package as it leaves the machine of whoever submits. */
 export interface LocalPackage {
@@ -104,16 +106,16 @@ export async function unstorePackage(
 export async function adoptPackage(
   fs: FileSystem,
   job: string,
-  { from, manifest }: { readonly from: string; readonly manifest: PackageManifest },
+  { from, manifest, code }: Readonly<{ from: string; manifest: PackageManifest; code?: string }>,
 ): Promise<void> {
   const distinct = new Map(manifest.files.map((file) => [file.sha256, file]));
   if (from !== job) for (const file of distinct.values()) await moveBytes(fs, { file, from, job });
-  const line = `${JSON.stringify(manifest)}\n`;
-  if ((await lastManifest(fs, job)) === line) return;
+  const line = `${code === undefined ? '' : `${code} `}${JSON.stringify(manifest)}`;
+  if ((await manifestLines(fs, job)).at(-1) === line) return;
   await fs.create(manifestName(job)).catch((error: unknown) => {
     if (!isFault(error, 'FILE_EXISTS')) throw error;
   });
-  await fs.append(manifestName(job), Buffer.from(line));
+  await fs.append(manifestName(job), Buffer.from(`${line}\n`));
 }
 
 async function moveBytes(
@@ -147,10 +149,15 @@ async function unlessMissing(removed: Promise<void>): Promise<void> {
 }
 
 /** The manifest of `job`; null for a job that brought nothing. @throws PACKAGE_DAMAGED */
-export async function readManifest(fs: FileSystem, job: string): Promise<PackageManifest | null> {
-  const line = await lastManifest(fs, job);
-  if (line === null) return null;
-  const parsed = manifestSchema.safeParse(parsedJson(line));
+export async function readManifest(
+  fs: FileSystem,
+  job: string,
+  code?: string,
+): Promise<PackageManifest | null> {
+  const lines = await manifestLines(fs, job);
+  const line = lines.findLast((each) => [undefined, code].includes(TAG.exec(each)?.[1])); // G7
+  if (line === undefined) return null;
+  const parsed = manifestSchema.safeParse(parsedJson(line.replace(TAG, '')));
   if (parsed.success) return parsed.data;
   throw fault('PACKAGE_DAMAGED', {
     job,
@@ -167,7 +174,7 @@ function parsedJson(line: string): unknown {
   }
 }
 
-async function lastManifest(fs: FileSystem, job: string): Promise<string | null> {
+async function manifestLines(fs: FileSystem, job: string): Promise<string[]> {
   try {
     const name = manifestName(job);
     const { length } = await fs.stat(name);
@@ -176,10 +183,9 @@ async function lastManifest(fs: FileSystem, job: string): Promise<string | null>
       throw fault('PACKAGE_DAMAGED', { job, file: name, problem });
     }
     const text = Buffer.from(await contents(fs, name, length)).toString('utf8');
-    const last = text.trimEnd().split('\n').at(-1) ?? '';
-    return last === '' ? null : `${last}\n`;
+    return text.split('\n').filter((line) => line !== '');
   } catch (error) {
-    if (isFault(error, 'FILE_MISSING')) return null;
+    if (isFault(error, 'FILE_MISSING')) return [];
     throw error;
   }
 }

@@ -62,7 +62,7 @@ export class OperatorCommands implements JobOperators {
    */
   of(plan: Pick<JobPlan, 'id' | 'spec'>, stage: number): Promise<OperatorCommand> {
     // A Python file may declare connectors, whose secrets are known only once it has described itself.
-    const key = `${plan.id}/${writtenStage(plan.spec.stages, stage)}/${secretVariables(plan.spec)}`;
+    const key = `${plan.id}/${writtenStage(plan.spec.stages, stage)}/${secretVariables(plan.spec)}/${plan.spec.code?.id}`;
     const known = this.#made.get(key);
     if (known !== undefined) return known;
     const made = this.make(plan.spec, stage, this.#hosts.get(plan.id));

@@ -58,7 +58,7 @@ export class PackagedOperators implements JobOperators {
    */
   async of({ id, spec }: Pick<JobPlan, 'id' | 'spec'>, stage: number): Promise<OperatorCommand> {
     const { fs, bundled, environments } = this.#options;
-    const manifest = (await readManifest(fs, id)) ?? { files: [], scripts: {} };
+    const manifest = (await readManifest(fs, id, spec.code?.id)) ?? { files: [], scripts: {} };
     const folder = await this.#folder(id, manifest);
     const { run, args, env, shim, protocol, type } = spec.stages[stage - 1];
     const script = manifest.scripts[String(writtenStage(spec.stages, stage))];

@@ -29,6 +29,7 @@ import {
   tasksOf,
   taskWriterName,
   walFileName,
+  writtenFileName,
 } from '../../job/index.ts';
 import { decodeRecord } from '../../kernels/index.ts';
 import type { JobView } from '../../leader/index.ts';
@@ -204,6 +205,7 @@ export async function copyInputs(fs: FileSystem, { id, spec }: JobPlan, to: stri
   const named = [inputsFileName, pipedInputFileName, pipedEndFileName];
   const names = (job: string): string[] => [
     seenFileName(job),
+    writtenFileName(job),
     ...spec.sources.flatMap((_, i) => named.map((nameOf) => nameOf(job, i))),
   ];
   const targets = names(to);

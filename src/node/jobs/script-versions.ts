@@ -14,6 +14,7 @@ import { stat } from 'node:fs/promises';
 import { normalize, relative, resolve } from 'node:path';
 import { type FileSystem, lengthOf } from '../../hydfs/index.ts';
 import {
+  canonicalJson,
   type JobPlan,
   type JobSpec,
   jsonLines,
@@ -55,9 +56,7 @@ export async function noteOnScripts(
   brought: Brought,
 ): Promise<string | null> {
   const name = scriptsFileName(plan.id);
-  if ((await lengthOf(fs, name)) === null) return null; // V3
-  const before: Version[] = [];
-  for await (const version of jsonLines<Version>(fs.read(name))) before.push(version);
+  const before = await readVersions(fs, plan.id);
   const version = await versionOf(brought);
   const changed = changedScripts(before, version);
   if (changed.length === 0) return null;
@@ -66,12 +65,35 @@ export async function noteOnScripts(
     await append(fs, plan.id, { version, number: 1 });
     return null;
   }
-  const last = before.slice(-1);
-  if (changedScripts(last, version).length > 0) {
-    await append(fs, plan.id, { version, number: before.length + 1 }); // V1
-  }
+  await recordScripts(fs, plan.id, brought);
   const have = changed.length === 1 ? 'has' : 'have';
   return `${changed.map(normalize).join(', ')} ${have} changed since this job started, so the results so far come from the old version; use --restart to recompute them`;
+}
+
+/** The scripts that differ from those that the job last ran. */
+export async function editedScripts(
+  fs: FileSystem,
+  job: string,
+  brought: Brought,
+): Promise<string[]> {
+  const last = (await readVersions(fs, job)).slice(-1);
+  return changedScripts(last, await versionOf(brought)).map(normalize);
+}
+
+/** V1. */
+export async function recordScripts(fs: FileSystem, job: string, brought: Brought): Promise<void> {
+  const before = await readVersions(fs, job);
+  const version = await versionOf(brought);
+  if (before.length === 0 || canonicalJson(before.at(-1)) === canonicalJson(version)) return;
+  await append(fs, job, { version, number: before.length + 1 });
+}
+
+async function readVersions(fs: FileSystem, job: string): Promise<Version[]> {
+  const name = scriptsFileName(job);
+  if ((await lengthOf(fs, name)) === null) return []; // V3
+  const versions: Version[] = [];
+  for await (const version of jsonLines<Version>(fs.read(name))) versions.push(version);
+  return versions;
 }
 
 /** Those scripts of `version` that were others in one of the versions `before`. */
@@ -142,7 +164,7 @@ async function digestOfFile(path: string): Promise<string> {
 }
 
 /** No stage has results or a state. */
-async function hasMadeNothing(fs: FileSystem, plan: JobPlan): Promise<boolean> {
+export async function hasMadeNothing(fs: FileSystem, plan: JobPlan): Promise<boolean> {
   if (await hasResults(fs, plan)) return false;
   for (const task of plan.tasks) {
     if (task.stage > 0 && (await lengthOf(fs, walFileName(task)))) return false;

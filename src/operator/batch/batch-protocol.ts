@@ -39,6 +39,7 @@ import {
   type ReportedCounts,
   type ResultsMessage,
   readMessage,
+  refusalOf,
   type StreamDescription,
 } from './messages.ts';
 import { outputPieces } from './output-pieces.ts';
@@ -239,6 +240,7 @@ class BatchSession implements ProtocolSession {
         return;
       case 'inspected':
       case 'planned':
+      case 'checked':
         return;
       case 'confirmed':
         this.progress += 1;
@@ -255,11 +257,9 @@ class BatchSession implements ProtocolSession {
         this.#releases.shift()?.({ share, states, changes: data.subarray(states.length) });
         return;
       }
-      case 'refused': {
-        const { step, reason } = message;
-        this.#refuse({ cause: message.cause ?? (step === '' ? 'source' : 'state'), step, reason });
+      case 'refused':
+        this.#refuse(refusalOf(message));
         return;
-      }
       case 'ended':
         for (const name of message.silent) this.#lastCounted.push([`${name}.silent`, 1]);
         this.#hasLast = true;

@@ -5,14 +5,15 @@
 import type { Clock } from '../../core/index.ts';
 import { OperatorProcess } from '../operator-process.ts';
 import { GroupsFile } from '../process-groups.ts';
+import { quoteTrace } from '../stderr-tail.ts';
 import type { OperatorCommand, TaskLogSink } from '../types.ts';
 import { type Frame, FrameReader, frameHead } from './frames.ts';
 
 export interface FunctionProcessOptions {
   readonly command: OperatorCommand;
   readonly clock: Clock;
-  readonly groupsFile: string;
-  readonly log: TaskLogSink;
+  readonly groupsFile?: string;
+  readonly log: TaskLogSink | null;
 }
 
 /** The process has ended without an answer. `hadLoaded` is false if the file never reached `run()`. */
@@ -61,6 +62,11 @@ export class FunctionProcess {
     this.#answer = Promise.withResolvers();
     this.#process.write(frameHead(head, data.length), data);
     return this.#answer.promise;
+  }
+
+  /** The end of its stderr, for a message. */
+  trace(): string {
+    return quoteTrace(this.#process.stderr.all());
   }
 
   async kill(): Promise<void> {

@@ -1,5 +1,6 @@
 /** What a process of the Python package says, checked: it runs code of users. */
 import { z } from 'zod';
+import type { Refusal } from '../protocol.ts';
 import { plannedMessage, streamMessage } from './description.ts';
 
 const count = z.number().int().min(0);
@@ -106,6 +107,7 @@ const message = z.discriminatedUnion('kind', [
   released,
   confirmed,
   refused,
+  z.object({ kind: z.literal('checked') }),
   alive,
   ended,
 ]);
@@ -121,4 +123,8 @@ export type ReportedCounts = Pick<
 /** @throws ZodError for anything that is no message */
 export function readMessage(head: unknown): ProcessMessage {
   return message.parse(head);
+}
+
+export function refusalOf({ cause, step, reason }: z.output<typeof refused>): Refusal {
+  return { cause: cause ?? (step === '' ? 'source' : 'state'), step, reason };
 }

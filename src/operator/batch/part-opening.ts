@@ -21,6 +21,8 @@ export type OpenedInput =
 export interface PartOpening {
   readonly part: {
     readonly name: string;
+    /** The stored names of all parts of the file, in the order of the plan; only after an update. */
+    readonly names?: readonly string[];
     readonly plan: PlanRequest;
     readonly outputs: readonly { readonly kind: 'sink' | 'part'; readonly name: string }[];
   };
@@ -30,6 +32,8 @@ export interface PartOpening {
   readonly unbounded: readonly string[];
   /** Those of them that are followed. */
   readonly followed: readonly string[];
+  /** See `JobCode.dropped`. */
+  readonly dropped?: Readonly<Record<string, number>>;
 }
 
 /** Whether the part's results come in sections instead of plain lines. */

@@ -33,6 +33,8 @@ export interface StateSnapshot {
   /** The byte of the task's log, and the number of the record there, from which on changes are put on top of it. */
   readonly offset: number;
   readonly seq: number;
+  /** The id of the job's code that made it; absent before the first update. */
+  readonly code?: string;
 }
 
 /** The numbers that every record repeats; plain data, written as CBOR into `WalRecord.state`. */

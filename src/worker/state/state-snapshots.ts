@@ -13,11 +13,11 @@
  *   N6  One that is completed after the task's last batch does not count, because that batch must stay the last
  *       record of the log: `verify` and `dlq retry` rely on it.
  *   N4  One is due when the log behind the last one takes as long to read as it does, so a state is written twice at
- *       most, and not before that is worth a moment.
+ *       most, and not before that is worth a moment. New code makes one at once, which retires the state of the old code.
  */
 import { failpoint, isFault } from '../../core/index.ts';
 import type { FileEntry, FileSystem, FileWriter } from '../../hydfs/index.ts';
-import { statesFileName, walFileName } from '../../job/index.ts';
+import { statesFileName, type TaskRef, walFileName } from '../../job/index.ts';
 import { decodeRecord } from '../../kernels/index.ts';
 import type { KeptState, Operator } from '../../operator/index.ts';
 import type { LogCommit } from '../commits/log-commit.ts';
@@ -102,19 +102,13 @@ export class StateSnapshots {
     await whenDurable();
     const { fs } = context.services;
     await this.#naming; // what is read now is not trimmed: no other snapshot counts before the operator is back
-    const { snapshot } = log;
-    for await (const state of snapshot === null ? [] : snapshotParts(context, snapshot)) {
-      yield { state };
-    }
-    const fromOffset = snapshot?.offset ?? 0;
-    for await (const entry of appendsFrom(fs, walFileName(context.attempt), fromOffset)) {
-      for (const state of decodeRecord(entry.data).changes ?? []) yield { state };
-    }
+    for await (const state of stateSince(fs, context.attempt, log.snapshot)) yield { state };
   }
 
   /** N4. */
   get #isDue(): boolean {
     const { end, snapshot } = this.#options.log;
+    if (snapshot?.code !== this.#options.context.plan.spec.code?.id) return true;
     const since = snapshot ?? { offset: 0, seq: 1, from: 0, to: 0 };
     const cost = end.offset - since.offset + RECORD_COST * (end.seq - since.seq);
     return cost >= Math.max(this.#costMin, since.to - since.from);
@@ -135,7 +129,13 @@ export class StateSnapshots {
       written = this.#append(part);
       written.catch(() => {}); // heard with the next part
     }
-    const snapshot: StateSnapshot = { ...begun, from, to: this.#length };
+    const { code } = this.#options.context.plan.spec;
+    const snapshot: StateSnapshot = {
+      ...begun,
+      from,
+      to: this.#length,
+      ...(code && { code: code.id }),
+    };
     await new Promise<void>((resolve, reject) => {
       between(() => {
         if (operator.restarts !== restarts || this.#moves !== moves || log.hasLast)
@@ -188,11 +188,24 @@ export async function* appendsFrom(
   }
 }
 
+/** The parts of a snapshot, and then the changes that the log has since. */
+export async function* stateSince(
+  fs: FileSystem,
+  task: TaskRef,
+  snapshot: StateSnapshot | null,
+): AsyncGenerator<Uint8Array> {
+  if (snapshot !== null) yield* snapshotParts(fs, task, snapshot);
+  for await (const entry of appendsFrom(fs, walFileName(task), snapshot?.offset ?? 0)) {
+    yield* decodeRecord(entry.data).changes ?? [];
+  }
+}
+
 async function* snapshotParts(
-  { services, attempt }: TaskContext,
+  fs: FileSystem,
+  task: TaskRef,
   { from, to }: StateSnapshot,
 ): AsyncGenerator<Uint8Array> {
-  const parts = services.fs.entries(statesFileName(attempt), { fromOffset: from });
+  const parts = fs.entries(statesFileName(task), { fromOffset: from });
   for await (const { kind, offset, data } of parts) {
     if (offset >= to) return;
     if (kind === 'append' && offset >= from) yield data;

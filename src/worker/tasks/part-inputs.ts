@@ -24,8 +24,11 @@ export function partOpening(plan: JobPlan, stage: number): PartOpening | undefin
   const inputs = producerTasks(plan, stage).map((from, producer) =>
     unread.includes(producer) ? null : openedInput(plan, part, from),
   );
+  const { code, stages } = plan.spec;
+  const names = stages.flatMap((each) => (each.part?.of === part.of ? each.part.name : []));
   return {
-    part: { name: part.name, plan: part.plan, outputs },
+    part: { name: part.name, plan: part.plan, outputs, ...(code && { names }) },
+    ...(code?.dropped && { dropped: code.dropped }),
     inputs,
     unbounded: sourcesFedBy(plan, part, isUnbounded),
     followed: sourcesFedBy(plan, part, ({ follow }) => follow),

@@ -304,6 +304,9 @@ export class StageTask implements Task {
       },
       broken: (error) => this.#fail(error),
     });
+    if (plan.spec.code !== undefined) {
+      outputs.states?.progressed({ operator, between: (change) => pipeline?.between(change) });
+    }
     return { inbox: opened, outputs, operator, pipeline, slots };
   }
 

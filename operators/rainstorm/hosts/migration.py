@@ -1,0 +1,142 @@
+"""Fits stored state to the present code: renamed steps, dropped state and `upgrade=`.
+
+The log is never rewritten. Each entry carries the signature of its step, which ends in the step's version and in the
+revision of the job's latest `--drop-state`. Every restore therefore makes the same decisions, and old entries
+disappear with the next snapshot.
+"""
+
+from __future__ import annotations
+
+from ..runtime.operator import StatefulOperator
+from ..state.store import IncompatibleStateError
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+    from typing import Any
+
+    from ..runtime.runner import Runner
+    from ..state.store import Changes, TableChanges
+
+# An aggregate with `time=` keeps its watermark under this prefix and its own name.
+OWN_CLOCK = 'the time of '
+INPUTS = ' inputs'
+
+
+class Migration:
+    """`dropped` has, for each step, the revision before which its state no longer counts."""
+
+    def __init__(self, runner: Runner, dropped: Mapping[str, int]) -> None:
+        self._runner, self._store, self._dropped = runner, runner.context.store, dropped
+        self._operators = {one.state.name: one for one in runner.built.operators if isinstance(one, StatefulOperator)}
+        self._renamed: dict[str, str] = {}
+        self._restored: set[str] = set()
+        self._outdated: dict[tuple[str, Any], dict[Any, int]] = {}  # by step and table: the version of each key
+        self._splits: dict[Any, Any] = {}  # that any clock follows, including a removed one
+        revision = max(dropped.values(), default=0)
+        for name, operator in self._operators.items():
+            node = operator.node
+            is_own = name == runner.context.graph.state_names.get(node)  # otherwise it buffers the node's output
+            if is_own and node.was and node.was != node.label:
+                self._renamed[name.replace(node.label, node.was, 1)] = name
+            version = node.version if is_own else 1
+            if version != 1 or revision:
+                operator.state.signature += f'\n{version} {revision}'
+
+    def apply(self, changes: Changes) -> None:
+        """Raises IncompatibleStateError if a step is gone or groups its records differently."""
+        fitted: Changes = {}
+        for stored, (signature, tables) in changes.items():
+            grouping, version, revision = _parsed(signature)
+            name = self._renamed.get(stored, stored)
+            step = self._store.steps.get(name)
+            if 'splits' in tables:
+                self._note_splits(*tables['splits'])
+            if revision < max(self._dropped.get(stored, 0), self._dropped.get(name, 0)):
+                continue
+            owner = stored.removeprefix(OWN_CLOCK)
+            if step is None and (stored == INPUTS or revision < self._dropped.get(owner, 0)):
+                continue
+            if step is None:
+                raise IncompatibleStateError(owner, self._why_missing(stored, owner))
+            if name != stored and stored in self._operators:
+                reason = f'was={owner!r} names a step that still exists; give that step another name'
+                raise IncompatibleStateError(owner, reason)
+            present, wanted, _ = _parsed(step.signature)
+            if grouping != present:
+                raise IncompatibleStateError(name, f'it was stored with {grouping}, and now has {present}')
+            if version != wanted or self._outdated:
+                self._note_versions(name, tables, version, wanted)
+            self._restored.add(name)
+            fitted[name] = step.signature, tables
+        self._store.apply(fitted)
+
+    def finish(self) -> None:
+        """Call this after each series of `apply`, before the state is used."""
+        outdated, self._outdated = self._outdated, {}
+        for (name, table), versions in outdated.items():
+            for key, version in versions.items():
+                self._upgrade(self._operators[name], table, key, version)
+        for clock in self._runner.built.clocks if self._splits else ():
+            if clock.state.name not in self._restored:
+                self._restored.add(clock.state.name)
+                clock.follow(self._splits)
+
+    def check_inputs(self) -> None:
+        """Raises IncompatibleStateError if a step that starts empty would wait for an input that has ended."""
+        runner = self._runner
+        runner.refresh()
+        for name, operator in self._operators.items():
+            sides = () if name in self._restored else (one.all_inputs() for one in operator.upstream.values())
+            if any(inputs and inputs <= runner.ended for inputs in sides):
+                reason = 'it would start empty, and one of its inputs has already been read to its end'
+                raise IncompatibleStateError(name.removeprefix(OWN_CLOCK), reason)
+
+    def _why_missing(self, stored: str, owner: str) -> str:
+        names = self._runner.context.graph.state_names.values()
+        if stored in names:
+            return 'the step now runs in another stage'
+        if owner in names:
+            return 'the step no longer has time='
+        return f'the step has been removed (if it was renamed, add was={owner!r} to it)'
+
+    def _note_splits(self, values: dict[Any, Any], gone: list[Any]) -> None:
+        for split in gone:
+            self._splits.pop(split, None)
+        self._splits.update(values)
+
+    def _note_versions(self, name: str, tables: dict[Any, TableChanges], version: int, wanted: int) -> None:
+        if version > wanted:
+            raise IncompatibleStateError(name, f'it was stored with version={version}, and now has version={wanted}')
+        for table, (values, gone) in tables.items():
+            versions = self._outdated.setdefault((name, table), {})
+            for key in (*gone, *values) if versions else ():
+                versions.pop(key, None)
+            if version < wanted and self._operators[name].holds_states(table):
+                versions.update(dict.fromkeys(values, version))
+
+    def _upgrade(self, operator: StatefulOperator, table: Any, key: Any, version: int) -> None:
+        node = operator.node
+
+        def convert(state: Any) -> Any:
+            if node.upgrade is None:
+                reason = f'it was stored with version={version}, and version={node.version} has no upgrade= function'
+                raise IncompatibleStateError(node.label, reason)
+            try:
+                converted = node.upgrade(state, version)
+            except Exception as error:
+                reason = f'upgrade= raised {type(error).__name__}: {error} for the key {key!r}'
+                raise IncompatibleStateError(node.label, reason) from error
+            if converted is None and state is not None:
+                raise IncompatibleStateError(node.label, f'upgrade= returned no state for the key {key!r}')
+            return converted
+
+        data = operator.state.tables[table].data
+        data[key] = operator.converted(data[key], convert)
+
+
+def _parsed(signature: str) -> tuple[str, int, int]:
+    """How the state is grouped, its version and its revision."""
+    grouping, _, numbers = signature.rpartition('\n')
+    version, _, revision = numbers.partition(' ')
+    return (grouping, int(version), int(revision)) if grouping and revision.isdecimal() else (signature, 1, 0)

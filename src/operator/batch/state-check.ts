@@ -1,0 +1,60 @@
+/** Has a Python file load stored state as a task would, without processing anything. */
+import { type Clock, fault } from '../../core/index.ts';
+import { operatorName } from '../command/resolve-operator.ts';
+import { REFUSAL_FAULTS, supervisorFault } from '../supervisor-faults.ts';
+import type { OperatorCommand } from '../types.ts';
+import { FunctionProcess, ProcessEnded } from './function-process.ts';
+import { readMessage, refusalOf } from './messages.ts';
+
+/** `upgrade=` converts all states of a task within one answer. */
+const ANSWER_MS = 600_000;
+
+export class StateCheck {
+  readonly #command: OperatorCommand;
+  readonly #clock: Clock;
+  readonly #process: FunctionProcess;
+
+  constructor(command: OperatorCommand, clock: Clock) {
+    this.#command = command;
+    this.#clock = clock;
+    this.#process = new FunctionProcess({ command, clock, log: null });
+  }
+
+  /**
+   * Checks one task. The process keeps nothing of the previous one.
+   * @param open the members of the task's `open` frame
+   * @throws OPERATOR_STATE_INCOMPATIBLE and the other faults with which the task would fail
+   */
+  async check(
+    open: object,
+    state: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
+  ): Promise<void> {
+    await this.#ask({ open });
+    for await (const part of state) if (part.length > 0) await this.#ask({}, part);
+    await this.#ask({});
+  }
+
+  close(): Promise<void> {
+    return this.#process.kill();
+  }
+
+  async #ask(members: object, data: Uint8Array = new Uint8Array(0)): Promise<void> {
+    const command = this.#command;
+    const late = this.#clock.timer(ANSWER_MS, () => void this.#process.kill());
+    try {
+      const bytes = Buffer.from(data.buffer, data.byteOffset, data.length);
+      const { head } = await this.#process.request({ kind: 'check', ...members }, bytes);
+      const message = readMessage(head);
+      if (message.kind !== 'refused') return;
+      const { cause, ...refusal } = refusalOf(message);
+      throw supervisorFault(REFUSAL_FAULTS[cause], refusal, { command, stderr: '' });
+    } catch (error) {
+      if (!(error instanceof ProcessEnded)) throw error;
+      const how = `could not load the stored state: ${error.message}`;
+      const trace = error.hadLoaded ? this.#process.trace() : '';
+      throw fault('OPERATOR_START_FAILED', { operator: operatorName(command), how, trace }, error);
+    } finally {
+      late.cancel();
+    }
+  }
+}
