@@ -43,6 +43,14 @@ class Migration:
             if version != 1 or revision:
                 operator.state.signature += f'\n{version} {revision}'
 
+    def can_skip(self, stored: str, signature: str) -> bool:
+        """Dropped state need not be loadable. That of a clock is still read for its splits."""
+        grouping, _, revision = _parsed(signature)
+        return grouping != 'timed' and self._is_dropped(stored, revision)
+
+    def _is_dropped(self, stored: str, revision: int) -> bool:
+        return any(revision < self._dropped.get(name, 0) for name in (stored, self._renamed.get(stored, stored)))
+
     def apply(self, changes: Changes) -> None:
         """Raises IncompatibleStateError if a step is gone or groups its records differently."""
         fitted: Changes = {}
@@ -52,7 +60,7 @@ class Migration:
             step = self._store.steps.get(name)
             if 'splits' in tables:
                 self._note_splits(*tables['splits'])
-            if revision < max(self._dropped.get(stored, 0), self._dropped.get(name, 0)):
+            if self._is_dropped(stored, revision):
                 continue
             owner = stored.removeprefix(OWN_CLOCK)
             if step is None and (stored == INPUTS or revision < self._dropped.get(owner, 0)):

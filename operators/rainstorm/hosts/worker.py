@@ -98,8 +98,8 @@ class Worker:
             handle = getattr(self, f'on_{head["kind"]}', None)
             if handle is None:
                 raise ValueError(f'the engine sent a frame of unknown kind {head["kind"]!r}')
-            if self._is_restoring and head['kind'] not in ('restore', 'check'):
-                self._finish_restore()
+            if self._is_restoring and head['kind'] not in ('restore', 'check', 'confirm'):
+                self.finish_restore()
             handle(head, data)
 
     def on_inspect(self, _: Head, __: bytes) -> None:
@@ -146,9 +146,9 @@ class Worker:
 
     def on_restore(self, _: Head, data: bytes) -> None:
         self._is_restoring = True
-        self._migration.apply(self.codec.decode(data))
+        self._migration.apply(self.codec.decode(data, self._migration.can_skip))
 
-    def _finish_restore(self) -> None:
+    def finish_restore(self) -> None:
         self._is_restoring = False
         self._migration.finish()
 
@@ -158,12 +158,13 @@ class Worker:
         elif data:
             self.on_restore(head, data)
         else:
-            self._finish_restore()
+            self.finish_restore()
             self._migration.check_inputs()
         self.connection.write('checked')
 
     def on_confirm(self, head: Head, _: bytes) -> None:
         if head.get('last'):
+            self.finish_restore()
             self.runner.refresh()
         self.connection.write('confirmed')
 
