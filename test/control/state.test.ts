@@ -1,6 +1,7 @@
 import test from 'ava';
 import fc from 'fast-check';
 import {
+  afterUpdate,
   apply,
   type Command,
   type ControlState,
@@ -211,7 +212,10 @@ test('every state but the ends leads to failed and cancelled, and every end is r
     const cancels = (jobEdges[state] as readonly string[]).includes('cancelling');
     t.is(cancels, state !== 'cancelling', state);
   }
-  const reached = new Set(Object.values(jobEdges).flat() as string[]);
+  const reached = new Set([
+    ...Object.values(jobEdges).flat(),
+    ...jobStates.map((from) => (afterUpdate(from) === from ? null : afterUpdate(from))),
+  ]);
   t.deepEqual(
     jobStates.filter((state) => !reached.has(state)),
     ['submitted'],

@@ -152,11 +152,15 @@ test('a submission that took so long that it is a job by another leader leaves t
   await fs.create(`jobs/${id}/wal/0-0`);
   resolved.resolve(command);
   await t.throwsAsync(submitted, { code: 'CONTROL_UNAVAILABLE' });
-  t.deepEqual(await fs.list('jobs/'), [`jobs/${id}/package`, `jobs/${id}/wal/0-0`]);
+  t.deepEqual(await fs.list('jobs/'), [
+    `jobs/${id}/package`,
+    `jobs/${id}/wal/0-0`,
+    `jobs/${id}/written`,
+  ]);
   t.deepEqual(await jobs.submit(late), { kind: 'new', job: id });
 });
 
-test('a job that goes on with another script than it began with says so', async (t) => {
+test('a running job that is submitted with another script says that it keeps the old one', async (t) => {
   const { fs, jobs } = await open(t);
   const brought = async (digit: string, script: string): Promise<Partial<SubmitRequest>> => {
     const bytes = Buffer.from(script);
@@ -176,6 +180,6 @@ test('a job that goes on with another script than it began with says so', async 
   const other = await jobs.submit(request('signs', await brought('3', 'new')));
   t.regex(
     other.kind === 'resumed' ? `${other.notes}` : other.kind,
-    /^filter\.py has changed since/,
+    /^warning: the job keeps running the old version of filter\.py; .*`rainstorm update signs`$/,
   );
 });
