@@ -1,7 +1,7 @@
 /**
- * The four questions that somebody who opens the page has, answered in words.
+ * Answers the four questions at the top of the web UI.
  *
- * An answer is bad when it needs somebody; what repairs itself is told and is not.
+ * An answer is bad when the user must act. A problem that repairs itself is reported, but is not bad.
  */
 import { humanBytes, humanCount, roughDuration } from '../core/index.ts';
 import { isResting } from '../leader/index.ts';

@@ -8,7 +8,7 @@ export interface JobFacts {
   readonly tasks: readonly TaskView[];
   /** Null for one that cannot be read. */
   readonly spec: JobSpec | null;
-  /** Dead letters that were taken in again (`dlq retry`); what fails again is another one. */
+  /** Dead letters that `dlq retry` has retried. A record that fails again is a new dead letter. */
   readonly retaken: number;
 }
 
@@ -28,7 +28,7 @@ export interface JobsFacts {
 }
 
 export interface JobsMissing {
-  /** When they were told last; null when they never were. */
+  /** When the leader last listed them; null if it never has. */
   readonly lastAt: number | null;
   /** Empty while an answer may still come. */
   readonly reason: string;
@@ -46,7 +46,7 @@ export interface Facts extends JobsFacts {
   readonly mayStop: boolean;
 }
 
-/** Inputs of a job that became dead letters, and were not taken in again. */
+/** The dead letters of a job that have not been retried. */
 export function deadOf({ view, retaken }: Pick<JobFacts, 'view' | 'retaken'>): number {
   return Math.max(0, allDeadOf(view) - retaken);
 }

@@ -1,13 +1,13 @@
 /**
- * page: what runs, as one page in the browser.
+ * page: the web UI and the Prometheus metrics.
  *
  *   const place = new ClusterPlace({ addresses: ['10.0.0.1:7070'], keyFile });
  *   const page = await openPage({ place, token: tokenOf(keys, 'page'), host: '127.0.0.1', port: 7080, ... });
  *   say(page.link);
  *   await page.close();
  *
- * It serves any `Service`, with a `ClusterService` or without. Everything that is decided about what the page says
- * is decided here, in `answers.ts` and `job-card.ts`; the part in the browser draws it.
+ * It serves any `Service`, with a `ClusterService` or without. `answers.ts`, `job-card.ts` and `charts.ts` decide
+ * what is shown; `browser/` only draws it.
  */
 export { type OpenPage, openPage, type PageOptions } from './page-server.ts';
 export { ClusterPlace, DataPlace, nodePlace, type Place } from './places.ts';

@@ -28,9 +28,9 @@ import { deadOf, type JobFacts } from './facts.ts';
 import { stepGraph } from './step-graph.ts';
 import type { FlowPart, JobCard, TaskRow } from './view.ts';
 
-/** A pipe with more than the work of half a second is worth a word. */
+/** A queue is shown when it holds more than this many seconds of work. */
 const PIPE_S = 0.5;
-/** A producer that waits so much of the time has a full pipe in front of it. */
+/** A pipe is full when its producer is backpressured for this share of the time. */
 const FULL = 0.3;
 
 export function jobCard(facts: JobFacts, at: number): JobCard {
@@ -133,7 +133,7 @@ function rowsOf(facts: JobFacts, backlog: Backlog, isLive: boolean): FlowPart[][
       if (own !== row) rows.push(own);
       const [stage, isLimit] = [stages[to], limit?.stage === to];
       if (drawn.has(to)) {
-        // A stage counts its inputs together, so its figures are on the pipe in front of its box.
+        // A stage counts its inputs together, so its figures are on the pipe before its box.
         own.push(
           { kind: 'pipe', rate: '', waiting: '', isFull: false },
           { kind: 'link', name: stage.name },
@@ -169,12 +169,12 @@ function sinkEnd(writer: StageView, file: string, isLive: boolean): FlowPart[] {
   ];
 }
 
-/** All of them were taken in again. */
+/** For a stage whose dead letters were all retried. */
 function withoutDead(stage: StageView): StageView {
   return { ...stage, counts: { ...stage.counts, dead: 0 } };
 }
 
-/** The results of a second, by how many one tuple makes. */
+/** Results per second, estimated from the ratio of outputs to inputs. */
 function outRate({ speed = 0, counts }: StageView): string {
   const { in: taken = 0, out = 0 } = counts;
   return humanRate(taken === 0 ? 0 : (speed * out) / taken);

@@ -52,7 +52,7 @@ export async function lettersOf(service: Service, name: string): Promise<Letters
   return { groups: newest.slice(0, GROUPS_MAX), retaken, isPart };
 }
 
-/** How many dead letters of the job with this id were taken in again. */
+/** How many dead letters of the job with this id were retried. */
 export async function retakenOf(service: Service, job: string): Promise<number> {
   const ranges = (await retriesOf(service, job)).flatMap(({ letters }) => letters);
   return ranges.reduce((sum, [first, last]) => sum + last - first + 1, 0);
@@ -105,7 +105,7 @@ async function* wholeLines(
   }
 }
 
-/** The inputs that became dead letters and were not taken in again, a line each, as operators were given them. */
+/** The failed records that were not retried, one per line, as their operators received them. */
 export async function letterInputs(service: Service, name: string): Promise<string> {
   const { job } = await service.job(name);
   const [file] = await service.list(deadLettersFileName(job));

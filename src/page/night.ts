@@ -28,10 +28,10 @@ const BEHIND_MINUTES = 1;
 
 type Span = Pick<Night, 'from' | 'to'>;
 
-/** What the jobs did, which only a node that leads can tell. */
+/** Job history, which needs a leader. */
 export type JobsNight = Pick<Night, 'jobs' | 'events'>;
 
-/** @param jobsOf gives what the jobs did; null when nobody tells it */
+/** @param jobsOf returns the job history; null if it is unavailable */
 export async function nightOf(
   { service, cluster }: Answering,
   to: number,
@@ -102,7 +102,7 @@ async function minutesOf(
   return lines.flat().filter(({ at }) => at >= from);
 }
 
-/** How many tuples a second were read in each part of the time. */
+/** Records read per second in each interval. */
 export function ratesOf(minutes: readonly MinuteLine[], from: number): (number | null)[] {
   const sums = Array.from({ length: PARTS }, () => ({ tuples: 0, ms: 0 }));
   minutes.forEach((line, i) => {

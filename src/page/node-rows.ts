@@ -31,7 +31,7 @@ export function nodeRows({ members, control, goneSince }: ClusterFacts, at: numb
       diskFree: free === 0 ? '' : humanBytes(free * MIB),
     };
   });
-  // members that are gone are forgotten after a while; who leads lets them go, but nobody may lead
+  // Membership forgets dead nodes after a while. Without a leader, they remain in the control log.
   const admitted = new Set([...control.nodes.map((id) => id.split('#')[0]), ...voters]);
   const forgotten = [...admitted].filter((address) => !newest.has(address));
   const gone = forgotten.map((address) => {

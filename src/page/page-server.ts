@@ -1,8 +1,8 @@
 /**
- * Serves the page over HTTP.
+ * Serves the web UI over HTTP.
  *
  *   S1  Every request passes the guard (`guard.ts`) before anything is done for it.
- *   S2  Every answer may be read by this page only, and is kept by nobody: no CORS headers, `no-store`.
+ *   S2  Responses are for this origin only, and are never cached: no CORS headers, `no-store`.
  *   S3  Without a request nothing is done.
  */
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
@@ -21,7 +21,7 @@ import { Viewer } from './viewer.ts';
 
 /** Ports that are tried behind one that is taken. */
 const PORTS_TRIED = 20;
-/** What is being answered when the page closes has so long. */
+/** How long pending responses may take when the server closes. */
 const CLOSE_MS = 500;
 const BODY_BYTES_MAX = 16 * 1024;
 /** Shorter answers are sent as they are. */

@@ -3,8 +3,8 @@
  *
  *   P1  A connection stays open between two questions, and the next node is asked when one dies.
  *       A run asks the node in its own process.
- *   P2  A data directory that nobody has is opened for a moment and given back, as `rainstorm jobs` does it. While
- *       nobody else has had it, it is not opened again.
+ *   P2  A data directory without an owner is opened briefly, as `rainstorm jobs` does. It is not opened again
+ *       until another process has used it.
  */
 import { type Clock, fault, isFault, sleep } from '../core/index.ts';
 import {
@@ -31,7 +31,7 @@ export interface Answering {
   readonly service: Service;
   /** Null without a cluster. */
   readonly cluster: ClusterService | null;
-  /** Its name for people. */
+  /** Its display name. */
   readonly name: string;
 }
 
@@ -80,7 +80,7 @@ function isLoss(error: unknown): boolean {
 /** Any node of a cluster. */
 export class ClusterPlace implements Place {
   readonly #target: NodeAddresses;
-  /** The nodes of the cluster, once one has told them. */
+  /** The nodes of the cluster, once one of them has listed them. */
   #known: readonly string[] = [];
   #link: Promise<ReachedNode & { readonly name: string }> | null = null;
   /** The node that answered until it was lost: the others are tried first. */

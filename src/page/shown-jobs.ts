@@ -1,4 +1,4 @@
-/** The jobs that the page shows, with what belongs to them. What does not change is asked for once. */
+/** The jobs that the web UI shows, with their tasks and specs. Whatever rarely changes is cached. */
 import type { Clock } from '../core/index.ts';
 import type { JobSpec } from '../job/index.ts';
 import { isResting, type JobView, type TaskView } from '../leader/index.ts';
@@ -7,9 +7,9 @@ import { allDeadOf, type JobFacts, type JobsFacts } from './facts.ts';
 import { retakenOf } from './letters.ts';
 import { ViewPart } from './view-part.ts';
 
-/** Dead letters are taken in again by people. */
+/** Retries are started by hand, so their count rarely changes. */
 const RETRIES_MS = 5000;
-/** All replicas of the file that tells it may be dead. */
+/** All replicas of the retry log may be down. */
 const RETRIES_LIMIT_MS = 1000;
 /** Ended jobs that are shown beside the live ones. */
 const ENDED_MAX = 6;
@@ -21,9 +21,9 @@ interface Retaken {
 
 export class ShownJobs {
   readonly #clock: Clock;
-  readonly #specs = new Map<string, JobSpec>();
+  readonly #specs = new Map<string, { readonly version: string; readonly spec: JobSpec }>();
   readonly #endedTasks = new Map<string, readonly TaskView[]>();
-  /** By job, how many dead letters were taken in again, and when that was looked at. */
+  /** By job, how many dead letters were retried, and when that was read. */
   readonly #retaken = new Map<string, Retaken>();
   readonly #retakenParts = new Map<string, ViewPart<number>>();
 
@@ -51,10 +51,18 @@ export class ShownJobs {
     const tasks = known ?? (await service.tasks(job));
     if (isResting(state)) this.#endedTasks.set(job, tasks);
     else this.#endedTasks.delete(job);
-    // null: of a release that wrote it in another way
-    const spec = this.#specs.get(job) ?? (await service.spec(job).catch(() => null));
-    if (spec !== null) this.#specs.set(job, spec);
+    const spec = await this.#specOf(service, view);
     return { view, tasks, spec, retaken: await this.#retakenOf(service, view, isCluster) };
+  }
+
+  /** Null for a spec that this release cannot read. An update replaces the spec of a job. */
+  async #specOf(service: Service, { job, fingerprint, events }: JobView): Promise<JobSpec | null> {
+    const version = `${fingerprint} ${events.findLast(({ kind }) => kind === 'job-updated')?.at}`;
+    const known = this.#specs.get(job);
+    if (known?.version === version) return known.spec;
+    const spec = await service.spec(job).catch(() => null);
+    if (spec !== null) this.#specs.set(job, { version, spec });
+    return spec;
   }
 
   async #retakenOf(service: Service, view: JobView, isCluster: boolean): Promise<number> {

@@ -1,6 +1,6 @@
 /**
- * What `GET /api/view` answers: all that the page shows without a click. Texts are ready to be drawn, so the
- * browser decides nothing.
+ * What `GET /api/view` answers: everything that the web UI shows without a click. Strings are already formatted, so
+ * the browser decides nothing.
  */
 
 export interface PageView {
@@ -18,7 +18,7 @@ export interface PageView {
   readonly jobsProblem: string;
   /** Null without a cluster. */
   readonly nodes: readonly NodeRow[] | null;
-  /** The run that serves the page has ended: there will be no newer view. */
+  /** The run that serves the web UI has ended: there will be no newer view. */
   readonly isLast: boolean;
   /** Jobs can be stopped from here. */
   readonly mayStop: boolean;
@@ -27,7 +27,7 @@ export interface PageView {
 export interface Answer {
   readonly question: string;
   readonly says: string;
-  /** It needs somebody. */
+  /** It needs the user's attention. */
   readonly isBad: boolean;
   readonly more: string;
   /** Where it is shown: a job by its id, the nodes, or all jobs. */
@@ -43,7 +43,7 @@ export interface JobCard {
   readonly isLive: boolean;
   /** `running for 14 h` */
   readonly state: string;
-  /** What needs somebody; empty when nothing does. */
+  /** What needs attention; empty when nothing does. */
   readonly warning: string;
   readonly says: string;
   readonly dead: number;
@@ -83,13 +83,13 @@ export type FlowPart =
       readonly kind: 'end';
       readonly name: string;
       readonly lines: readonly string[];
-      /** Its last line needs somebody. */
+      /** Its last line is a warning. */
       readonly isBad: boolean;
     }
   | {
       readonly kind: 'pipe';
       readonly rate: string;
-      /** Tuples in it; empty when there are few. */
+      /** Queued records; empty when there are few. */
       readonly waiting: string;
       readonly isFull: boolean;
     }
@@ -137,7 +137,7 @@ export interface LetterGroup {
   /** The last line of the trace. */
   readonly cause: string;
   readonly count: number;
-  /** Milliseconds since 1970 of the first and the last one; null when nobody wrote that down. */
+  /** Milliseconds since 1970 of the first and the last one; null if that was not recorded. */
   readonly from: number | null;
   readonly to: number | null;
   readonly newest: {
@@ -154,13 +154,13 @@ export interface LetterGroup {
 /** What `GET /api/letters` answers. */
 export interface Letters {
   readonly groups: readonly LetterGroup[];
-  /** Others that were taken in again. */
+  /** How many others were retried. */
   readonly retaken: number;
   /** Only the last part of the file was read. */
   readonly isPart: boolean;
 }
 
-/** What `GET /api/log` answers: text, and where to go on. */
+/** What `GET /api/log` answers: text, and the offset at which to continue. */
 export interface LogPart {
   readonly text: string;
   readonly next: number;
@@ -175,7 +175,7 @@ export interface FoundLog {
   readonly problems: readonly string[];
 }
 
-/** What became of a tuple at one place; `GET /api/trace` answers with its whole way. */
+/** What happened to a record at one source, task or sink; `GET /api/trace` answers with a list. */
 export interface WayStep {
   readonly where: string;
   readonly says: string;
@@ -226,7 +226,7 @@ export interface StepSamples {
   readonly records: readonly { readonly at: number; readonly text: string }[];
 }
 
-/** What `GET /api/night` answers: what happened while nobody looked. */
+/** What `GET /api/night` answers: the last twelve hours. */
 export interface Night {
   /** Milliseconds since 1970 of its beginning and end. */
   readonly from: number;
@@ -234,7 +234,7 @@ export interface Night {
   readonly jobs: readonly {
     readonly job: string;
     readonly name: string;
-    /** Tuples a second in equal parts of the time; null where nobody counted. */
+    /** Records per second in equal intervals; null where there is no data. */
     readonly rates: readonly (number | null)[];
   }[];
   /** The newest first. */
@@ -246,6 +246,6 @@ export interface Night {
 export interface NightEvent {
   readonly at: number;
   readonly text: string;
-  /** Somebody should look. */
+  /** It needs the user's attention. */
   readonly isBad: boolean;
 }

@@ -21,9 +21,9 @@ const NIGHT_MS = 15_000;
 const NIGHT_LIMIT_MS = 5000;
 /** Which node holds which files changes seldom, and is a long answer. */
 const POINTS_MS = 5000;
-/** A request waits so long for the jobs of a cluster: less than after which the page says that nobody answers. */
+/** How long a request waits for a cluster's jobs; less than the browser's limit for a response. */
 const JOBS_LIMIT_MS = 2500;
-/** Any node knows the members by itself. One that does not tell them by then is dead, and the next one is asked. */
+/** Every node knows the members. If one does not list them within this time, the next one is asked. */
 const NODE_LIMIT_MS = 2500;
 /** An election, or a leader that is busy, is not worth a word. */
 const JOBS_OLD_MS = 10_000;
@@ -131,7 +131,7 @@ export class Viewer {
     return { ...shared, ...reply, cluster: about };
   }
 
-  /** Only the leader tells jobs, and there may be none. */
+  /** Only the leader lists jobs, and there may be none. */
   async #jobsOf(service: Service): Promise<JobsFacts & Pick<Facts, 'jobsMissing'>> {
     const reply = await this.#jobsPart.get(() => this.#jobs.ask(service, true));
     const { problem: reason } = this.#jobsPart;

@@ -17,7 +17,14 @@ import { testUnless } from '../helpers/skip.ts';
 import { tmpDir } from '../helpers/tmp-dir.ts';
 
 const stopped: string[] = [];
-const view = { job: 'a1b2c3d4', name: 'parking', state: 'running', stages: [], submittedAt: 0 };
+const view = {
+  job: 'a1b2c3d4',
+  name: 'parking',
+  state: 'running',
+  stages: [],
+  events: [],
+  submittedAt: 0,
+};
 const service = {
   jobs: async () => [view],
   job: async () => view,

@@ -1,5 +1,6 @@
 /** What the page is given while a part of its cluster does not answer. */
 import test from 'ava';
+import { ShownJobs } from '../../src/page/shown-jobs.ts';
 import { Viewer } from '../../src/page/viewer.ts';
 
 const address = '10.0.0.1:7070';
@@ -26,7 +27,7 @@ function hastyClock() {
   return { now: () => now, wall: () => now, timer };
 }
 
-test('members are told while nobody tells the jobs, and late jobs come with the next view', async (t) => {
+test('members are shown while the jobs are unavailable, and late jobs come with the next view', async (t) => {
   const jobs = Promise.withResolvers<object[]>();
   let asked = 0;
   const service = {
@@ -54,10 +55,28 @@ test('members are told while nobody tells the jobs, and late jobs come with the 
     night.events.map(({ text }) => text),
     ['10.0.0.2:7070 died'],
   );
-  const view = { job: 'a1', name: 'parking', state: 'running', stages: [], submittedAt: 0 };
+  const view = {
+    job: 'a1',
+    name: 'parking',
+    state: 'running',
+    stages: [],
+    events: [],
+    submittedAt: 0,
+  };
   jobs.resolve([view]);
   await jobs.promise;
   const next = await viewer.view();
   t.is(next.jobsProblem, '');
   t.like(next.jobs[0], { name: 'parking' });
+});
+
+test('the spec of a job is read once, and again after an update', async (t) => {
+  const view = { job: 'a1', state: 'running', stages: [], events: [] as object[] };
+  let revision = 0;
+  const service = { jobs: async () => [view], tasks: async () => [], spec: async () => ++revision };
+  const shown = new ShownJobs(hastyClock());
+  const specOf = async () => (await shown.ask(service, false)).jobs[0].spec;
+  t.deepEqual([await specOf(), await specOf()], [1, 1]);
+  view.events.push({ kind: 'job-updated', at: 5 });
+  t.deepEqual([await specOf(), await specOf()], [2, 2]);
 });

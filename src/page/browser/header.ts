@@ -7,11 +7,11 @@ interface HeaderProps {
   readonly api: Api;
   readonly view: PageView;
   readonly problem: string;
-  /** Shows the way of a tuple. */
+  /** Opens the trace of a record. */
   readonly follow: (tuple: string) => void;
 }
 
-/** The search, and how old the page is. */
+/** The search field, and the time of the latest data. */
 export function Header({ api, view, problem, follow }: HeaderProps): ComponentChild {
   const [found, setFound] = useState<FoundLog | string | null>(null);
   return h(
@@ -40,7 +40,7 @@ function freshness({ at, from, isLast }: PageView, problem: string): ComponentCh
   return [time, h('span', { class: 'wide' }, `, served by ${from}`)];
 }
 
-/** A source and a record, perhaps with the steps that say which of several tuples is meant. */
+/** A record id: a source, a record number, and optional indexes of derived records. */
 const TUPLE = /^\S.*:\d+(?:-\d+)*$/;
 
 interface SearchProps extends Pick<HeaderProps, 'follow'> {

@@ -4,11 +4,11 @@ import type { LetterGroup, Letters } from '../view.ts';
 import type { TabProps } from './tab-props.ts';
 
 interface LettersProps extends TabProps {
-  /** Shows the way of a tuple. */
+  /** Opens the trace of a record. */
   readonly follow: (tuple: string) => void;
 }
 
-/** Inputs that operators could not process, with what these wrote before they gave up. */
+/** Failed records, with the error output of their operators. */
 export function LettersTab({ api, card, follow }: LettersProps): ComponentChild {
   const [letters, setLetters] = useState<Letters | string>('Loading the dead-letter queue…');
   const [chosen, setChosen] = useState(0);

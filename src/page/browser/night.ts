@@ -13,12 +13,12 @@ export function NightPart({ api }: { readonly api: Api }): ComponentChild {
   // The header reports a server that does not respond.
   const { value: night } = useRepeated(() => api.get<Night>('/api/night'), ASK_MS);
   if (night === null) return null;
-  const { from, events, isPart } = night;
+  const { events, isPart } = night;
   const jobs = night.jobs.filter(({ rates }) => rates.some((rate) => rate !== null));
   return h(
     'section',
     { 'aria-label': 'Recent activity' },
-    h('h2', {}, `Activity since ${clock(from)}`),
+    h('h2', {}, 'Last 12 hours'),
     jobs.length === 0 ? null : h(Curves, { night: { ...night, jobs } }),
     isPart ? h('p', { class: 'none soft' }, 'Job history is unavailable.') : null,
     events.length === 0 && !isPart ? h('p', { class: 'none soft' }, 'No events.') : null,

@@ -1,7 +1,7 @@
 /**
- * Asks for the view every two seconds, and not while nobody can see the page.
+ * Asks for the view every two seconds, while the browser tab is visible.
  *
- * An answer that does not come for five seconds makes what is shown old.
+ * After five seconds without a response, the view is marked as stale.
  */
 
 import type { PageView } from '../view.ts';

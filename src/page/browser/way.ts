@@ -9,7 +9,7 @@ interface WayProps extends TabProps {
   readonly follow: (tuple: string) => void;
 }
 
-/** Where one tuple went. */
+/** The trace of one record. */
 export function WayTab({ api, card, tuple, follow }: WayProps): ComponentChild {
   const [typed, setTyped] = useState(tuple);
   const [way, setWay] = useState<readonly WayStep[] | string>('');
