@@ -7,6 +7,8 @@ export type Dialler = Pick<Transport, 'connect'>;
 /** Cuts what voters say to each other, in each direction by itself. Names are addresses. */
 export class Switchboard {
   readonly #cut = new Set<string>();
+  /** Called for each message that is delivered. */
+  onSend: (from: string, to: string) => void = () => undefined;
 
   cut(from: string, to: string): void {
     this.#cut.add(`${from}>${to}`);
@@ -30,13 +32,13 @@ export class Switchboard {
     return {
       connect: async (to, signal) => {
         if (!open(to)) throw fault('PEER_UNREACHABLE', { address: to, reason: 'it is cut off' });
-        return switched(await dialler.connect(to, signal), () => open(to));
+        return switched(await dialler.connect(to, signal), () => open(to), () => this.onSend(from, to));
       },
     };
   }
 }
 
-function switched(connection: Connection, open: () => boolean): Connection {
+function switched(connection: Connection, open: () => boolean, sent: () => void): Connection {
   return {
     peer: connection.peer,
     remote: connection.remote,
@@ -44,7 +46,9 @@ function switched(connection: Connection, open: () => boolean): Connection {
       return connection.queuedBytes;
     },
     send: (message) => {
-      if (open()) connection.send(message);
+      if (!open()) return;
+      sent();
+      connection.send(message);
     },
     drained: () => connection.drained(),
     serve: (handler) => connection.serve(handler),
