@@ -26,10 +26,18 @@ const RUNNING_MS = 200;
 
 const { small } = benchOptions();
 /** Nodes, stages and tasks per stage; the last is the largest job that can be written. */
-const SIZES = small ? [[6, 2, 4]] : [[10, 4, 20], [50, 6, 64], [50, 16, 64]];
+const SIZES = small
+  ? [[6, 2, 4]]
+  : [
+      [10, 4, 20],
+      [50, 6, 64],
+      [50, 16, 64],
+    ];
 
 interface Cost {
   cpuMs: number;
+  /** The most CPU time in one turn of the event loop, during which no heartbeat is sent. */
+  stallMs: number;
   entries: number;
   /** Raft messages to and from the leader, and orders and reports. */
   raft: number;
@@ -39,8 +47,9 @@ interface Cost {
 class Simulation {
   readonly group = new Voters(1);
   readonly #running = new Map<string, Map<string, TaskStart>>();
-  #cost: Cost = { cpuMs: 0, entries: 0, raft: 0, tasks: 0 };
+  #cost: Cost = { cpuMs: 0, stallMs: 0, entries: 0, raft: 0, tasks: 0 };
   #depth = 0;
+  #turnMs = 0;
   #head = '';
   #leader: Leader | null = null;
 
@@ -83,11 +92,18 @@ class Simulation {
       },
     });
     const { clock } = this.group;
-    this.#leader = new Leader({ control, clock, log: silentLog, random: seededRandom(1), absentMs: null });
+    this.#leader = new Leader({
+      control,
+      clock,
+      log: silentLog,
+      random: seededRandom(1),
+      absentMs: null,
+    });
     for (const [node, tasks] of this.#running) {
       const link = { send: (order: Order) => this.#obey(node, order) };
       const facts = { node, address: node, cores: CORES };
       this.#timed(() => this.leader.nodeConnected(facts, link, [...tasks.values()]));
+      await new Promise((resolve) => setImmediate(resolve));
     }
     await this.group.until(() => log.state.nodes.size === this.#running.size);
   }
@@ -112,7 +128,7 @@ class Simulation {
   }
 
   async costOf(work: () => Promise<unknown>): Promise<Cost> {
-    this.#cost = { cpuMs: 0, entries: 0, raft: 0, tasks: 0 };
+    this.#cost = { cpuMs: 0, stallMs: 0, entries: 0, raft: 0, tasks: 0 };
     await work();
     return { ...this.#cost };
   }
@@ -143,7 +159,16 @@ class Simulation {
     work();
     this.#depth -= 1;
     const { user, system } = process.threadCpuUsage(before);
-    if (this.#depth === 0) this.#cost.cpuMs += (user + system) / 1000;
+    const ms = (user + system) / 1000;
+    if (this.#depth > 0 || ms === 0) return;
+    if (this.#turnMs === 0) {
+      setImmediate(() => {
+        this.#turnMs = 0;
+      });
+    }
+    this.#turnMs += ms;
+    this.#cost.cpuMs += ms;
+    this.#cost.stallMs = Math.max(this.#cost.stallMs, this.#turnMs);
   }
 }
 
@@ -166,13 +191,25 @@ for (const [nodes, stages, width] of SIZES) {
     await simulation.lead();
     await simulation.untilRunning(job);
   });
-  const row = (name: string, { cpuMs, entries, raft, tasks }: Cost, share = 1): string[] => [
+  const row = (
+    name: string,
+    { cpuMs, stallMs, entries, raft, tasks }: Cost,
+    share = 1,
+  ): string[] => [
     name,
+    stallMs.toFixed(0),
     ...[cpuMs, entries, raft, tasks].map((value) => (value * share).toFixed(0)),
   ];
   print('');
   printTable(
-    [`${nodes} nodes, ${stages} x ${width} tasks`, 'CPU ms', 'entries', 'Raft messages', 'orders and reports'],
+    [
+      `${nodes} nodes, ${stages} x ${width} tasks`,
+      'stall ms',
+      'CPU ms',
+      'entries',
+      'Raft messages',
+      'orders and reports',
+    ],
     [
       row('job start', start),
       row('one second of running', steady, 1000 / STEADY_MS),

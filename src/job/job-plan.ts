@@ -110,7 +110,10 @@ export function stageSpecOf(plan: JobPlan, stage: number): StageSpec {
 
 /** The tasks of stage `stage`, by index. */
 export function tasksOf(plan: JobPlan, stage: number): TaskRef[] {
-  return tasksIn(plan.id, stageOf(plan, stage));
+  const { tasks } = stageOf(plan, stage);
+  let first = 0;
+  for (let before = 0; before < stage; before++) first += plan.stages[before].tasks;
+  return plan.tasks.slice(first, first + tasks);
 }
 
 /** The stages that stage `stage` sends to; none means that it appends to the destination (G3). */

@@ -65,8 +65,13 @@ export class JobTurn {
   }
 
   setAttempt(attempt: AttemptRecord): void {
+    this.setAttempts([attempt]);
+  }
+
+  setAttempts(changed: readonly AttemptRecord[]): void {
+    if (changed.length === 0) return;
     const attempts = new Map(this.run.attempts);
-    attempts.set(taskKey(attempt.stage, attempt.index), attempt);
+    for (const attempt of changed) attempts.set(taskKey(attempt.stage, attempt.index), attempt);
     this.turn.setRun({ ...this.run, attempts });
   }
 

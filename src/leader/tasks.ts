@@ -28,12 +28,24 @@ import {
   tasksOf,
   topologicalOrder,
 } from '../job/index.ts';
-import { type StopMode, stopModeToWire, type TaskRoutes, type TaskStop } from '../wire/index.ts';
+import {
+  type StopMode,
+  stopModeToWire,
+  type TaskRoutes,
+  type TaskStart,
+  type TaskStop,
+} from '../wire/index.ts';
 import { canRun } from './capable-nodes.ts';
 import type { JobTurn, TaskPlace } from './job-turn.ts';
 import { decideSlots, sendSlots } from './rescale.ts';
 import { TaskPlacement } from './scheduler.ts';
 import type { AttemptPhase, AttemptRecord, LeaderState } from './state.ts';
+
+/**
+ * Assignments of one job that may be on their way into the control log. Entries that commit together are
+ * applied in one turn of the event loop, and a thousand of them would delay the leader's heartbeats.
+ */
+export const ASSIGNMENTS_MAX = 64;
 
 /** Phases in which an attempt has not been heard of. */
 const SILENT: ReadonlySet<AttemptPhase> = new Set(['assigned', 'ordered']);
@@ -66,7 +78,7 @@ function replacePaused(turn: JobTurn): void {
 
 /** True when every task is done or at work. */
 export function allAtWork(turn: JobTurn): boolean {
-  return turn.plan.tasks.every((task) => turn.isDone(task) || isIn(AT_WORK, turn.attempt(task)));
+  return turn.plan.tasks.every((task) => isIn(AT_WORK, turn.attempt(task)) || turn.isDone(task));
 }
 
 function isIn(phases: ReadonlySet<AttemptPhase>, attempt: AttemptRecord | undefined): boolean {
@@ -80,10 +92,15 @@ export function isUp(attempt: AttemptRecord | undefined): attempt is AttemptReco
 
 function assignTasks(turn: JobTurn): void {
   const { state } = turn.turn;
+  if (turn.run.attempts.size === turn.plan.tasks.length) return;
+  const pending = [...state.pending.values()].filter(
+    (command) => command.kind === 'assign' && command.job === turn.id,
+  ).length;
+  if (pending > ASSIGNMENTS_MAX / 2) return;
   const missing = consumersFirst(turn).filter((task) => needsAttempt(turn, task));
   if (missing.length === 0) return;
   const placement = new TaskPlacement(turn.id, coresOf(turn), loadOf(state));
-  for (const { stage, index } of missing) {
+  for (const { stage, index } of missing.slice(0, ASSIGNMENTS_MAX - pending)) {
     const node = placement.next(turn.unfitFor({ stage, index }));
     if (node === null) return;
     const { at } = turn.turn;
@@ -98,7 +115,7 @@ function consumersFirst(turn: JobTurn): TaskRef[] {
 }
 
 function needsAttempt(turn: JobTurn, task: TaskPlace): boolean {
-  if (turn.isDone(task) || turn.attempt(task) !== undefined) return false;
+  if (turn.attempt(task) !== undefined || turn.isDone(task)) return false;
   const key = taskKey(task.stage, task.index);
   if (turn.turn.isPending(`assign ${turn.id} ${key}`)) return false;
   const record = turn.taskRecord(task);
@@ -125,10 +142,33 @@ function loadOf(state: LeaderState): Map<string, number> {
 }
 
 function startTasks(turn: JobTurn): void {
-  for (const task of consumersFirst(turn)) {
-    const attempt = turn.attempt(task);
-    if (attempt?.phase === 'assigned' && consumersUp(turn, attempt.stage)) start(turn, attempt);
+  const assigned = byStage(turn, ({ phase }) => phase === 'assigned');
+  if (assigned.size === 0) return;
+  for (const stage of topologicalOrder(turn.plan).reverse()) {
+    const attempts = assigned.get(stage);
+    if (attempts === undefined || !consumersUp(turn, stage)) continue;
+    const shared = startOf(turn, stage);
+    const routes = routesStamp(turn, stage);
+    const sent = attempts
+      .sort((a, b) => a.index - b.index)
+      .filter(({ node, index, epoch }) => turn.turn.order(node, { ...shared, index, epoch }));
+    turn.setAttempts(sent.map((attempt) => ({ ...attempt, phase: 'ordered', routes })));
   }
+}
+
+/** The attempts that satisfy `wanted`, by stage. */
+function byStage(
+  turn: JobTurn,
+  wanted: (attempt: AttemptRecord) => boolean,
+): Map<number, AttemptRecord[]> {
+  const stages = new Map<number, AttemptRecord[]>();
+  for (const attempt of turn.run.attempts.values()) {
+    if (!wanted(attempt)) continue;
+    const attempts = stages.get(attempt.stage);
+    if (attempts === undefined) stages.set(attempt.stage, [attempt]);
+    else attempts.push(attempt);
+  }
+  return stages;
 }
 
 function consumersUp(turn: JobTurn, stage: number): boolean {
@@ -139,24 +179,19 @@ function consumersUp(turn: JobTurn, stage: number): boolean {
   );
 }
 
-function start(turn: JobTurn, attempt: AttemptRecord): void {
-  const { stage, index, epoch, node } = attempt;
-  const { term } = turn.turn.state;
+/** What the start orders of all tasks of `stage` have in common. */
+function startOf(turn: JobTurn, stage: number): Omit<TaskStart, 'index' | 'epoch'> {
   const slots = slotsAfter(turn, stage);
-  const sent = turn.turn.order(node, {
+  return {
     kind: 'task-start',
-    term,
+    term: turn.turn.state.term,
     job: turn.id,
     stage,
-    index,
-    epoch,
     spec: storedSpec(turn.plan.spec),
     routes: routesTo(turn, consumerTasks(turn.plan, stage)),
     slots: slots?.table ?? null,
     slotsVersion: slots?.version ?? 0,
-  });
-  if (!sent) return;
-  turn.setAttempt({ ...attempt, phase: 'ordered', routes: routesStamp(turn, stage) });
+  };
 }
 
 /** The slot tables of the stages that `stage` sends to, one behind the other; null when there is none. */
@@ -177,23 +212,25 @@ function routesTo(turn: JobTurn, tasks: readonly TaskRef[]): [number, string][] 
   });
 }
 
-/** Changes whenever a consumer of `stage` has another attempt. */
+/** Changes whenever a consumer of `stage` has another attempt: epochs only grow, and so does their sum. */
 function routesStamp(turn: JobTurn, stage: number): string {
-  const attempts = consumerTasks(turn.plan, stage).map((task) => turn.attempt(task));
-  return attempts
-    .flatMap((attempt, i) => (attempt === undefined ? [] : `${i}#${attempt.epoch}`))
-    .join(' ');
+  let sum = 0;
+  for (const consumer of consumersOf(turn.plan, stage)) {
+    for (const task of tasksOf(turn.plan, consumer)) sum += turn.attempt(task)?.epoch ?? 0;
+  }
+  return String(sum);
 }
 
 function sendRoutes(turn: JobTurn): void {
   const { term } = turn.turn.state;
+  const ordered = byStage(turn, ({ phase }) => phase !== 'assigned');
   for (const { index: stage } of turn.plan.stages) {
+    const attempts = ordered.get(stage);
+    if (attempts === undefined) continue;
     const consumers = consumersOf(turn.plan, stage);
-    if (consumers.length === 0 || !consumersUp(turn, stage)) continue;
     const stamp = routesStamp(turn, stage);
-    const behind = attemptsOf(turn, stage).filter(
-      ({ phase, routes }) => phase !== 'assigned' && routes !== stamp,
-    );
+    const behind = attempts.filter(({ routes }) => routes !== stamp);
+    if (behind.length === 0 || consumers.length === 0 || !consumersUp(turn, stage)) continue;
     const notified = new Set<string>();
     for (const attempt of behind) {
       const sent =
@@ -203,10 +240,10 @@ function sendRoutes(turn: JobTurn): void {
           const message = { kind: 'task-routes', term, job: turn.id, stage: consumer, routes };
           return turn.turn.order(attempt.node, message as TaskRoutes);
         });
-      if (!sent) continue;
-      notified.add(attempt.node);
-      turn.setAttempt({ ...attempt, routes: stamp });
+      if (sent) notified.add(attempt.node);
     }
+    const updated = behind.filter(({ node }) => notified.has(node));
+    turn.setAttempts(updated.map((attempt) => ({ ...attempt, routes: stamp })));
   }
 }
 

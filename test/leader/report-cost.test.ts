@@ -1,5 +1,7 @@
 import test from 'ava';
 import { type AttemptRecord, type JobRun, step } from '../../src/leader/index.ts';
+import { ASSIGNMENTS_MAX } from '../../src/leader/tasks.ts';
+import { until } from '../helpers/poll.ts';
 import { Cluster } from './helpers/cluster.ts';
 import { specOf } from './helpers/specs.ts';
 import { Transcript } from './helpers/transcript.ts';
@@ -90,4 +92,26 @@ test('counts that were seen stay as they were when newer ones come', async (t) =
   const [after] = leader.tasks(job);
   t.deepEqual([after.counts.in, after.rate], [6, 3]);
   await cluster.close();
+});
+
+test('a large job is assigned in bounded batches, until all of its tasks run', async (t) => {
+  const cluster = await Cluster.open();
+  t.teardown(() => cluster.close());
+  const { leader, control } = cluster;
+  const propose = control.propose.bind(control);
+  let [pending, most] = [0, 0];
+  control.subscribe(({ command }) => {
+    if (command.kind === 'assign') pending -= 1;
+  });
+  control.propose = (command) => {
+    if (command.kind === 'assign') pending += 1;
+    most = Math.max(most, pending);
+    return propose(command);
+  };
+  cluster.join();
+  const job = await leader.submit(specOf(1, [64, 64, 64]));
+  await until(() => leader.job(job)?.state === 'running', { what: 'the job to run' });
+  t.is(cluster.orders.filter(({ kind }) => kind === 'task-start').length, 193);
+  // The leader hears of an entry before this test does.
+  t.true(most <= ASSIGNMENTS_MAX + 1, `${most} assignments were pending`);
 });

@@ -34,7 +34,8 @@ export const defaultLimits: RaftLimits = {
   heartbeatTicks: 2,
   electionTicks: 10,
   appendBytes: 256 * KIB,
-  inflightAppends: 64,
+  // Entries beyond this window share a message. With a wide one, each would cost two messages per member.
+  inflightAppends: 4,
   inflightBytes: 1024 * KIB,
   uncommittedBytes: 8 * 1024 * KIB,
   chunkBytes: 256 * KIB,

@@ -32,7 +32,11 @@ export class Switchboard {
     return {
       connect: async (to, signal) => {
         if (!open(to)) throw fault('PEER_UNREACHABLE', { address: to, reason: 'it is cut off' });
-        return switched(await dialler.connect(to, signal), () => open(to), () => this.onSend(from, to));
+        return switched(
+          await dialler.connect(to, signal),
+          () => open(to),
+          () => this.onSend(from, to),
+        );
       },
     };
   }
