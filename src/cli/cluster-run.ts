@@ -51,6 +51,7 @@ import { reportPackages } from './packages-note.ts';
 import { Printed, printResults } from './printed-results.ts';
 import { commandAt } from './reach-words.ts';
 import { type Retry, reportRetry, retriedText } from './retried.ts';
+import { withSavepoint } from './savepoint-upload.ts';
 import { showTransfer } from './transfer.ts';
 
 const RETRY_MS = 500;
@@ -201,6 +202,7 @@ async function submit(
   let submitted: Submitted;
   try {
     const { manifest } = local;
+    const { from: path } = flags;
     const own = to === undefined ? {} : { ownOnly: true };
     const request = {
       spec,
@@ -211,10 +213,12 @@ async function submit(
       ...(dropState && { dropState }),
       ...own,
     };
+    const restored =
+      path === undefined ? request : await withSavepoint(service, request, { path, io });
     submitted = await submitToCluster(
       reached,
       target,
-      retry === undefined ? request : { ...request, retry: retry.request },
+      retry === undefined ? restored : { ...request, retry: retry.request },
     );
   } catch (error) {
     if (!isFault(error, 'SOURCE_MISSING')) await reportLeft(io, local.left ?? []);

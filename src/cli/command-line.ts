@@ -71,6 +71,14 @@ function readFlags(argv: readonly string[]): Omit<CommandLine, 'positional'> {
     .filter((text) => text.startsWith('--') && text !== '--')
     .map((text) => flagName(text))
     .filter(isFlag);
+  const twice = given.find(
+    (name, i) =>
+      given.indexOf(name) < i &&
+      options[name].type !== 'boolean' &&
+      !('isMultiple' in options[name]),
+  );
+  if (twice !== undefined)
+    throw fault('USAGE', { problem: `--${kebabCase(twice)} is given twice; pass it once` });
   const cli = meow('', {
     importMeta: { url: 'file:///rainstorm' } as ImportMeta,
     argv: [...argv],

@@ -19,6 +19,7 @@ import { opPackageCommand } from './commands/op-package.ts';
 import { planCommand } from './commands/plan.ts';
 import { downCommand, upCommand } from './commands/provision.ts';
 import { REACH_FLAGS } from './commands/reach.ts';
+import { savepointCommand, stateCommand } from './commands/savepoint.ts';
 import { scaleCommand } from './commands/scale.ts';
 import { serviceCommands } from './commands/service.ts';
 import { stopCommand } from './commands/stop.ts';
@@ -67,6 +68,7 @@ output for this run only; --restart discards the progress of an unfinished run.`
       'overwrite',
       'restart',
       'dropState',
+      'from',
       'threads',
       'transport',
       'sync',
@@ -87,6 +89,10 @@ output for this run only; --restart discards the progress of an unfinished run.`
       ...PAGE_FLAGS,
     ],
     optionTexts: {
+      from: {
+        form: '--from PATH',
+        says: 'start from this savepoint; a job that already has is resumed',
+      },
       to: {
         form: '--to FILE',
         says: 'write the results of a Python file to FILE instead of stdout',
@@ -104,6 +110,8 @@ output for this run only; --restart discards the progress of an unfinished run.`
   scale: scaleCommand,
   update: updateCommand,
   stop: stopCommand,
+  savepoint: savepointCommand,
+  state: stateCommand,
   logs: logsCommand,
   ui: uiCommand,
   verify: verifyCommand,

@@ -14,7 +14,14 @@ import {
   readWarnings,
   sinksOf,
 } from '../job/index.ts';
-import { isResting, type JobView, limitOf, resultCount, sumCounts } from '../leader/index.ts';
+import {
+  endedAtSavepoint,
+  isResting,
+  type JobView,
+  limitOf,
+  resultCount,
+  sumCounts,
+} from '../leader/index.ts';
 import { firstDeadLetter, type Service } from '../node/index.ts';
 import {
   FIRST_LINES_MAX,
@@ -210,7 +217,7 @@ export class Following {
     const before = isResting(first.state) ? 0 : (first.stages[0]?.counts.in ?? 0);
     return {
       name: view.name,
-      outcome: outcomes[view.state] ?? 'stopped',
+      outcome: endedAtSavepoint(view) ? 'saved' : (outcomes[view.state] ?? 'stopped'),
       tuplesIn: sourceIn,
       filtered: countOf(filteringStages(view), 'filtered'),
       tuplesOut: resultCount(view.stages) ?? 0,

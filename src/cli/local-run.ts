@@ -26,6 +26,7 @@ import { reportPackages } from './packages-note.ts';
 import { Printed, printResults } from './printed-results.ts';
 import { commandHere } from './reach-words.ts';
 import { type Retry, reportRetry, retriedText } from './retried.ts';
+import { withSavepoint } from './savepoint-upload.ts';
 
 /** Exit code of a run that was interrupted and can be resumed (128 + SIGINT). */
 const INTERRUPTED = 130;
@@ -160,6 +161,7 @@ export class LocalRun {
   async #begin(service: RunService): Promise<Submitted> {
     await reportPackages(this.#spec, this.#io);
     if (this.#piped !== -1 && !(await service.readsStdin(this.#spec))) this.#piped = -1;
+    if (this.#flags.from !== undefined) this.#piped = -1; // a job that reads stdin is refused
     const input = this.#piped === -1 ? null : await this.#openInput(service);
     const submitted = await this.#submit(service, input);
     this.#wasUnfinished = submitted.kind !== 'new';
@@ -235,6 +237,11 @@ export class LocalRun {
       ...own,
       ...retry,
     };
+    const { from: path } = this.#flags;
+    if (path !== undefined) {
+      const restored = { ...request, id: randomId(systemRandom) };
+      return service.submit(await withSavepoint(service, restored, { path, io: this.#io }));
+    }
     const id = opened?.begun ?? null;
     if (id === null) return service.submit(request);
     let submitted: Submitted | null = null;

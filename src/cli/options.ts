@@ -46,6 +46,7 @@ export const options = {
   ),
   dropState: texts('--drop-state STEP', 'discard the stored state of a step; may be repeated'),
   now: flag('--now', 'cancel immediately, without finishing in-flight records'),
+  stop: flag('--stop', 'end the job at the savepoint, so that a restored job repeats nothing'),
   detach: flag('--detach', 'submit the job, print its id and exit'),
   print: flag('--print', 'stream the results to stdout'),
   threads: count(

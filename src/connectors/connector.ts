@@ -13,7 +13,7 @@ import type { Clock, Logger } from '../core/index.ts';
 import type { SinkSpec, SourceSpec } from '../job/index.ts';
 import type { FunctionProcess } from '../operator/index.ts';
 import type { BatchLimits, Destination, DestinationOptions } from './destination.ts';
-import type { Source, SourceOptions } from './source.ts';
+import type { Source, SourceOptions, SourcePosition } from './source.ts';
 import type { SourceInput } from './source-input.ts';
 
 export interface Connector {
@@ -91,10 +91,21 @@ interface Side<Options, Spec, Checked> {
   release?(context: CheckedContext<Options, Spec, Checked>): Promise<void>;
 }
 
+export type NamedSource<Options> = Endpoint<Options, SourceSpec> & { id: string; jobName: string };
+
+export interface SavepointTerms {
+  /** Why no savepoint can be taken at this position, and what to do. */
+  readonly problem?: string;
+  /** What the job keeps in the external system and can only hand over by stopping, and a note on its cost. */
+  readonly handsOver?: { readonly what: string; readonly note: string };
+}
+
 export interface SourceConnector<Options = unknown, Checked = unknown>
   extends Side<Options, SourceSpec, Checked> {
   /** What `release` would remove, if keeping it costs the system something, and how to remove it. */
-  retains?(context: Endpoint<Options, SourceSpec> & { id: string; jobName: string }): string | null;
+  retains?(context: NamedSource<Options>): string | null;
+  /** Only for a source whose position is not enough for another job to continue from. */
+  savepoint?(context: NamedSource<Options>, position: SourcePosition | null): SavepointTerms;
   /**
    * For a source of files: the first one, from which submission detects the encoding, delimiter and
    * header. Without it, or with null, each record is one line of UTF-8 (`external/route-lines.ts`).

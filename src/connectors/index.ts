@@ -22,6 +22,7 @@ export {
   release,
   retainedBy,
   sampleOf,
+  savepointTerms,
   sizesOf,
 } from './external/check-connectors.ts';
 export {
@@ -43,6 +44,7 @@ export { openLocalInput } from './files/local-input.ts';
 export { logFileAt } from './files/log-folder.ts';
 export { HydfsSink } from './hydfs/hydfs-sink.ts';
 export {
+  creationOf,
   destinationFileName,
   isFollowedLog,
   locate,
@@ -55,6 +57,7 @@ export { openSource, reopenSource } from './open-source.ts';
 export { isParquetInput } from './parquet/parquet-text.ts';
 export { decimalColumns } from './parquet/read-parquet.ts';
 export { forgetPiped, makePipedFiles, PipedInput } from './pipes/piped-input.ts';
+export { type RelocateOptions, relocateLogs, restoredPosition } from './relocate.ts';
 export { currentEarlier, readCsvHeader, widenRows } from './results/earlier-csv.ts';
 export {
   claimDestination,

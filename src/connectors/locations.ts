@@ -30,6 +30,11 @@ export function destinationFileName(output: JobSink): string {
   return isDirect ? location.name : outputFileName(output);
 }
 
+/** The creation token of that file. */
+export function creationOf({ id, sink }: JobSink): string {
+  return sink.createdBy ?? id;
+}
+
 /** Where the file of a sink is. */
 export function locateSink({
   spec,

@@ -1,7 +1,7 @@
 import type { FileSystem } from '../hydfs/index.ts';
 import { type Attempt, type JobPlan, sinkAt, taskWriterName } from '../job/index.ts';
 import { HydfsSink } from './hydfs/hydfs-sink.ts';
-import { destinationFileName } from './locations.ts';
+import { creationOf, destinationFileName } from './locations.ts';
 import type { Sink } from './sink.ts';
 
 export interface SinkOptions {
@@ -16,7 +16,8 @@ export interface SinkOptions {
  * @throws FENCED, FILE_REMADE when the file of that name belongs to another job
  */
 export async function openSink({ plan, attempt, fs }: SinkOptions): Promise<Sink> {
-  const options = { create: true, creation: attempt.job };
-  const name = destinationFileName(sinkAt(plan, attempt.stage));
+  const output = sinkAt(plan, attempt.stage);
+  const options = { create: true, creation: creationOf(output) };
+  const name = destinationFileName(output);
   return new HydfsSink(await fs.openWriter(name, taskWriterName(attempt), attempt.epoch, options));
 }

@@ -1,3 +1,4 @@
+import { exhaustedSource } from './exhausted-source.ts';
 import { boundSource, isExternal } from './external/endpoints.ts';
 import { ExternalSource } from './external/external-source.ts';
 import { FollowedSource } from './files/followed-source.ts';
@@ -16,6 +17,7 @@ import { TextSource } from './text/text-source.ts';
  */
 export async function openSource(options: SourceOptions): Promise<Source> {
   const { plan, index } = options;
+  if (plan.spec.sources[index].isExhausted === true) return exhaustedSource(options);
   const bound = isExternal(plan.spec.sources[index]) ? boundSource(plan, index) : null;
   if (bound !== null) return ExternalSource.open(bound, options);
   const location = sourceLocation(plan, index);

@@ -14,6 +14,7 @@ import { operatorFaults } from './fault-table-operators.ts';
 import { pageFaults } from './fault-table-page.ts';
 import { provisionFaults } from './fault-table-provision.ts';
 import { resultFaults } from './fault-table-results.ts';
+import { savepointFaults } from './fault-table-savepoints.ts';
 import { sourceFaults } from './fault-table-sources.ts';
 import { stageFaults } from './fault-table-stages.ts';
 
@@ -24,6 +25,7 @@ export const faultTable = {
   ...operatorFaults,
   ...pageFaults,
   ...provisionFaults,
+  ...savepointFaults,
   ...sourceFaults,
   ...resultFaults,
   ...stageFaults,

@@ -26,7 +26,7 @@ export const CONTROL_LOG_FEATURE = 'control-log-format-2';
 export const UPDATE_FEATURE = 'job-update';
 
 /** Features that may be used only when every node of the cluster supports them (F3). */
-const CLUSTER_FEATURES = [CONTROL_LOG_FEATURE, UPDATE_FEATURE] as const;
+const CLUSTER_FEATURES = [CONTROL_LOG_FEATURE, UPDATE_FEATURE, 'savepoints'] as const;
 
 export type ClusterFeature = (typeof CLUSTER_FEATURES)[number];
 

@@ -270,6 +270,16 @@ export function inputsFileName(job: string, source: number): string {
   return `jobs/${job}/inputs-${source}`;
 }
 
+/** The HyDFS name of the idempotency keys of the requests that source number `source` has received (G5). */
+export function requestKeysFileName(job: string, source: number): string {
+  return `jobs/${job}/request-keys-${source}`;
+}
+
+/** The HyDFS name of a savepoint: `from` for the one that the job starts from, `final` for the one that ended it (G5). */
+export function savepointFileName(job: string, which: string): string {
+  return `jobs/${job}/savepoints/${which}`;
+}
+
 /** The HyDFS name of the list of files that earlier runs of a job have read (G5). */
 export function seenFileName(job: string): string {
   return `jobs/${job}/seen`;

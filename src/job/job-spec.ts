@@ -75,6 +75,8 @@ export interface ConnectorSpec {
   readonly options: Readonly<Record<string, unknown>>;
   /** What the connector found at submission. */
   readonly checked?: unknown;
+  /** The source of an earlier job whose replication slot this one has taken over with a savepoint. */
+  readonly owner?: { readonly id: string; readonly jobName: string } | undefined;
 }
 
 /** One file that tuples are read from. */
@@ -118,6 +120,8 @@ export interface SourceSpec {
   readonly declaredBy?: string | undefined;
   /** Set when the source is read for event time: its blocks name their splits. `ticks`: they carry the wall clock too. */
   readonly splits?: { readonly ticks: boolean } | undefined;
+  /** It had been read to its end when the job's savepoint was taken, and is not opened. */
+  readonly isExhausted?: boolean | undefined;
 }
 
 /** One operator and how it is run. */
@@ -188,6 +192,8 @@ export interface SinkSpec {
   readonly sourceTypes?: Readonly<Record<string, string>> | undefined;
   /** Set when a job is accepted whose `csv` sink follows a Python stream, and for `parquet`. */
   readonly header?: SinkHeader | undefined;
+  /** The earlier job whose HyDFS file this one continues after a savepoint. */
+  readonly createdBy?: string | undefined;
 }
 
 /** One of several sinks. */
@@ -262,6 +268,8 @@ export interface JobSpec {
   readonly pythonApi?: 2 | 3 | undefined;
   /** Set by the first update. */
   readonly code?: JobCode | undefined;
+  /** What the job was started from, set on submission. `generation` counts the savepoints in its ancestry. */
+  readonly savepoint?: { readonly id: string; readonly generation: number } | undefined;
 }
 
 /** A place to look for a stage's operator. */

@@ -44,11 +44,13 @@ const connector = z
     kind: name,
     options: z.record(z.string(), z.unknown()),
     checked: z.unknown().optional(),
+    owner: z.strictObject({ id: z.string(), jobName: name }).optional(),
   })
   .optional();
 
 const storedSink = sink.extend({
   sourceTypes: sink.shape.types,
+  createdBy: z.string().optional(),
   connector,
   header: z
     .strictObject({
@@ -71,6 +73,7 @@ const storedJob = z.strictObject({
     skipsHeaders: z.boolean().optional(),
     headerRow: z.array(z.string()).optional(),
     declaredBy: name.optional(),
+    isExhausted: z.boolean().optional(),
     splits: z.strictObject({ ticks: z.boolean() }).optional(),
     began: z
       .strictObject({ inode: z.number(), size: z.number(), modifiedMs: z.number() })
@@ -80,6 +83,7 @@ const storedJob = z.strictObject({
   sourcePaths: z.record(z.string(), z.string()).optional(),
   code: jobCodeSchema.optional(),
   pythonApi: z.literal([2, 3]).optional(),
+  savepoint: z.strictObject({ id: z.string(), generation: z.int().min(1) }).optional(),
   sink: storedSink.optional(),
   sinks: z
     .array(storedSink.extend({ name, stage: name }))

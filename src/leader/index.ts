@@ -52,6 +52,8 @@ export {
 } from './state.ts';
 export { type LeaderStep, step } from './step.ts';
 export {
+  AT_SAVEPOINT,
+  endedAtSavepoint,
   hadOnlyFailed,
   isResting,
   type JobView,

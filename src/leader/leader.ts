@@ -29,6 +29,7 @@ import {
 } from '../job/index.ts';
 import type { TaskReport } from '../wire/index.ts';
 import { requireFeature } from './capable-nodes.ts';
+import { Holds } from './holds.ts';
 import { writeNote } from './job-notes.ts';
 import { Requests, type StopMode, type SubmitOptions } from './requests.ts';
 import { hasAutoscaling, LOOK_MS } from './stage-watch.ts';
@@ -88,6 +89,7 @@ export class Leader {
   readonly #absent = new Map<string, Timer>();
   readonly #watchers: Watchers;
   readonly #requests: Requests;
+  readonly #holds: Holds;
   readonly #unsubscribe: readonly (() => void)[];
   readonly #inputs: Input[] = [];
   #state: LeaderState;
@@ -124,6 +126,11 @@ export class Leader {
     this.#watchers = new Watchers(clock, {
       view: (job) => viewJob(this.#state, job),
       state: (job) => this.#state.control.jobs.get(job)?.state ?? null,
+    });
+    this.#holds = new Holds({
+      clock,
+      state: () => this.#state,
+      send: (node, order) => this.#links.get(node)?.send(order),
     });
     this.#requests = new Requests({
       random,
@@ -178,9 +185,20 @@ export class Leader {
    * been read takes effect; `now`: nothing is waited for. One that has ended stays as it is.
    * @throws Fault JOB_UNKNOWN, JOB_STATE_REFUSED
    */
-  async stop(job: string, mode: StopMode): Promise<void> {
+  async stop(job: string, mode: StopMode, reason?: string): Promise<void> {
     await this.#watchers.whenShown(job);
-    return this.#requests.stop(job, mode);
+    return this.#requests.stop(job, mode, reason);
+  }
+
+  /** The sources of `job` read nothing new while `work` runs, unless this node loses touch with them. One at a time. */
+  async whileHeld<T>(job: string, work: () => Promise<T>): Promise<T> {
+    if (this.#over) throw fault('CONTROL_UNAVAILABLE', { reason: 'closed' });
+    this.#holds.hold(job);
+    try {
+      return await work();
+    } finally {
+      this.#holds.release(job);
+    }
   }
 
   /**
@@ -323,6 +341,7 @@ export class Leader {
         break;
       case 'order':
         this.#links.get(effect.node)?.send(effect.message);
+        if (effect.message.kind === 'task-start') this.#holds.started(effect.node, effect.message);
         break;
       case 'note':
         writeNote(this.#log, effect.job, effect.event);
@@ -409,6 +428,7 @@ export class Leader {
     for (const off of this.#unsubscribe) off();
     for (const timer of this.#absent.values()) timer.cancel();
     this.#lookTimer?.cancel();
+    this.#holds.close();
     this.#absent.clear();
     this.#links.clear();
     this.#inputs.length = 0;

@@ -79,12 +79,12 @@ export class Requests {
   }
 
   /** Nothing happens to a job that has ended, also when it ends meanwhile. */
-  async stop(job: string, mode: StopMode): Promise<void> {
+  async stop(job: string, mode: StopMode, reason?: string): Promise<void> {
     const { state } = this.#known(job);
     const [to, enough] = stopMoves[mode];
     if (!isLive(state) || enough.includes(state)) return;
     try {
-      await this.#move(job, to, 'stopped');
+      await this.#move(job, to, 'stopped', reason);
     } catch (error) {
       if (isLive(this.#known(job).state)) throw error;
     }
@@ -126,8 +126,13 @@ export class Requests {
     }
   }
 
-  async #move(job: string, to: JobState, wish: string): Promise<void> {
-    const outcome = await this.#options.propose({ kind: 'job-state', job, to });
+  async #move(job: string, to: JobState, wish: string, reason?: string): Promise<void> {
+    const outcome = await this.#options.propose({
+      kind: 'job-state',
+      job,
+      to,
+      ...(reason !== undefined && { reason }),
+    });
     if (outcome.ok) return;
     if (outcome.why === 'name-taken') {
       const { name } = this.#known(job);

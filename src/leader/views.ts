@@ -335,3 +335,10 @@ function viewTask(state: LeaderState, { record, run, task }: TaskFacts): TaskVie
     logFile: attempt?.logFile || (past?.logFile ?? ''),
   };
 }
+
+/** The reason of a job that was cancelled by `rainstorm savepoint --stop`. */
+export const AT_SAVEPOINT = 'stopped at a savepoint';
+
+export function endedAtSavepoint({ reason }: Pick<JobView, 'reason'>): boolean {
+  return reason === AT_SAVEPOINT;
+}

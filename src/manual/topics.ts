@@ -31,6 +31,7 @@ export const topics = {
   clusters: 'deployment, fault tolerance, security, HyDFS and upgrades',
   operations: 'job lifecycle, logs, dead-letter queue, scaling and disk space',
   monitoring: 'the web UI, Prometheus metrics, alerts and the Grafana dashboard',
+  savepoints: 'moving a job with its state; inspecting state',
   guarantees: 'what exactly-once covers and how to verify it',
   commands: 'all commands, options, environment variables and exit codes',
   troubleshooting: 'symptoms, causes and remedies',

@@ -42,6 +42,7 @@ export {
   type StoreRow,
   type SubmitRequest,
   type Submitted,
+  type TakenSavepoint,
   type Updated,
 } from './api/index.ts';
 export { appendTrouble } from './append-file.ts';
@@ -62,6 +63,7 @@ export { jobLogName } from './jobs/job-log.ts';
 export { storePackage, unstorePackage } from './jobs/job-package.ts';
 export { collectPackage } from './jobs/package-files.ts';
 export { previewJob } from './jobs/preview-job.ts';
+export { checkSavepoint, savepointHeader } from './jobs/savepoints/savepoint-file.ts';
 export { isLocal, type LocalService, type RunService } from './local-service.ts';
 export { Node, type NodeOptions, serviceHere } from './node.ts';
 export {

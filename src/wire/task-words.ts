@@ -4,7 +4,7 @@
  */
 import type { TaskStop } from './messages/task-stop.ts';
 
-export type StopMode = 'now' | 'pause' | 'drain';
+export type StopMode = 'now' | 'pause' | 'drain' | 'hold' | 'release';
 
 const DRAINED = 'drained';
 const DRAINED_ON_WIRE = 'quiet';

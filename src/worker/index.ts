@@ -18,12 +18,21 @@ export { recordState, storedRecordState } from './commits/recovered-task.ts';
 export { decodeSinkMeta, encodeSinkMeta, type SinkMeta } from './commits/sink-commit.ts';
 export type { TaskCounts } from './counts.ts';
 export { readDelivery } from './delivery/delivery-log.ts';
+export { rewritePosition, seedSource, seedState } from './seed-logs.ts';
 export { SourceRoutes } from './sources/source-routes.ts';
 export { readSourceLog, type SourceState } from './sources/source-state.ts';
+export { arrivedStates } from './state/moved-states.ts';
 export { storedState } from './state/stored-state.ts';
 export type { StageGauges } from './task-gauges.ts';
+export {
+  type SourceTaskProgress,
+  type StageTaskProgress,
+  sourceProgress,
+  stageProgress,
+} from './task-progress.ts';
 export type { OutputSample } from './tasks/output-samples.ts';
 export { partOpening, recordsFormat } from './tasks/part-inputs.ts';
+export { producerTasks } from './tasks/producers.ts';
 export type { TaskServices, TaskState } from './tasks/task-context.ts';
 export type { StageTotals } from './work-totals.ts';
 export { Worker, type WorkerLoad, type WorkerOptions } from './worker.ts';

@@ -406,6 +406,7 @@ export class Worker {
     const mode = stopModeFromWire(order.mode);
     if (mode === 'pause') return running.task.pause();
     if (mode === 'drain') return running.task.drain();
+    if (mode !== 'now') return running.task.hold(mode === 'hold');
     void this.#drop(key);
     const others = [...this.#running.values()].some(({ attempt }) => attempt.job === order.job);
     if (!others) this.#routes.forget(order.job);

@@ -42,6 +42,7 @@ if TYPE_CHECKING:
     from ..runtime.operator import Operator
     from ..state.store import Changes
     from .samples import Sampler
+    from .stored import StoredState
 
     Head = dict[str, Any]
 
@@ -77,6 +78,7 @@ class Worker:
         self._results: dict[Node, int] = {}
         self._is_ending = False
         self._is_restoring = False
+        self._stored: StoredState | None = None
         self._slice_records = 1
         self._answered = 0  # records of the batch that earlier answers covered
         self._marks = 0
@@ -161,6 +163,17 @@ class Worker:
             self.finish_restore()
             self._migration.check_inputs()
         self.connection.write('checked')
+
+    def on_stored(self, head: Head, data: bytes) -> None:
+        from .stored import StoredState
+
+        self._stored = self._stored or StoredState(self.graph, self.connection, self._opened)
+        self._stored.handle(head, data)
+
+    def _opened(self, head: Head) -> Worker:
+        worker = Worker(self.graph, self.connection)
+        worker.on_open(head, b'')
+        return worker
 
     def on_confirm(self, head: Head, _: bytes) -> None:
         if head.get('last'):

@@ -8,7 +8,7 @@ been emitted, so results do not depend on where chunks end. Totals are the windo
 from __future__ import annotations
 
 from heapq import heapify, heappop, heappush
-from itertools import islice
+from itertools import chain, islice
 
 from .._loop import PLAIN, Loop
 from ..state.copies import copier
@@ -81,8 +81,15 @@ class Aggregation(Windowed):
             output = chunk.derive(results, lambda: [last - one for one in left])
             self.emit(Chunk(results, output.times, output.ranks))
 
+    def push_unfused(self, chunk: Chunk) -> None:
+        """Take records that have already passed the steps `before`."""
+        fused = self.before, self.loop
+        self.before, self.loop = (), FusedLoop(self, self._write)
+        self.push(0, chunk)
+        self.before, self.loop = fused
+
     def close(self, watermark: int) -> None:
-        while self.starts and (end := self._end_of(self.starts[0])) <= watermark:
+        while self.starts and (end := self.end_of(self.starts[0])) <= watermark:
             start = heappop(self.starts)
             self.is_open.remove(start)
             self._close(start, end - 1, self.text(start), self.text(end))
@@ -93,10 +100,10 @@ class Aggregation(Windowed):
         if window is not None and window not in self.is_open:
             return None
         table = self.state.tables[window]
-        bounds = () if window is None else (self.text(window), self.text(self._end_of(window)))
+        bounds = () if window is None else (self.text(window), self.text(self.end_of(window)))
         return self.open_result(key, table.fresh[key] if key in table.fresh else table.data[key], *bounds)
 
-    def _end_of(self, start: int) -> int:
+    def end_of(self, start: int) -> int:
         return start + self.node.last if self.node.calendar is None else self.node.calendar.end_of(start)
 
     def _close(self, start: int | None, time: int, *bounds: str) -> None:
@@ -104,15 +111,16 @@ class Aggregation(Windowed):
         if self.node.is_running:
             return
         items = iter(states.items())
-        opened = None
-        if self.is_ranked:
+        opened = {}
+        if self.is_ranked or (OPENED, start) in self.state.tables:  # the keys of a savepoint come first
             opened = self.state.close((OPENED, start))
-            items = ((key, states[key]) for key in sorted(opened, key=opened.__getitem__))
+            keys = chain(sorted(opened, key=opened.__getitem__), (key for key in states if key not in opened))
+            items = ((key, states[key]) for key in keys)
         result = self.result
         while part := list(islice(items, CHUNK_RECORDS)):
             self.context.beats += 1
             self.count(self.node, 0, len(part))
-            ranks = None if opened is None else [(FINAL, opened[key]) for key, _ in part]
+            ranks = [(FINAL, opened[key]) for key, _ in part] if self.is_ranked else None
             times = [time] * len(part) if self.keeps_times else None
             self.emit(Chunk([result(key, state, *bounds) for key, state in part], times, ranks))
 
@@ -237,7 +245,7 @@ class Aggregation(Windowed):
                 loop.add(f'{loop.bind(self._note_opened)}(a, k, n, q)')
             return
         text = loop.bind(self.text) if node.every else ''
-        end = f'a + {node.last}' if node.calendar is None else f'{loop.bind(self._end_of)}(a)'
+        end = f'a + {node.last}' if node.calendar is None else f'{loop.bind(self.end_of)}(a)'
         loop.give(result_fields(node, loop.bind, True, f'{text}(a)', f'{text}({end})'), self.has_readers)
         if self.keeps_times:
             loop.add('left.append(remaining())')

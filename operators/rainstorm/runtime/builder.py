@@ -14,6 +14,7 @@ from ..graph.keyed import Join, Process, Unique
 from ..graph.nodes import Map, Node, Sink, Source, Union
 from ..graph.planner import Part, can_pause
 from ..graph.time import Late, Timed
+from .chunk import NEVER
 from .fused import Mapping
 from .operator import Operator, StatefulOperator
 from .sinks import Entry
@@ -24,6 +25,8 @@ if TYPE_CHECKING:
     from typing import Any
 
     from .._pieces import Piece
+    from .aggregation import Aggregation
+    from .chunk import Chunk
     from .clock import Clock
     from .context import Context
     from .exchange import Inlet, Outlet, Port, Records
@@ -46,6 +49,7 @@ class Builder:
         self.has_sections = len(part.outputs) > 1 or isinstance(part.outputs[0], Part)
         self.has_hints = True  # the engine understands pausing and watermark reports
         self._made: dict[Node, Operator] = {}
+        self._aggregations: dict[Node, Aggregation] = {}
 
     def build(self) -> None:
         for node in self.part.nodes:
@@ -139,6 +143,7 @@ class Builder:
             after = []
         aggregation = Aggregation(self.context, node, run, after)
         aggregation.is_ranked = self._is_ranked(node)
+        self._aggregations[node] = aggregation
         self._follow(self._add(aggregation, operator), after[-1] if after else node)
 
     def _operator(self, node: Node) -> Operator:
@@ -243,6 +248,22 @@ class Builder:
         """Take the slot tables of a frame."""
         for name, slots in head.get('slots', {}).items():
             self.ports[name].tasks, self.ports[name].table = slots['tasks'], slots['table']
+
+    def inject(self, node: Node, side: int, chunk: Chunk) -> None:
+        """Give `node` records that have already passed the steps before it, as if another part had sent them."""
+        if not node.is_keyed:
+            chunk.keys = None
+        if self.part.mode != 'keyed':
+            chunk.ranks = None
+            chunk.times = None if chunk.times is None or chunk.times[0] == NEVER else chunk.times
+        if node in self._aggregations:
+            self._aggregations[node].push_unfused(chunk)
+            return
+        feeder, made = Operator(self.context, node.inputs[side]), self._made[node]
+        feeder.keeps_times, upstream = True, dict(made.upstream)
+        self._attach(feeder, feeder.node, [], node, side, node.is_keyed)
+        made.upstream = upstream
+        feeder.emit(chunk)
 
     def read_lines(self, piece: Piece, limit: int) -> Iterator[tuple[str, Records | int]]:
         from .exchange import read_lines

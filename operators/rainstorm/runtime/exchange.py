@@ -37,6 +37,12 @@ if TYPE_CHECKING:
 GROUP_RECORDS = 128
 GROWTH = 32
 GROUP_BYTES = 256 * 1024
+INLET_SIGNATURE = 'records from another stage'
+
+
+def inlet_name(edge: str) -> str:
+    """The name under which the inlet of an edge keeps its state."""
+    return f'input of {edge}'
 
 
 def encode_line(value: Any) -> bytes:
@@ -197,9 +203,9 @@ class Inlet(Merge):
     """Receives one edge from the tasks `producers` of another part. A single producer's order needs no buffer."""
 
     def __init__(self, context: Context, node: Node, edge: str, producers: Sequence[int], keeps_ranks: bool) -> None:
-        super().__init__(context, node, len(producers), f'input of {edge}')
+        super().__init__(context, node, len(producers), inlet_name(edge))
         self.name = f'from {edge}'
-        self.state.signature = 'records from another stage'
+        self.state.signature = INLET_SIGNATURE
         self.producers = producers
         self.is_ranked = keeps_ranks
         self.keeps_times = keeps_ranks or node.is_timed

@@ -8,11 +8,12 @@ from operator import length_hint
 
 from .._bytecode import kept_bytecode
 from .._pieces import Piece
-from .chunk import ALONE, FOREVER, Chunk, SourceChunk
+from ..state.store import IncompatibleStateError
+from .chunk import ALONE, FOREVER, Chunk, SourceChunk, chunks_of
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
+    from collections.abc import Callable, Iterable, Sequence
     from typing import Any
 
     from ..formats.decimal_check import DecimalCheck
@@ -22,6 +23,8 @@ if TYPE_CHECKING:
 
 # From this many records on, inlining functions and importing orjson cost less than a tenth of the work.
 MANY_RECORDS = 20_000
+# The records of a savepoint that were waiting between two parts. Each has its step's name in place of an origin.
+PENDING = ' pending'
 
 
 class Runner:
@@ -39,6 +42,7 @@ class Runner:
         self.ended: frozenset[int] = frozenset()
         is_stateful = bool(context.store.steps)
         self._state = context.store.step(' inputs', 'inputs').task if is_stateful else None
+        self._pending = context.store.step(PENDING, 'pending').table('waiting') if is_stateful else None
 
     def refresh(self) -> None:
         """Bring the operators up to date after the store has been restored or has lost keys."""
@@ -52,12 +56,28 @@ class Runner:
         context = self.context
         context.input, context.beats, context.parse_json, self._piece = index, 0, None, None
         self.refresh()
+        if self._pending is not None and self._pending.data:
+            self._take_pending(self._pending.clear().values())
         self._taken += records
         if self._taken >= MANY_RECORDS and context.inliner is None and not _is_traced():
             with kept_bytecode():
                 from .._inlined import Inliner
 
             context.inliner = Inliner()
+
+    def _take_pending(self, entries: Iterable[tuple[Any, ...]]) -> None:
+        """Later steps go first, because what waits for them is older than the results of earlier steps."""
+        graph = self.context.graph
+        by_step: dict[tuple[str, int], list[tuple[Any, ...]]] = {}
+        for time, side, rank, key, record, name, event in entries:
+            by_step.setdefault((name, side), []).append((time, side, rank, key, record, None, event))
+        for node in reversed(self.built.part.nodes):
+            for side in range(len(node.inputs)):
+                waiting = by_step.pop((graph.state_names.get(node, graph.names[node]), side), [])
+                for chunk, _ in chunks_of(sorted(waiting)):
+                    self.built.inject(node, side, chunk)
+        for name, _ in by_step:
+            raise IncompatibleStateError(name, 'records of the savepoint are waiting for this step, which is gone')
 
     def _watch_decimals(self, sources: Sequence[Source], piece: Piece) -> None:
         source = next((one for one in sources if one.form.dialect is not None), None)

@@ -12,6 +12,8 @@ import {
   sinksOf,
   withSinks,
 } from '../../job/index.ts';
+import type { NamedSource, SavepointTerms } from '../connector.ts';
+import type { SourcePosition } from '../source.ts';
 import type { SourceInput } from '../source-input.ts';
 import {
   type BoundSink,
@@ -143,9 +145,23 @@ export async function sampleOf(
 export function retainedBy(job: Job): string[] {
   return job.spec.sources.flatMap((_, i) => {
     const bound = boundSource(job, i);
-    const named = bound && { ...bound.endpoint, id: bound.id, jobName: job.spec.name };
-    return (named && bound.side.retains?.(named)) ?? [];
+    return bound?.side.retains?.(named(job, bound)) ?? [];
   });
+}
+
+/** What a savepoint of source `index` involves, if its source task has logged `position`. */
+export function savepointTerms(
+  job: Job,
+  index: number,
+  position: SourcePosition | null,
+): SavepointTerms {
+  const bound = boundSource(job, index);
+  const { at = null }: { readonly at?: SourcePosition | null } = position ?? {};
+  return bound?.side.savepoint?.(named(job, bound), at) ?? {};
+}
+
+function named({ spec }: Job, { endpoint, id }: BoundSource): NamedSource<unknown> {
+  return { ...endpoint, id, jobName: endpoint.spec.connector?.owner?.jobName ?? spec.name };
 }
 
 /** Has a connector remove what it keeps for the job. Returns a warning if that fails. */

@@ -58,7 +58,8 @@ export function boundSource(job: Job, index: number): BoundSource | null {
   const spec = job.spec.sources[index];
   const side = connectorOf(spec)?.source;
   const [stage] = sourceReaders(job.spec.stages, index);
-  return side === undefined ? null : bind(job, { side, spec, stage, id: `${job.id}_s${index}` });
+  const id = spec.connector?.owner?.id ?? `${job.id}_s${index}`;
+  return side === undefined ? null : bind(job, { side, spec, stage, id });
 }
 
 /** Null for a file. */
@@ -119,10 +120,11 @@ function references(value: unknown, kind: 'env' | 'file'): string[] {
 }
 
 function bind<Side extends SourceConnector | SinkConnector, Spec extends SourceSpec | SinkSpec>(
-  { spec: { name: jobName, baseDir, names } }: Job,
+  { spec: { name, baseDir, names } }: Job,
   { side, spec, stage, id }: { side: Side; spec: Spec; stage: number; id: string },
 ): Bound<Side, Spec> {
-  const { options, checked } = present(spec.connector, 'a URL is tagged with its connector');
+  const { options, checked, owner } = present(spec.connector, 'a URL is tagged with its connector');
+  const jobName = owner?.jobName ?? name;
   const endpoint = { url: spec.file, options: side.options.parse(options), spec };
   return {
     ...{ side, endpoint, id },

@@ -35,6 +35,11 @@ interface ExternalPosition {
 
 const START: ExternalPosition = { at: null, offset: 0, rejected: 0, letters: [], hasEnded: false };
 
+/** For another job, which has none of this job's dead letters. */
+export function withoutRejections(position: SourcePosition): SourcePosition {
+  return { ...position, rejected: 0, letters: [] };
+}
+
 export class ExternalSource implements Source {
   readonly name: string;
   readonly isReplayable = false;

@@ -169,8 +169,8 @@ async function placeBefore(
   return { identity, offset: 0, crc: 0 };
 }
 
-function recordsOf(
-  { plan, index, kernels, routes }: SourceOptions,
+export function recordsOf(
+  { plan, index, kernels, routes }: Pick<SourceOptions, 'plan' | 'index' | 'kernels' | 'routes'>,
   ofMany: LogOfMany | null,
 ): LogRecords {
   const { sources } = plan.spec;

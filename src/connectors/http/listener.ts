@@ -7,7 +7,9 @@
  *   L3  A request with a known `Idempotency-Key` adds nothing, and is answered like the first one.
  *   L4  A request that the job does not take in time is refused with 429, and leaves no trace.
  */
+
 import type { Timer } from '../../core/index.ts';
+import { requestKeysFileName } from '../../job/index.ts';
 import type { ConnectorContext } from '../connector.ts';
 import { routeLines } from '../external/route-lines.ts';
 import type { Source, SourceOptions, SourcePosition, SourceStep } from '../source.ts';
@@ -69,7 +71,7 @@ export class Listener implements Source {
   static async open(context: Context, task: SourceOptions): Promise<Listener> {
     const { fs, plan, index, epoch = 0 } = task;
     const from = (task.from as ListenerPosition | null) ?? { requests: 0, keys: 0 };
-    const name = `jobs/${plan.id}/request-keys-${index}`;
+    const name = requestKeysFileName(plan.id, index);
     const keys = await KeyLog.open({ fs, name, epoch, count: from.keys });
     const listener = new Listener(context, task, from, keys);
     listener.#server = await PostServer.create(context, (post) => listener.#accept(post));

@@ -5,8 +5,13 @@ import { parseAddress, quoteTable } from './address.ts';
 import { describeTable } from './catalog.ts';
 import { Connection } from './connection.ts';
 import { postgresSink } from './postgres-sink.ts';
-import { checkFollowing, releaseSlot, slotNote } from './replication-slot.ts';
-import { type FoundTable, type PostgresSourceOptions, sourceOptions } from './source-options.ts';
+import { checkFollowing, handedOverSlot, releaseSlot, slotNote } from './replication-slot.ts';
+import {
+  type FoundTable,
+  type PostgresSourceOptions,
+  sourceOptions,
+  type TablePosition,
+} from './source-options.ts';
 import { TableSource } from './table-source.ts';
 
 const source: SourceConnector<PostgresSourceOptions, FoundTable> = {
@@ -35,6 +40,15 @@ const source: SourceConnector<PostgresSourceOptions, FoundTable> = {
   open: (context, task) => TableSource.open(context, task),
 
   retains: (context) => (context.spec.follow ? slotNote(context) : null),
+
+  savepoint(context, position) {
+    if ((position as TablePosition | null)?.kind === 'snapshot') {
+      return {
+        problem: `it is still reading the snapshot of ${context.url}; try again after that`,
+      };
+    }
+    return context.spec.follow ? { handsOver: handedOverSlot(context) } : {};
+  },
 
   async release(context) {
     if (context.spec.follow) await releaseSlot(context);

@@ -209,7 +209,19 @@ export function slotNote(context: SlotOwner): string {
   return `${slot}, so ${cost}; \`rainstorm stop ${context.jobName} --now\` ends the job and drops the slot`;
 }
 
-function cleanupSql(context: SourceContext): string {
+export function handedOverSlot(context: SlotOwner & Pick<SourceContext, 'options'>): {
+  what: string;
+  note: string;
+} {
+  const what = `the replication slot ${slotName(context)} for ${context.url}`;
+  const remedy = `if you never restore this savepoint, run: ${cleanupSql(context)}`;
+  return {
+    what,
+    note: `${what} is kept for the restored job, and the server's log grows until then; ${remedy}`,
+  };
+}
+
+function cleanupSql(context: SlotOwner & Pick<SourceContext, 'options'>): string {
   const name = slotName(context);
   const publication = context.options.publication ? '' : ` DROP PUBLICATION ${name};`;
   return `SELECT pg_drop_replication_slot('${name}');${publication}`;

@@ -5,6 +5,6 @@ import type { JobBehaviour } from './behaviour.ts';
 export const cancelling: JobBehaviour = {
   decide(turn) {
     stopAll(turn);
-    turn.moveTo('cancelled');
+    turn.moveTo('cancelled', turn.record.reason ?? undefined);
   },
 };

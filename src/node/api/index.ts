@@ -40,9 +40,11 @@ export {
   type OpenLetters,
   type ResumePoint,
   type RetryRequest,
+  type StateQuery,
   type SubmitClient,
   type SubmitRequest,
   type Submitted,
+  type TakenSavepoint,
   type Updated,
   type UpdateRequest,
 } from './jobs.ts';

@@ -10,7 +10,7 @@ import {
 import type { JobView, StopMode, TaskView } from '../../leader/index.ts';
 import type { TraceStep, Verdict } from '../../verify/index.ts';
 import { manifestSchema, type PackageManifest } from './package-manifest.ts';
-import { answer, answerTo, items, list, type Requests } from './request.ts';
+import { answer, answerTo, bytes, items, list, type Requests } from './request.ts';
 import {
   type FoundLogs,
   type HotKeyView,
@@ -46,6 +46,10 @@ export interface JobService {
   update(request: UpdateRequest): Promise<Updated>;
   /** Brings the job to rest; the same command resumes it later. */
   suspend(job: string): Promise<JobView>;
+  /** Stores a savepoint in HyDFS. With `isFinal`, the job ends there. @throws SAVEPOINT_REFUSED */
+  savepoint(job: string, isFinal: boolean): Promise<TakenSavepoint>;
+  /** The committed state of a Python step, as JSON lines. @throws STATE_UNAVAILABLE */
+  state(query: StateQuery): AsyncIterable<Uint8Array>;
   verify(job: string): Promise<Verdict>;
   /** The way of a tuple through a job, from its logs. @throws TUPLE_UNKNOWN, JOB_CLEANED */
   trace(job: string, tuple: string): Promise<readonly TraceStep[]>;
@@ -73,6 +77,21 @@ export interface JobService {
   clean(job: string): Promise<number>;
 }
 
+export interface TakenSavepoint {
+  readonly job: string;
+  readonly name: string;
+  /** Its name in HyDFS. The caller removes it, unless it is final. */
+  readonly file: string;
+  readonly isFinal: boolean;
+  readonly notes: readonly string[];
+}
+
+export interface StateQuery {
+  readonly job: string;
+  readonly step: string;
+  readonly key?: string | undefined;
+}
+
 export interface JobSize {
   readonly job: string;
   /** Null for a job that is not remembered. */
@@ -98,6 +117,8 @@ export interface SubmitRequest {
   readonly retry?: RetryRequest | undefined;
   /** steps of a resumed job that start empty */
   readonly dropState?: readonly string[] | undefined;
+  /** the id of the savepoint that a new job starts from, whose bytes are stored under `id` already */
+  readonly savepoint?: string | undefined;
   /** absent within one process, and from the first two releases */
   readonly client?: SubmitClient | undefined;
 }
@@ -202,6 +223,7 @@ export const submitRequest = z.strictObject({
   id: jobId.optional(),
   dropState,
   manifest: manifestSchema.optional(),
+  savepoint: text.optional(),
   client: z.object({ features: z.array(text).readonly(), hasStream: z.boolean() }).optional(),
   retry: z
     .strictObject({
@@ -235,6 +257,8 @@ export const jobRequests = {
   stop: answer('stop', ['job', text], ['mode', stopMode]),
   suspend: answer('suspend', ['job', text]),
   scale: answer('scale', ['job', text], ['stage', text], ['tasks', z.int().min(1)]),
+  savepoint: answer('savepoint', ['job', text], ['final', z.boolean()]),
+  state: bytes('state', ['query', z.strictObject({ job: text, step: text, key: text.optional() })]),
   verify: answer('verify', ['job', text]),
   trace: answer('trace', ['job', text], ['tuple', z.string().max(4096)]),
   killTask: answer('kill-task', ['vm', text], ['pid', z.int().nonnegative()]),

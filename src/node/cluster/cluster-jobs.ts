@@ -29,6 +29,7 @@ export function clusterJobs(options: ClusterJobsOptions): ClusterJobs {
       return leader.ask((jobs) => submitToAnyRelease(jobs, { ...request, id, spec }, versions));
     },
     watch: (job, signal) => leader.watch(job, signal),
+    state: (query) => leader.stream((jobs) => jobs.state(query)),
     killTask: (vm, pid) => hosts.kill(vm, pid),
     logs: async (job) => hosts.logs((await leader.ask((jobs) => jobs.job(job))).job),
     hotKeys: async (job) => hosts.hotKeys((await leader.ask((jobs) => jobs.job(job))).job),

@@ -54,7 +54,7 @@ export class LeaderJobs {
     let until = this.#deadline();
     while (signal?.aborted !== true) {
       try {
-        for await (const view of this.#watchOnce(id, signal)) {
+        for await (const view of this.#streamOnce((jobs) => jobs.watch(id, signal))) {
           until = this.#deadline();
           yield view;
           if (isResting(view.state)) return;
@@ -63,6 +63,12 @@ export class LeaderJobs {
         await this.#pause(error, until);
       }
     }
+  }
+
+  /** Waits for a leader as `ask` does, but fails if that one is lost before the end. */
+  async *stream<T>(work: (jobs: JobService) => AsyncIterable<T>): AsyncGenerator<T> {
+    await this.ask((jobs) => jobs.jobs());
+    yield* this.#streamOnce(work);
   }
 
   #deadline(): number {
@@ -88,12 +94,12 @@ export class LeaderJobs {
     }
   }
 
-  async *#watchOnce(job: string, signal: AbortSignal | undefined): AsyncGenerator<JobView> {
+  async *#streamOnce<T>(work: (jobs: JobService) => AsyncIterable<T>): AsyncGenerator<T> {
     const here = this.#options.here();
-    if (here !== null) return yield* here.watch(job, signal);
+    if (here !== null) return yield* work(here);
     const { jobs, close } = await this.#reach();
     try {
-      yield* jobs.watch(job, signal);
+      yield* work(jobs);
     } finally {
       close();
     }

@@ -22,6 +22,7 @@ import {
   type ResolveJobOptions,
   resolveJob,
 } from './resolve-job.ts';
+import { Restore } from './savepoints/restore.ts';
 import { storeScripts } from './script-versions.ts';
 import { seenBy } from './seen-by.ts';
 import { storeWritten, writtenOf } from './update/written-job.ts';
@@ -56,9 +57,11 @@ export async function acceptJob(
     });
   }
   if (spec !== request.spec) await checkSources(spec, fs);
-  refuseRedelivery(spec, await deliveredUrls(fs, known.newest(spec.name)));
+  if (request.savepoint === undefined)
+    refuseRedelivery(spec, await deliveredUrls(fs, known.newest(spec.name)));
   await storeScripts(fs, id, { ...request, spec });
   await storeWritten(fs, id, writtenOf(job));
+  if (request.savepoint !== undefined) return acceptRestored(options, { id, request, job });
   const accepted = await acceptSinks(fs, known, { id, spec }, request);
   await makePipedFiles(fs, id, spec);
   const seen = await seenBefore(options, request);
@@ -70,6 +73,35 @@ export async function acceptJob(
   checkSpec(fitted.spec, options.specBytesMax);
   const notes = [...listed.notes, ...resolved.notes];
   return { resolved: { spec: fitted.spec, notes }, destinations: fitted.destinations };
+}
+
+/** @throws SAVEPOINT_UNREADABLE, SAVEPOINT_MISMATCH, SAVEPOINT_SOURCE_DIFFERS, ... */
+async function acceptRestored(
+  options: AcceptJobOptions,
+  { id, request, job }: Submission,
+): Promise<AcceptedJob> {
+  const { fs } = options;
+  const restore = await Restore.open(options, { id, spec: job.spec });
+  try {
+    const accepted = await restore.acceptSinks(request.overwrite);
+    const listed = await resolveInputLists(fs, id, await restore.storeSourceFiles(), null);
+    const resolved = await resolveJob(
+      id,
+      { ...job, anyOrder: restore.anyOrder },
+      listed.spec.sources,
+      options,
+    );
+    const { spec, destinations } = await fitSinks(
+      fs,
+      { id, spec: restore.adapt(resolved.spec) },
+      accepted,
+    );
+    checkSpec(spec, options.specBytesMax);
+    const notes = [...resolved.notes, ...(await restore.seed(spec, request.dropState))];
+    return { resolved: { spec, notes }, destinations };
+  } finally {
+    await restore.close();
+  }
 }
 
 /** What earlier runs have read, when this one is to read only other inputs; null: it reads all. */

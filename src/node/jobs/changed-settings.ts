@@ -28,7 +28,11 @@ export async function changedSetting(
   const job = await openJob(id, written, options);
   const moved = changedFiles(stored, job.spec);
   // what is found out about a log that grows may be another thing tomorrow
-  if (moved !== null || stored.sources.some(({ follow, connector }) => follow || connector))
+  if (
+    moved !== null ||
+    stored.savepoint !== undefined ||
+    stored.sources.some(({ follow, connector }) => follow || connector)
+  )
     return moved;
   // Data format 2 detected headers by another rule. Its decision holds unless the user overrides it.
   const keepsHeaders = stored.pythonApi === undefined && job.streams[0]?.source.header === 'auto';

@@ -63,11 +63,11 @@ export async function inheritDelivered(
 /** 2. Returns a warning for each failure. */
 export async function releaseJob(
   job: Job,
-  what: 'sources' | 'all',
+  what: 'sources' | 'sinks' | 'all',
   host: ConnectorHost,
 ): Promise<string[]> {
-  const sources = job.spec.sources.map((_, i) => boundSource(job, i));
-  const all = [...sources, ...(what === 'all' ? sinksOf(job).map(boundSink) : [])];
+  const sources = what === 'sinks' ? [] : job.spec.sources.map((_, i) => boundSource(job, i));
+  const all = [...sources, ...(what === 'sources' ? [] : sinksOf(job).map(boundSink))];
   const warnings = await Promise.all(all.map((bound) => bound && release(bound, host)));
   return warnings.filter((warning) => warning !== null);
 }

@@ -23,11 +23,13 @@ import {
   type JobSpec,
   notesOnOldNodes,
   planJob,
+  savepointFileName,
   sinksOf,
   specFingerprint,
   withPythonApi,
 } from '../../job/index.ts';
 import {
+  endedAtSavepoint,
   isResting,
   type JobView,
   type Leader,
@@ -43,8 +45,10 @@ import type {
   LogPart,
   RetryRequest,
   StageSample,
+  StateQuery,
   SubmitRequest,
   Submitted,
+  TakenSavepoint,
   Updated,
   UpdateRequest,
 } from '../api/index.ts';
@@ -59,11 +63,14 @@ import { connectorHost, inheritDelivered, releaseJob } from './external-systems.
 import { JobDisk, readablePlan, removeFile } from './job-disk.ts';
 import { destinationTaken, isSameJob, KnownJobs } from './known-jobs.ts';
 import { LetterRetry } from './letter-retry.ts';
+import { followMove } from './moved-job.ts';
 import type { NodeTasks } from './node-tasks.ts';
 import type { JobOperators } from './operators.ts';
 import { acceptRerun, copyInputs } from './rerun.ts';
 import { openJob } from './resolve-job.ts';
 import { adoptBrought, resumeJob, unfinishedFault } from './resume-job.ts';
+import { showState } from './savepoints/show-state.ts';
+import { takeSavepoint } from './savepoints/take-savepoint.ts';
 import { recordScripts, storeScripts } from './script-versions.ts';
 import { forgetUnreadable } from './unreadable-jobs.ts';
 import { updateCode } from './update/code-update.ts';
@@ -109,7 +116,24 @@ export class JobManager implements JobService {
    * @throws JOB_UNFINISHED, JOB_AT_WORK, JOB_NAME_AT_WORK, DESTINATION_TAKEN, DESTINATION_EXISTS, SOURCE_MISSING, OPERATOR_NOT_FOUND, ...
    */
   submit(request: SubmitRequest): Promise<Submitted> {
-    return this.#inTurn(() => this.#submit({ ...request, spec: tagConnectors(request.spec) }));
+    return this.#inTurn(async () => {
+      const submitted = await this.#submit({ ...request, spec: tagConnectors(request.spec) });
+      const { id, savepoint } = request;
+      if (id !== undefined && savepoint !== undefined)
+        await removeFile(this.#options.fs, savepointFileName(id, 'from'));
+      return submitted;
+    });
+  }
+
+  savepoint(job: string, isFinal: boolean): Promise<TakenSavepoint> {
+    return this.#inTurn(async () => {
+      await this.#certain();
+      return takeSavepoint({ ...this.#options, known: this.#known }, job, isFinal);
+    });
+  }
+
+  state(query: StateQuery): AsyncIterable<Uint8Array> {
+    return showState({ ...this.#options, known: this.#known }, query);
   }
 
   update(request: UpdateRequest): Promise<Updated> {
@@ -136,6 +160,8 @@ export class JobManager implements JobService {
     if (retry !== undefined) return this.#retry(request, retry);
     await forgetUnreadable(this.#options);
     await this.#endCancelled(spec.name);
+    const moved = this.#known.unfinished(spec);
+    if (moved !== null) await followMove(this.#options, this.#known.record(moved.job), spec);
     const before = this.#known.unfinished(spec);
     if (before !== null) this.#spare([before], 'JOB_NAME_AT_WORK');
     const same = before !== null && isSameJob(before, spec);
@@ -221,7 +247,9 @@ export class JobManager implements JobService {
   }
 
   async stop(job: string, mode: StopMode): Promise<JobView> {
-    const { job: id } = this.#known.find(job);
+    const view = this.#known.find(job);
+    if (endedAtSavepoint(view)) return view; // its sources belong to the restored job
+    const id = view.job;
     await this.#options.leader.stop(id, mode);
     const plan = mode === 'now' ? readablePlan(this.#known.record(id)) : null;
     if (!plan?.spec.sources.some(({ connector }) => connector)) return this.#known.find(id);
@@ -241,7 +269,10 @@ export class JobManager implements JobService {
   }
 
   async verify(job: string): Promise<Verdict> {
-    return verifyJob({ record: await this.#withLogs(job), fs: this.#options.fs });
+    const record = await this.#withLogs(job);
+    if (record.spec.savepoint !== undefined)
+      throw fault('SAVEPOINT_UNVERIFIABLE', { name: record.name });
+    return verifyJob({ record, fs: this.#options.fs });
   }
 
   async trace(job: string, tuple: string): Promise<readonly TraceStep[]> {
@@ -385,10 +416,14 @@ export class JobManager implements JobService {
   }
 
   /** Removes what an ended job has kept, and its record; its destination stays. Returns warnings. */
-  async #forget({ job }: JobView): Promise<string[]> {
+  async #forget({ job, reason }: JobView): Promise<string[]> {
     const { control, fs } = this.#options;
     const plan = this.#known.planOf(job);
-    const warnings = await releaseJob(plan, 'all', connectorHost(this.#options, job));
+    const warnings = await releaseJob(
+      plan,
+      endedAtSavepoint({ reason }) ? 'sinks' : 'all',
+      connectorHost(this.#options, job),
+    );
     const outputs = sinksOf(plan);
     for (const output of outputs) await removeTemporaryOutput(output);
     const markers = outputs.map(exportedFileName);

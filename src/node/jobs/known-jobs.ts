@@ -152,7 +152,7 @@ export function destinationTaken({ name, job, destination }: Rival): Error {
 }
 
 /** True when `spec` is what `view` was made of, by this version or by format 1. */
-export function isSameJob({ fingerprint }: JobView, spec: JobSpec): boolean {
+export function isSameJob({ fingerprint }: Pick<JobView, 'fingerprint'>, spec: JobSpec): boolean {
   if (fingerprint === specFingerprint(spec)) return true;
   return formerPositionals(spec).some((former) => fingerprint === specFingerprint(former));
 }

@@ -44,6 +44,10 @@ export class NodeTasks implements TaskHost {
     this.#dir = dir;
   }
 
+  get dataDir(): string {
+    return this.#dir.root;
+  }
+
   /** Kills the operator with the process id `pid` (M1); says whose it was. @throws PID_UNKNOWN */
   async kill(pid: number): Promise<{ readonly task: string }> {
     const task = this.#worker.killOperator(pid);

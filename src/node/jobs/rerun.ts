@@ -189,6 +189,8 @@ export async function hasWholeStream(fs: FileSystem, { id, spec }: JobPlan): Pro
 
 /** Why the sources of a job do not give what it has read, as the end of a sentence; null when they do. */
 async function whatChanged(fs: FileSystem, plan: JobPlan): Promise<string | null> {
+  if (plan.spec.savepoint !== undefined)
+    return 'it started from a savepoint, and cannot read the earlier input again';
   for (const [index, { file, follow }] of plan.spec.sources.entries()) {
     if (follow) return `${file} was read with \`follow\` and cannot be read again`;
     const task: TaskRef = { job: plan.id, stage: 0, index };

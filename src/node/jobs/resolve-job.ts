@@ -55,6 +55,8 @@ export interface ResolveJobOptions {
 export interface OpenedJob extends DescribedJob {
   /** By source, what `lookAhead` has given. */
   readonly ahead: readonly (Promise<string | null> | null)[];
+  /** Whether the input counts as short, if a savepoint has decided that. */
+  readonly anyOrder?: boolean;
 }
 
 /** Finds all sources and sinks of `written`. @throws what `JobOperators` and `describeJob` throw */
@@ -89,7 +91,8 @@ export async function resolveJob(
   const ahead = job.ahead.map((found, i) => (listed[i].pattern === true ? null : found));
   const hasStream = streams.some((stream) => stream !== null);
   const host = connectorHost(options, id);
-  const anyOrder = hasStream && (await isShort({ ...job.spec, sources: listed }, fs, host));
+  const anyOrder =
+    job.anyOrder ?? (hasStream && (await isShort({ ...job.spec, sources: listed }, fs, host)));
   const planned = await planStreams(job, { sources: listed, anyOrder }, clock);
   const { readers } = planned;
   checkStorable(planned.spec);

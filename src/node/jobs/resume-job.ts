@@ -34,19 +34,33 @@ export async function resumeJob(
   const { control, leader, fs, known, letters } = options;
   const { job } = view;
   const plan = known.planOf(job);
-  if (await hasLostSource(fs, view, plan)) return null;
+  const { savepoint } = request;
+  if (savepoint !== undefined && savepoint !== plan.spec.savepoint?.id) {
+    const problem = `the unfinished job ${job.slice(0, 8)} did not start from it; resume that job without --from, or discard it with --restart`;
+    throw fault('SAVEPOINT_MISMATCH', { name: view.name, problem });
+  }
+  if (plan.spec.savepoint === undefined && (await hasLostSource(fs, view, plan))) return null;
   const atWork = !isResting(view.state);
   if (!atWork) await adoptBrought(options, job, request);
-  if (!atWork && (await readsDifferently(options, plan, request))) return handBack(fs, job, request);
+  if (!atWork && (await readsDifferently(options, plan, request)))
+    return handBack(fs, job, request);
   const sources = plan.spec.sources.map((source, i) =>
-    source.declaredBy === undefined ? request.spec.sources[i] : { ...source, pattern: 'auto' as const },
+    source.declaredBy === undefined
+      ? request.spec.sources[i]
+      : { ...source, pattern: 'auto' as const },
   );
   await checkSources({ ...plan.spec, sources }, fs);
   const said = atWork ? await keepCode(fs, plan, request) : await takeCode(options, view, request);
   if (said === null) return handBack(fs, job, request);
   const from = await resumePoints(fs, plan, control.state.jobs.get(job)?.tasks ?? new Map());
   const notes = [...(await notesOnGrowth(fs, plan)), ...said];
-  const resumed = { kind: 'resumed', job, from, atWork, ...(notes.length > 0 && { notes }) } as const;
+  const resumed = {
+    kind: 'resumed',
+    job,
+    from,
+    atWork,
+    ...(notes.length > 0 && { notes }),
+  } as const;
   if (!atWork && (await letters.complete(job))) return resumed;
   if (view.state === 'stopping') await leader.stop(job, 'drain');
   else await leader.resume(job);
@@ -65,7 +79,11 @@ export async function adoptBrought(
 }
 
 /** JOB_UNFINISHED, with the first setting in which `spec` differs from the job of `view`. */
-export async function unfinishedFault(fs: FileSystem, view: JobView, spec: JobSpec): Promise<Error> {
+export async function unfinishedFault(
+  fs: FileSystem,
+  view: JobView,
+  spec: JobSpec,
+): Promise<Error> {
   const written = await readWritten(fs, view);
   const { retentionMs } = spec;
   const setting = written && differingSetting({ ...written.spec, retentionMs }, spec);
@@ -74,8 +92,13 @@ export async function unfinishedFault(fs: FileSystem, view: JobView, spec: JobSp
 }
 
 /** The new job needs the files that the old one has adopted. */
-async function handBack(fs: FileSystem, job: string, { id, manifest }: SubmitRequest): Promise<null> {
-  if (id !== undefined && manifest !== undefined) await adoptPackage(fs, id, { from: job, manifest });
+async function handBack(
+  fs: FileSystem,
+  job: string,
+  { id, manifest }: SubmitRequest,
+): Promise<null> {
+  if (id !== undefined && manifest !== undefined)
+    await adoptPackage(fs, id, { from: job, manifest });
   return null;
 }
 
@@ -87,7 +110,7 @@ async function readsDifferently(
 ): Promise<boolean> {
   const changed = await changedSetting(plan, spec, options);
   if (changed === null) return false;
-  if (!(await hasResults(options.fs, plan))) return true;
+  if (plan.spec.savepoint === undefined && !(await hasResults(options.fs, plan))) return true;
   throw fault('SOURCE_SETTING_CHANGED', { name: spec.name, job: plan.id.slice(0, 8), ...changed });
 }
 
@@ -100,7 +123,9 @@ async function keepCode(
   if (id !== undefined && manifest !== undefined) await removePackage(fs, id);
   const command = `rainstorm update ${spec.name}`;
   if (dropState !== undefined) {
-    throw fault('USAGE', { problem: `${spec.name} is running; pass --drop-state to \`${command}\`` });
+    throw fault('USAGE', {
+      problem: `${spec.name} is running; pass --drop-state to \`${command}\``,
+    });
   }
   const edited = await editedScripts(fs, job, { spec, manifest });
   if (edited.length === 0) return [];
@@ -120,7 +145,8 @@ async function takeCode(
   const brought = { spec: plan.spec, manifest };
   // Nodes of an earlier release may still run the jobs that they started, so those keep their spec.
   const isEdited =
-    (await editedScripts(fs, view.job, brought)).length > 0 && (await readWritten(fs, view)) !== null;
+    (await editedScripts(fs, view.job, brought)).length > 0 &&
+    (await readWritten(fs, view)) !== null;
   const hasParts = plan.spec.stages.some(({ part }) => part !== undefined);
   const notes: string[] = [];
   if ((isEdited && hasParts) || dropState !== undefined) {
@@ -129,7 +155,8 @@ async function takeCode(
       const change = { id, dropState, hasSameParsing };
       notes.push(...(await updateCode(options, known.record(view.job), change)).notes);
     } catch (error) {
-      if (isFault(error, 'UPDATE_UNSUPPORTED') && (await hasMadeNothing(fs, plan))) return null;
+      const isReplaceable = plan.spec.savepoint === undefined && (await hasMadeNothing(fs, plan));
+      if (isFault(error, 'UPDATE_UNSUPPORTED') && isReplaceable) return null;
       throw error;
     }
   }

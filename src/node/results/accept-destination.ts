@@ -124,7 +124,7 @@ async function leftAtDestination({
 }
 
 /** A creation that is repeated with its token succeeds, another one does not. */
-async function isMadeBy(fs: FileSystem, name: string, job: string): Promise<boolean> {
+export async function isMadeBy(fs: FileSystem, name: string, job: string): Promise<boolean> {
   try {
     await fs.create(name, job);
     return true;

@@ -3,7 +3,7 @@ import { defineMessage, type MessageOf } from '../definition.ts';
 import { epoch, name, u16, u53 } from '../fields.ts';
 
 /**
- * The leader ends an attempt.
+ * The leader ends an attempt, or holds it for a savepoint. A hold expires unless it is repeated.
  *
  * ```cddl
  * task-stop = {
@@ -13,7 +13,7 @@ import { epoch, name, u16, u53 } from '../fields.ts';
  *   3: u16,                      ; stage
  *   4: u16,                      ; index
  *   5: epoch,                    ; epoch
- *   6: "now" / "pause" / "end",  ; mode
+ *   6: "now" / "pause" / "end" / "hold" / "release",  ; mode
  * }
  * ```
  */
@@ -23,7 +23,7 @@ export const taskStop = defineMessage(42, 'task-stop', {
   stage: u16,
   index: u16,
   epoch,
-  mode: z.enum(['now', 'pause', 'end']),
+  mode: z.enum(['now', 'pause', 'end', 'hold', 'release']),
 });
 
 export type TaskStop = MessageOf<typeof taskStop>;

@@ -117,10 +117,10 @@ export class PositionLog implements SourceLog {
    * Logs the newest place that every consumer has acknowledged, not too often (F1); null when there is
    * nothing to log now.
    */
-  acknowledged(acked: readonly number[], now: number): Promise<void> | null {
+  acknowledged(acked: readonly number[], now: number, isUrgent = false): Promise<void> | null {
     const mark = this.#newestAcked(acked);
     if (mark === null || this.#isLogging) return null;
-    const early = now - this.#loggedAt < POSITION_MS;
+    const early = !isUrgent && now - this.#loggedAt < POSITION_MS;
     if (early && mark.bytes - this.#logged.bytes < POSITION_BYTES) return null;
     this.#marks.shift();
     this.#loggedAt = now;

@@ -33,8 +33,8 @@ export interface SourceLog {
   reserved(now: number): Promise<number>;
   /** Takes note of a batch. It may be sent when the promise resolves, or at once where there is none. */
   record(batch: SourceBatch): Promise<void> | null;
-  /** The consumers have acknowledged so much. */
-  acknowledged(acked: readonly number[], now: number): Promise<void> | null;
+  /** The consumers have acknowledged so much. With `isUrgent`, their position is logged without delay. */
+  acknowledged(acked: readonly number[], now: number, isUrgent?: boolean): Promise<void> | null;
   /** Ends the stream at the present record. */
   stopHere(): Promise<void>;
   /**

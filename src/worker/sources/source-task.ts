@@ -188,6 +188,10 @@ export class SourceTask implements Task {
     this.#resume();
   }
 
+  hold(isHeld: boolean): void {
+    this.#life.hold(this.#context.services.clock, isHeld, () => this.#resume());
+  }
+
   repartition(change: SlotChange): void {
     this.#announced.set(change.stage, change);
     this.#resume();
@@ -230,7 +234,7 @@ export class SourceTask implements Task {
     const { log, ports } = live;
     const now = this.#context.services.clock.now();
     const acked = ports.map((port) => port.ackedSeq);
-    this.#resumeAfter(log.acknowledged(acked, now));
+    this.#resumeAfter(log.acknowledged(acked, now, this.#life.isHeld));
     live.slots.progressed();
     if (this.#isTurning || this.#turns(live)) return;
     if (log.isStopping) return; // the place is being logged: nothing is read beyond it (F3)
@@ -241,6 +245,7 @@ export class SourceTask implements Task {
       return;
     }
     if (this.#hasEnded) return this.#endStream(live);
+    if (this.#life.isHeld && this.#hasCaughtUp(live)) return;
     if (this.#isReading || this.#isWaiting || this.#timer !== null) return;
     if (live.queuedBytes > SOURCE_QUEUE_BYTES) return; // F4
     if (live.notices?.isBlocked === true) return;

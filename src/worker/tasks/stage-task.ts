@@ -191,6 +191,10 @@ export class StageTask implements Task {
     this.#resume();
   }
 
+  hold(isHeld: boolean): void {
+    this.#life.hold(this.#context.services.clock, isHeld, () => this.#resume());
+  }
+
   repartition(change: SlotChange): void {
     this.#announced.set(change.stage, change);
     this.#resume();
@@ -371,7 +375,7 @@ export class StageTask implements Task {
     outputs.strategy.progressed();
     slots.progressed(inbox);
     if (phase.kind === 'running' && pipeline !== null) slots.takeNewest(pipeline);
-    inbox.pause(slots.isTurning ? [] : this.#paused);
+    inbox.pause(slots.isTurning || this.#life.isHeld ? [] : this.#paused);
     const takes = this.#pause !== 'waiting';
     while (takes && pipeline !== null && !pipeline.full && !this.#isBackpressured(outputs)) {
       if (pipeline.isSupplied && !inbox.hasLargeBatch) break;

@@ -86,6 +86,8 @@ export interface Task {
   pause(): void;
   /** A source ends the stream at its present record; other tasks end when their producers do. */
   drain(): void;
+  /** For a savepoint: a source reads nothing new, and other tasks consume all that they are sent. */
+  hold(isHeld: boolean): void;
   /** Deals its outputs by another slot table as soon as it can. */
   repartition(change: SlotChange): void;
   /** Ends at once and releases everything. Idempotent. */

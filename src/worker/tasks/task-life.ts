@@ -17,6 +17,7 @@ import {
   type Logger,
   lacksOpenFiles,
   reasonOf,
+  type Timer,
 } from '../../core/index.ts';
 import { taskName } from '../../job/index.ts';
 import type { TaskCounts } from '../counts.ts';
@@ -43,6 +44,9 @@ const edges = {
   stopped: [],
 } as const satisfies Record<PhaseKind, readonly PhaseKind[]>;
 
+/** How long a hold lasts unless the leader renews it. */
+const HOLD_MS = 15_000;
+
 export class TaskLife<Live> {
   readonly #taskName: string;
   readonly #log: Logger;
@@ -51,11 +55,13 @@ export class TaskLife<Live> {
   #phase: Phase<Live> = { kind: 'starting' };
   #released: Promise<void> | null = null;
   #isDrained = false;
+  #hold: Timer | null = null;
 
   constructor({ plan, attempt, log, changed }: TaskContext) {
     this.#taskName = taskName(plan, attempt);
     this.#log = log;
     this.#changed = changed;
+    this.own(() => this.#hold?.cancel());
   }
 
   get phase(): Phase<Live> {
@@ -99,6 +105,18 @@ export class TaskLife<Live> {
     this.#phase = phase;
     this.#changed();
     if (this.over) void this.#release();
+  }
+
+  get isHeld(): boolean {
+    return this.#hold !== null;
+  }
+
+  /** Begins, renews or ends a hold. `resume` is called now, and when the hold expires. */
+  hold(clock: Clock, isHeld: boolean, resume: () => void): void {
+    this.#hold?.cancel();
+    const expire = (): void => this.hold(clock, false, resume);
+    this.#hold = isHeld && !this.over ? clock.timer(HOLD_MS, expire) : null;
+    resume();
   }
 
   /** A paused task counts as drained after `ms` at the latest: what is still under way then is done again. */

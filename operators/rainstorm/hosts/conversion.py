@@ -1,0 +1,175 @@
+"""Distributes the state of a savepoint among the parts and tasks of a new job. `runtime/portable.py` has the rules."""
+
+from __future__ import annotations
+
+from itertools import count
+
+from ..graph.planner import plan
+from ..graph.time import Timed
+from ..runtime.aggregation import OPENED, Aggregation
+from ..runtime.chunk import NEVER
+from ..runtime.clock import WHOLE_STREAM, Clock
+from ..runtime.exchange import inlet_name
+from ..runtime.operator import StatefulOperator
+from ..runtime.portable import Portable
+from ..runtime.runner import PENDING
+from ..state.codec import Codec
+from ..state.slots import slot_of
+from ..state.store import ENTRY_KEY, ENTRY_TABLES, TASK, IncompatibleStateError
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterable, Iterator
+    from typing import Any
+
+    from ..graph.graph import Graph
+    from ..graph.nodes import Node
+    from ..state.store import Store
+    from .worker import Worker
+
+    Head = dict[str, Any]
+    Answers = Iterator[tuple[bytes, Head]]
+
+
+class Target:
+    """A stage of the new job. `table` has the task of each slot."""
+
+    def __init__(self, described: Head, worker: Worker) -> None:
+        self.stage, self.tasks, self.table = described['stage'], described['tasks'], described['table']
+        self.built, self.store = worker.built, worker.context.store
+
+    def route(self, step: str, table: Any, entries: Iterable[tuple[Any, Any]]) -> Answers:
+        by_task: dict[int, dict[Any, Any]] = {}
+        for key, value in entries:
+            owner = value[ENTRY_KEY] if table in ENTRY_TABLES else key
+            try:
+                task = self.table[slot_of(owner)] if self.built.part.mode == 'keyed' else 0
+            except TypeError as error:
+                raise IncompatibleStateError(step, str(error)) from None
+            by_task.setdefault(task, {})[key] = value
+        for task, values in by_task.items():
+            yield self.answer(task, step, table, values)
+
+    def answer(self, task: int, step: str, table: Any, values: dict[Any, Any]) -> tuple[bytes, Head]:
+        changes = {step: (self.store.steps[step].signature, {table: (values, list['Any']())})}
+        return Codec().encode(changes), {'stage': self.stage, 'task': task}
+
+
+class Conversion:
+    def __init__(self, graph: Graph, head: Head, open_worker: Callable[[Head], Worker]) -> None:
+        self._graph, self._generation = graph, head['generation']
+        self._renamed = dict(head['renamed'])
+        self._origins: list[int] = head['origins']
+        self._exhausted, self._dropped = head['exhausted'], head['dropped']
+        targets = [Target(part, open_worker(part['opening'])) for part in head['parts']]
+        self._target_of = {node: target for target in targets for node in target.built.part.nodes}
+        self._operators = {
+            one.state.name: one
+            for target in targets
+            for one in target.built.operators
+            if isinstance(one, StatefulOperator) and one.state.name == graph.state_names.get(one.node)
+        }
+        self._shared: dict[str, dict[str, Any]] = {}  # by step, the values that every task gets
+        self._numbers = count()
+
+    def convert(self, store: Store, origin: Head) -> Answers:
+        """The keyed state of one task. `origin` describes its part."""
+        edges = {inlet_name(f'{origin["part"]}/{side}'): side for side in range(origin['sides'])}
+        for step, table, values in _tables(store):
+            yield from self._default_order(step, table, values)
+        for step, table, values in _tables(store):
+            if step in self._operators:
+                yield from self._convert_table(self._operators[step], table, values)
+            elif step == PENDING:
+                for entry in values.values():
+                    yield from self._pending(self._named(entry[5]), entry[1], [entry])
+            elif step in edges and table == 'waiting':
+                yield from self._pending(self._first_node(origin), edges[step], values.values())
+
+    def finish(self) -> Answers:
+        for step, operator in self._operators.items():
+            target = self._target_of[operator.node]
+            if step not in self._shared:
+                self._check_new(step, operator.node)
+            elif self._shared[step]:
+                yield from (target.answer(task, step, TASK, self._shared[step]) for task in range(target.tasks))
+
+    def _portable(self, node: Node) -> Portable:
+        return Portable(self._graph, node, self._generation)
+
+    def _convert_table(self, operator: StatefulOperator, table: Any, values: dict[Any, Any]) -> Answers:
+        step, portable = operator.state.name, self._portable(operator.node)
+        shared = self._shared.setdefault(step, {})
+        if table == TASK:
+            for name in {'started', 'ended'}.intersection(values) if isinstance(operator, Clock) else ():
+                values[name] = frozenset(map(self._input, values[name]))
+            portable.merge(shared, values)
+            return
+        if isinstance(operator, Clock) and table == 'splits':
+            values = self._splits(operator, values)
+        entries = (portable.entry(table, key, value) for key, value in values.items())
+        yield from self._target_of[operator.node].route(step, table, entries)
+
+    def _splits(self, clock: Clock, splits: dict[Any, Any]) -> dict[Any, Any]:
+        """A sole split has another id if only one plan reads its source in the clock's part. The watermark suffices."""
+        return {
+            (self._input(index), self._renamed.get(name, name)): split
+            for (index, name), split in splits.items()
+            if (self._input(index) in clock.tracked if clock.tracked else (index, name) == WHOLE_STREAM)
+        }
+
+    def _input(self, saved: int) -> int:
+        """The new number of an input. Only sources are renumbered."""
+        return self._origins.index(saved) if saved >= 0 and saved in self._origins else saved
+
+    def _default_order(self, step: str, table: Any, values: dict[Any, Any]) -> Answers:
+        """A ranked aggregate needs to know when each key entered its window. A stored time replaces this one."""
+        operator = self._operators.get(step)
+        is_window = table is None or isinstance(table, int)
+        if isinstance(operator, Aggregation) and operator.is_ranked and not operator.node.is_running and is_window:
+            order = self._portable(operator.node).order
+            entries = ((key, order(2 * NEVER, next(self._numbers))) for key in values)
+            yield from self._target_of[operator.node].route(step, (OPENED, table), entries)
+
+    def _pending(self, node: Node | None, side: int, entries: Iterable[tuple[Any, ...]]) -> Answers:
+        if node is None:
+            return
+        name, stamp = self._graph.state_names.get(node, self._graph.names[node]), self._portable(node).stamp
+        pending = {}
+        for time, _, rank, key, record, _, event in entries:
+            saved_time, saved_rank = stamp(time, rank, side)
+            pending[name, saved_time, side, saved_rank] = saved_time, side, saved_rank, key, record, name, event
+        yield from self._target_of[node].route(PENDING, 'waiting', pending.items())
+
+    def _first_node(self, origin: Head) -> Node | None:
+        """The node that gets the input of the part that `origin` describes."""
+        for part in plan(self._graph, True):
+            if part.name == origin['part']:
+                return part.nodes[0]
+        node = self._named(origin.get('step') or origin['part'])
+        clock = node and node.inputs[0]
+        return clock if isinstance(clock, Timed) and clock.is_hidden and origin['part'].endswith('-time') else node
+
+    def _named(self, name: str) -> Node | None:
+        """None if the state of the step is dropped."""
+        graph = self._graph
+        for node in graph.nodes:
+            if node.inputs and name in (graph.state_names.get(node, graph.names[node]), node.was):
+                return node
+        if name in self._dropped:
+            return None
+        raise IncompatibleStateError(name, 'records are waiting for this step, which has been removed or renamed')
+
+    def _check_new(self, step: str, node: Node) -> None:
+        graph = self._graph
+        sources = [{graph.names[one] for one in graph.sources if one in graph.upstream(side)} for side in node.inputs]
+        has_ended = [names.issubset(self._exhausted) for names in sources]
+        if any(has_ended) and not all(has_ended):
+            raise IncompatibleStateError(step, 'it would start empty, and one of its inputs has been read to its end')
+
+
+def _tables(store: Store) -> Iterator[tuple[str, Any, dict[Any, Any]]]:
+    for changes in store.snapshot():
+        for step, (_, tables) in changes.items():
+            for table, (values, _) in tables.items():
+                yield step, table, values

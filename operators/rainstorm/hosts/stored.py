@@ -1,0 +1,79 @@
+"""Loads the stored state of a job, one task at a time, to show it or to convert it for another job.
+
+Each task is loaded by a worker of its own that runs the whole graph as one part, and so has every step.
+"""
+
+from __future__ import annotations
+
+from ..graph.description import describe_outputs
+from ..graph.planner import plan
+from ..runtime.exchange import INLET_SIGNATURE, inlet_name
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterator
+    from typing import Any
+
+    from ..graph.graph import Graph
+    from .conversion import Conversion
+    from .worker import Connection, Worker
+
+    Head = dict[str, Any]
+    Answers = Iterator[tuple[bytes, Head]]
+
+
+class StoredState:
+    """Answers `stored` frames. `open_worker` returns a new worker for an `open` frame."""
+
+    def __init__(self, graph: Graph, connection: Connection, open_worker: Callable[[Head], Worker]) -> None:
+        self._graph, self._connection, self._open_worker = graph, connection, open_worker
+        self._answers: Answers = iter(())
+
+    def handle(self, head: Head, data: bytes) -> None:
+        action = head['action']
+        if action == 'begin':
+            self._begin(head)
+        elif action == 'task':
+            self._begin_task(head)
+        elif action == 'load':
+            self._task.on_restore(head, data)
+        elif action == 'show':
+            from .inspection import show
+
+            self._task.finish_restore()
+            self._answers = ((lines, {}) for lines in show(self._task.built, head['step'], head.get('key')))
+        elif action == 'convert':
+            self._task.finish_restore()
+            self._answers = self._conversion.convert(self._task.context.store, self._origin)
+        elif action == 'finish':
+            self._answers = self._conversion.finish()
+        data, members = next(self._answers, (b'', {}))
+        self._connection.write('stored', data, **members)
+
+    def _begin(self, head: Head) -> None:
+        graph = self._graph
+        whole = plan(graph)[0]
+        request = {'parallel': False, 'splitSources': []}
+        part = {'name': whole.name, 'plan': request, 'outputs': describe_outputs(graph, whole)}
+        self._opening = {**head['opening'], 'part': part, 'inputs': head['inputs']}
+        if 'target' in head:
+            self._opening['dropped'] = head['dropped']
+            from .conversion import Conversion
+
+            self._opening['inputs'] = _as_saved(head['inputs'], head['target']['origins'])
+            target = {**head['target'], 'dropped': head['dropped']}
+            self._conversion: Conversion = Conversion(graph, target, self._open_worker)
+
+    def _begin_task(self, head: Head) -> None:
+        self._origin = head
+        self._task = self._open_worker(self._opening)
+        for side in range(head['sides']):
+            self._task.context.store.step(inlet_name(f'{head["part"]}/{side}'), INLET_SIGNATURE)
+
+
+def _as_saved(inputs: list[Any], origins: list[int]) -> list[Any]:
+    """The inputs of the new job at the numbers that they had in the saved one, followed by those that are new."""
+    if origins == list(range(len(origins))):
+        return inputs
+    kept = [inputs[origins.index(number)] if number in origins else None for number in range(max(origins) + 1)]
+    return kept + [one for one, origin in zip(inputs, origins) if origin < 0]

@@ -1,0 +1,132 @@
+/** `rainstorm savepoint` and `rainstorm state`. */
+import { open, rename, rm, stat } from 'node:fs/promises';
+import { dirname, resolve } from 'node:path';
+import { closingAfter, fault, isFault, reasonOf } from '../../core/index.ts';
+import { checkSavepoint, type Service, type TakenSavepoint } from '../../node/index.ts';
+import { nodeDisk } from '../../storage/index.ts';
+import type { Command, ExitCode } from '../command.ts';
+import type { CommandLine } from '../command-line.ts';
+import { visible } from '../format/index.ts';
+import { type Io, write } from '../io.ts';
+import { readFileChunks } from '../savepoint-upload.ts';
+import { printResult } from './print.ts';
+import { ask, REACH_FLAGS } from './reach.ts';
+
+async function savepoint(line: CommandLine, io: Io): Promise<ExitCode> {
+  const [, job, path] = line.words;
+  const target = resolve(io.cwd, path);
+  const temporary = `${target}.${process.pid}.partial`;
+  const unwritable = (error: unknown): never => {
+    throw isFault(error)
+      ? error
+      : fault('SAVEPOINT_UNWRITABLE', { path, reason: reasonOf(error) }, error);
+  };
+  await checkTarget(target, path, line.flags.overwrite);
+  // Before the job is stopped, the file is known to be writable.
+  const handle = await open(temporary, 'w').catch(unwritable);
+  const copy = async (service: Service): Promise<TakenSavepoint> => {
+    const taken = await service.savepoint(job, line.flags.stop);
+    await handle.truncate(0);
+    let at = 0;
+    for await (const bytes of service.read(taken.file)) {
+      for (let done = 0; done < bytes.length; ) {
+        const { bytesWritten } = await handle.write(bytes, done, bytes.length - done, at);
+        done += bytesWritten;
+        at += bytesWritten;
+      }
+    }
+    if (!taken.isFinal) await service.remove(taken.file);
+    return taken;
+  };
+  const taken = await closingAfter(
+    () => handle.close().then(() => rm(temporary, { force: true })),
+    async () => {
+      const taken = await ask(line, io, copy, { runs: true });
+      await handle.sync();
+      const header = await checkSavepoint(readFileChunks(temporary, path), path);
+      await rename(temporary, target);
+      await nodeDisk.syncDir(dirname(target));
+      return { ...taken, header };
+    },
+  ).catch(unwritable);
+  await report(
+    line,
+    io,
+    taken,
+    taken.header.sources.reduce((sum, { records }) => sum + records, 0),
+  );
+  return 0;
+}
+
+async function checkTarget(target: string, path: string, overwrite: boolean): Promise<void> {
+  const found = await stat(target).catch(() => null); // opening the file reports any other problem
+  if (found === null || (found.isFile() && overwrite)) return;
+  const reason = found.isFile()
+    ? 'it exists; pass --overwrite to replace it'
+    : 'it is not a regular file; name a file';
+  throw fault('SAVEPOINT_UNWRITABLE', { path, reason });
+}
+
+async function report(
+  line: CommandLine,
+  io: Io,
+  taken: TakenSavepoint,
+  records: number,
+): Promise<void> {
+  const { job, name, isFinal, notes } = taken;
+  const path = line.words[2];
+  const saved = `saved job ${name} (${job.slice(0, 8)}) after ${records} source records to ${visible(path)}`;
+  await printResult(line, io, {
+    text: saved,
+    json: { job, name, path, records, stopped: isFinal },
+  });
+  const outcome = isFinal
+    ? `the job has stopped there; continue it with \`rainstorm run\` and --from ${visible(path)}`
+    : 'the job was not stopped: a job that starts from this savepoint produces all later results again; to move a job without repeating results, pass --stop';
+  for (const note of [outcome, ...notes]) await write(io.stderr, `${note}\n`);
+}
+
+export const savepointCommand: Command = {
+  usage: 'savepoint JOB PATH',
+  summary: "write a job's source positions and state to a file",
+  help: `Works on a running or suspended job, whose sources pause while the state is copied.
+\`rainstorm run --from PATH\` continues from the file, anywhere and with any number of tasks.
+
+Without --stop the job continues, and a job that starts from the file repeats the results written
+since. With --stop the job ends exactly at the savepoint, so nothing is lost or repeated.`,
+  flags: [...REACH_FLAGS, 'stop', 'overwrite', 'json'],
+  optionTexts: { overwrite: { form: '--overwrite', says: 'replace PATH if it exists' } },
+  words: [2, 2],
+  run: savepoint,
+};
+
+async function state(line: CommandLine, io: Io): Promise<ExitCode> {
+  const [, job, step, key] = line.words;
+  let hasPrinted = false;
+  const print = async (service: Service): Promise<void> => {
+    if (hasPrinted) {
+      throw fault('STATE_UNAVAILABLE', {
+        name: job,
+        problem: 'the connection was lost, so the output is incomplete; try again',
+      });
+    }
+    for await (const lines of service.state({ job, step, ...(key !== undefined && { key }) })) {
+      hasPrinted = true;
+      await write(io.stdout, lines);
+      if (io.closed.aborted) return;
+    }
+  };
+  await ask(line, io, print);
+  return 0;
+}
+
+export const stateCommand: Command = {
+  usage: 'state JOB STEP [KEY]',
+  summary: 'print the committed state and timers of a Python step as JSON lines',
+  help: `Prints one line for each key, window or buffered record. The state is read from the job's logs, so a
+running job is not disturbed. KEY is a string as it is, or any other key as JSON, such as 42 or
+'["DE", 7]'.`,
+  flags: REACH_FLAGS,
+  words: [2, 3],
+  run: state,
+};

@@ -1,0 +1,159 @@
+/**
+ * Positions name files by inode and modification time, which a copy does not keep. These functions find the files of a
+ * position again by their content, after a savepoint or a project folder has been moved.
+ */
+import { fault, isFault } from '../core/index.ts';
+import { inputsFileName } from '../job/index.ts';
+import { isExternal } from './external/endpoints.ts';
+import { withoutRejections } from './external/external-source.ts';
+import { type FollowedPosition, recordsOf } from './files/followed-source.ts';
+import { type GenerationPlace, LogGeneration } from './files/log-generation.ts';
+import { LogSearch } from './files/log-search.ts';
+import { fileLocation, isFollowedLog, sourceLocation } from './locations.ts';
+import { openInput } from './open-input.ts';
+import { type ListedFile, readInputList, type SetPlace } from './sets/input-list.ts';
+import { jsonLines, readJsonLines } from './sets/json-lines.ts';
+import type { LogLine, LogPlace, LogSetPosition } from './sets/log-list.ts';
+import type { SourceOptions, SourcePosition } from './source.ts';
+import type { SourceIdentity } from './source-input.ts';
+import { SourceText } from './text/source-text.ts';
+import {
+  crcOfContent,
+  crcOfEnds,
+  crcOfText,
+  identify,
+  type TextPosition,
+} from './text/text-identity.ts';
+
+export type RelocateOptions = Pick<SourceOptions, 'plan' | 'index' | 'fs' | 'kernels' | 'routes'>;
+
+/**
+ * The position of a savepoint, for the source of a new job. The source's list of files, if it has one, is updated.
+ * @throws SAVEPOINT_SOURCE_DIFFERS, SOURCE_MISSING
+ */
+export async function restoredPosition(
+  options: RelocateOptions,
+  position: SourcePosition,
+): Promise<SourcePosition> {
+  const { plan, index } = options;
+  const source = plan.spec.sources[index];
+  if (isExternal(source)) return withoutRejections(position);
+  if (isFollowedLog(plan, index)) return relocateLogs(options, position, { isStrict: true });
+  if (source.pattern !== true) return relocateFile(options, position as TextPosition);
+  const files = await relocateList(options);
+  const { file }: Partial<SetPlace> = position;
+  return file === undefined ? position : { ...position, identity: files[file].identity };
+}
+
+async function relocateFile(
+  { plan, index, fs }: RelocateOptions,
+  { offset, crc }: TextPosition,
+): Promise<TextPosition> {
+  const source = plan.spec.sources[index];
+  const input = await openInput(sourceLocation(plan, index), fs);
+  try {
+    const identity = await identify(input);
+    const extent = { end: identity.size, findEnd: async () => identity.size };
+    const text = new SourceText({ input, source, extent });
+    const found = await crcOfText(text, offset).finally(() => text.close());
+    if (found.length !== offset || found.crc !== crc) throw differs(source.file);
+    return { identity, offset, crc };
+  } finally {
+    await input.close();
+  }
+}
+
+/** A file that is missing or differs keeps its old identity, so the job fails if it still needs that file. */
+async function relocateList({ plan, index, fs }: RelocateOptions): Promise<ListedFile[]> {
+  const files: ListedFile[] = [];
+  for (const { number: _, ...file } of await readInputList(plan, index, fs)) {
+    const identity = await identityOfCopy({ plan, fs }, file).catch((error: unknown) => {
+      if (isFault(error, 'SOURCE_MISSING') || isFault(error, 'FILE_MISSING')) return null;
+      throw error;
+    });
+    files.push({ ...file, identity: identity ?? file.identity });
+  }
+  const name = inputsFileName(plan.id, index);
+  await fs.remove(name);
+  const writer = await fs.openWriter(name, 'list', 1, { create: true });
+  await writer.append({ seq: 1, parts: [jsonLines(files)] });
+  return files;
+}
+
+async function identityOfCopy(
+  { plan, fs }: Pick<RelocateOptions, 'plan' | 'fs'>,
+  { name, identity: known }: ListedFile,
+): Promise<SourceIdentity | null> {
+  const input = await openInput(fileLocation(plan.spec, name), fs);
+  try {
+    const { size, inode, modifiedMs } = await input.identity();
+    if (size < known.size || (inode === known.inode && modifiedMs === known.modifiedMs))
+      return null;
+    const isSame =
+      known.whole === undefined
+        ? known.ends === undefined || (await crcOfEnds(input, known.size)) === known.ends
+        : (await crcOfContent(input, known.size)) === known.whole;
+    return isSame ? { ...known, inode, modifiedMs } : null;
+  } finally {
+    await input.close();
+  }
+}
+
+interface Strictness {
+  /** A log that does not begin with what was read is refused, instead of being read as a new file. */
+  readonly isStrict: boolean;
+}
+
+/** The position of a source that follows local logs. @throws SAVEPOINT_SOURCE_DIFFERS */
+export async function relocateLogs(
+  options: RelocateOptions,
+  position: SourcePosition,
+  strictness: Strictness,
+): Promise<SourcePosition> {
+  const { plan, index, fs } = options;
+  const { file, pattern } = plan.spec.sources[index];
+  if (pattern !== true) return relocateLog(options, file, position as FollowedPosition, strictness);
+  const set = position as LogSetPosition;
+  const lines = await readJsonLines<LogLine>(fs, inputsFileName(plan.id, index));
+  const names = [...new Set(lines.map(({ name }) => name))];
+  const places = new Map<string, LogPlace>();
+  for (const { name, records, place = null } of lines.slice(0, set.listed)) {
+    if (records !== undefined) places.set(name, { records, place });
+  }
+  for (const { number, ...place } of set.open) places.set(names[number], place);
+  const open: LogSetPosition['open'][number][] = [];
+  for (const [number, name] of names.entries()) {
+    const { records = 0, place: before = null } = places.get(name) ?? {};
+    const place = before && (await relocateLog(options, name, before, strictness));
+    const isMoved = place?.identity.inode !== before?.identity.inode;
+    if (isMoved || set.open.some((log) => log.number === number))
+      open.push({ number, records, place });
+  }
+  return { ...set, open };
+}
+
+async function relocateLog(
+  options: RelocateOptions,
+  name: string,
+  position: FollowedPosition,
+  { isStrict }: Strictness,
+): Promise<FollowedPosition> {
+  const location = fileLocation(options.plan.spec, name);
+  if (location.kind !== 'local' || position.offset === 0) return position;
+  const search = new LogSearch(location.path, recordsOf(options, null));
+  const { former: _, bytesBefore: __, ...place } = position;
+  return search.among(async (files) => {
+    let file = (await search.find(place, files))?.file ?? null;
+    for (const at of [...(files.live === null ? [] : [files.live]), ...files.rotated]) {
+      file ??= await LogGeneration.openAt(search.optionsOf(at, files), place);
+    }
+    await file?.close();
+    if (file === null && isStrict && (files.live?.size ?? 0) > 0) throw differs(name);
+    const found: GenerationPlace = file?.place ?? place;
+    return { ...position, identity: found.identity };
+  });
+}
+
+function differs(source: string): Error {
+  return fault('SAVEPOINT_SOURCE_DIFFERS', { source });
+}

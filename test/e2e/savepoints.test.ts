@@ -1,0 +1,212 @@
+/** Savepoints, `rainstorm state` and moved projects. Results are compared with counts kept here. */
+import { appendFileSync, cpSync, truncateSync } from 'node:fs';
+import test, { type ExecutionContext } from 'ava';
+import { startRainstorm } from '../helpers/processes.ts';
+import { Place, type Running, range } from './helpers/place.ts';
+
+const KEYS = 5;
+const COUNT = `import rainstorm
+s = rainstorm.jsonl()
+
+@s.aggregate(key='k', emit='each')
+def count(r, n=0):
+    return n + 1
+
+s.run()
+`;
+const FOLLOW = ['run', 'j.py', 'in.log', '--follow', '--to', 'out.txt', '--quiet'];
+
+const records = (from: number, to: number): string =>
+  range(from, to)
+    .map((id) => `${JSON.stringify({ k: id % KEYS })}\n`)
+    .join('');
+
+/** What counting records `from` to `to` gives, sorted. */
+const counts = (from: number, to: number): string[] =>
+  range(from, to)
+    .map((id) => `{"k": ${id % KEYS}, "count": ${Math.floor(id / KEYS) + 1}}`)
+    .sort();
+
+function project(t: ExecutionContext, count: number): Place {
+  const place = new Place(t);
+  place.write('j.py', COUNT);
+  place.write('in.log', records(0, count));
+  return place;
+}
+
+async function suspend(running: Running): Promise<void> {
+  running.interrupt();
+  await running.ended;
+}
+
+function start(t: ExecutionContext, place: Place, words: readonly string[]): Running {
+  const running = place.start(words);
+  t.teardown(() => suspend(running));
+  return running;
+}
+
+test('a followed job moves to another folder with fewer tasks, and resumes there after a kill', async (t) => {
+  const old = project(t, 20);
+  const running = start(t, old, [...FOLLOW, '--tasks', '2']);
+  await old.untilLines(20);
+  t.is((await old.run(['state', 'j', 'count', '3'])).stdout, '{"key": 3, "state": 4}\n');
+  t.regex(
+    (await old.run(['state', 'j', 'total'])).stderr,
+    /no stateful step total; choose one of count/,
+  );
+  appendFileSync(old.path('in.log'), records(20, 40));
+  const saved = await old.run(['savepoint', 'j', 'j.sp', '--stop', '--json']);
+  const cut: number = JSON.parse(saved.stdout).records;
+  t.regex((await running.ended).stderr, /was stopped at a savepoint/);
+  t.deepEqual(old.lines().sort(), counts(0, cut));
+  await old.done(t, ['savepoint', 'j', 'again.sp']);
+  t.deepEqual(old.bytes('again.sp'), old.bytes('j.sp'));
+
+  const place = project(t, 50);
+  const words = [...FOLLOW, '--from', old.path('j.sp')];
+  const killed = startRainstorm(t, words, { cwd: place.dir });
+  await place.untilLines(50 - cut);
+  await killed.kill('SIGKILL');
+  appendFileSync(place.path('in.log'), records(50, 60));
+  const resumed = start(t, place, words);
+  await place.untilLines(60 - cut);
+  await suspend(resumed);
+  t.regex((await resumed.ended).stderr, /resumed at in.log line 51/);
+  t.deepEqual(place.lines().sort(), counts(cut, 60));
+});
+
+test('a savepoint that does not fit is refused, and changes nothing', async (t) => {
+  const place = project(t, 20);
+  const running = start(t, place, FOLLOW);
+  await place.untilLines(20);
+  t.regex((await place.run(['savepoint', 'j', 'j.sp'])).stderr, /produces all later results again/);
+  const { length } = place.bytes();
+  appendFileSync(place.path('in.log'), records(20, 30));
+  await place.untilLines(30);
+  await suspend(running);
+  const refuses = async (pattern: RegExp, ...options: string[]): Promise<void> => {
+    const before = place.text();
+    const { code, stderr } = await place.run([...FOLLOW, '--from', 'j.sp', ...options]);
+    t.regex(stderr, pattern);
+    t.deepEqual([code, place.text()], [2, before]);
+  };
+  await refuses(/did not start from it/);
+  await refuses(new RegExp(`truncate -s ${length}`), '--restart');
+  truncateSync(place.path('out.txt'), length);
+  place.write('j.py', COUNT.replace("key='k'", "key='other'"));
+  await refuses(/the state of count does not fit the code/, '--restart');
+  place.write('j.py', COUNT.replace('def count', 'def renamed'));
+  await refuses(/add was='count'/, '--restart');
+  place.write('j.py', COUNT);
+  place.write('in.log', records(0, 19));
+  await refuses(/in.log does not begin with what the job had read/, '--restart');
+  place.write('in.log', records(0, 30));
+  const whole = place.bytes('j.sp');
+  place.write('j.sp', whole.subarray(0, -1));
+  await refuses(/it is truncated/, '--restart');
+  place.write('j.sp', whole);
+
+  start(t, place, [...FOLLOW, '--from', 'j.sp', '--restart']);
+  await place.untilLines(30);
+  t.deepEqual(place.lines().sort(), counts(0, 30));
+});
+
+test('a killed job is saved, and continues its CSV file and its table with more tasks', async (t) => {
+  const total = 2000;
+  const place = project(t, total);
+  const job = (rate: number, tasks: number): void => {
+    place.write(
+      'job.yaml',
+      JSON.stringify({
+        ...{ name: 'j', sources: [{ file: 'in.log', rate }] },
+        stages: [{ name: 's', type: 'aggregate', run: 'j.py', tasks }],
+        sinks: [
+          { name: 'all', from: ['s'], file: 'all.csv', format: 'csv' },
+          { name: 'last', from: ['s'], file: 'last.txt', format: 'value', keep: 'last' },
+        ],
+      }),
+    );
+  };
+  job(20, 1);
+  const killed = startRainstorm(t, ['run', 'job.yaml'], { cwd: place.dir });
+  await place.untilLines(10, 'all.csv');
+  await killed.kill('SIGKILL');
+  await place.done(t, ['savepoint', 'j', 'j.sp', '--stop']);
+
+  job(0, 2);
+  await place.done(t, ['run', 'job.yaml', '--from', 'j.sp']);
+  const [header, ...rows] = place.lines('all.csv');
+  t.is(header, 'k,count');
+  t.deepEqual(
+    rows.map((row) => row.replace(/(\d+),(\d+)/, '{"k": $1, "count": $2}')).sort(),
+    counts(0, total),
+  );
+  t.deepEqual(place.lines('last.txt').sort(), counts(total - KEYS, total));
+});
+
+test('state that only the operator knows is refused', async (t) => {
+  const place = project(t, 5);
+  const sources = [{ file: 'in.log', follow: true }];
+  start(
+    t,
+    place,
+    place.job({ sources, stages: [{ name: 'n', type: 'aggregate', run: 'count_by_key' }] }),
+  );
+  await place.untilLines(5);
+  const { code, stderr } = await place.run(['savepoint', 'job', 'j.sp']);
+  t.regex(stderr, /the state of n exists only inside its process/);
+  t.deepEqual([code, place.files().filter((name) => name.startsWith('j.sp'))], [2, []]);
+});
+
+test('a copy of a project resumes, and leaves the original alone', async (t) => {
+  const old = project(t, 10);
+  const running = start(t, old, FOLLOW);
+  await old.untilLines(10);
+  await suspend(running);
+  const place = new Place(t);
+  cpSync(old.dir, place.dir, { recursive: true });
+  appendFileSync(place.path('in.log'), records(10, 15));
+  const resumed = start(t, place, FOLLOW);
+  await place.untilLines(15);
+  await place.done(t, ['stop', 'j']);
+  await resumed.ended;
+  t.deepEqual([old.lines().sort(), place.lines().sort()], [counts(0, 10), counts(0, 15)]);
+});
+
+test('a join keeps its table and watermarks when a source is added before the others', async (t) => {
+  const place = new Place(t);
+  const script = (first: string, last: string): string => `import rainstorm
+${first}
+s = rainstorm.jsonl('logs/*.log', follow=True).timed('at', late='0s')
+names = rainstorm.jsonl('names.jsonl')
+
+@s.join(names, key='k')
+def named(r, name):
+    return {'at': r['at'], 'name': name['name']}
+
+s.to('out.jsonl')
+${last}
+rainstorm.run()
+`;
+  const log = (...times: number[]): string =>
+    times.map((at) => `{"k": 1, "at": ${1_800_000_000 + at}}\n`).join('');
+  place.write('j.py', script('', ''));
+  place.write('names.jsonl', '{"k": 1, "name": "saved"}\n');
+  place.write('logs/a.log', log(1, 7));
+  place.write('logs/b.log', log(2, 3));
+  const running = start(t, place, ['run', 'j.py']);
+  await place.untilLines(3, 'out.jsonl');
+  await place.done(t, ['savepoint', 'j', 'j.sp', '--stop']);
+  await running.ended;
+
+  place.write('names.jsonl', '{"k": 1, "name": "never read"}\n');
+  place.write('more.jsonl', '{"new": true}\n');
+  place.write('j.py', script("more = rainstorm.jsonl('more.jsonl')", "more.to('copy.jsonl')"));
+  appendFileSync(place.path('logs/a.log'), log(9));
+  appendFileSync(place.path('logs/b.log'), log(4, 10));
+  start(t, place, ['run', 'j.py', '--from', 'j.sp', '--tasks', '2']);
+  await place.untilLines(6, 'out.jsonl');
+  await place.untilLines(1, 'copy.jsonl');
+  const expected = [1, 2, 3, 4, 7, 9].map((at) => `{"at": ${1_800_000_000 + at}, "name": "saved"}`);
+  t.deepEqual(place.lines('out.jsonl'), expected);
+});
