@@ -52,7 +52,7 @@ async function submit(pool: Operator, records: readonly string[]): Promise<reado
 async function snapshotOf(pool: Operator): Promise<Uint8Array[]> {
   const parts: Uint8Array[] = [];
   for (;;) {
-    const part = (await pool.states?.()) ?? null;
+    const part = (await pool.states?.())?.data ?? null;
     if (part === null) throw new Error('the process has died');
     if (part.length === 0) return parts;
     parts.push(part);

@@ -109,7 +109,7 @@ def serve(graph: Graph, caller: FrameType) -> None:
         from .hosts import YOUNG_OBJECTS
         from .hosts.worker import Worker
         from .runtime.context import RetryUnsafeError, UnsupportedError
-        from .state.errors import UnreadableStateError, UnserializableStateError
+        from .state.errors import SpillError, UnreadableStateError, UnserializableStateError
         from .state.store import IncompatibleStateError
     gc.set_threshold(YOUNG_OBJECTS, 20, 20)
     sys.setswitchinterval(SWITCH_SECONDS)
@@ -127,6 +127,9 @@ def serve(graph: Graph, caller: FrameType) -> None:
         sys.exit(str(error))
     except UnreadableStateError as error:
         connection.write('refused', step=error.step, reason=error.reason, cause='load')
+        sys.exit(1)
+    except SpillError as error:
+        connection.write('refused', step='', reason=str(error), cause='spill')
         sys.exit(1)
     except IncompatibleStateError as error:
         connection.write('refused', step=error.step, reason=error.reason, cause='grouping')

@@ -107,6 +107,16 @@ export const operatorFaults = {
     exit: 1,
     says: 'cannot load the stored state of {step} in {operator} ({reason}); the state is intact, so put back what it needs and resume (for a renamed class, add `OldName = NewName`), or run the job from the start with --restart',
   },
+  OPERATOR_SPILL_FAILED: {
+    domain: 'environment',
+    exit: 3,
+    says: 'the state of {operator} cannot spill to disk ({reason}); free some space or raise RAINSTORM_STATE_MEMORY, and run the same command again',
+  },
+  STATE_MEMORY_INVALID: {
+    domain: 'user',
+    exit: 2,
+    says: "RAINSTORM_STATE_MEMORY is '{setting}', which is not a size; use a number and a unit, such as 200MB or 2GB",
+  },
   OPERATOR_RETRY_UNSAFE: {
     domain: 'user',
     exit: 1,

@@ -189,6 +189,7 @@ async function openParts(
     environmentOf: (job) => operators.environmentOf(job),
     taskLogPath: (attempt) => dir.taskLog(attempt),
     groupsFile: dir.groupsFile,
+    spillFolder: dir.root,
     node: LOCAL,
   });
   closers.push(() => worker.close());

@@ -82,5 +82,6 @@ export type {
   OperatorEvent,
   OperatorPoolOptions,
   ReleasedStates,
+  SnapshotPart,
   TaskLogSink,
 } from './types.ts';

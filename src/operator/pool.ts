@@ -13,6 +13,8 @@
  * 5. Every `PART_MS` the answers that the first batch has so far are delivered as a part: slow answers
  *    take effect as they come. They count as delivered (4).
  * 6. The first fault ends the pool: every open and later `submit` is rejected with it.
+ * 7. Batches wait during a snapshot of spilled state. It has many parts that cost little, and with batches between
+ *    them the changelog that a recovery must apply would grow as large as the state.
  */
 import { assert, type Fault, fault, type Timer } from '../core/index.ts';
 import { BLOCK_TUPLES_MAX, TEXT_TUPLES, type TextForm } from '../tuples/index.ts';
@@ -31,6 +33,7 @@ import type {
   OperatorEvent,
   OperatorPoolOptions,
   ReleasedStates,
+  SnapshotPart,
   TaskLogSink,
 } from './types.ts';
 
@@ -74,6 +77,7 @@ export class OperatorPool implements Operator {
   #undeliveredBytes = 0;
   #wake = Promise.withResolvers<void>();
   #isDeliveryScheduled = false;
+  #isCopyingSpill = false;
   /** Runs while something is dispatched (5). */
   #partTimer: Timer | null = null;
   /** When the first batch became the first, or last delivered a part. */
@@ -126,8 +130,11 @@ export class OperatorPool implements Operator {
     return next.promise;
   }
 
-  async states(): Promise<Uint8Array | null> {
-    return (await this.#keeper?.session?.states()) ?? null;
+  async states(mayExtend = false): Promise<SnapshotPart | null> {
+    const part = (await this.#keeper?.session?.states(mayExtend)) ?? null;
+    this.#isCopyingSpill = part?.spilled !== undefined;
+    this.#dispatch();
+    return part;
   }
 
   async release(shares: readonly (readonly number[])[]): Promise<ReleasedStates | null> {
@@ -212,7 +219,7 @@ export class OperatorPool implements Operator {
 
   #dispatch(): void {
     const limit = this.#inFlightMax * this.#supervisors.length * UNDELIVERED_FACTOR;
-    while (this.#dispatched < this.#tickets.length) {
+    while (this.#dispatched < this.#tickets.length && !this.#isCopyingSpill) {
       const { job } = this.#tickets[this.#dispatched];
       const bytes = job.text.length;
       const supervisor = this.#idlest();

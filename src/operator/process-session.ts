@@ -1,7 +1,14 @@
 import { hasGoneOn } from '../job/index.ts';
 import type { BatchTags } from './batch-tags.ts';
 import type { ProcessInput, Protocol, ProtocolSession, TakenAnswers } from './protocol.ts';
-import type { DeadInput, InputBatch, KeptState, LastWords, ReleasedStates } from './types.ts';
+import type {
+  DeadInput,
+  InputBatch,
+  KeptState,
+  LastWords,
+  ReleasedStates,
+  SnapshotPart,
+} from './types.ts';
 
 /**
  * The answers of a replay are thrown away, and a script may write them late: with so much input ahead it
@@ -82,8 +89,8 @@ export class ProcessSession<Process extends SessionProcess> {
   }
 
   /** The next part of a snapshot; null when the process ends before it says it. */
-  states(): Promise<Uint8Array | null> {
-    const asked = (this.#isRebuilt && this.protocol.states?.()) || Promise.resolve(null);
+  states(mayExtend: boolean): Promise<SnapshotPart | null> {
+    const asked = (this.#isRebuilt && this.protocol.states?.(mayExtend)) || Promise.resolve(null);
     return Promise.race([asked, this.#gone.promise]);
   }
 

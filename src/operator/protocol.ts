@@ -15,6 +15,7 @@ import type {
   NamedCount,
   OperatorCommand,
   ReleasedStates,
+  SnapshotPart,
 } from './types.ts';
 
 /** How inputs are written, and how a process is spoken to. */
@@ -61,7 +62,15 @@ export interface Breach {
 
 /** Why a stream cannot continue. `step` names the step or variable concerned, if there is one. */
 export interface Refusal {
-  readonly cause: 'state' | 'source' | 'own-state' | 'retry' | 'grouping' | 'graph' | 'load';
+  readonly cause:
+    | 'state'
+    | 'source'
+    | 'own-state'
+    | 'retry'
+    | 'grouping'
+    | 'graph'
+    | 'load'
+    | 'spill';
   readonly step: string;
   readonly reason: string;
 }
@@ -108,7 +117,7 @@ export interface ProtocolSession {
   /** Resolves when the process has loaded all state that it was given; after the `last`, when it is ready for input. */
   confirm?(last: boolean): Promise<void>;
   /** The next part of a snapshot of its state, empty behind the last one. */
-  states?(): Promise<Uint8Array>;
+  states?(mayExtend: boolean): Promise<SnapshotPart>;
   /** See `Operator.release`. */
   release?(shares: readonly (readonly number[])[]): Promise<ReleasedStates>;
   endInput(tags?: BatchTags): void;

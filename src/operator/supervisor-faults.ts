@@ -20,6 +20,7 @@ export type SupervisorFault = Extract<
   | 'OPERATOR_RETRY_UNSAFE'
   | 'OPERATOR_STATE_INCOMPATIBLE'
   | 'OPERATOR_STATE_UNREADABLE'
+  | 'OPERATOR_SPILL_FAILED'
   | 'OPERATOR_GRAPH_REFUSED'
   | 'OPERATOR_CRASH_UNTRACED'
   | 'OPERATOR_STOPPED_EARLY'
@@ -48,6 +49,7 @@ export const REFUSAL_FAULTS = {
   retry: 'OPERATOR_RETRY_UNSAFE',
   grouping: 'OPERATOR_STATE_INCOMPATIBLE',
   load: 'OPERATOR_STATE_UNREADABLE',
+  spill: 'OPERATOR_SPILL_FAILED',
   graph: 'OPERATOR_GRAPH_REFUSED',
 } as const satisfies Record<Refusal['cause'], SupervisorFault>;
 

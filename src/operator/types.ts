@@ -152,8 +152,9 @@ export interface Operator {
   /**
    * The next part of a snapshot of its state, made between two batches; empty behind the last part. Null when no
    * process can go on with it. With `restore`.
+   * @param mayExtend the previous snapshot has been stored, so this one may be an increment of it
    */
-  states?(): Promise<Uint8Array | null>;
+  states?(mayExtend?: boolean): Promise<SnapshotPart | null>;
   /**
    * Gives up the states of the keys in some slots: the next part of them. Null when the process has died, which has not
    * given up anything then. With `restore`.
@@ -171,6 +172,14 @@ export interface Operator {
   pids(): number[];
   /** How many processes were started again after a death. */
   readonly restarts: number;
+}
+
+export interface SnapshotPart {
+  readonly data: Uint8Array;
+  /** Present once keys have spilled to disk: how many bytes of `data` are copies of the spill files. */
+  readonly spilled?: number | undefined;
+  /** The snapshot is valid only after the parts of the previous one. */
+  readonly isIncrement?: boolean;
 }
 
 /** States that an operator has given up. */
@@ -208,6 +217,8 @@ export interface OperatorPoolOptions {
   readonly times?: StageTimes;
   /** Whether windows wait for the end of the input, where nothing is said about late records. */
   readonly anyOrder?: boolean;
+  /** Keys that take more than `memory` bytes spill to nameless files in `folder`. With `restore`. */
+  readonly spill?: { readonly memory: number; readonly folder: string };
   /** How many processes. An operator with state has one. Default 1. */
   readonly processes?: number;
   /** Longest time without a new complete answer while inputs wait. Default 60 s. */

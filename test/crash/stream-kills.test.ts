@@ -4,6 +4,7 @@
  */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
 import test, { type ExecutionContext } from 'ava';
 import { linesOf, range } from '../e2e/helpers/place.ts';
 import { type Ended, startProcess } from '../helpers/processes.ts';
@@ -90,6 +91,14 @@ const programs = workshop.buildAll({
     ...patch('hasPartialFailure ? input.count : raising.filter(isInBlock).length', 'input.count'),
   ],
   'snapshots all the time': smallBatches,
+  'takes an increment for a whole snapshot': [
+    ...smallBatches,
+    {
+      file: 'worker/state/state-snapshots.ts',
+      from: 'if (isIncrement) from',
+      to: 'if (false) from',
+    },
+  ],
   'ignores the changelog': [
     ...smallBatches,
     // all of a record: it may hold several batches, of which the last one says all that the others do
@@ -256,4 +265,46 @@ test('a planted bug is detected: recovery loses the changes after a snapshot', a
   const outdated = [0, ...earlier.map(({ total }) => total)].slice(0, -1);
   const record = numbers.filter((i) => i !== DEADLY)[wrong];
   t.true(outdated.includes(found[wrong].total - record), JSON.stringify(found[wrong]));
+});
+
+const SPILLED_KEYS = 5000;
+const spilling = script
+  .replace(`% ${KEYS}, emit='each'`, `% ${SPILLED_KEYS}`)
+  .replace(/ +if line.*\n/, '');
+
+/** Whether the final totals are exact and in the order of their keys' first records, after kills at `failpoints`. */
+async function survivesSpilled(
+  t: ExecutionContext,
+  program: Program,
+  failpoints: readonly string[],
+): Promise<boolean> {
+  const env = { ...program.env, RAINSTORM_STATE_MEMORY: '1KB' };
+  const stream = streamOf(t, { ...program, env }, spilling);
+  for (const failpoint of failpoints) {
+    const killed = await stream.run(failpoint);
+    t.is(killed.signal, 'SIGKILL', `${failpoint}: ${killed.stderr}`);
+  }
+  const ended = await stream.run();
+  t.is(ended.code, 0, ended.stderr);
+  const totals = new Map<number, number>();
+  for (const i of numbers) totals.set(i % SPILLED_KEYS, (totals.get(i % SPILLED_KEYS) ?? 0) + i);
+  return isDeepStrictEqual(
+    resultsOf(stream.output()),
+    [...totals].map(([key, total]) => ({ key, total })),
+  );
+}
+
+test('state that has spilled to disk is exact after kills, and a planted bug is detected', async (t) => {
+  t.timeout(600_000);
+  const built = await programs;
+  const afterIncrement = 'task.snapshot-logged:3';
+  t.true(
+    await survivesSpilled(t, built['snapshots all the time'], [
+      afterIncrement,
+      'task.snapshot-part:5',
+    ]),
+  );
+  t.false(
+    await survivesSpilled(t, built['takes an increment for a whole snapshot'], [afterIncrement]),
+  );
 });

@@ -5,6 +5,7 @@ process dies, when snapshots are taken and when slots move. None of them may cha
 """
 import fnmatch
 import json
+import tempfile
 from collections import Counter, deque
 
 from local_process import LocalProcess, small_limits
@@ -23,6 +24,7 @@ class Task:
         self.live = set(range(len(inputs)))
         self.consumers = {}  # by part name, this task's channel to each of its tasks
         self.log, self.snapshot = [], None
+        self.settled = 0  # entries of the log that no snapshot can begin before
         self.position, self.paused = 0, ()
         self.start()
 
@@ -30,10 +32,15 @@ class Task:
         """Starts a process, which knows only what the log holds. A snapshot in progress is abandoned."""
         self.process, self.snapshot, self.paused = LocalProcess(self.engine.script), None, ()
         part = {'name': self.part['name'], 'plan': self.engine.plan, 'outputs': self.part['outputs']}
+        self.stored_parts = None  # how many entries of the log are this process's last snapshot
+        memory = self.random.choice(self.engine.memories)
+        spill = {} if memory is None else {'spill': {'memory': memory, 'folder': tempfile.gettempdir()}}
         self.process.ask({'kind': 'open', 'state': self.part['stateful'], 'anyOrder': False, 'part': part,
-                          'inputs': self.inputs})
+                          'inputs': self.inputs, **spill})
         for state in self.log:
             self.process.ask({'kind': 'restore'}, state)
+        self.process.ask({'kind': 'confirm', 'last': True})
+        self.settled = len(self.log)
 
     def ready(self):
         """The producers that may be read now."""
@@ -125,13 +132,18 @@ class Task:
     def continue_snapshot(self):
         """Requests one more part. A complete snapshot replaces the log up to where it began."""
         if self.snapshot is None:
-            self.snapshot = len(self.log), []
-        (_, part), = self.process.ask({'kind': 'snapshot'})
+            # Batches may be in flight, so the process can be ahead of the log's position.
+            self.snapshot = max(self.settled, len(self.log) - self.random.choice((0, 0, 3))), []
+        (answer, part), = self.process.ask({'kind': 'snapshot', 'extend': self.stored_parts is not None})
         begin, parts = self.snapshot
+        if answer.get('extends') and not parts:
+            parts += self.log[:self.stored_parts]
+            self.engine.events['incremental snapshot'] += 1
         if part:
             parts.append(part)
         else:
             self.log, self.snapshot = parts + self.log[begin:], None
+            self.stored_parts = self.settled = len(parts)
             self.engine.snapshots[self] += 1
 
     def release(self, shares):
@@ -139,6 +151,7 @@ class Task:
         while True:
             (answer, data), = self.process.ask({'kind': 'release', 'shares': list(shares.values())})
             if not data:
+                self.settled = len(self.log)
                 return
             states = self.log_changes(answer, data)
             if states:
@@ -148,10 +161,13 @@ class Task:
 
 
 class FakeEngine:
-    """With `tasks` of 1 it runs the single-part plan. `events` counts the faults and moves that really happened."""
+    """With `tasks` of 1 it runs the single-part plan. `events` counts the faults and moves that really happened.
 
-    def __init__(self, script, files, tasks, random):
-        self.script, self.random = script, random
+    Each new process gets one of `memories` as the limit for its state, as if it ran on another node.
+    """
+
+    def __init__(self, script, files, tasks, random, memories=(None,)):
+        self.script, self.random, self.memories = script, random, memories
         self.fault_rate = random.choice((0, 0.03, 0.15))
         self.events, self.snapshots, self.failures = Counter(), Counter(), []
         process = LocalProcess(script)
@@ -226,13 +242,14 @@ class FakeEngine:
         for receiver, states in [share for task in shares for share in task.release(shares[task])]:
             tasks[receiver].log.append(states)
             tasks[receiver].process.ask({'kind': 'restore'}, states)
+            tasks[receiver].settled = len(tasks[receiver].log)
             self.events['moved state'] += 1
 
 
-def run_job(script, files, tasks, random):
+def run_job(script, files, tasks, random, memories=(None,)):
     """Returns the engine once the job has finished; `sinks` has the records of each sink, by path."""
     with small_limits(random):
-        engine = FakeEngine(script, files, tasks, random)
+        engine = FakeEngine(script, files, tasks, random, memories)
         engine.run()
     return engine
 

@@ -17,21 +17,28 @@ from random_graphs import Job
 FIRST = int(os.environ.get('RAINSTORM_SOAK_SEED', 1))
 RUNS = int(os.environ.get('RAINSTORM_SOAK_RUNS', 0))
 SEEDS = range(FIRST, FIRST + (100 * RUNS or 30))
+FAULTS = {'crash', 'crash with a snapshot', 'moved state', 'pause'}
 
 
 class RandomGraphs(unittest.TestCase):
     def test_workers_equal_the_model(self):
+        self.assertEqual(self.events(SEEDS, [None]), FAULTS)
+
+    def test_workers_that_spill_to_disk_equal_the_model(self):
+        self.assertEqual(self.events(SEEDS, [1, 1, 1, 2000, None]), {*FAULTS, 'incremental snapshot'})
+
+    def events(self, seeds, memories):
         events = Counter()
-        for seed in SEEDS:
+        for seed in seeds:
             job = Job(seed)
             for tasks in 1, 2 + seed % 3:
                 with self.subTest(seed=seed, tasks=tasks):
-                    engine = run_job(job.script, job.files, tasks, random.Random(seed))
+                    engine = run_job(job.script, job.files, tasks, random.Random(seed), memories)
                     self.assertEqual(list(job.differences(engine.sinks, tasks > 1)), [])
                     # The failures of one input record are merged.
                     self.assertIn(len(engine.failures), range(min(1, job.failures), job.failures + 1))
                     events += engine.events
-        self.assertEqual(set(events), {'crash', 'crash with a snapshot', 'moved state', 'pause'})
+        return set(events)
 
     def test_plain_python_equals_the_model(self):
         for seed in SEEDS[::10]:

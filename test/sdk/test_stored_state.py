@@ -128,7 +128,7 @@ class Patches(unittest.TestCase):
                 # The engine asks for a snapshot while batches are in flight, so its changelog starts earlier.
                 begin, parts, rest = snapshot = snapshot or (max(0, len(log) - 3), [], codec.snapshot(store))
                 if part := next(rest, None):
-                    parts.append(part)
+                    parts.append(part[0])
                 else:
                     log, snapshot = [*parts, *log[begin:], b'', b'', b''], None
                 if choose.random() < 0.1:

@@ -16,8 +16,7 @@ export const stateBugs = {
         'progressed',
         (progressed) =>
           function (this: StateSnapshots, { operator, between }) {
-            const states = (): Promise<Uint8Array | null> =>
-              operator.states?.() ?? Promise.resolve(null);
+            const states = () => operator.states?.() ?? Promise.resolve(null);
             progressed.call(this, { operator: { ...operator, states, restarts: 0 }, between });
           },
       ),

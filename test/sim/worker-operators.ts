@@ -20,6 +20,7 @@ import type {
   OperatorPoolOptions,
   PartOpening,
   ReleasedStates,
+  SnapshotPart,
 } from '../../src/operator/index.ts';
 import { tagsAfter } from '../../src/operator/index.ts';
 import type { SimProcess } from './hydfs-time.ts';
@@ -123,11 +124,11 @@ export class SimOperator implements Operator {
   }
 
   /** O4. */
-  async states(): Promise<Uint8Array | null> {
+  async states(): Promise<SnapshotPart | null> {
     const program = this.#program;
     await this.#pause(this.#options.pace.batchMax);
     const isGone = this.#closed || this.#isDown || program !== this.#program;
-    return isGone ? null : Buffer.from(program.state?.part() ?? '');
+    return isGone ? null : { data: Buffer.from(program.state?.part() ?? '') };
   }
 
   /** O5. */

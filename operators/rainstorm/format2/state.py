@@ -15,7 +15,8 @@ from ..runtime.chunk import NEVER
 from ..runtime.clock import NEWEST, WHOLE_STREAM
 from ..state.codec import Codec, pickled
 from ..state.errors import UnreadableStateError
-from ..state.store import TASK, IncompatibleStateError
+from ..state.store import IncompatibleStateError
+from ..state.table import TASK
 from .lines import lateness
 
 TYPE_CHECKING = False

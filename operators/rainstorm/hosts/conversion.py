@@ -15,7 +15,8 @@ from ..runtime.portable import Portable
 from ..runtime.runner import PENDING
 from ..state.codec import Codec
 from ..state.slots import slot_of
-from ..state.store import ENTRY_KEY, ENTRY_TABLES, TASK, IncompatibleStateError
+from ..state.store import IncompatibleStateError
+from ..state.table import ENTRY_KEY, ENTRY_TABLES, TASK
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from ..runtime.operator import StatefulOperator
 from ..state.store import IncompatibleStateError
+from ..state.table import MISSING, Operation
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -32,6 +33,7 @@ class Migration:
         self._renamed: dict[str, str] = {}
         self._restored: set[str] = set()
         self._outdated: dict[tuple[str, Any], dict[Any, int]] = {}  # by step and table: the version of each key
+        self._outdated_blocks: dict[tuple[str, Any], dict[int, int]] = {}  # likewise, of each spilled block
         self._splits: dict[Any, Any] = {}  # that any clock follows, including a removed one
         revision = max(dropped.values(), default=0)
         for name, operator in self._operators.items():
@@ -84,7 +86,14 @@ class Migration:
         outdated, self._outdated = self._outdated, {}
         for (name, table), versions in outdated.items():
             for key, version in versions.items():
-                self._upgrade(self._operators[name], table, key, version)
+                self._upgrade(self._operators[name], table, [key], version)
+        outdated, self._outdated_blocks = self._outdated_blocks, {}
+        for (name, table), versions in outdated.items():
+            for serial, version in versions.items():
+                found = self._operators[name].state.tables.get(table)
+                if found and (cold := found.cold) and serial in cold.blocks:
+                    self._upgrade(self._operators[name], table, cold.load_block(cold.blocks[serial]), version)
+        self._store.may_compact = True
         for clock in self._runner.built.clocks if self._splits else ():
             if clock.state.name not in self._restored:
                 self._restored.add(clock.state.name)
@@ -122,8 +131,11 @@ class Migration:
                 versions.pop(key, None)
             if version < wanted and self._operators[name].holds_states(table):
                 versions.update(dict.fromkeys(values, version))
+                if gone and isinstance(gone[0], Operation) and (serials := gone[0].serials()):
+                    self._outdated_blocks.setdefault((name, table), {}).update(dict.fromkeys(serials, version))
+                    self._store.may_compact = False
 
-    def _upgrade(self, operator: StatefulOperator, table: Any, key: Any, version: int) -> None:
+    def _upgrade(self, operator: StatefulOperator, table: Any, keys: list[Any], version: int) -> None:
         node = operator.node
 
         def convert(state: Any) -> Any:
@@ -139,8 +151,13 @@ class Migration:
                 raise IncompatibleStateError(node.label, f'upgrade= returned no state for the key {key!r}')
             return converted
 
-        data = operator.state.tables[table].data
-        data[key] = operator.converted(data[key], convert)
+        values = operator.state.tables.get(table)
+        for key in keys:
+            if values is not None and (value := values.get(key, MISSING)) is not MISSING:
+                values.data[key] = operator.converted(value, convert)
+        self._store.beats += 1
+        if len(keys) > 1 or not self._store.beats % 100:
+            self._store.relieve()
 
 
 def _parsed(signature: str) -> tuple[str, int, int]:

@@ -40,7 +40,7 @@ if TYPE_CHECKING:
     from ..graph.nodes import Node, Sink
     from ..runtime.context import Context
     from ..runtime.operator import Operator
-    from ..state.store import Changes
+    from ..state.store import Changes, Store
     from .samples import Sampler
     from .stored import StoredState
 
@@ -73,6 +73,7 @@ class Worker:
         self.connection = connection
         self.does_more = does_more  # whether the file has code after `run()`
         self.has_ended = False
+        self.store: Store | None = None
         self.done: Callable[[], int] | None = None  # how many records of the batch are through
         self._lines: dict[Node, list[bytes]] = {}  # by sink, the results that have not been sent
         self._results: dict[Node, int] = {}
@@ -89,7 +90,7 @@ class Worker:
         self._watermark: Head | None = None
         self._keys: int | None = None  # as last reported
         self._sampler: Sampler | None = None
-        self._snapshot: Iterator[bytes] | None = None
+        self._snapshot: Iterator[tuple[bytes, Head]] | None = None
         self._leaving: Iterator[tuple[int, Changes]] | None = None
 
     def serve(self) -> None:
@@ -125,6 +126,9 @@ class Worker:
 
             builder, self.codec = open_chain(graph, head, self._failed, self._sink)
         self.built, self.context = builder, builder.context
+        self.store = store = self.context.store
+        if is_current and store.is_logged and 'spill' in head:
+            store.memory, store.folder = head['spill']['memory'], head['spill']['folder']
         formats = [(one or {}).get('records', {'format': 'lines'}) for one in head.get('inputs', [head])]
         self._formats = formats
         self._readers = [reader_of(form, one.source) for form, one in zip(formats, self.context.inputs)]
@@ -149,6 +153,7 @@ class Worker:
     def on_restore(self, _: Head, data: bytes) -> None:
         self._is_restoring = True
         self._migration.apply(self.codec.decode(data, self._migration.can_skip))
+        self.context.store.relieve()
 
     def finish_restore(self) -> None:
         self._is_restoring = False
@@ -181,12 +186,12 @@ class Worker:
             self.runner.refresh()
         self.connection.write('confirmed')
 
-    def on_snapshot(self, _: Head, __: bytes) -> None:
-        self._snapshot = self._snapshot or self.codec.snapshot(self.context.store)
-        data = next(self._snapshot, b'')
+    def on_snapshot(self, head: Head, _: bytes) -> None:
+        self._snapshot = self._snapshot or self.codec.snapshot(self.context.store, head.get('extend', False))
+        data, members = next(self._snapshot, (b'', {}))
         if not data:
             self._snapshot = None
-        self.connection.write('snapshot', data)
+        self.connection.write('snapshot', data, **members)
 
     def on_release(self, head: Head, _: bytes) -> None:
         store = self.context.store
@@ -224,7 +229,7 @@ class Worker:
     def on_end(self, head: Head, _: bytes) -> None:
         self.built.route(head)
         self._is_ending, self._answered, self._blanks = True, 0, ()
-        self.context.position = LAST_POSITION
+        self.context.position, self.context.store.has_ended = LAST_POSITION, True
         self.done = self.runner.done
         self.runner.finish()
         self.done = None
@@ -346,6 +351,7 @@ class Worker:
         context.counts = {node: [0, 0] for node in self.graph.nodes}
         if own_state := self._guard.state():
             members['ownState'] = own_state
+            context.store.memory = None  # the variables may share objects with the state of keys
         if self.watch.size > CHEAP_CHECK_REFERENCES:
             members['overheadMs'] = round(1000 * (self.watch.seconds - self._overhead))
             self._overhead = self.watch.seconds
@@ -371,6 +377,8 @@ class Worker:
         self._marks = 0
         context.late.clear()
         counters.clear()
+        if not self._is_ending:
+            context.store.relieve()
 
     def _event_time(self) -> Head:
         """What the engine needs in order to read the inputs evenly, and to show which one is behind."""
@@ -399,15 +407,17 @@ def _origin(index: int, first_line: int | None, piece: Piece, at: int) -> tuple[
 
 def send_heartbeats(worker_ref: ref[Worker]) -> None:
     """Holds no reference to the worker while it sleeps, or the script's files would not be flushed at exit."""
+    beats = 0
     while True:
         sleep(ALIVE_SECONDS)
         worker = worker_ref()
         if worker is None:
             return
         done, connection = worker.done, worker.connection
-        if done is not None and monotonic() - connection.wrote >= ALIVE_SECONDS:
+        before, beats = beats, 0 if worker.store is None else worker.store.beats
+        if (done is not None or beats != before) and monotonic() - connection.wrote >= ALIVE_SECONDS:
             try:
-                connection.write('alive', records=max(0, done()))
+                connection.write('alive', records=beats + (0 if done is None else max(0, done())))
             except OSError:
                 return  # the engine has gone
         del worker, done, connection

@@ -8,10 +8,11 @@ been emitted, so results do not depend on where chunks end. Totals are the windo
 from __future__ import annotations
 
 from heapq import heapify, heappop, heappush
-from itertools import chain, islice
+from itertools import islice
 
 from .._loop import PLAIN, Loop
 from ..state.copies import copier
+from ..state.table import ARRIVAL
 from .chunk import CHUNK_RECORDS, END, FOREVER, Chunk
 from .fused import FusedLoop, count_steps, plain_steps
 from .windowed import FINAL, Windowed, result_fields
@@ -33,6 +34,10 @@ MISSING = object()
 OPENED = 'opened'  # with a window's start: the table of the time and rank at which each key entered it
 
 
+def _order_of(table: Any) -> Callable[[Any], Any] | None:
+    return None if isinstance(table, str) else tuple if isinstance(table, tuple) else ARRIVAL
+
+
 class Aggregation(Windowed):
     """`before` and `after` are fused stateless steps. Only running results without times can have steps after them."""
 
@@ -46,6 +51,7 @@ class Aggregation(Windowed):
         self.starts: list[int] = []  # a heap of the open windows
         self.is_open: set[int] = set()
         self.loop = FusedLoop(self, self._write)
+        self.state.order_of = _order_of
         if node.every:
             from .._time import iso
 
@@ -101,7 +107,7 @@ class Aggregation(Windowed):
             return None
         table = self.state.tables[window]
         bounds = () if window is None else (self.text(window), self.text(self.end_of(window)))
-        return self.open_result(key, table.fresh[key] if key in table.fresh else table.data[key], *bounds)
+        return self.open_result(key, table.fresh[key] if key in table.fresh else table.get(key), *bounds)
 
     def end_of(self, start: int) -> int:
         return start + self.node.last if self.node.calendar is None else self.node.calendar.end_of(start)
@@ -110,19 +116,20 @@ class Aggregation(Windowed):
         states = self.state.close(start)
         if self.node.is_running:
             return
-        items = iter(states.items())
-        opened = {}
         if self.is_ranked or (OPENED, start) in self.state.tables:  # the keys of a savepoint come first
-            opened = self.state.close((OPENED, start))
-            keys = chain(sorted(opened, key=opened.__getitem__), (key for key in states if key not in opened))
-            items = ((key, states[key]) for key in keys)
-        result = self.result
+            opened = self.state.close_sorted((OPENED, start))
+            while part := list(islice(opened, CHUNK_RECORDS)):
+                ranks = [(FINAL, cause) for _, cause in part]
+                self._emit_final([(key, states.pop(key)) for key, _ in part], time, ranks, bounds)
+        items = iter(states.items())
         while part := list(islice(items, CHUNK_RECORDS)):
-            self.context.beats += 1
-            self.count(self.node, 0, len(part))
-            ranks = [(FINAL, opened[key]) for key, _ in part] if self.is_ranked else None
-            times = [time] * len(part) if self.keeps_times else None
-            self.emit(Chunk([result(key, state, *bounds) for key, state in part], times, ranks))
+            self._emit_final(part, time, None, bounds)
+
+    def _emit_final(self, items: list[tuple[Any, Any]], time: int, ranks: Any, bounds: Sequence[str]) -> None:
+        self.context.beats += 1
+        self.count(self.node, 0, len(items))
+        result, times = self.result, [time] * len(items) if self.keeps_times else None
+        self.emit(Chunk([result(key, state, *bounds) for key, state in items], times, ranks))
 
     # What the loop calls.
 
@@ -141,14 +148,14 @@ class Aggregation(Windowed):
         """The state of a key that has not changed since the last changelog entry."""
         table = self.state.tables[start]
         state = table.data.get(key, MISSING)
-        if state is MISSING:
+        if state is MISSING and (table.cold is None or (state := table.cold.load(key, MISSING)) is MISSING):
             return self.node.reducer.new()
         table.fresh[key] = state  # the function may change it in place and then raise
         return state
 
     def _note_opened(self, start: int | None, key: Any, time: int, rank: Any) -> None:
         table = self.state.temporary((OPENED, start))
-        if key not in table.data:
+        if key not in table.data and (table.cold is None or table.cold.load(key) is None):
             table.put(key, (time, rank))
 
     def _sliding_windows(self, newest: int, now: int) -> tuple[int, int, int, list[tuple[int, States]]]:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from itertools import repeat
+from operator import itemgetter
 
 from .chunk import END, FOREVER
 from .results import RECORD, TIMER
@@ -26,6 +27,7 @@ class CountWindows(Windowed):
     def __init__(self, context: Context, node: Aggregate) -> None:
         super().__init__(context, node)
         self.windows = self.state.table('windows')
+        self.state.order_of = {'windows': itemgetter(OPENED)}.get
 
     def holds_states(self, table: Any) -> bool:
         return bool(table == 'windows')
@@ -38,6 +40,7 @@ class CountWindows(Windowed):
         self.count(node, len(chunk.values), 0)
         rows = zip(chunk.read(), chunk.keys or (), chunk.times or repeat(0), self.ranks_of(chunk))
         self.context.active = chunk
+        self.windows.fetch(chunk.keys or ())
         for record, key, time, rank in rows:
             window = self.windows.data.get(key)
             if window is None:
@@ -65,6 +68,6 @@ class CountWindows(Windowed):
         if watermark < FOREVER or self.node.is_running:
             return
         time = self.watermark if self.node.is_timed else END
-        for key, (_, state, opened) in sorted(self.windows.clear().items(), key=lambda item: item[1][OPENED]):
+        for key, (_, state, opened) in self.state.close_sorted('windows'):
             self.results.add([self.result(key, state)], time, (TIMER, opened))
         self.results.flush()

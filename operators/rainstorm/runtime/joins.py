@@ -6,6 +6,7 @@ from bisect import insort
 from collections import deque
 from itertools import repeat
 from numbers import Number
+from operator import itemgetter
 
 from .._steps import GENERATOR
 from ..formats.record import Record
@@ -209,6 +210,7 @@ class LatestJoin(JoinOperator):
         super().__init__(context, node)
         self.latest = self.state.table('latest')
         self._ages: deque[tuple[int, Any]] = deque()
+        self.state.order_of, self.state.on_spill = {'latest': itemgetter(0)}.get, lambda: self._ages.clear()
 
     def index(self, records: list[list[Any]]) -> None:
         if self.node.has_age_limit:
@@ -217,6 +219,7 @@ class LatestJoin(JoinOperator):
 
     def consume(self, chunk: Chunk, sides: Sequence[int]) -> None:
         has_age_limit = self.node.has_age_limit
+        self.latest.fetch(chunk.keys or ())
         for value, key, time, side, rank, origin in self.rows(chunk, sides):
             if side == OTHER:
                 if not _is_missing(key):
@@ -237,6 +240,8 @@ class LatestJoin(JoinOperator):
             time, key = ages.popleft()
             if self.latest.data.get(key, (None,))[0] == time:
                 self.latest.delete(key)
+        if self.node.has_age_limit:
+            self.latest.expire(oldest - 1)
 
 
 class LookupJoin(JoinOperator):

@@ -137,7 +137,7 @@ class StatefulOperator(Operator):
     def __init__(self, context: Context, node: Node, name: str | None = None) -> None:
         super().__init__(context, node)
         name = name or context.graph.state_names[node]
-        self.state = context.store.step(name, node.signature(), node.was and name.replace(node.label, node.was, 1))
+        self.state = context.store.step(name, node.signature())
         # Attribute access costs time, so results are plain dictionaries if they are only written.
         self.has_readers = context.returns_results or any(
             one.kind != 'sink' for one, _ in context.graph.consumers[node]

@@ -7,7 +7,7 @@ fire in the order in which they were set. That order is stored as values that co
 from __future__ import annotations
 
 from collections import deque
-from heapq import heapify, heappop, heappush
+from heapq import heappop, heappush
 from itertools import count, repeat
 
 from .._steps import GENERATOR
@@ -37,6 +37,14 @@ if TYPE_CHECKING:
 # A key is stored as a list of these.
 STATE, TIMERS, EXPIRY = range(3)
 _AFTER_ALL_TIMERS = (FOREVER,)
+# The cause in the heap's entry for the keys on disk.
+_BEFORE_ALL_TIMERS = ()
+
+
+def _deadline(entry: list[Any]) -> int:
+    times: list[int] = [at for at, _ in entry[TIMERS].values()]
+    times.append(FOREVER if entry[EXPIRY] is None else entry[EXPIRY])
+    return min(times)
 
 
 class ProcessOperator(StatefulOperator):
@@ -50,6 +58,8 @@ class ProcessOperator(StatefulOperator):
         self._heap_limit = 1024
         self._pushes = count()
         self._reader: TimeReader | None = None
+        self.state.order_of = {'keys': _deadline}.get
+        self.state.on_load, self.state.on_spill = self._schedule, self._rebuild_heap
 
     def rebuild(self) -> None:
         super().rebuild()
@@ -57,14 +67,21 @@ class ProcessOperator(StatefulOperator):
 
     def _rebuild_heap(self) -> None:
         """This also drops the entries of timers that have been replaced."""
-        heap: list[Pending] = []
-        for key, (_, timers, expiry) in self.keys.data.items():
-            heap += [(at, cause, next(self._pushes), key, name) for name, (at, cause) in timers.items()]
-            if expiry is not None:
-                heap.append((expiry, _AFTER_ALL_TIMERS, next(self._pushes), key, None))
-        heapify(heap)
-        self._heap[:] = heap
-        self._heap_limit = 2 * len(heap) + 1024
+        self._heap.clear()
+        for key, entry in self.keys.data.items():
+            self._schedule(key, entry)
+        self._schedule_spilled()
+        self._heap_limit = 2 * len(self._heap) + 1024
+
+    def _schedule(self, key: Any, entry: list[Any]) -> None:
+        for name, (at, cause) in entry[TIMERS].items():
+            heappush(self._heap, (at, cause, next(self._pushes), key, name))
+        if entry[EXPIRY] is not None:
+            heappush(self._heap, (entry[EXPIRY], _AFTER_ALL_TIMERS, next(self._pushes), key, None))
+
+    def _schedule_spilled(self) -> None:
+        if (at := self.keys.first_spilled()) is not None:
+            heappush(self._heap, (at, _BEFORE_ALL_TIMERS, next(self._pushes), None, None))
 
     def holds_states(self, table: Any) -> bool:
         return bool(table == 'keys')
@@ -79,6 +96,7 @@ class ProcessOperator(StatefulOperator):
         origins = repeat(None) if chunk.origins is None else chunk.origins
         rows = zip(chunk.read(), chunk.keys or (), chunk.times or repeat(0), self.ranks_of(chunk), origins)
         self.context.active = chunk
+        self.keys.fetch(chunk.keys or ())
         for record, key, time, rank, origin in rows:
             if heap and heap[0][0] < time:
                 self._fire_before(time, False)
@@ -104,6 +122,10 @@ class ProcessOperator(StatefulOperator):
         heap = self._heap
         while heap and heap[0][0] < now:
             at, cause, _, key, name = heappop(heap)
+            if not cause:
+                self.state.load_due(self.keys, at, has_ended)
+                self._schedule_spilled()
+                continue
             entry = self.keys.data.get(key)
             if entry is None:
                 continue
@@ -141,6 +163,7 @@ class ProcessOperator(StatefulOperator):
             super().retry(side, saved)
             return
         key, name, at, cause = saved
+        self.keys.fetch([key])
         self._fire(key, name, at, cause, False, max(at, self.watermark))
         self.results.flush()
 
@@ -220,6 +243,7 @@ class UniqueOperator(StatefulOperator):
         super().__init__(context, node)
         self.expiries = self.state.table('keys')
         self._queue: deque[tuple[int, Any]] = deque()
+        self.state.order_of, self.state.on_spill = {'keys': lambda expiry: expiry or 0}.get, lambda: self._queue.clear()
 
     def rebuild(self) -> None:
         super().rebuild()
@@ -229,6 +253,7 @@ class UniqueOperator(StatefulOperator):
     def push(self, side: int, chunk: Chunk) -> None:
         self.catch_up(chunk)
         expiries, ttl, picks = self.expiries, self.node.ttl, []
+        expiries.fetch(chunk.keys or ())
         for index, (key, time) in enumerate(zip(chunk.keys or (), chunk.times or repeat(0))):
             if key not in expiries.data or ttl and expiries.data[key] <= time:
                 picks.append(index)
@@ -245,4 +270,6 @@ class UniqueOperator(StatefulOperator):
             expiry, key = queue.popleft()
             if self.expiries.data.get(key) == expiry:
                 self.expiries.delete(key)
+        if self.node.ttl:
+            self.expiries.expire(watermark)
         self.forward(watermark)

@@ -6,12 +6,13 @@ open session. Running results are not sorted, so a record can join two sessions,
 
 from __future__ import annotations
 
-from heapq import heapify, heappop, heappush
+from heapq import heappop, heappush
 from itertools import count
 
 from .._time import iso
 from ..graph.reducers import FunctionReducer
 from ..state.copies import copy_of
+from .chunk import FOREVER
 from .windowed import FINAL, Windowed
 
 TYPE_CHECKING = False
@@ -27,23 +28,61 @@ if TYPE_CHECKING:
 
 # A session is stored as a list of these. `OPENED` is the time and rank of the record that began it.
 FIRST, LAST, STATE, OPENED = range(4)
+# Sessions whose end is still far away wait in groups of this many, which takes a tenth of the memory of heap entries.
+GROUP_SESSIONS = 1024
 
 
 class Sessions(Windowed):
+    """The heap `_ends` has the end, `OPENED`, a unique number, the key and the session.
+
+    An entry with an empty `OPENED` comes first among equal ends. It stands for a group, which is a list of alternating
+    keys and sessions, or, if that is empty, for the keys on disk. No end in the heap is later than the real one.
+    """
+
     def __init__(self, context: Context, node: Aggregate) -> None:
         super().__init__(context, node)
         self.gap = node.gap or node.ttl
         self.sessions = self.state.table('sessions')
         self._ends: list[tuple[int, Any, int, Any, list[Any]]] = []
         self._pushes = count()
+        self._group: list[Any] = []
+        self._group_end = FOREVER
+        self.state.order_of = {'sessions': self._first_end}.get
+        self.state.on_load, self.state.on_spill = self._schedule_key, self._schedule_all
 
     def rebuild(self) -> None:
         super().rebuild()
-        self._ends = [self._end(key, one) for key, sessions in self.sessions.data.items() for one in sessions]
-        heapify(self._ends)
+        self._schedule_all()
 
-    def _end(self, key: Any, session: list[Any]) -> tuple[int, Any, int, Any, list[Any]]:
-        return session[LAST] + self.gap, session[OPENED], next(self._pushes), key, session
+    def _first_end(self, sessions: list[list[Any]]) -> int:
+        last: int = sessions[0][LAST] if len(sessions) == 1 else min(one[LAST] for one in sessions)
+        return last + self.gap
+
+    def _schedule_all(self) -> None:
+        self._ends.clear()
+        self._group, self._group_end = [], FOREVER
+        for key, sessions in self.sessions.data.items():
+            self._schedule_key(key, sessions)
+        self._schedule_spilled()
+
+    def _schedule_spilled(self) -> None:
+        if (end := self.sessions.first_spilled()) is not None:
+            heappush(self._ends, (end, (), next(self._pushes), None, []))
+
+    def _schedule_key(self, key: Any, sessions: list[list[Any]]) -> None:
+        for session in sessions:
+            self._schedule(key, session)
+
+    def _schedule(self, key: Any, session: list[Any]) -> None:
+        self._group += key, session
+        if (end := session[LAST] + self.gap) < self._group_end:
+            self._group_end = end
+        if len(self._group) >= 2 * GROUP_SESSIONS:
+            self._push_group()
+
+    def _push_group(self) -> None:
+        heappush(self._ends, (self._group_end, (), next(self._pushes), None, self._group))
+        self._group, self._group_end = [], FOREVER
 
     def holds_states(self, table: Any) -> bool:
         return bool(table == 'sessions')
@@ -55,6 +94,7 @@ class Sessions(Windowed):
         self.count(self.node, len(chunk.values), 0)
         self.context.active = chunk
         failed: list[Failed] = []
+        self.sessions.fetch(chunk.keys or ())
         times = chunk.times or ()
         events = chunk.events if self.node.gap and chunk.events else times
         for record, key, time, now, rank in zip(chunk.read(), chunk.keys or (), events, times, self.ranks_of(chunk)):
@@ -82,8 +122,8 @@ class Sessions(Windowed):
                 self.drop_late(record, time, now)
                 return None
             session = [time, time, node.reducer.fold(record, node.reducer.new()), (now, rank)]
-            self.sessions.put(key, [*sessions, session])
-            heappush(self._ends, self._end(key, session))
+            self.sessions.put(key, sessions + [session])  # unpacking would allocate spare room
+            self._schedule(key, session)
             return session
         self.sessions.put(key, sessions)  # the function may change the state in place and then raise
         near.sort(key=lambda one: one[FIRST])
@@ -120,21 +160,35 @@ class Sessions(Windowed):
             return True
 
     def close(self, watermark: int) -> None:
-        ends = self._ends
-        while ends and ends[0][0] <= watermark:
+        ends, gap = self._ends, self.gap
+        while True:
+            if self._group and self._group_end <= watermark and not (ends and ends[0][0] < self._group_end):
+                self._push_group()
+            if not ends or ends[0][0] > watermark:
+                break
             end, opened, _, key, session = heappop(ends)
+            if not opened:
+                self._expand(end, session, watermark)
+                continue
             if not any(one is session for one in self.sessions.data.get(key, ())):
                 continue
-            if session[LAST] + self.gap > end:
-                heappush(ends, self._end(key, session))
+            if session[LAST] + gap > end:
+                self._schedule(key, session)
                 continue
             self._remove(key, session)
             if not self.node.is_running:
                 self.results.add([self._result(key, session, False)], end - 1, (FINAL, opened))
         self.results.flush()
 
+    def _expand(self, end: int, group: list[Any], watermark: int) -> None:
+        for key, session in zip(group[::2], group[1::2]):
+            heappush(self._ends, (session[LAST] + self.gap, session[OPENED], next(self._pushes), key, session))
+        if not group:
+            self.state.load_due(self.sessions, end, watermark == FOREVER)
+            self._schedule_spilled()
+
     def early_result(self, window: Any, key: Any) -> dict[str, Any] | None:
-        sessions = self.sessions.data.get(key, ())
+        sessions = self.sessions.get(key, ())
         return next((self._result(key, one, True) for one in sessions if one[OPENED] == window), None)
 
     def _result(self, key: Any, session: list[Any], is_open: bool) -> dict[str, Any]:

@@ -5,6 +5,8 @@ An entry is a pickle of `{step: (signature, pickled tables, has patches)}`, so t
 
 from __future__ import annotations
 
+from itertools import chain, repeat
+
 from .errors import UnreadableStateError, UnserializableStateError
 from .patches import Patches
 
@@ -37,10 +39,32 @@ class Codec:
         """State that goes to another task."""
         return self.encode(changes)
 
-    def snapshot(self, store: Store) -> Iterator[bytes]:
-        """The parts of a snapshot, on top of which later entries of the changelog can be decoded."""
+    def snapshot(self, store: Store, may_extend: bool = False) -> Iterator[tuple[bytes, dict[str, Any]]]:
+        """The parts of a snapshot, each with the members of its frame. Later entries of the changelog apply on top.
+
+        With `may_extend`, the engine has stored the previous one, and it may serve as the beginning of this one.
+        """
         bases = self._patches.bases()
-        yield from filter(None, map(self.encode, store.snapshot()))
+        parts = store.snapshot()
+        while not store.has_spilled() and (part := next(parts, None)) is not None:
+            if data := self.encode(part):
+                yield data, {}
+        if not store.has_spilled():
+            yield from ((data, {}) for data in self._bases(store, bases))
+            return
+        spill, bases = store.spiller(), self._patches.bases()
+        is_increment = may_extend and spill.may_extend()
+        members = {'extends': True} if is_increment else {}
+        spill.chain_bytes, spill.resident_bytes = spill.chain_bytes if is_increment else 0, 0
+        spilled = ((self.encode(part), has_blocks) for part, has_blocks in spill.snapshot(is_increment))
+        resident = chain(map(self.encode, store.snapshot(False)), self._bases(store, bases))
+        for data, has_blocks in chain(spilled, zip(resident, repeat(False))):
+            if not has_blocks:
+                spill.chain_bytes += len(data)
+                spill.resident_bytes += len(data)
+            yield data, {**members, 'spilled': len(data) if has_blocks else 0}
+
+    def _bases(self, store: Store, bases: list[tuple[str, Any]]) -> Iterator[bytes]:
         for name, tables in bases:
             if name in store.steps:
                 yield _entry({name: (store.steps[name].signature, pickled(name, tables), True)})

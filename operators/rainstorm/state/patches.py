@@ -14,7 +14,7 @@ from __future__ import annotations
 
 from os import urandom
 
-from .store import ENTRY_TABLES
+from .table import ENTRY_TABLES, DeleteAll
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -109,6 +109,8 @@ class Patches:
         """Forget the bases of all keys in `tables` (3). Return those that a patch may refer to."""
         kept, taken = self._bases.get(step), {}
         for name, (values, gone) in tables.items() if kept else ():
+            if kept and gone and type(gone[0]) is DeleteAll:
+                kept.pop(name, None)
             if kept and (bases := kept.get(name)):
                 for key in bases.keys() & gone:
                     del bases[key]

@@ -5,28 +5,31 @@ it can be repeated. A snapshot may be taken in parts between batches: applying i
 since the first part was requested gives the newest state.
 
 Tables hold the state itself. Operators derive heaps and other indexes from them again after a restore.
+
+Tables that have an order spill to disk when their keys take too much memory (`spill.py`).
 """
 
 from __future__ import annotations
 
 from itertools import islice
+from os import environ
+
+from .table import ENTRY_KEY, ENTRY_TABLES, TASK, DeleteAll, Operation, Table
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Sequence
     from typing import Any
 
+    from .cold import ColdTable
     from .growing import Deltas
+    from .spill import Spiller
+    from .table import Order
 
     TableChanges = tuple[dict[Any, Any], list[Any]]  # new values, and keys that were deleted before
     Changes = dict[str, tuple[str, dict[Any, TableChanges]]]  # by step: its signature, and changes by table
 
 SNAPSHOT_KEYS = 10_000
-# The table of values that belong to a task and stay there when keys move.
-TASK = 'task'
-# Tables of records, each stored under a unique id, with the record's key at `ENTRY_KEY`.
-ENTRY_TABLES = ('waiting', 'records')
-ENTRY_KEY = 3
 
 
 class IncompatibleStateError(Exception):
@@ -38,58 +41,23 @@ class IncompatibleStateError(Exception):
         self.reason = reason
 
 
-class Table:
-    """`fresh` holds the values that are newer than the last changelog entry, and `gone` the keys deleted since."""
-
-    __slots__ = ('data', 'fresh', 'gone', 'is_logged')
-
-    def __init__(self, is_logged: bool) -> None:
-        self.data: dict[Any, Any] = {}
-        self.fresh: dict[Any, Any] = {}
-        self.gone: list[Any] = []
-        self.is_logged = is_logged
-
-    def put(self, key: Any, value: Any) -> None:
-        """Also call this for a value that is changed in place, before the next changelog entry."""
-        self.data[key] = value
-        if self.is_logged:
-            self.fresh[key] = value
-
-    def log(self, entries: Iterable[tuple[Any, Any]]) -> None:
-        """Store values that the caller reads only after a restore. Those deleted before the next entry cost nothing."""
-        if self.is_logged:
-            self.fresh.update(entries)
-
-    def delete(self, key: Any) -> None:
-        self.fresh.pop(key, None)
-        if key in self.data:
-            del self.data[key]
-            if self.is_logged:
-                self.gone.append(key)
-
-    def clear(self) -> dict[Any, Any]:
-        """Delete and return all values, in the order in which their keys were added."""
-        values, self.data = self.data, {}
-        if self.is_logged:
-            self.gone += values
-            values.update(self.fresh)
-            self.fresh = {}
-        return values
-
-    def changes(self) -> TableChanges:
-        changes = self.fresh, self.gone
-        self.data.update(self.fresh)
-        self.fresh, self.gone = {}, []
-        return changes
-
-
 class StepState:
-    """The tables of one step. A table that was never asked for by `table` is removed when it is empty."""
+    """The tables of one step. A table that was never asked for by `table` is removed when it is empty.
 
-    def __init__(self, name: str, signature: str, is_logged: bool) -> None:
+    order_of  For the name of a table, what its keys are sorted by on disk; None if they must stay in memory.
+    on_load   Is given each key and value that returns to memory.
+    on_spill  Is called when all keys have left it.
+    """
+
+    def __init__(self, store: Store, name: str, signature: str) -> None:
+        self.store = store
         self.name = name
         self.signature = signature
-        self.is_logged = is_logged
+        self.is_logged = store.is_logged
+        self.order_of: Callable[[Any], Order | None] = lambda name: None
+        self.on_load: Callable[[Any, Any], None] | None = None
+        self.on_spill: Callable[[], None] | None = None
+        self._relieved_at: Any = None
         self.tables: dict[Any, Table] = {}
         self.deltas: Deltas | None = None  # shortens values that only grow
         self._permanent: set[Any] = set()
@@ -106,34 +74,83 @@ class StepState:
             table = self.tables[name] = Table(self.is_logged)
         return table
 
-    def close(self, name: Any) -> dict[Any, Any]:
-        """Delete a temporary table and return its values."""
-        values = self.temporary(name).clear()
+    def close(self, name: Any) -> dict[Any, Any] | ColdTable:
+        """Delete a table's values and return them. They can be read until the end of the batch."""
+        table = self.temporary(name)
+        cold, values = table.cold, table.clear()
         if not self.is_logged:
-            del self.tables[name]
-        return values
+            self.prune([name])
+        if cold is None:
+            return values
+        table.cold, table.gone = None, [DeleteAll()]
+        cold.table = Table(False)
+        cold.table.data = values
+        self.store.spiller().closed.append(cold)
+        return cold
+
+    def close_sorted(self, name: Any) -> Iterator[tuple[Any, Any]]:
+        """Like `close`, but return the keys and values in the table's order."""
+        values, order = self.close(name), self.order_of(name)
+        if isinstance(values, dict) and order is not None:
+            return iter(sorted(values.items(), key=lambda item: order(item[1])))
+        return iter(values.items())
+
+    def load_due(self, table: Table, now: Any, is_last: bool) -> None:
+        """Load the next block if its first deadline is `now` or earlier.
+
+        `is_last` means that all deadlines are being passed. If the input has ended, nothing is logged any more, so
+        the keys that are done may spill again.
+        """
+        if is_last and self.store.has_ended and now != self._relieved_at:
+            self._relieved_at = now
+            table.changes()
+            self.store.relieve([self])
+        if table.cold is not None and (block := table.cold.first_block()) is not None and block.low <= now:
+            table.cold.load_block(block)
+
+    def parts(self, name: Any) -> Iterator[dict[Any, Any]]:
+        table = self.tables.get(name)
+        if table is not None and table.cold is not None:
+            items = table.items()
+            yield from iter(lambda: dict(islice(items, SNAPSHOT_KEYS)), {})
+            return
+        keys = iter(list(table.data if table else ()))
+        while part := list(islice(keys, SNAPSHOT_KEYS)):
+            data = self.tables[name].data if name in self.tables else {}
+            yield {key: data[key] for key in part if key in data}
 
     def changes(self) -> dict[Any, TableChanges]:
         changes = {name: table.changes() for name, table in self.tables.items() if table.fresh or table.gone}
-        self._prune([name for name, table in self.tables.items() if not table.data])
+        self.prune([name for name, table in self.tables.items() if not table.data])
         if self.deltas is not None:
             for values, _ in changes.values():
                 values.update({key: self.deltas.shrink(value) for key, value in values.items()})
         return changes
 
     def apply(self, changes: dict[Any, TableChanges]) -> None:
+        on_load, self.on_load = self.on_load, None  # operators rebuild their indexes afterwards
         for name, (values, gone) in changes.items():
-            data = self.temporary(name).data
+            if gone and isinstance(gone[0], Operation):
+                gone[0].apply(self, name)
+                gone = gone[1:]
+            table = self.temporary(name)
+            data = table.data
+            table.fetch(gone)
+            table.fetch(values)
             for key in gone:
                 data.pop(key, None)
+            if table.cold is not None:
+                for key in gone:
+                    table.cold.places.pop(key, None)
             if self.deltas is not None:
                 values = {key: self.deltas.expand(value, data.get(key)) for key, value in values.items()}
             data.update(values)
-        self._prune([name for name in changes if not self.tables[name].data])
+        self.on_load = on_load
+        self.prune(list(changes))
 
-    def _prune(self, names: Sequence[Any]) -> None:
+    def prune(self, names: Sequence[Any]) -> None:
         for name in names:
-            if name not in self._permanent:
+            if name not in self._permanent and name in self.tables and self.tables[name].is_empty():
                 del self.tables[name]
 
 
@@ -143,61 +160,86 @@ class Store:
     def __init__(self, is_logged: bool = False) -> None:
         self.is_logged = is_logged
         self.is_stale = False
+        self.memory: int | None = None  # bytes of keys and values beyond which they spill
+        self.folder = environ.get('TMPDIR') or '/var/tmp'
+        self.spill: Spiller | None = None
+        self.has_ended = False  # no further changes are logged
+        self.may_compact = True  # otherwise spilled blocks keep their serials
+        self.beats = 0  # rises during long work on the disk
         self.steps: dict[str, StepState] = {}
-        self._renamed: dict[str, str] = {}
 
-    def step(self, name: str, signature: str, was: str | None = None) -> StepState:
-        state = self.steps[name] = StepState(name, signature, self.is_logged)
-        if was is not None:
-            self._renamed[was] = name
+    def step(self, name: str, signature: str) -> StepState:
+        state = self.steps[name] = StepState(self, name, signature)
         return state
 
     def size(self) -> int:
         """The number of entries at the last call of `changes`: keys, keys per window, and buffered records."""
         tables = (named for step in self.steps.values() for named in step.tables.items())
-        return sum(len(table.data) for name, table in tables if name not in (TASK, 'splits'))
+        return sum(table.size() for name, table in tables if name not in (TASK, 'splits'))
 
     def changes(self) -> Changes:
         """What has changed since the last call."""
         return {name: (step.signature, tables) for name, step in self.steps.items() if (tables := step.changes())}
 
     def apply(self, changes: Changes) -> None:
-        """Raises IncompatibleStateError if a step is gone or groups its records differently."""
-        for name, (signature, tables) in changes.items():
-            step = self.steps.get(name) or self.steps.get(self._renamed.get(name, ''))
-            if step is None:
-                raise IncompatibleStateError(
-                    name, f'the step has been removed; if it was renamed, add was={name!r} to it'
-                )
-            if signature != step.signature:
-                raise IncompatibleStateError(name, f'it was stored with {signature}, and now has {step.signature}')
-            step.apply(tables)
+        """`hosts/migration.py` has checked that they fit the steps."""
+        for name, (_, tables) in changes.items():
+            self.steps[name].apply(tables)
         self.is_stale = True
 
-    def snapshot(self) -> Iterator[Changes]:
-        """All state, in parts. Batches may be processed between two parts."""
+    def spiller(self) -> Spiller:
+        if self.spill is None:
+            from .._bytecode import kept_bytecode
+
+            with kept_bytecode():
+                from .spill import Spiller
+
+            self.spill = Spiller(self)
+        return self.spill
+
+    def has_spilled(self) -> bool:
+        return self.spill is not None and self.spill.disk is not None
+
+    def relieve(self, steps: Iterable[StepState] | None = None) -> None:
+        """Spill if the keys take more than `memory`. Call it between batches, once their changes have been logged."""
+        if self.spill is not None:
+            self.spill.drop_closed()
+        if self.memory is not None and (self.spill is not None or _peak_bytes() > self.memory):
+            self.spiller().relieve(list(steps or self.steps.values()))
+
+    def snapshot(self, may_spill: bool = True) -> Iterator[Changes]:
+        """All state, or only the tables that never spill, in parts. Batches may be processed between two parts."""
         for step in self.steps.values():
-            for name in list(step.tables):
-                keys = iter(list(step.tables[name].data if name in step.tables else ()))
-                while part := list(islice(keys, SNAPSHOT_KEYS)):
-                    data = step.tables[name].data if name in step.tables else {}
-                    yield {step.name: (step.signature, {name: ({key: data[key] for key in part if key in data}, [])})}
+            for name in [name for name in step.tables if may_spill or not step.order_of(name)]:
+                for values in step.parts(name):
+                    yield {step.name: (step.signature, {name: (values, [])})}
 
     def release(self, shares: Sequence[Sequence[int]], slot_of: Callable[[Any], int]) -> Iterator[tuple[int, Changes]]:
         """Delete the state of the keys in some slots, and yield it in parts, each with the index of its share."""
         share_of = {slot: share for share, slots in enumerate(shares) for slot in slots}
-        leaving: dict[tuple[int, StepState, Any], list[Any]] = {}
         for step in self.steps.values():
-            for name, table in step.tables.items():
-                for key, value in table.data.items() if name != TASK else ():
+            for name, table in [named for named in step.tables.items() if named[0] != TASK]:
+                leaving: dict[int, list[Any]] = {}
+                for key, value in table.items():
                     share = share_of.get(slot_of(value[ENTRY_KEY] if name in ENTRY_TABLES else key))
                     if share is not None:
-                        leaving.setdefault((share, step, name), []).append(key)
-        for (share, step, name), keys in leaving.items():
-            for start in range(0, len(keys), SNAPSHOT_KEYS):
-                table = step.tables[name]
-                values = {key: table.data[key] for key in keys[start : start + SNAPSHOT_KEYS]}
-                for key in values:
-                    table.delete(key)
-                self.is_stale = True
-                yield share, {step.name: (step.signature, {name: (values, [])})}
+                        leaving.setdefault(share, []).append(key)
+                        if len(leaving[share]) >= SNAPSHOT_KEYS:
+                            yield share, self._take(step, name, leaving.pop(share))
+                for share, keys in leaving.items():
+                    yield share, self._take(step, name, keys)
+
+    def _take(self, step: StepState, name: Any, keys: list[Any]) -> Changes:
+        table = step.temporary(name)
+        table.fetch(keys)
+        values = {key: table.data[key] for key in keys}
+        for key in keys:
+            table.delete(key)
+        self.is_stale = True
+        return {step.name: (step.signature, {name: (values, [])})}
+
+
+def _peak_bytes() -> int:
+    from resource import RUSAGE_SELF, getrusage
+
+    return getrusage(RUSAGE_SELF).ru_maxrss * 1024

@@ -97,6 +97,7 @@ export class JobParts {
       resolveOperator: (plan, stage) => this.#operators.of(plan, stage),
       taskLogPath: (attempt) => dir.taskLog(attempt),
       groupsFile: dir.groupsFile,
+      spillFolder: dir.root,
       node: control.address,
     });
     this.#here = new NodeTasks({ worker: this.#worker, dir, vm: control.address });

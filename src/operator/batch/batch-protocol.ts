@@ -29,6 +29,7 @@ import type {
   NamedCount,
   OperatorPoolOptions,
   ReleasedStates,
+  SnapshotPart,
 } from '../types.ts';
 import { CrashBlame } from './crash-blame.ts';
 import { startStream } from './describe-stream.ts';
@@ -60,6 +61,7 @@ export function batchProtocol(options: OperatorPoolOptions): Protocol {
     ...(opening ?? { records, times }),
     anyOrder: options.anyOrder || undefined,
     state: options.restore !== undefined || undefined,
+    spill: options.spill,
   };
   const isSectioned = opening !== undefined && hasSections(opening.part);
   const shown = (record: Buffer, tags: BatchTags = {}): string | null =>
@@ -113,7 +115,7 @@ class BatchSession implements ProtocolSession {
   readonly #options: SessionOptions;
   readonly #frames = new FrameReader();
   #parts: Part[] = [];
-  readonly #snapshots: ((part: Uint8Array) => void)[] = [];
+  readonly #snapshots: ((part: SnapshotPart) => void)[] = [];
   readonly #confirmations: (() => void)[] = [];
   readonly #releases: ((part: ReleasedStates) => void)[] = [];
   readonly #last: LastOutputs[] = [];
@@ -153,8 +155,8 @@ class BatchSession implements ProtocolSession {
     return new Promise((resolve) => this.#confirmations.push(resolve));
   }
 
-  states(): Promise<Uint8Array> {
-    this.#process.write(frameHead({ kind: 'snapshot' }));
+  states(mayExtend: boolean): Promise<SnapshotPart> {
+    this.#process.write(frameHead({ kind: 'snapshot', extend: mayExtend || undefined }));
     return new Promise((resolve) => this.#snapshots.push(resolve));
   }
 
@@ -219,7 +221,9 @@ class BatchSession implements ProtocolSession {
   lastWords(): LastWords {
     const outputs = this.#options.isSectioned
       ? this.#last
-      : outputPieces(Buffer.concat(this.#last.map(({ answers }) => answers)));
+      : this.#last.flatMap(({ answers }) =>
+          outputPieces(Buffer.from(answers.buffer, answers.byteOffset, answers.length)),
+        );
     return { outputs, failed: this.#lastFailed, counted: this.#lastCounted };
   }
 
@@ -248,7 +252,7 @@ class BatchSession implements ProtocolSession {
         return;
       case 'snapshot':
         this.progress += 1;
-        this.#snapshots.shift()?.(data);
+        this.#snapshots.shift()?.({ data, spilled: message.spilled, isIncrement: message.extends });
         return;
       case 'released': {
         this.progress += 1;

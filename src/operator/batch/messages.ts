@@ -72,7 +72,11 @@ const inspected = z.object({
 });
 
 /** A part of all states; the last one has no data. */
-const snapshot = z.object({ kind: z.literal('snapshot') });
+const snapshot = z.object({
+  kind: z.literal('snapshot'),
+  spilled: count.optional(),
+  extends: z.boolean().default(false),
+});
 
 /** States of a share, and behind them `state` bytes of what has changed; the last one has no data. */
 const released = z.object({
@@ -86,7 +90,7 @@ const refused = z.object({
   kind: z.literal('refused'),
   step: text.default(''),
   reason: text,
-  cause: z.enum(['retry', 'grouping', 'graph', 'load']).optional(),
+  cause: z.enum(['retry', 'grouping', 'graph', 'load', 'spill']).optional(),
 });
 
 const confirmed = z.object({ kind: z.literal('confirmed') });

@@ -30,6 +30,8 @@ export interface StateSnapshot {
   /** its bytes in the file of the task's snapshots */
   readonly from: number;
   readonly to: number;
+  /** If keys have spilled to disk: the bytes that the next increment has to write again. */
+  readonly resident?: number;
   /** The byte of the task's log, and the number of the record there, from which on changes are put on top of it. */
   readonly offset: number;
   readonly seq: number;

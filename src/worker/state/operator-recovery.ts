@@ -1,5 +1,6 @@
 /** Chooses what a new operator process is given to rebuild the state of the process before it. */
 
+import { processEnvironment } from '../../core/index.ts';
 import { replaySource } from '../../format-2/index.ts';
 import { isStateful, type JobPlan, stageOf, stageSpecOf } from '../../job/index.ts';
 import type { InputBatch, KeptState, OperatorPoolOptions } from '../../operator/index.ts';
@@ -10,8 +11,12 @@ import type { TaskOutputs } from '../tasks/task-outputs.ts';
 import type { InputLog } from './input-log.ts';
 import { rebuildingFrom } from './rebuilding-from.ts';
 import { replayInputs } from './replay-inputs.ts';
+import { stateMemory } from './state-memory.ts';
 
-export type OperatorRecovery = Pick<OperatorPoolOptions, 'rebuild' | 'restore' | 'refusesOwnState'>;
+export type OperatorRecovery = Pick<
+  OperatorPoolOptions,
+  'rebuild' | 'restore' | 'spill' | 'refusesOwnState'
+>;
 
 export interface RecoverySources {
   readonly outputs: TaskOutputs;
@@ -50,6 +55,14 @@ function replaysAllInput(plan: JobPlan, stage: number): boolean {
   return from === 'log' || from === 'source';
 }
 
+function spillOf({ plan, attempt, services }: TaskContext): Pick<OperatorRecovery, 'spill'> {
+  const { tasks } = stageOf(plan, attempt.stage);
+  const memory = stateMemory(processEnvironment().RAINSTORM_STATE_MEMORY, tasks);
+  return services.spillFolder === undefined
+    ? {}
+    : { spill: { memory, folder: services.spillFolder } };
+}
+
 export function operatorRecovery(context: TaskContext, sources: RecoverySources): OperatorRecovery {
   const { outputs, inputLog, committed } = sources;
   const { rebuildsFrom, states } = outputs;
@@ -72,7 +85,11 @@ export function operatorRecovery(context: TaskContext, sources: RecoverySources)
   }
 
   if (states !== null) {
-    return { ...refusal, restore: () => thenLoggedInput<KeptState>(() => states.read(committed)) };
+    return {
+      ...refusal,
+      ...spillOf(context),
+      restore: () => thenLoggedInput<KeptState>(() => states.read(committed)),
+    };
   }
   const taken = async (): Promise<number> => {
     await committed();

@@ -14,8 +14,10 @@
  *       record of the log: `verify` and `dlq retry` rely on it.
  *   N4  One is due when the log behind the last one takes as long to read as it does, so a state is written twice at
  *       most, and not before that is worth a moment. New code makes one at once, which retires the state of the old code.
+ *   N7  A process whose keys have spilled to disk may answer with an increment, if its previous snapshot counted. The
+ *       snapshot then begins where that one did. For N4, only the bytes that every increment repeats count.
  */
-import { failpoint, isFault } from '../../core/index.ts';
+import { failpoint, isFault, present } from '../../core/index.ts';
 import type { FileEntry, FileSystem, FileWriter } from '../../hydfs/index.ts';
 import { statesFileName, type TaskRef, walFileName } from '../../job/index.ts';
 import { decodeRecord } from '../../kernels/index.ts';
@@ -51,6 +53,8 @@ export class StateSnapshots {
   #seq: number;
   #length: number;
   #isMaking = false;
+  /** The last one that was begun has counted (N7). */
+  #mayExtend = false;
   /** States are moving. */
   #isSuspended = false;
   /** How often they have. */
@@ -111,7 +115,7 @@ export class StateSnapshots {
     if (snapshot?.code !== this.#options.context.plan.spec.code?.id) return true;
     const since = snapshot ?? { offset: 0, seq: 1, from: 0, to: 0 };
     const cost = end.offset - since.offset + RECORD_COST * (end.seq - since.seq);
-    return cost >= Math.max(this.#costMin, since.to - since.from);
+    return cost >= Math.max(this.#costMin, snapshot?.resident ?? since.to - since.from);
   }
 
   async #make({ operator, between }: Maker): Promise<void> {
@@ -119,14 +123,20 @@ export class StateSnapshots {
     const { restarts } = operator;
     const moves = this.#moves;
     const begun = log.end;
-    const from = this.#length;
+    const mayExtend = this.#mayExtend;
+    this.#mayExtend = false;
+    let from = this.#length;
+    let resident: number | undefined;
     for (let written = Promise.resolve(); ; ) {
-      const part = (await operator.states?.()) ?? null;
+      const part = (await operator.states?.(mayExtend)) ?? null;
       await written;
       if (part === null) return; // its process has died: the next one begins anew
-      if (part.length === 0) break;
+      const { data, spilled, isIncrement } = part;
+      if (data.length === 0) break;
+      if (isIncrement) from = present(log.snapshot, 'an increment follows a snapshot').from;
+      if (spilled !== undefined) resident = (resident ?? 0) + data.length - spilled;
       failpoint('task.snapshot-part');
-      written = this.#append(part);
+      written = this.#append(data);
       written.catch(() => {}); // heard with the next part
     }
     const { code } = this.#options.context.plan.spec;
@@ -135,12 +145,14 @@ export class StateSnapshots {
       from,
       to: this.#length,
       ...(code && { code: code.id }),
+      ...(resident === undefined ? {} : { resident }),
     };
     await new Promise<void>((resolve, reject) => {
       between(() => {
         if (operator.restarts !== restarts || this.#moves !== moves || log.hasLast)
           resolve(); // N2, N5, N6
         else {
+          this.#mayExtend = true;
           this.#naming = this.#name(snapshot);
           this.#naming.then(resolve, reject);
         }
@@ -194,8 +206,21 @@ export async function* stateSince(
   task: TaskRef,
   snapshot: StateSnapshot | null,
 ): AsyncGenerator<Uint8Array> {
+  // After a spill the log is short, and a running task would trim it many times while the snapshot is read.
+  const early: Uint8Array[] = [];
+  const changes = changesFrom(fs, task, snapshot?.offset ?? 0);
+  if (snapshot?.resident !== undefined) for await (const each of changes) early.push(each);
   if (snapshot !== null) yield* snapshotParts(fs, task, snapshot);
-  for await (const entry of appendsFrom(fs, walFileName(task), snapshot?.offset ?? 0)) {
+  yield* early;
+  yield* changes;
+}
+
+async function* changesFrom(
+  fs: FileSystem,
+  task: TaskRef,
+  offset: number,
+): AsyncGenerator<Uint8Array> {
+  for await (const entry of appendsFrom(fs, walFileName(task), offset)) {
     yield* decodeRecord(entry.data).changes ?? [];
   }
 }

@@ -9,6 +9,7 @@ import type {
   LastAnswer,
   Operator,
   ReleasedStates,
+  SnapshotPart,
 } from '../../operator/index.ts';
 
 export class LateOperator implements Operator {
@@ -54,8 +55,8 @@ export class LateOperator implements Operator {
     await this.#operator.take?.(states);
   }
 
-  states(): Promise<Uint8Array | null> {
-    return this.#operator.states?.() ?? Promise.resolve(null);
+  states(mayExtend?: boolean): Promise<SnapshotPart | null> {
+    return this.#operator.states?.(mayExtend) ?? Promise.resolve(null);
   }
 
   async finish(tags?: BatchTags): Promise<LastAnswer> {

@@ -44,6 +44,8 @@ export interface TaskServices {
   taskLogPath(attempt: Attempt): string;
   /** File that lists live operator process groups. */
   readonly groupsFile: string;
+  /** Where state spills to disk; without it, state stays in memory. */
+  readonly spillFolder?: string;
   /** Who runs the tasks, for their logs. */
   readonly node: string;
 }

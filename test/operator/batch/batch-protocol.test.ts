@@ -223,7 +223,7 @@ test('a state that was told goes on in the next process, from a snapshot and wha
     if (at === 1200) {
       const parts: Uint8Array[] = [];
       for (;;) {
-        const part = await pool.states?.();
+        const part = (await pool.states?.())?.data;
         t.truthy(part);
         if (!part?.length) break;
         parts.push(part);

@@ -1,0 +1,241 @@
+"""The keys of one table that have spilled to disk.
+
+1. A key is either in its table's `data` or alive in one block, never both. Reading it moves it to memory.
+2. Each entry has an order: its next deadline, or else its place among the keys of the table. Blocks are sorted by it,
+   so timers fire and windows close by reading whole blocks, and results do not depend on what has spilled.
+3. Keys are found by Python's own `hash` and `==`. A restore keeps the stored hashes only if they are certain to be the
+   same in this process; otherwise it loads the keys and computes them again.
+"""
+
+from __future__ import annotations
+
+import pickle
+import sys
+from array import array
+from bisect import bisect_right
+from heapq import heapify, heappop, heappush
+from itertools import accumulate, chain, compress, count, repeat
+from operator import itemgetter
+from zlib import crc32
+
+from .._pickled import PROTOCOL
+from . import disk as limits
+from .codec import pickled
+from .disk import INDEX_ENTRY, POSITION_BITS, Block, packed_hashes
+from .errors import UnreadableStateError, UnserializableStateError
+from .table import ARRIVAL, MISSING
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Iterator, Sequence
+    from typing import Any
+
+    from .disk import Disk
+    from .store import StepState
+    from .table import Order, Table
+
+    Entry = tuple[Any, Any, Any]  # order, key and value
+    StoredBlock = tuple[int, Any, Any, array[int], 'int | None', bytes]
+
+# Differs between versions of Python and between hash seeds.
+HASHING = hash((sys.version_info[:2], 'text', b'bytes', 0.1))
+# Types whose hash does not depend on an address.
+HASHED_BY_VALUE = {'builtins': ('str', 'int', 'float', 'bool', 'bytes'), 'datetime': ('date', 'datetime', 'timedelta'),
+                   'decimal': ('Decimal',), 'uuid': ('UUID',)}  # fmt: skip
+order_in, key_in = itemgetter(0), itemgetter(1)
+
+
+class ColdTable:
+    def __init__(self, disk: Disk, step: StepState, name: Any, table: Table, order: Order) -> None:
+        self.disk, self.step, self.table, self.order = disk, step, table, order
+        self.blocks: dict[int, Block] = {}
+        self.count = 0
+        self.places: dict[Any, int] = {}  # with `ARRIVAL`, the order of keys that have returned to memory
+        self._next_place = 0
+        self._salt = crc32(repr(name).encode())
+        self._by_low: list[tuple[Any, int]] | None = None  # a heap of blocks, some of which may be gone
+
+    # Single keys.
+
+    def load(self, key: Any, default: Any = None) -> Any:
+        """Move a key that is not in memory there, and return its value."""
+        entry = self._take(key)
+        if entry is None:
+            return default
+        order, key, value = entry
+        self.table.data[key] = value
+        if self.order is ARRIVAL:
+            self.places[key] = order
+        elif self.step.on_load is not None:
+            self.step.on_load(key, value)
+        return value
+
+    def pop(self, key: Any) -> Any:
+        """For a closed table, whose keys are read once."""
+        entry = None if key in self.table.data else self._take(key)
+        return self.table.data.pop(key) if entry is None else entry[2]
+
+    def _take(self, key: Any) -> Entry | None:
+        disk = self.disk
+        if disk.unindexed:
+            disk.index()
+        hashed = hash((key, self._salt))
+        bucket, tag = disk.buckets[hashed & limits.BUCKETS - 1], (hashed >> 16 & 0xFFFF).to_bytes(2, 'little')
+        at = bucket.find(tag)
+        while at >= 0:
+            if not at % 6:
+                number = INDEX_ENTRY.unpack_from(bucket, at)[1]
+                block, position = disk.numbered[number >> POSITION_BITS], number & (1 << POSITION_BITS) - 1
+                if block is not None and block.owner is self and block.alive[position]:
+                    start = block.offsets[position]
+                    data = block.file.read(block.start + start, block.offsets[position + 1] - start)
+                    try:
+                        entry: Entry = pickle.loads(data)
+                    except Exception as error:
+                        raise UnreadableStateError(self.step.name, error) from error
+                    if entry[1] == key or (entry[1],) == (key,):  # a tuple also finds NaN by identity
+                        del bucket[at : at + 6]
+                        self._kill(block, position)
+                        return entry
+            at = bucket.find(tag, at + 1)
+        return None
+
+    def _kill(self, block: Block, position: int) -> None:
+        block.alive[position] = 0
+        block.count -= 1
+        self.count -= 1
+        if not block.count:
+            self.remove(block)
+
+    # Whole blocks.
+
+    def remove(self, block: Block) -> None:
+        self.count -= block.count
+        del self.blocks[block.serial]
+        self.disk.remove(block)
+
+    def entries(self, block: Block, alive: Iterable[int] | None = None) -> list[Entry]:
+        self.step.store.beats += 1
+        return self._unpickled(block.read(), block.offsets, block.alive if alive is None else alive)
+
+    def _unpickled(self, data: bytes, offsets: Sequence[int], alive: Iterable[int]) -> list[Entry]:
+        try:
+            return list(map(pickle.loads, map(data.__getitem__, compress(map(slice, offsets, offsets[1:]), alive))))
+        except Exception as error:
+            raise UnreadableStateError(self.step.name, error) from error
+
+    def load_block(self, block: Block) -> list[Any]:
+        """Move the keys of a block to memory, and return them."""
+        entries, data, on_load = self.entries(block), self.table.data, self.step.on_load
+        self.remove(block)
+        for order, key, value in entries:
+            data[key] = value
+            if self.order is ARRIVAL:
+                self.places[key] = order
+            elif on_load is not None:
+                on_load(key, value)
+        return list(map(key_in, entries))
+
+    def first_block(self) -> Block | None:
+        """The one with the lowest order."""
+        if self._by_low is None:
+            self._by_low = [(block.low, serial) for serial, block in self.blocks.items()]
+            heapify(self._by_low)
+        while self._by_low and self._by_low[0][1] not in self.blocks:
+            heappop(self._by_low)
+        return self.blocks[self._by_low[0][1]] if self._by_low else None
+
+    def items(self) -> Iterator[tuple[Any, Any]]:
+        """All keys and values of the table as of now, in order, without moving any."""
+        resident, size = self._resident(), limits.BLOCK_ENTRIES
+        parts: list[tuple[Any, Any, Any]] = [(one.low, one, bytes(one.alive)) for one in self.blocks.values()]
+        parts += [(resident[at][0], resident[at : at + size], None) for at in range(0, len(resident), size)]
+        parts.sort(key=order_in)
+        runs = (part if alive is None else self.entries(part, alive) for _, part, alive in parts)
+        return map(itemgetter(1, 2), chain.from_iterable(_merged(runs, [low for low, _, _ in parts[1:]])))
+
+    def _resident(self) -> list[Entry]:
+        data = {**self.table.data, **self.table.fresh} if self.table.fresh else self.table.data
+        if self.order is ARRIVAL:
+            orders: Iterable[Any] = map(self.places.get, data, count(self._next_place))
+        else:
+            orders = map(self.order, data.values())
+        return sorted(zip(orders, data, data.values()), key=order_in)
+
+    def spill(self) -> None:
+        entries = self._resident()
+        self.table.data.clear()
+        self.places.clear()
+        self.write(entries)
+
+    def write(self, entries: list[Entry]) -> None:
+        """`entries` are sorted by order."""
+        done, size = 0, min(16, limits.BLOCK_ENTRIES)
+        while part := entries[done : done + size]:
+            try:
+                pickles = list(map(pickle.dumps, part, repeat(PROTOCOL)))
+            except Exception:
+                pickles = [pickled(self.step.name, entry) for entry in part]
+            offsets = list(accumulate(map(len, pickles), initial=0))
+            keys = list(map(key_in, part))
+            hashing = HASHING if self._is_hashed_by_value(keys) else None
+            data = b''.join(pickles) + self._hashes(keys)
+            self._add(Block(self.disk.serial + 1, part[0][0], part[-1][0], array('I', offsets), hashing), data)
+            done += len(part)
+            size = max(1, min(limits.BLOCK_ENTRIES, limits.BLOCK_BYTES * len(part) // offsets[-1]))
+
+    def _add(self, block: Block, data: bytes) -> None:
+        self.disk.add(block, data)
+        block.owner, self.blocks[block.serial] = self, block
+        self.count += block.count
+        self._by_low = None
+        self.step.store.beats += 1
+        if self.order is ARRIVAL:
+            self._next_place = max(self._next_place, block.high + 1)
+
+    def _hashes(self, keys: Iterable[Any]) -> bytes:
+        return packed_hashes(map(hash, zip(keys, repeat(self._salt))))
+
+    def _is_hashed_by_value(self, keys: list[Any]) -> bool:
+        """Also refuses a kind of key that could never be found again."""
+        is_certain = True
+        samples: dict[Any, Any] = dict(zip(map(type, keys), keys))
+        for kind, sample in samples.items():
+            if kind.__hash__ is tuple.__hash__:
+                tuples: Any = (key for key in keys if type(key) is kind)
+                is_certain &= self._is_hashed_by_value(list(chain.from_iterable(map(tuple.__iter__, tuples))))
+            elif kind.__name__ not in HASHED_BY_VALUE.get(kind.__module__, ()):
+                is_certain = False
+                if (pickle.loads(pickled(self.step.name, sample)),) != (sample,):
+                    raise UnserializableStateError(self.step.name, f'a copy of the key {sample!r} is not equal to it')
+        return is_certain
+
+    # Snapshots.
+
+    def restore(self, stored: StoredBlock) -> None:
+        """Loads only the first entry, which shows early whether the classes in the state still exist."""
+        serial, low, high, offsets, hashing, data = stored
+        ((_, key, _),) = self._unpickled(data, offsets[:2], (1,))
+        if hashing != HASHING or not data.startswith(self._hashes([key]), offsets[-1]):
+            keys = list(map(key_in, self._unpickled(data, offsets, repeat(1))))
+            data, hashing = data[: offsets[-1]] + self._hashes(keys), hashing and HASHING
+        self._add(Block(serial, low, high, offsets, hashing), data)
+
+    def drop(self) -> None:
+        for block in list(self.blocks.values()):
+            self.remove(block)
+
+
+def _merged(runs: Iterator[list[Entry]], next_lows: list[Any]) -> Iterator[list[Entry]]:
+    """Merge sorted runs, reading each only when its turn may have come."""
+    waiting: list[tuple[Any, int, list[Any], list[Entry]]] = []
+    for number, (run, bound) in enumerate(zip(runs, [*next_lows, MISSING])):
+        heappush(waiting, (run[0][0], number, list(map(order_in, run)), run))
+        ready: list[Entry] = []
+        while waiting and (bound is MISSING or not bound < waiting[0][0]):
+            _, age, orders, entries = heappop(waiting)
+            cut = len(orders) if bound is MISSING else bisect_right(orders, bound)
+            ready += entries[:cut]
+            if cut < len(orders):
+                heappush(waiting, (orders[cut], age, orders[cut:], entries[cut:]))
+        yield sorted(ready, key=order_in)

@@ -1,0 +1,183 @@
+"""State that spills to disk gives the results of state in memory, in the same order."""
+
+import errno
+import json
+import random
+import tempfile
+import unittest
+from collections import Counter
+from dataclasses import dataclass
+from datetime import date
+from decimal import Decimal
+from unittest import mock
+
+from fake_engine import FakeEngine, run_job
+from local_process import small_limits
+from rainstorm.state import cold
+from rainstorm.state.codec import Codec
+from rainstorm.state.errors import SpillError, UnreadableStateError, UnserializableStateError
+from rainstorm.state.nan_keys import NAN
+from rainstorm.state.store import Store
+from rainstorm.state.table import ARRIVAL
+
+SCRIPT = """
+import rainstorm
+from rainstorm import agg
+events = rainstorm.jsonl('in').timed('at', late='2s')
+def mix(record, value=0): return (value * 31 + record['n']) % 1009
+def fire(timer, value):
+    yield {'key': timer.key, 'value': value}
+    return value + 1
+def step(record, value=0):
+    yield rainstorm.timer(f"{record['n'] % 90 + 1}s", name=str(record['n'] % 2))
+    return mix(record, value)
+def pair(one, other): return {'n': one['n'], 'other': other['n']}
+"""
+STEPS = [
+    "events.aggregate(mix, key='k')",
+    "events.aggregate(key='k', every='30s', last='60s', all=agg.collect('n'))",
+    "events.aggregate(mix, key='k', every='60s', emit='20s')",
+    "events.aggregate(mix, key='k', gap='25s')",
+    "events.aggregate(mix, key='k', size=3)",
+    "events.process(step, key='k', on_timer=fire, ttl='70s')",
+    "events.unique('k', ttl='20s')",
+    "other = rainstorm.jsonl('in').timed('at', late='2s')\nother.filter(lambda r: r['n'] % 3)\n"
+    "events.join(other, key='k', before='15s', latest=True)(pair)",
+]
+
+
+class Operators(unittest.TestCase):
+    def test_results_and_their_order_do_not_depend_on_the_limit(self):
+        choose = random.Random(1)
+        lines = [json.dumps({'k': choose.randrange(60), 'n': n, 'at': 1_800_000_000 + n // 2}) for n in range(300)]
+        files = {'in': '\n'.join(lines) + '\n'}
+        for seed, step in enumerate(STEPS):
+            with self.subTest(step):
+                script = f"{SCRIPT}{step}\nevents.to('out')"
+                expected = run_job(script, files, 1, random.Random(seed)).sinks['out']
+                self.assertGreater(len(expected), 50)
+                self.assertEqual(run_job(script, files, 1, random.Random(seed), [1]).sinks['out'], expected)
+                parallel = run_job(script, files, 3, random.Random(seed), [1]).sinks['out']
+                self.assertCountEqual(map(repr, parallel), map(repr, expected))
+
+    def test_each_spilled_state_is_upgraded_once(self):
+        def script(body, options=''):
+            return (
+                "import rainstorm\nlines = rainstorm.lines('in')\n"
+                f'@lines.aggregate(key=int{options})\ndef seen(line, n=0): return {body}\n'
+                "lines.to('out')"
+            )
+
+        keys = [n * n % 97 for n in range(600)]
+        new = script('n + 1000', ', version=2, upgrade=lambda n, version: 1000 * n')
+        for seed in range(8):
+            choose = random.Random(seed)
+            with small_limits(choose):
+                engine = FakeEngine(script('n + 1'), {'in': ''.join(f'{key}\n' for key in keys)}, 1, choose, [1, 3000])
+                [[task]] = engine.parts.values()
+                for size in range(25):
+                    rest = [task.channels[0].pop() for _ in range(len(task.channels[0]) - 1 - size)]
+                    while task.channels[0]:
+                        task.step(0)
+                    task.channels[0] += reversed(rest)
+                    snapshots = engine.snapshots[task] + (size % 7 == 1)
+                    while engine.snapshots[task] < snapshots:
+                        task.continue_snapshot()
+                    if size in (18, 20):
+                        engine.script = new
+                        task.start()
+                engine.run()
+            expected = [{'int': key, 'seen': 1000 * count} for key, count in Counter(keys).items()]
+            self.assertEqual(engine.sinks['out'], expected)
+
+
+@dataclass(frozen=True)
+class Point:
+    x: int
+
+
+class Identity:
+    pass
+
+
+def opened(log=()):
+    store, codec = Store(True), Codec()
+    store.memory, store.folder = 1, tempfile.gettempdir()
+    step = store.step('step', '')
+    step.order_of = {'values': ARRIVAL}.get
+    table = step.table('values')
+    for entry in log:
+        store.apply(codec.decode(entry))
+    return store, table
+
+
+def snapshot(store, may_extend=False):
+    return [data for data, _ in Codec().snapshot(store, may_extend)]
+
+
+def spilled(values):
+    store, table = opened()
+    for key, value in values.items():
+        table.put(key, value)
+    store.changes()
+    store.relieve()
+    assert not table.data
+    return store, table
+
+
+class Tables(unittest.TestCase):
+    def setUp(self):
+        limits = small_limits(random.Random(0))
+        limits.__enter__()
+        self.addCleanup(limits.__exit__, None, None, None)
+
+    def test_equal_keys_are_found_after_a_restore_with_other_hashes(self):
+        keys = [1, 2.5, 'a', ('a', None), NAN, Point(1), date(2026, 1, 1), frozenset('ab'), *map(str, range(30))]
+        equal = [Decimal(1), Decimal('2.50'), *keys[2:]]
+        log = snapshot(spilled({key: place for place, key in enumerate(keys)})[0])
+        other = {'HASHING': 1, 'hash': lambda value: hash((value, 'other'))}
+        for patch in ({'HASHING': cold.HASHING}, other):
+            with mock.patch.multiple(cold, create=True, **patch):
+                _, table = opened(log)
+                self.assertEqual([table.get(key) for key in equal], list(range(len(keys))))
+
+    def test_a_key_that_could_not_be_found_again_is_refused(self):
+        with self.assertRaisesRegex(UnserializableStateError, 'a copy of the key .* is not equal to it'):
+            spilled({(1, Identity()): 0})
+
+    def test_a_missing_class_fails_the_restore(self):
+        log = snapshot(spilled({'a': Point(1)})[0])
+        with self.assertRaisesRegex(UnreadableStateError, 'state of step .*Paint'):
+            opened(entry.replace(b'Point', b'Paint') for entry in log)
+
+    def test_a_full_disk_is_no_fault_of_a_record(self):
+        full = OSError(errno.ENOSPC, 'No space left on device')
+        with mock.patch('os.pwrite', side_effect=full), self.assertRaisesRegex(SpillError, 'No space left'):
+            spilled({'a': 1})
+        self.assertFalse(issubclass(SpillError, Exception))
+
+    def test_files_index_and_snapshots_stay_bounded_while_keys_change(self):
+        choose, model = random.Random(1), dict.fromkeys(range(400), 0)
+        store, table = spilled(model)
+        log = snapshot(store)
+        size, increments = sum(map(len, log)), []
+        for turn in range(150):
+            for key in choose.sample(range(400), 20):
+                model[key] = table.get(key) + turn
+                table.put(key, model[key])
+            store.changes()
+            is_increment = store.spill.may_extend()
+            parts = snapshot(store, True)
+            log = log + parts if is_increment else parts
+            increments += [sum(map(len, parts))] if is_increment else []
+            self.assertLess(sum(map(len, log)), 5 * size)
+        disk = store.spill.disk
+        self.assertLess(sum(file.size for file in {block.file for block in disk.blocks()}), 2 * size)
+        self.assertLess(sum(map(len, disk.buckets)), 2 * 6 * 400)
+        self.assertGreater(len(increments), 100)
+        self.assertLess(max(increments), size / 2)
+        self.assertEqual(list(opened(log)[1].items()), list(model.items()))
+
+
+if __name__ == '__main__':
+    unittest.main()
