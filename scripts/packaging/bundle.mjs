@@ -92,6 +92,7 @@ function optionsFor(
     plugins: [
       ...plugins,
       stubbing,
+      kafkaProtocolOnly,
       late,
       deferring,
       embedding(embedded, assets, files),
@@ -121,6 +122,27 @@ const stubbing = {
     build.onResolve({ filter: anyOf(stubs) }, ({ path }) => ({ path, namespace: 'stub' }));
     build.onLoad({ filter: /.*/, namespace: 'stub' }, ({ path }) => ({
       contents: `throw Object.assign(new Error(${JSON.stringify(`not packaged: ${path}`)}), { code: 'MODULE_NOT_FOUND' });`,
+    }));
+  },
+};
+
+/**
+ * The Kafka connector uses the library's connections and requests. Its clients, and the validators of their options,
+ * would be compiled at every start for nothing.
+ */
+const kafkaProtocolOnly = {
+  name: 'kafka-protocol-only',
+  setup(build) {
+    const filter = /^(?:\.\/(?:clients|registries)\/index|ajv\/dist\/2020)\.js$/;
+    build.onResolve({ filter }, ({ path, importer }) =>
+      importer.includes('@platformatic/kafka') ? { path, namespace: 'kafka-client' } : undefined,
+    );
+    const validator = `export class Ajv2020 {
+      addKeyword() {}
+      compile() { return () => { throw new Error('not packaged: ajv'); }; }
+    }`;
+    build.onLoad({ filter: /.*/, namespace: 'kafka-client' }, ({ path }) => ({
+      contents: path.startsWith('ajv') ? validator : 'export {};',
     }));
   },
 };

@@ -3,8 +3,13 @@ import { findMember, member } from '../../kernels/index.ts';
 
 const NO_MEMBER = { name: null, index: -1 };
 
+/** Whether `bytes[at, end)` is a JSON object or array. */
+export function isJsonContainer(bytes: Buffer, at: number, end: number): boolean {
+  return findMember(bytes, at, end, NO_MEMBER);
+}
+
 export function isJson(bytes: Buffer): boolean {
-  if (findMember(bytes, 0, bytes.length, NO_MEMBER)) return true;
+  if (isJsonContainer(bytes, 0, bytes.length)) return true;
   try {
     JSON.parse(bytes.toString());
     return true;

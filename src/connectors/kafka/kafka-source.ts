@@ -6,9 +6,10 @@
  * share of every partition that has messages, the oldest first.
  */
 import type { SourceSpec } from '../../job/index.ts';
+import { ByteSink } from '../../kernels/index.ts';
 import type { CheckedContext } from '../connector.ts';
 import { failed, unavailable } from '../external/errors.ts';
-import { routeLines } from '../external/route-lines.ts';
+import { routeText } from '../external/route-lines.ts';
 import type {
   Source,
   SourceOptions,
@@ -51,6 +52,7 @@ export class KafkaSource implements Source {
   readonly #reader: TopicReader;
   readonly #decoder: MessageDecoder;
   readonly #publisher: GroupPublisher | null;
+  readonly #text = new ByteSink(2 * STEP_BYTES);
   /** What `splits` has chosen, while it is being fetched. */
   #piece: Piece | null = null;
   #isWaiting = false;
@@ -131,7 +133,7 @@ export class KafkaSource implements Source {
     const advanced = queues.filter((queue) => queue.position !== this.#offsetOf(queue));
     const isDue = this.#context.clock.now() - this.#steppedAt >= EMPTY_STEP_MS;
     if (advanced.some((queue) => isDue || queue.hasEnded))
-      return this.#step(first, { lines: [], rejected: [] });
+      return this.#step(first, this.#nothingDecoded());
     if (queues.every((queue) => queue.hasEnded)) return { kind: 'end' };
     this.#isWaiting = true;
     return { kind: 'waiting' };
@@ -155,6 +157,11 @@ export class KafkaSource implements Source {
       : this.#readFrom(ready, STEP_BYTES / ready.length, first, most);
   }
 
+  #nothingDecoded(): Decoded {
+    this.#text.reset(2 * STEP_BYTES);
+    return { text: this.#text, count: 0, rejected: [] };
+  }
+
   /** Takes about `bytes` from each of `queues`. */
   async #readFrom(
     queues: PartitionQueue[],
@@ -162,13 +169,9 @@ export class KafkaSource implements Source {
     first: number,
     most: number,
   ): Promise<SourceRecords> {
-    const decoded: Decoded = { lines: [], rejected: [] };
+    const decoded = this.#nothingDecoded();
     for (const queue of queues) {
-      await this.#decoder.decode(
-        queue.index,
-        queue.take(most - decoded.lines.length, bytes),
-        decoded,
-      );
+      await this.#decoder.decode(queue.index, queue.take(most - decoded.count, bytes), decoded);
     }
     return this.#step(first, decoded);
   }
@@ -189,9 +192,9 @@ export class KafkaSource implements Source {
   }
 
   /** Everything that was taken from the queues is decoded, so the position moves to theirs. */
-  async #step(first: number, { lines, rejected }: Decoded): Promise<SourceRecords> {
+  async #step(first: number, { text, count, rejected }: Decoded): Promise<SourceRecords> {
     this.#reader.resume();
-    const step = await routeLines(this.#task, first, lines);
+    const step = await routeText(this.#task, first, { text: text.take(), lines: count });
     this.position = {
       offsets: this.#reader.queues.map(({ position }) => position),
       records: this.position.records + step.count,

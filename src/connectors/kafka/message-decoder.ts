@@ -1,13 +1,13 @@
 /** Turns fetched messages into records of one line: their values, or with `envelope` a JSON object for each. */
 import { isUtf8 } from 'node:buffer';
 import type { SourceSpec } from '../../job/index.ts';
-import { textOfBytes } from '../../kernels/index.ts';
+import { type ByteSink, type Bytes, bytesOf, textOfBytes } from '../../kernels/index.ts';
 import { LINE_BYTES_MAX } from '../../tuples/index.ts';
 import type { ConnectorContext } from '../connector.ts';
 import type { RejectedRecord } from '../source.ts';
 import type { AvroSchema } from './avro-schema.ts';
 import { BadData, within } from './bad-data.ts';
-import { isJson } from './json-bytes.ts';
+import { isJson, isJsonContainer } from './json-bytes.ts';
 import type { DataFormat, KafkaSourceOptions } from './options.ts';
 import type { StoredMessage } from './record-batch.ts';
 import { SchemaRegistry, schemaIdOf, WIRE_HEADER_BYTES } from './schema-registry.ts';
@@ -19,7 +19,9 @@ const SPACE = 32;
 const TIME_MAX = 253_402_300_799_999;
 
 export interface Decoded {
-  readonly lines: Buffer[];
+  /** Whole lines, each with its line feed. */
+  readonly text: ByteSink;
+  count: number;
   readonly rejected: RejectedRecord[];
 }
 
@@ -46,11 +48,14 @@ export class MessageDecoder {
     messages: readonly StoredMessage[],
     decoded: Decoded,
   ): Promise<void> {
+    if (this.#copyValues(messages, decoded)) return;
     await this.#loadSchemas(messages);
     for (const message of messages) {
       try {
         const line = this.#line(partition, message);
-        if (line !== null) decoded.lines.push(line);
+        if (line === null) continue;
+        appendLine(decoded.text, bytesOf(line), 0, line.length);
+        decoded.count += 1;
       } catch (error) {
         if (!(error instanceof BadData)) throw error;
         const id = `${this.#topic}/${partition}@${message.offset}`;
@@ -70,6 +75,30 @@ export class MessageDecoder {
       url,
       count: this.#tombstones,
     });
+  }
+
+  /** The usual case, in which every value is a record as it is. Otherwise it adds nothing, and returns false. */
+  #copyValues(messages: readonly StoredMessage[], decoded: Decoded): boolean {
+    const { options, spec } = this.#context;
+    const isJsonRead = this.#valueFormat === 'json';
+    const isTextRead = this.#valueFormat === 'text' && spec.format !== 'json';
+    if (options.envelope || !(isJsonRead || isTextRead)) return false;
+    const { text } = decoded;
+    const start = text.length;
+    const isCopied = messages.every(({ records, valueAt: at, valueLength: length }) => {
+      if (length < 0 || length > LINE_BYTES_MAX) return false;
+      if (isJsonRead && !isJsonContainer(records.bytes, at, at + length)) return false;
+      appendLine(text, records, at, length);
+      return true;
+    });
+    const lines = text.bytes.subarray(start, text.length);
+    const isPlain = isCopied && (isTextRead || (isUtf8(lines) && !lines.includes(CR)));
+    if (isPlain && countOf(LF, lines) === messages.length) {
+      decoded.count += messages.length;
+      return true;
+    }
+    text.length = start;
+    return false;
   }
 
   async #loadSchemas(messages: readonly StoredMessage[]): Promise<void> {
@@ -140,6 +169,18 @@ export class MessageDecoder {
       throw new BadData(`has the schema ${id}, which is not in the registry`);
     return schema.toJson(bytes.subarray(WIRE_HEADER_BYTES));
   }
+}
+
+function appendLine(text: ByteSink, from: Bytes, at: number, length: number): void {
+  text.reserve(length + 1);
+  text.append(from, at, length);
+  text.bytes[text.length++] = LF;
+}
+
+function countOf(byte: number, bytes: Buffer): number {
+  let count = 0;
+  for (let at = bytes.indexOf(byte); at >= 0; at = bytes.indexOf(byte, at + 1)) count += 1;
+  return count;
 }
 
 /** Valid JSON has line breaks only between its tokens. */

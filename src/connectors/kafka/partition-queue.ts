@@ -85,7 +85,7 @@ export class PartitionQueue {
       const message = this.#rest.pop();
       if (message !== undefined) {
         messages.push(message);
-        size += 1 + (message.key?.length ?? 0) + (message.value?.length ?? 0);
+        size += 1 + Math.max(0, message.keyLength) + Math.max(0, message.valueLength);
         this.#takenTo = message.offset + 1;
       }
       if (this.#rest.length > 0) continue;

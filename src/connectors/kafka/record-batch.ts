@@ -4,6 +4,7 @@
  * The client library has a codec too, but it checks no CRC, decompresses a whole response at once, cannot
  * repeat a header name, and encodes seven times more slowly.
  */
+import type { Bytes } from '../../kernels/index.ts';
 import { kafka } from './load-kafka.ts';
 
 export type Compression = 'none' | 'gzip' | 'snappy' | 'lz4' | 'zstd';
@@ -18,8 +19,40 @@ export interface Message {
   readonly time: number;
 }
 
-export interface StoredMessage extends Message {
+/** A fetched message. Its key and value are only located, because a Buffer for each costs more than decoding. */
+export class StoredMessage implements Message {
+  readonly time: number;
   readonly offset: number;
+  /** The uncompressed records of its batch. */
+  readonly records: Bytes;
+  /** A length of -1 stands for null. */
+  readonly keyLength: number;
+  readonly keyAt: number;
+  readonly valueLength: number;
+  readonly valueAt: number;
+  readonly headers: readonly Header[];
+
+  constructor(cursor: Cursor, { firstOffset, firstTime }: Batch, hasOwnTime: boolean) {
+    cursor.varint(); // length
+    cursor.at += 1; // attributes
+    const timeDelta = cursor.varint();
+    this.time = hasOwnTime ? firstTime + timeDelta : firstTime;
+    this.offset = firstOffset + cursor.varint();
+    this.records = cursor;
+    this.keyLength = cursor.varint();
+    this.keyAt = cursor.skip(this.keyLength);
+    this.valueLength = cursor.varint();
+    this.valueAt = cursor.skip(this.valueLength);
+    this.headers = cursor.headers();
+  }
+
+  get key(): Buffer | null {
+    return fieldAt(this.records.bytes, this.keyAt, this.keyLength);
+  }
+
+  get value(): Buffer | null {
+    return fieldAt(this.records.bytes, this.valueAt, this.valueLength);
+  }
 }
 
 /** A batch as fetched, whose messages are not decoded yet. */
@@ -109,25 +142,16 @@ export function markerOf(batch: Batch): 'abort' | 'commit' | null {
   return type === 1 ? 'commit' : null;
 }
 
-export function decodeBatch({ bytes, firstOffset, firstTime }: Batch): StoredMessage[] {
+export function decodeBatch(batch: Batch): StoredMessage[] {
+  const { bytes } = batch;
   const attributes = bytes.readInt16BE(AT.attributes);
   const count = bytes.readInt32BE(AT.count);
   if (count === 0) return [];
   const codec = kafka().compressionsAlgorithmsByBitmask[attributes & CODEC_BITS];
   const cursor = new Cursor(codec.decompressSync(bytes.subarray(AT.records)));
+  const hasOwnTime = (attributes & LOG_APPEND_TIME) === 0;
   const messages: StoredMessage[] = [];
-  for (let i = 0; i < count; i++) {
-    cursor.varint(); // length
-    cursor.at += 1; // attributes
-    const timeDelta = cursor.varint();
-    messages.push({
-      time: attributes & LOG_APPEND_TIME ? firstTime : firstTime + timeDelta,
-      offset: firstOffset + cursor.varint(),
-      key: cursor.field(),
-      value: cursor.field(),
-      headers: cursor.headers(),
-    });
-  }
+  for (let i = 0; i < count; i++) messages.push(new StoredMessage(cursor, batch, hasOwnTime));
   return messages;
 }
 
@@ -169,12 +193,14 @@ export function encodeBatch(
 }
 
 /** Reads and writes zigzag varints. It uses arithmetic, because time differences exceed 32 bits. */
-class Cursor {
+class Cursor implements Bytes {
   readonly bytes: Buffer;
+  readonly view: DataView;
   at = 0;
 
   constructor(bytes: Buffer) {
     this.bytes = bytes;
+    this.view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
   }
 
   varint(): number {
@@ -188,11 +214,17 @@ class Cursor {
     return isNegative ? -value - 1 : value;
   }
 
+  /** Moves past a field, and returns where it begins. */
+  skip(length: number): number {
+    const { at } = this;
+    if (length > 0) this.at += length;
+    if (this.at > this.bytes.length) throw new UnreadableBatch('a message exceeds its batch');
+    return at;
+  }
+
   field(): Buffer | null {
     const length = this.varint();
-    if (length < 0) return null;
-    this.at += length;
-    return this.bytes.subarray(this.at - length, this.at);
+    return fieldAt(this.bytes, this.skip(length), length);
   }
 
   headers(): readonly Header[] {
@@ -202,7 +234,8 @@ class Cursor {
   }
 
   putMessage({ key, value, headers }: Message, timeDelta: number, offsetDelta: number): void {
-    const fields = headers.flatMap(([name, bytes]) => [Buffer.from(name), bytes]);
+    const fields: (Buffer | null)[] = [];
+    for (const [name, bytes] of headers) fields.push(Buffer.from(name), bytes);
     let length = 1 + varintSize(timeDelta) + varintSize(offsetDelta) + varintSize(headers.length);
     length += fieldSize(key) + fieldSize(value);
     for (const field of fields) length += fieldSize(field);
@@ -228,6 +261,10 @@ class Cursor {
     for (; rest >= 128; rest = Math.floor(rest / 128)) this.bytes[this.at++] = (rest % 128) | 0x80;
     this.bytes[this.at++] = rest;
   }
+}
+
+function fieldAt(bytes: Buffer, at: number, length: number): Buffer | null {
+  return length < 0 ? null : bytes.subarray(at, at + length);
 }
 
 function zigzag(value: number): number {
