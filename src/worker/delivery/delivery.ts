@@ -66,7 +66,12 @@ export class Delivery {
     const { clock, log } = host;
     this.#options = options;
     this.#log = deliveryLog;
-    this.#undelivered = new Undelivered(fs, outputFileName(output), deliveryLog.state.delivered);
+    this.#undelivered = new Undelivered(
+      fs,
+      outputFileName(output),
+      deliveryLog.state.delivered,
+      signal,
+    );
     const writer = { job: output.id, id: bound.id, epoch };
     this.#letters = new RejectedRecords({ fs, clock, stage: 'sink', ...writer });
     this.#outage = new Outage({ clock, log, signal, show: waitsFor });
@@ -88,7 +93,15 @@ export class Delivery {
 
   /** Delivers until it is flushed, through any outage. @throws FENCED, CONNECTOR_FAILED */
   async run(): Promise<void> {
-    await this.#writeLetters();
+    try {
+      await this.#writeLetters();
+      await this.#deliverThroughOutages();
+    } finally {
+      await this.#undelivered.close();
+    }
+  }
+
+  async #deliverThroughOutages(): Promise<void> {
     for (;;) {
       let connection: Connection<Destination> | null = null;
       try {
@@ -146,7 +159,8 @@ export class Delivery {
       const mode = this.#mode;
       this.#wake = new AbortController();
       const wanted = { bytes: limits.bytes, records: this.#records };
-      const isFull = await this.#undelivered.fill(wanted);
+      await this.#undelivered.fill(wanted);
+      const isFull = this.#undelivered.isFull(wanted);
       const isEmpty = this.#undelivered.readTo === this.#log.state.delivered;
       if (!isEmpty) deadline ??= host.clock.now() + limits.waitMs;
       const left = deadline === null ? null : deadline - host.clock.now();
@@ -162,19 +176,14 @@ export class Delivery {
 
   /** Resolves when the output log grows, when the mode changes, at the end of the attempt, or after `ms`. */
   async #moreOutput(ms: number | null): Promise<void> {
-    const { fs, output, host, signal: attempt } = this.#options;
+    const { host, signal: attempt } = this.#options;
     const done = new AbortController();
-    const { signal } = done;
-    const grown = async (): Promise<void> => {
-      const from = this.#undelivered.readTo;
-      for await (const _ of fs.tail(outputFileName(output), { from, signal })) return;
-    };
-    const events = [grown(), ...(ms === null ? [] : [sleep(host.clock, ms, signal)])];
+    const late = ms === null ? [] : [sleep(host.clock, ms, done.signal)];
+    const event = Promise.race([this.#undelivered.more(), ...late]);
     try {
-      await orAborted(orAborted(Promise.race(events), this.#wake.signal), attempt);
+      await orAborted(orAborted(event, this.#wake.signal), attempt);
     } finally {
       done.abort();
-      await Promise.allSettled(events);
     }
   }
 
@@ -182,7 +191,8 @@ export class Delivery {
     const { delivered: from, results } = this.#log.state;
     const lines = await this.#undelivered.before(to);
     const skipped = new Set(this.#log.state.skipped);
-    const numbers = lines.map((_, i) => results + i).filter((number) => !skipped.has(number));
+    const all = lines.map((_, i) => results + i);
+    const numbers = skipped.size === 0 ? all : all.filter((number) => !skipped.has(number));
     const records = numbers.map((number) => this.#recordOf(lines[number - results]));
     this.#options.signal.throwIfAborted();
     failpoint('delivery.before-append');

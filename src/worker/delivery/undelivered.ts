@@ -1,14 +1,21 @@
-/** The results at the head of a sink's output log that have not been delivered, read ahead in memory. */
+/**
+ * The results at the head of a sink's output log that have not been delivered, read ahead in memory.
+ * One reader follows the log throughout: a new one would scan a segment from its start for each batch.
+ */
 import type { BatchLimits } from '../../connectors/index.ts';
-import { assert } from '../../core/index.ts';
+import { assert, fault } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
 
 const LINE_FEED = 10;
-const READ_BYTES = 1024 * 1024;
+
+type Limits = Pick<BatchLimits, 'bytes' | 'records'>;
 
 export class Undelivered {
   readonly #fs: FileSystem;
   readonly #name: string;
+  readonly #stop = new AbortController();
+  readonly #pieces: AsyncIterator<Uint8Array>;
+  #reading: Promise<void> | null = null;
   /** Without their line feeds. */
   #lines: Buffer[] = [];
   /** The start of a line whose end has not been read. */
@@ -18,7 +25,9 @@ export class Undelivered {
   #to: number;
   #readTo: number;
 
-  constructor(fs: FileSystem, name: string, from: number) {
+  constructor(fs: FileSystem, name: string, from: number, attempt: AbortSignal) {
+    const signal = AbortSignal.any([attempt, this.#stop.signal]);
+    this.#pieces = fs.tail(name, { from, signal })[Symbol.asyncIterator]();
     this.#fs = fs;
     this.#name = name;
     this.#from = from;
@@ -30,21 +39,34 @@ export class Undelivered {
     return this.#readTo;
   }
 
-  /** Reads until the limits are reached (true) or the log has no more (false). */
-  async fill({ bytes, records }: Pick<BatchLimits, 'bytes' | 'records'>): Promise<boolean> {
-    const isFull = (): boolean => this.#lines.length >= records || this.#to - this.#from >= bytes;
-    if (isFull()) return true;
+  isFull({ bytes, records }: Limits): boolean {
+    return this.#lines.length >= records || this.#to - this.#from >= bytes;
+  }
+
+  /** Reads until the limits are reached or the log has no more. */
+  async fill(limits: Limits): Promise<void> {
+    if (this.isFull(limits)) return;
     const { length } = await this.#fs.stat(this.#name);
-    while (!isFull() && this.#readTo < length) {
-      const range = { from: this.#readTo, to: Math.min(length, this.#readTo + READ_BYTES) };
-      // A copy, because the pieces may be views of the file's cache.
-      for await (const piece of this.#fs.read(this.#name, range)) this.#add(Buffer.from(piece));
-    }
-    return isFull();
+    while (!this.isFull(limits) && this.#readTo < length) await this.more();
+  }
+
+  /** Resolves when more of the log has been read, however long that takes. */
+  more(): Promise<void> {
+    this.#reading ??= this.#pieces.next().then(({ done, value }) => {
+      if (done === true) throw fault('FILE_MISSING', { name: this.#name });
+      this.#add(Buffer.from(value)); // a copy, because the piece may be a view of the file's cache
+      this.#reading = null;
+    });
+    return this.#reading;
+  }
+
+  async close(): Promise<void> {
+    this.#stop.abort();
+    await this.#pieces.return?.();
   }
 
   /** The end of the largest batch within the limits; null if there is no result. */
-  cut({ bytes, records }: Pick<BatchLimits, 'bytes' | 'records'>): number | null {
+  cut({ bytes, records }: Limits): number | null {
     let [count, size] = [0, 0];
     for (const { length } of this.#lines) {
       if (count === records || (count > 0 && size + length + 1 > bytes)) break;
