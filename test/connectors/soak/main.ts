@@ -16,11 +16,36 @@ function count(what: string, by = 1): void {
   totals.set(what, (totals.get(what) ?? 0) + by);
 }
 
-/** @throws unless the destination has each of the ids from 0 to `sent` exactly once */
-async function compare({ target, name }: Scenario, sent: number): Promise<void> {
+/** Bugs in delivery, and what the comparison must then find. */
+const PLANTS = {
+  lost: 'records: records.slice(1)',
+  surplus: 'records: [...records, records[0]]',
+} as const;
+
+async function differences({ target, name }: Scenario, sent: number) {
   const ids = await target.read(name);
   const distinct = new Set(ids.filter((id) => Number.isInteger(id) && id >= 0 && id < sent));
-  const [lost, surplus] = [sent - distinct.size, ids.length - distinct.size];
+  return { lost: sent - distinct.size, surplus: ids.length - distinct.size };
+}
+
+/** Proves that this harness and the target's reader notice a lost record, and a duplicated one. */
+async function detectPlants(target: SoakTarget, workshop: Workshop, dir: string): Promise<void> {
+  for (const kind of ['lost', 'surplus'] as const) {
+    const to = `destination.append({ from, to, ${PLANTS[kind]} })`;
+    const from = 'destination.append({ from, to, records })';
+    const program = await workshop.build([{ file: 'worker/delivery/delivery.ts', from, to }]);
+    const scenario = { target, count: () => {}, random: seededRandom(1), name: `planted_${kind}` };
+    const found = await differences(scenario, await killedRuns(scenario, program, dir));
+    const result = `${scenario.name}: ${found.lost} lost, ${found.surplus} duplicated or foreign`;
+    if (found[kind] === 0) throw new Error(`a planted bug went unnoticed; ${result}`);
+    console.log(`${result}, as expected`);
+  }
+}
+
+/** @throws unless the destination has each of the ids from 0 to `sent` exactly once */
+async function compare(scenario: Scenario, sent: number): Promise<void> {
+  const { name } = scenario;
+  const { lost, surplus } = await differences(scenario, sent);
   const result = `${name}: ${sent} records, ${lost} lost, ${surplus} duplicated or foreign`;
   if (sent === 0 || lost > 0 || surplus > 0) throw new Error(result);
   console.log(result);
@@ -31,6 +56,7 @@ async function soak(target: SoakTarget, workshop: Workshop): Promise<void> {
   const program = await workshop.build();
   const cluster = await Cluster.make([], null, { env: target.env });
   try {
+    await detectPlants(target, workshop, cluster.dir);
     await cluster.grow(3);
     await cluster.voters(3);
     await cluster.whole();
