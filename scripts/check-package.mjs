@@ -29,6 +29,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { judgeDemoJob, writeDemoJob } from './lib/demo-job.mjs';
+import { probeKafka } from './lib/kafka-probe.mjs';
 import { probeLibraries } from './lib/library-probes.mjs';
 import { Complaint, root, withComplaints } from './lib/setup.mjs';
 import { makeSigns } from './make-signs.mjs';
@@ -88,6 +89,7 @@ await withComplaints(async () => {
     await check('runs a job and stores files on a three-node cluster', clusterRuns);
     await check('embeds the web UI and the Prometheus alerts', pageIsInside);
     await check('loads the client library of each connector', librariesLoad);
+    await check('copies a Kafka topic with each codec', kafkaRuns);
     await check('comes in a wheel that gives both the package and the command', () =>
       checkWheel(place),
     );
@@ -153,6 +155,11 @@ function versionAnswers() {
 function librariesLoad() {
   const env = { PATH: join(place, 'path'), HOME: place, TMPDIR: place };
   return probeLibraries(join(place, 'rainstorm'), { dir: join(place, 'libraries'), env });
+}
+
+function kafkaRuns() {
+  const env = { PATH: join(place, 'path'), HOME: place, TMPDIR: place };
+  return probeKafka(join(place, 'rainstorm'), { dir: join(place, 'kafka'), env });
 }
 
 async function demoRuns() {

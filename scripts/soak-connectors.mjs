@@ -1,7 +1,8 @@
 /**
  * `npm run soak:connectors -- NAME [RUNS [FIRST_SEED]]`: jobs write to a real server while the engine is
  * killed, a writer is paused until it is a zombie, and the server restarts. An independent client then
- * reads back every record. NAME is a folder of test/connectors that has a soak.ts.
+ * reads back every record. Two planted bugs first prove that a lost or duplicated one is noticed.
+ * NAME is a folder of test/connectors that has a soak.ts.
  */
 import { join } from 'node:path';
 import { run } from './lib/children.mjs';

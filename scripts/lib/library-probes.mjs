@@ -56,13 +56,18 @@ export async function probeLibraries(command, { dir, env, tooOld = [] }) {
   return outcomes.join(', ');
 }
 
-function runJob(command, { name, sink, dir, env }) {
+/** Writes a job that copies `source` to `sink`, and returns the name of its file. */
+export function writeJob(dir, name, { source, sink }) {
   const stages = [{ name: 'same', type: 'transform', run: 'identity' }];
-  const job = { sources: [{ file: 'in.jsonl' }], stages, sink };
-  writeFileSync(join(dir, `${name}.yaml`), JSON.stringify(job));
+  writeFileSync(join(dir, `${name}.yaml`), JSON.stringify({ sources: [source], stages, sink }));
+  return `${name}.yaml`;
+}
+
+function runJob(command, { name, sink, dir, env }) {
+  const file = writeJob(dir, name, { source: { file: 'in.jsonl' }, sink });
   const options = { cwd: dir, env: { ...env, ...CREDENTIALS }, timeout: RUN_MS };
   return new Promise((resolve) => {
-    execFile(command, ['run', `${name}.yaml`], options, (error, _, stderr) =>
+    execFile(command, ['run', file], options, (error, _, stderr) =>
       resolve({ isDone: error === null, stderr }),
     );
   });
