@@ -1,0 +1,113 @@
+"""client.py BROKER COMMAND ARGUMENT...: the independent producer and consumer. Prints its answer as JSON."""
+
+import json
+import multiprocessing
+import sys
+import time
+
+from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, Producer, TopicPartition, admin
+from steps import is_paid, reshape
+
+PARTITIONS = 3
+COUNTRIES = ['de', 'fr', 'us', 'br', 'in', 'jp', 'ke']
+SILENCE_SECONDS = 30
+CONFIG = {'bootstrap.servers': sys.argv[1], 'log_level': 0}
+
+
+def order(number, created=1_800_000_000.5):
+    return {
+        'id': number,
+        'customer': f'customer-{number * 7919 % 100_000}',
+        'country': COUNTRIES[number % len(COUNTRIES)],
+        'status': 'cancelled' if number % 4 == 0 else 'paid',
+        'price': number % 9973 / 4,
+        'quantity': 1 + number % 5,
+        'created': created,
+    }
+
+
+def expected_ids(count):
+    return [number for number in range(int(count)) if is_paid(order(number))]
+
+
+def create(*topics):
+    client = admin.AdminClient(CONFIG)
+    for future in client.create_topics([admin.NewTopic(topic, PARTITIONS, 1) for topic in topics]).values():
+        future.result()
+
+
+def fill(topic, count):
+    """Write the orders, and return how many results they have."""
+    producer = Producer({**CONFIG, 'enable.idempotence': True, 'queue.buffering.max.messages': 0})
+    for number in range(int(count)):
+        producer.produce(topic, json.dumps(order(number)), partition=number % PARTITIONS)
+    if producer.flush(SILENCE_SECONDS):
+        sys.exit('the broker did not take every order')
+    return len(expected_ids(count))
+
+
+def read(topic, count):
+    """The committed messages with their arrival times: at least `count`, and then up to the end of the topic."""
+    settings = {'group.id': 'bench', 'enable.auto.commit': False, 'enable.partition.eof': True}
+    consumer = Consumer({**CONFIG, **settings, 'isolation.level': 'read_committed', 'fetch.queue.backoff.ms': 5})
+    consumer.assign([TopicPartition(topic, index, OFFSET_BEGINNING) for index in range(PARTITIONS)])
+    arrived, ended = [], set()
+    while len(arrived) < count or len(ended) < PARTITIONS:
+        message = consumer.poll(SILENCE_SECONDS)
+        if message is None:
+            sys.exit(f'{topic} has {len(arrived)} results instead of {count}')
+        if message.error() is None:
+            arrived.append((message.value(), time.time()))
+            ended.discard(message.partition())
+        elif message.error().code() == KafkaError._PARTITION_EOF:
+            ended.add(message.partition())
+        else:
+            sys.exit(str(message.error()))
+    consumer.close()
+    return arrived
+
+
+def checked(arrived, ids):
+    """The results in order of arrival. Exits unless each of the orders `ids` has its result exactly once."""
+    results = json.loads(b'[%b]' % b','.join(value for value, _ in arrived))
+    if sorted(result['id'] for result in results) != ids:
+        sys.exit('results are missing or duplicated')
+    for result in results:
+        if result != reshape(order(result['id'], result['created'])):
+            sys.exit(f'wrong result: {result}')
+    return results
+
+
+def check(topic, count):
+    ids = expected_ids(count)
+    return len(checked(read(topic, len(ids)), ids))
+
+
+def send_steadily(topic, count, rate):
+    producer = Producer(CONFIG)
+    producer.list_topics(topic)
+    start, sent = time.monotonic(), 0
+    while sent < count:
+        time.sleep(0.001)
+        due = min(count, int((time.monotonic() - start) * rate))
+        for number in range(sent, due):
+            producer.produce(topic, json.dumps(order(number, time.time())), partition=number % PARTITIONS)
+        sent = due
+        producer.poll(0)
+    producer.flush()
+
+
+def latency(source, sink, count, rate, warm_up):
+    """Milliseconds from each order's `produce` to its result's `poll`, sorted, without the first `warm_up` orders."""
+    ids = expected_ids(count)
+    sender = multiprocessing.Process(target=send_steadily, args=(source, int(count), int(rate)))
+    sender.start()
+    arrived = read(sink, len(ids))
+    sender.join()
+    pairs = zip(checked(arrived, ids), arrived)
+    return sorted(1000 * (at - result['created']) for result, (_, at) in pairs if result['id'] >= int(warm_up))
+
+
+if __name__ == '__main__':
+    commands = {'create': create, 'fill': fill, 'check': check, 'latency': latency}
+    print(json.dumps(commands[sys.argv[2]](*sys.argv[3:])))
