@@ -32,6 +32,11 @@ export const connectorFaults = {
     exit: 1,
     says: "the job's SQLite database {path} is not on {here}; restore the file or start the node on {host}, and run the job again",
   },
+  RESTART_SENDS_AGAIN: {
+    domain: 'user',
+    exit: 2,
+    says: 'the unfinished run of {name} has sent results to {url}, and --restart would send them a second time, because RainStorm never deletes there; leave out --restart to resume, or add --overwrite to start over anyway',
+  },
   DESTINATION_DELIVERED: {
     domain: 'user',
     exit: 2,

@@ -226,6 +226,15 @@ export class Leader {
   }
 
   /**
+   * Suspends a job that another process will resume once this leader has closed. `watch` shows it
+   * at work until then.
+   */
+  handOver(job: string): Promise<JobView> {
+    this.#watchers.hide(job);
+    return this.#requests.suspend(job);
+  }
+
+  /**
    * Goes on with a suspended or failed job; resolves when that is decided. One that was to be stopped
    * goes on to stop. Nothing happens to one that is at work.
    * @throws Fault JOB_UNKNOWN, JOB_NAME_TAKEN, JOB_STATE_REFUSED when it has ended or is being stopped

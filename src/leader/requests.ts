@@ -187,7 +187,8 @@ function elasticStage(plan: JobPlan, name: string, tasks: number): number {
     throw fault('STAGE_HAS_TIMES', { stage: name, behind: part.of });
   }
   if (part?.mode === 'ordered') throw fault('STAGE_KEEPS_STATE', { stage: part.of });
-  if (stage.kind === 'aggregate' && !canMoveState(plan, stage.index)) {
+  const mayScale = stageSpecOf(plan, stage.index).tasksMax > 0 || plan.spec.autoscale !== false;
+  if (stage.kind === 'aggregate' && !(mayScale && canMoveState(plan, stage.index))) {
     throw fault('STAGE_KEEPS_STATE', { stage: name });
   }
   const most = Math.max(stage.tasks, tasks, 2);

@@ -178,7 +178,9 @@ async function openParts(
   const bootId = randomId(random);
   const identity: Identity = { node: `${LOCAL}#${bootId}`, role: 'node', term: () => control.term };
   const transport = makeTransport(options.transport ?? 'in-process', identity, clock, log);
+  let isHandingOver = false;
   const worker = new Worker({
+    isHandingOver: () => isHandingOver,
     fs,
     kernels,
     transport,
@@ -241,9 +243,9 @@ async function openParts(
   // Tasks meet where any user of the machine may connect; commands are answered on the socket only.
   const acceptTasks = (connection: Connection): void =>
     dispatch(connection, [worker.receiverFor(connection)]);
-  const hostFor = guestHosts({ jobs, fs, operators, random, clock });
+  const guests = guestHosts({ jobs, fs, operators, random, clock });
   const methodsForGuest = (): RpcMethods => {
-    const host = hostFor();
+    const host = guests.host();
     return methodsOf<GuestHost>(guestRequests, () => host);
   };
   const acceptCommands = (connection: Connection): Receiver =>
@@ -258,7 +260,10 @@ async function openParts(
   closers.push(await listenForCommands(dir, identity, clock, log, acceptCommands));
   if (options.idle) return service;
   const me = { node: identity.node, address: tasks.address, cores: availableParallelism() };
-  closers.push(await joinLeader(leader, transport, me, log));
+  closers.push(await joinLeader(leader, transport, me, log), () => {
+    isHandingOver = true;
+    return guests.handOver(leader);
+  });
   return service;
 }
 

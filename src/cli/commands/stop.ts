@@ -35,6 +35,14 @@ async function stopped(service: Service, job: string, mode: StopMode, io: Io): P
       `Draining ${view.name}: finishing the records that it has already read\n`,
     );
   }
+  const sources = view.state === 'stopping' ? (await service.spec(view.job)).sources : [];
+  const followed = sources.find(({ follow }) => follow);
+  if (followed !== undefined) {
+    await write(
+      io.stderr,
+      `A stopped job cannot be resumed: its next run starts without its state and its position in ${visible(followed.file)}\n`,
+    );
+  }
   const shown = new Set<string>();
   for await (const seen of service.watch(view.job)) {
     view = seen;

@@ -14,6 +14,7 @@ import { type AcceptedSinks, acceptSinks, fitSinks } from './accept-sinks.ts';
 import { checkSpec } from './check-spec.ts';
 import { checkSources } from './checks.ts';
 import { checkClient } from './client-versions.ts';
+import { warningsOfNewFiles } from './earlier-run.ts';
 import { deliveredUrls, refuseRedelivery } from './external-systems.ts';
 import type { KnownJobs } from './known-jobs.ts';
 import {
@@ -71,7 +72,7 @@ export async function acceptJob(
   checkClient(request.client, resolved.spec);
   const fitted = await fitSinks(fs, { id, spec: resolved.spec }, accepted);
   checkSpec(fitted.spec, options.specBytesMax);
-  const notes = [...listed.notes, ...resolved.notes];
+  const notes = [...warningsOfNewFiles(job), ...listed.notes, ...resolved.notes];
   return { resolved: { spec: fitted.spec, notes }, destinations: fitted.destinations };
 }
 

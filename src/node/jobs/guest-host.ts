@@ -4,10 +4,12 @@
  * 1. A job is suspended when its guest has exited, however that happened: nobody writes its results. If
  *    another guest has resumed the job before that is noticed, the job goes on.
  * 2. Its operators see the environment of the guest.
+ * 3. Before the host exits, the job commits what its operators are working on. The guest then resumes it
+ *    in the next owner of the data directory, without repeating a record.
  */
 import { type Clock, fault, isFault, type Random, randomId } from '../../core/index.ts';
 import type { FileSystem, FileWriter } from '../../hydfs/index.ts';
-import { isResting } from '../../leader/index.ts';
+import { isResting, type Leader } from '../../leader/index.ts';
 import type { GuestHost, GuestRequest, Submitted } from '../api/index.ts';
 import { clientOf } from './client-versions.ts';
 import type { JobManager } from './job-manager.ts';
@@ -24,10 +26,23 @@ export interface GuestHostOptions {
 /** The newest submission of each job that runs for a guest. */
 type Holders = Map<string, GuestRequest>;
 
-/** Makes what each guest is served. */
-export function guestHosts(options: GuestHostOptions): () => GuestHost {
+export interface Guests {
+  /** Makes what one guest is served. */
+  host(): GuestHost;
+  /** 3. */
+  handOver(leader: Leader): Promise<void>;
+}
+
+export function guestHosts(options: GuestHostOptions): Guests {
   const holders: Holders = new Map();
-  return () => guestHost(options, holders);
+  return {
+    host: () => guestHost(options, holders),
+    async handOver(leader) {
+      const running = leader.jobs().filter(({ job, state }) => holders.has(job) && !isResting(state));
+      // A job that cannot be suspended is ending, or recovers as after a crash.
+      await Promise.allSettled(running.map(({ job }) => leader.handOver(job)));
+    },
+  };
 }
 
 function guestHost(options: GuestHostOptions, holders: Holders): GuestHost {

@@ -59,6 +59,7 @@ import { prepareSinks } from './accept-sinks.ts';
 import { checkMended, checkOperators } from './check-operators.ts';
 import { checkSources } from './checks.ts';
 import { checkClient, checkRetryClient } from './client-versions.ts';
+import { checkEarlierRun } from './earlier-run.ts';
 import { connectorHost, inheritDelivered, releaseJob } from './external-systems.ts';
 import { JobDisk, readablePlan, removeFile } from './job-disk.ts';
 import { destinationTaken, isSameJob, KnownJobs } from './known-jobs.ts';
@@ -77,6 +78,7 @@ import { updateCode } from './update/code-update.ts';
 
 interface Checked extends AcceptedJob {
   readonly rivals: readonly JobView[];
+  readonly warnings: string[];
 }
 
 /** States of jobs at work for which no process waits any more. */
@@ -181,8 +183,7 @@ export class JobManager implements JobService {
       if (ended !== null) return { kind: 'ended', job: ended };
     }
     const id = request.id ?? randomId(this.#options.random);
-    const { resolved, destinations, rivals } = await this.#check(id, request);
-    const warnings: string[] = [];
+    const { resolved, destinations, rivals, warnings } = await this.#check(id, request);
     for (const rival of rivals) {
       await this.#giveUp(rival);
       warnings.push(...(await this.#forget(rival)));
@@ -446,7 +447,11 @@ export class JobManager implements JobService {
         { ...this.#options, known: this.#known },
         { id, request, job },
       );
-      return { ...accepted, rivals };
+      const view = this.#known.named(job.spec.name).at(0);
+      const earlier = view && { view, plan: this.#known.planOf(view.job) };
+      const run = { ...accepted, id, spec: accepted.resolved.spec, request };
+      const warnings = earlier ? await checkEarlierRun(this.#options.fs, earlier, run) : [];
+      return { ...accepted, rivals, warnings };
     });
   }
 

@@ -26,6 +26,7 @@ import {
 import { importedModules, namedEntries } from '../../operator/index.ts';
 import type { PackageManifest } from '../api/index.ts';
 import { hasResults } from '../results/export.ts';
+import { goneInput } from './earlier-run.ts';
 import { removeFile } from './job-disk.ts';
 import { scriptOf } from './package-files.ts';
 
@@ -67,7 +68,14 @@ export async function noteOnScripts(
   }
   await recordScripts(fs, plan.id, brought);
   const have = changed.length === 1 ? 'has' : 'have';
-  return `${changed.map(normalize).join(', ')} ${have} changed since this job started, so the results so far come from the old version; use --restart to recompute them`;
+  return `${changed.map(normalize).join(', ')} ${have} changed since this job started, so the results so far come from the old version${await restartAdvice(fs, plan)}`;
+}
+
+/** Recommends `--restart` only where it gives the same results again, once. */
+async function restartAdvice(fs: FileSystem, plan: JobPlan): Promise<string> {
+  if (sinkSpecs(plan.spec).some(({ connector, keep }) => connector && keep === 'all')) return '';
+  const gone = await goneInput(fs, plan);
+  return gone === null ? '; use --restart to recompute them' : `; --restart would discard them, but ${gone}`;
 }
 
 /** The scripts that differ from those that the job last ran. */

@@ -13,7 +13,8 @@
  *       stateful one are kept; another one must have had them all in this attempt. That of an ordered part
  *       depends on no input.
  *   T7  A pause lasts a moment: what has arrived is worked off for `DRAIN_MS`, then only what the
- *       operator has been given is awaited, for `GIVEN_MS`. The rest is for the next attempt.
+ *       operator has been given is awaited, for `GIVEN_MS`. The rest is for the next attempt. A handover
+ *       awaits the operator for `HANDOVER_MS`, so that no record is processed twice.
  *   T8  Where states go with the keys of a stage, a batch waits for those that it needs, and the end for what the task
  *       has to give up and to take in (`state-moves.ts`).
  *   T5  `stop` ends everything this attempt owns: operators, ports, pipeline. It is the only way out,
@@ -54,6 +55,7 @@ const OUTPUT_BYTES_MAX = 6 * 1024 * 1024;
 /** How long a paused task goes on taking what has arrived, and then awaits its operator (T7). */
 const DRAIN_MS = 500;
 const GIVEN_MS = 1000;
+const HANDOVER_MS = 60_000;
 
 /** What a running attempt works with. */
 interface Live {
@@ -69,7 +71,7 @@ export class StageTask implements Task {
   readonly #life: TaskLife<Live>;
   /** What the attempt had done when it failed; the leader judges the job by it. */
   #countsAtFailure: TaskCounts | null = null;
-  #pause: 'none' | 'draining' | 'waiting' = 'none';
+  #pause: 'none' | 'draining' | 'waiting' | 'overdue' = 'none';
   /** The ports have been told that nothing follows. */
   #endsGiven = false;
   /** The newest slot table of its own stage. */
@@ -222,7 +224,14 @@ export class StageTask implements Task {
       this.#resume();
     });
     this.#life.own(() => timer.cancel());
-    this.#life.drainWithin(clock, DRAIN_MS + GIVEN_MS);
+    const isPatient = this.#context.services.isHandingOver?.() === true;
+    this.#life.drainWithin(clock, DRAIN_MS + (isPatient ? HANDOVER_MS : GIVEN_MS));
+    if (!isPatient) return;
+    const overdue = clock.timer(DRAIN_MS + GIVEN_MS, () => {
+      this.#pause = 'overdue';
+      this.#resume();
+    });
+    this.#life.own(() => overdue.cancel());
   }
 
   stop(): Promise<void> {
@@ -376,7 +385,7 @@ export class StageTask implements Task {
     slots.progressed(inbox);
     if (phase.kind === 'running' && pipeline !== null) slots.takeNewest(pipeline);
     inbox.pause(slots.isTurning || this.#life.isHeld ? [] : this.#paused);
-    const takes = this.#pause !== 'waiting';
+    const takes = this.#pause === 'none' || this.#pause === 'draining';
     while (takes && pipeline !== null && !pipeline.full && !this.#isBackpressured(outputs)) {
       if (pipeline.isSupplied && !inbox.hasLargeBatch) break;
       const batch = inbox.take(pipeline.tuplesMax);
@@ -387,6 +396,7 @@ export class StageTask implements Task {
     }
     this.#time.enter(this.#doing(phase.live));
     const worked = (inbox.empty || !takes) && (pipeline?.idle ?? true);
+    if (this.#pause === 'overdue' && worked) this.#life.drained();
     const isOver = inbox.finished && slots.isOver;
     if (phase.kind === 'running' && takes && worked && isOver) this.#end(phase.live);
     else if (phase.kind === 'ending') {
