@@ -85,6 +85,8 @@ test('a step with two tasks is renamed and upgraded while records flow', async (
   const job = new Followed(t, COUNT, { tasks: 2 });
   const running = job.start(t);
   await job.feed(50);
+  const scaled = await job.place.run(['scale', 'job', 's', '3']);
+  t.regex(scaled.stderr, /cannot scale s while it runs, because the state of this aggregate/);
   job.edit(`s.filter(lambda r: True)\n${UPGRADED}`);
   const updating = job.update();
   job.add(5000);

@@ -13,7 +13,6 @@ from ..state.table import MISSING, Operation
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Mapping
     from typing import Any
 
     from ..runtime.runner import Runner
@@ -25,17 +24,15 @@ INPUTS = ' inputs'
 
 
 class Migration:
-    """`dropped` has, for each step, the revision before which its state no longer counts."""
-
-    def __init__(self, runner: Runner, dropped: Mapping[str, int]) -> None:
-        self._runner, self._store, self._dropped = runner, runner.context.store, dropped
+    def __init__(self, runner: Runner) -> None:
+        self._runner, self._store, self._dropped = runner, runner.context.store, runner.context.dropped
+        self._oldest = revision = max(self._dropped.values(), default=0)  # of the entries applied
         self._operators = {one.state.name: one for one in runner.built.operators if isinstance(one, StatefulOperator)}
         self._renamed: dict[str, str] = {}
         self._restored: set[str] = set()
         self._outdated: dict[tuple[str, Any], dict[Any, int]] = {}  # by step and table: the version of each key
         self._outdated_blocks: dict[tuple[str, Any], dict[int, int]] = {}  # likewise, of each spilled block
         self._splits: dict[Any, Any] = {}  # that any clock follows, including a removed one
-        revision = max(dropped.values(), default=0)
         for name, operator in self._operators.items():
             node = operator.node
             is_own = name == runner.context.graph.state_names.get(node)  # otherwise it buffers the node's output
@@ -78,6 +75,7 @@ class Migration:
             if version != wanted or self._outdated:
                 self._note_versions(name, tables, version, wanted)
             self._restored.add(name)
+            self._oldest = min(self._oldest, revision)
             fitted[name] = step.signature, tables
         self._store.apply(fitted)
 
@@ -94,6 +92,9 @@ class Migration:
                 if found and (cold := found.cold) and serial in cold.blocks:
                     self._upgrade(self._operators[name], table, cold.load_block(cold.blocks[serial]), version)
         self._store.may_compact = True
+        for inlet in self._runner.built.inlets.values():
+            if self._oldest < inlet.dropped_in:
+                inlet.discard_waiting()
         for clock in self._runner.built.clocks if self._splits else ():
             if clock.state.name not in self._restored:
                 self._restored.add(clock.state.name)

@@ -51,6 +51,7 @@ def open_part(graph: Graph, head: dict[str, Any], failed: Callable[[Failure], No
         is_short=head.get('anyOrder', False),
         unbounded=[sources[name] for name in head.get('unbounded', ()) if name in sources],
     )
+    context.dropped = head.get('dropped', {})
     return Builder(context, parts, part, lambda node: sink(context, node))
 
 

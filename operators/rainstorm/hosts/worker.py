@@ -138,7 +138,7 @@ class Worker:
         keeping = {node.label for node in graph.steps if isinstance(node, Aggregate) and node.keeps_failures()}
         self._letters = Letters(keeping, is_current)
         self.runner = Runner(builder)
-        self._migration = Migration(self.runner, head.get('dropped', {}))
+        self._migration = Migration(self.runner)
 
     def on_take(self, head: Head, _: bytes) -> None:
         from .functions import GeneratorServer

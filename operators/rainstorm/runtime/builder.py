@@ -244,6 +244,11 @@ class Builder:
         """Edges are named after the parts that they enter, whose names do not change when stateless steps do."""
         return f'{self._part_of[node].name}/{side}'
 
+    def _dropped_in(self, node: Node) -> int:
+        """The revision in which the key of `node` may last have changed; 0 if it never has."""
+        names = (self.graph.state_names.get(node), node.was) if node.is_keyed else ()
+        return max((self.context.dropped.get(name, 0) for name in names if name), default=0)
+
     def route(self, head: dict[str, Any]) -> None:
         """Take the slot tables of a frame."""
         for name, slots in head.get('slots', {}).items():
@@ -285,6 +290,8 @@ class Builder:
         progress = 'all' if merges or forwards else 'owners' if upstream.is_timed else 'none'
         outlet = Outlet(self.context, upstream, self._edge(node, side), port, self.part.mode == 'keyed', progress)
         outlet.has_times = self._needs_times(upstream)
+        if revision := self._dropped_in(node):
+            outlet.edge += f'#{revision}'
         self.outlets.append(outlet)
         return outlet
 
@@ -295,4 +302,6 @@ class Builder:
         producers = [index for index, one in enumerate(self.context.inputs) if one.part == name]
         inlet = self.inlets[edge] = Inlet(self.context, upstream, edge, producers, self.part.mode == 'keyed')
         inlet.has_keys = node.is_keyed
+        if node.is_keyed:
+            inlet.key, inlet.dropped_in = node.keys[side], self._dropped_in(node)
         return inlet

@@ -9,7 +9,7 @@ from .chunk import NEVER, Chunk
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Callable, Collection, Sequence
+    from collections.abc import Callable, Collection, Mapping, Sequence
     from typing import Any
 
     from .._inlined import Inliner
@@ -74,6 +74,7 @@ class Context:
         self.is_counted = is_counted
         self.is_short = is_short  # the input is small and complete, so windows can wait for its end
         self.unbounded = unbounded
+        self.dropped: Mapping[str, int] = {}  # by step, the revision of the job in which its state was dropped
         self.keeps_arrival_order = False  # for jobs stored in format 2
         self.counts: dict[Node, list[int]] = {node: [0, 0] for node in graph.nodes}
         self.late: Counter[Node] = Counter()

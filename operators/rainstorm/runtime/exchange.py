@@ -7,6 +7,9 @@ lines and then the tuple, so the engine still counts records, and may cut a batc
 Results must not depend on the number of tasks, so a consumer merges the tasks of a keyed part by time and rank, which
 restores the order of a single process. A part with one task ranks its records by their position in its input, which
 also serves as the time of an untimed stream. A keyed part derives the rank of each result from its cause.
+
+After `--drop-state`, the edge into that step ends in `#` and the job's revision. Records from before may have been
+routed by another key. They cannot reach their task any more, so they are discarded with the state.
 """
 
 from __future__ import annotations
@@ -16,7 +19,9 @@ from binascii import a2b_base64, b2a_base64
 from itertools import chain, compress, count, groupby, islice, repeat
 from operator import length_hint
 
+from .._loop import Loop
 from .._pickled import dumps
+from .._warnings import warn
 from ..state.errors import UnreadableStateError
 from ..state.slots import slots_of
 from .chunk import FOREVER, NEVER, SCATTERED, Chunk, gather
@@ -29,6 +34,7 @@ if TYPE_CHECKING:
     from typing import Any
 
     from .._pieces import Piece
+    from ..graph.keys import Key
     from ..graph.nodes import Node
     from .context import Context
     from .operator import Failed
@@ -210,19 +216,46 @@ class Inlet(Merge):
         self.is_ranked = keeps_ranks
         self.keeps_times = keeps_ranks or node.is_timed
         self.has_keys = False
+        self.key: Key | None = None
+        self.dropped_in = 0
 
-    def receive(self, producer: int, found: Records | int) -> None:
+    def receive(self, producer: int, found: Records | int, is_outdated: bool = False) -> None:
         side = self.producers.index(producer)
         if isinstance(found, int):
             self.advance(side, found)
         elif len(self.producers) > 1:
             keys, events = found.keys or repeat(None), found.events or repeat(None)
-            self.release(list(zip(found.times(), repeat(0), found.ranks(), keys, found.values, repeat(None), events)))
+            entries = list(zip(found.times(), repeat(0), found.ranks(), keys, found.values, repeat(None), events))
+            self.release(list(compress(entries, self._have_keys(keys, found.values))) if is_outdated else entries)
         else:
             times, ranks = found.times() if self.keeps_times else None, found.ranks() if self.is_ranked else None
             chunk = Chunk(found.values, times, ranks, found.origins, SCATTERED)
             chunk.keys, chunk.events = found.keys, found.events
+            if is_outdated:
+                chunk = chunk.select(list(compress(count(), self._have_keys(found.keys or (), found.values))))
             self.consume(chunk, ())
+
+    def discard_waiting(self) -> None:
+        """Remove the restored records that were routed by another key."""
+        waiting = self.state.table('waiting')
+        entries = list(waiting.data.values())
+        for entry, is_kept in zip(entries, self._have_keys((one[3] for one in entries), (one[4] for one in entries))):
+            if not is_kept:
+                waiting.delete(entry[:3])
+
+    def _have_keys(self, keys: Iterable[Any], records: Iterable[Any]) -> list[bool]:
+        """Whether the present code gives each record the key that it came with."""
+        assert self.key is not None
+        loop = Loop()
+        found: list[Any] = []
+        self.key.write(loop, False)
+        loop.add('put(k)')
+        loop.function('put')(iter(records), lambda error, record: found.append(error), found.append)
+        same = [bool(key == now) for key, now in zip(keys, found)]
+        if not all(same):
+            step = self.key.step
+            warn(f'old keys of {step}', f'records that were waiting for {step} under its old key are dropped too')
+        return same
 
     def advance(self, side: int, watermark: int) -> None:
         if len(self.producers) > 1:

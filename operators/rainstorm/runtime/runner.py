@@ -144,7 +144,9 @@ class Runner:
                 self._prepare(index)
                 marks += 1
             self._piece = piece
-            self.built.inlets[edge].receive(index, found)
+            name, _, revision = (edge, '', '') if edge in self.built.inlets else edge.rpartition('#')
+            inlet = self.built.inlets[name]
+            inlet.receive(index, found, int(revision or 0) < inlet.dropped_in)
         return marks
 
     def retry(self, saved: Sequence[tuple[str, int, Any]]) -> bool:

@@ -66,14 +66,19 @@ export async function checkEarlierRun(
     const { file, connector, keep, again } = output.sink;
     const before = isPipe(file) ? null : sinkWithFileOf(plan, output);
     if (before === null || !(await outputLength(fs, before))) continue;
-    const stays = connector ? delivered.includes(file) : hasEnded && destinations[i].earlier.kind === 'append';
+    const stays = connector
+      ? delivered.includes(file)
+      : hasEnded && destinations[i].earlier.kind === 'append';
     if (!stays && !connector && gone !== null) lost.push(before);
     if (stays && keep === 'last' && gone !== null) {
-      warnings.push(`${gone}, so this run overwrites the results in ${file} with ones that lack those records`);
+      warnings.push(
+        `${gone}, so this run overwrites the results in ${file} with ones that lack those records`,
+      );
     }
     if (!stays || keep === 'last' || reread === null) continue;
     const isUnasked = !hasEnded && view.state !== 'cancelled' && before.sink.again === again;
-    if (isUnasked && !request.overwrite) throw fault('RESTART_SENDS_AGAIN', { name: spec.name, url: file });
+    if (isUnasked && !request.overwrite)
+      throw fault('RESTART_SENDS_AGAIN', { name: spec.name, url: file });
     const remedy = connector ? '' : '; --overwrite replaces them instead';
     warnings.push(
       `this run reads ${reread} again, so results that the previous run wrote to ${file} are added a second time${remedy}`,
@@ -82,7 +87,9 @@ export async function checkEarlierRun(
   for (const output of lost) {
     const copy = await keepCopy(output);
     const kept = copy === null ? '' : `; a copy is kept as ${copy}`;
-    warnings.push(`${gone}, so this run replaces results in ${output.sink.file} that it may not recompute${kept}`);
+    warnings.push(
+      `${gone}, so this run replaces results in ${output.sink.file} that it may not recompute${kept}`,
+    );
   }
   return warnings;
 }
@@ -92,7 +99,9 @@ function rereadSource({ view, plan }: EarlierRun, spec: JobSpec, restart: boolea
   const hasEnded = view.state === 'finished' || view.state === 'stopped';
   if (readsNewFiles(spec) && hasEnded) return null;
   // After a finished run, `again: append` is the user's statement that the files have new content.
-  const files = plan.spec.sources.filter(({ follow }) => view.state !== 'finished' || restart || follow);
+  const files = plan.spec.sources.filter(
+    ({ follow }) => view.state !== 'finished' || restart || follow,
+  );
   const same = spec.sources.find(({ file }) => files.some((each) => each.file === file));
   return same === undefined || isPipe(same.file) || isListener(same.file) ? null : same.file;
 }
@@ -105,10 +114,12 @@ function isListener(file: string): boolean {
 export async function goneInput(fs: FileSystem, plan: JobPlan): Promise<string | null> {
   for (const [index, { file, follow, connector, pattern }] of plan.spec.sources.entries()) {
     if (!follow) continue;
-    if (connector !== undefined) return `${file} may no longer have the records that were read from it`;
+    if (connector !== undefined)
+      return `${file} may no longer have the records that were read from it`;
     const location = sourceLocation(plan, index);
     if (location.kind !== 'local') continue;
-    if (pattern === true) return `logs of ${file} that were rotated away or deleted are not read again`;
+    if (pattern === true)
+      return `logs of ${file} that were rotated away or deleted are not read again`;
     if (await wasRotated(fs, plan, index, location.path)) {
       return `${file} was rotated, and rotated files are not read again`;
     }
@@ -116,14 +127,21 @@ export async function goneInput(fs: FileSystem, plan: JobPlan): Promise<string |
   return null;
 }
 
-async function wasRotated(fs: FileSystem, plan: JobPlan, index: number, path: string): Promise<boolean> {
+async function wasRotated(
+  fs: FileSystem,
+  plan: JobPlan,
+  index: number,
+  path: string,
+): Promise<boolean> {
   const state = await lastState(fs, walFileName({ job: plan.id, stage: 0, index }));
   if (state === null) return false;
   const { position } = state;
   const now = await logFileAt(path);
   const { began } = plan.spec.sources[index];
   const isReplaced = now === null || (began !== undefined && began.inode !== now.inode);
-  return isReplaced || now.size < position.offset || 'former' in position || 'bytesBefore' in position;
+  return (
+    isReplaced || now.size < position.offset || 'former' in position || 'bytesBefore' in position
+  );
 }
 
 /** The name of the copy; null if the results are in no local file. */

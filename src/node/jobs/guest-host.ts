@@ -38,7 +38,9 @@ export function guestHosts(options: GuestHostOptions): Guests {
   return {
     host: () => guestHost(options, holders),
     async handOver(leader) {
-      const running = leader.jobs().filter(({ job, state }) => holders.has(job) && !isResting(state));
+      const running = leader
+        .jobs()
+        .filter(({ job, state }) => holders.has(job) && !isResting(state));
       // A job that cannot be suspended is ending, or recovers as after a crash.
       await Promise.allSettled(running.map(({ job }) => leader.handOver(job)));
     },

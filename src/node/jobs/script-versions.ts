@@ -75,7 +75,9 @@ export async function noteOnScripts(
 async function restartAdvice(fs: FileSystem, plan: JobPlan): Promise<string> {
   if (sinkSpecs(plan.spec).some(({ connector, keep }) => connector && keep === 'all')) return '';
   const gone = await goneInput(fs, plan);
-  return gone === null ? '; use --restart to recompute them' : `; --restart would discard them, but ${gone}`;
+  return gone === null
+    ? '; use --restart to recompute them'
+    : `; --restart would discard them, but ${gone}`;
 }
 
 /** The scripts that differ from those that the job last ran. */

@@ -1,0 +1,144 @@
+"""Stored state meets changed code: `was=`, `version=`, `upgrade=` and dropped steps."""
+
+import json
+import unittest
+
+from local_process import LocalProcess
+from rainstorm.state.store import IncompatibleStateError
+
+SOURCE = {'source': 's', 'name': 'in', 'records': {'format': 'lines'}, 'bounded': False, 'splits': True}
+TIMED = "s.timed('t', time_format='%s')\n"
+
+
+class Task:
+    """One task of a part, whose log outlives its code."""
+
+    def __init__(self, steps, part=0, parallel=False):
+        self.log, self.part, self.parallel, self.position = [], part, parallel, 0
+        self.load(steps)
+
+    def load(self, steps, **dropped):
+        self.process = LocalProcess(f"import rainstorm\ns = rainstorm.jsonl('in')\n{steps}\ns.to('out')")
+        plan = {'parallel': self.parallel, 'splitSources': []}
+        parts = self.process.ask({'kind': 'plan', **plan})[0][0]['parts']
+        part = parts[self.part]
+        inputs = [{'part': parts[self.part - 1]['name']}] if self.part else [SOURCE]
+        wanted = {'name': part['name'], 'plan': plan, 'outputs': part['outputs']}
+        opening = {'state': part['stateful'], 'part': wanted, 'inputs': inputs, 'dropped': dropped}
+        for head, data in [({'open': opening}, b''), *(({}, entry) for entry in self.log), ({}, b'')]:
+            self.process.ask({'kind': 'check', **head}, data)
+
+    def send(self, text, **tags):
+        """The output for some lines; without any, for the end of the input."""
+        count, output = text.count(b'\n'), b''
+        head = {'kind': 'batch', 'records': count, 'input': 0, 'position': self.position, **tags}
+        self.position += count
+        for answer, data in self.process.ask(head if text else {'kind': 'end'}, text):
+            split = len(data) - answer.get('state', 0)
+            output += data[:split]
+            self.log += [data[split:]] if data[split:] else []
+        return output
+
+    def feed(self, *records, **tags):
+        return list(map(json.loads, self.send(lines_of(records), **tags).splitlines()))
+
+
+def lines_of(records):
+    return ''.join(json.dumps(record) + '\n' for record in records).encode()
+
+
+def fold(options, step=1):
+    return f"@s.aggregate(key='k', {options})\ndef n(r, n=0):\n    return n + {step}"
+
+
+def process(options):
+    return f"@s.process(key='k', {options})\ndef n(r, n=0):\n    yield {{'k': r['k'], 'n': n + 1}}\n    return n + 1"
+
+
+class MigrationTest(unittest.TestCase):
+    def test_each_state_is_upgraded_once_whatever_holds_it_and_however_often_it_is_restored(self):
+        kinds = ['', "every='1h'", "last='2h', every='1h'", "gap='1h'", "ttl='1h'", 'size=9']
+        steps = [lambda more, kind=kind: TIMED + fold(', '.join(filter(None, (kind, more)))) for kind in kinds]
+        for number, step in enumerate([*steps, process]):
+            with self.subTest(number):
+                task = Task(step(''))
+                task.feed({'k': 'a', 't': 1}, {'k': 'b', 't': 1})
+                task.feed({'k': 'a', 't': 1})
+                upgraded = step('version=2, upgrade=lambda n, version: 100 * n + 10 * version')
+                task.load(upgraded)
+                task.feed({'k': 'a', 't': 1}, {'k': 'c', 't': 1})
+                task.load(upgraded)
+                results = task.feed(*({'k': key, 't': 1} for key in 'abc')) + task.feed()
+                self.assertEqual({(one['k'], one['n']) for one in results}, {('a', 212), ('b', 111), ('c', 2)})
+
+    def test_upgrade_gets_the_version_in_which_each_key_was_last_written(self):
+        task = Task(fold(''))
+        task.feed({'k': 'a'}, {'k': 'b'})
+        task.load(fold('version=2, upgrade=lambda n, version: n'))
+        task.feed({'k': 'b'})
+        task.load(fold('version=3, upgrade=lambda n, version: version'))
+        self.assertEqual(task.feed(), [{'k': 'a', 'n': 1}, {'k': 'b', 'n': 2}])
+
+    def test_a_large_state_that_is_logged_as_patches_is_upgraded(self):
+        def collect(options):
+            return f"@s.aggregate({options})\ndef n(r, seen=[]):\n    seen.extend(range(r))"
+
+        task = Task(collect('key=None'))
+        for size in (30_000, 1, 1):
+            task.feed(size)
+        for _ in range(2):
+            task.load(collect('version=2, upgrade=lambda seen, version: [-1, *seen]'))
+            task.feed(1)
+            task.feed(1)
+        self.assertEqual(task.feed(), [{'n': [-1, *range(30_000), *[0] * 6]}])
+
+    def test_state_that_does_not_fit_is_refused_with_its_step_and_the_cause(self):
+        refusals = {
+            fold(''): 'n: it was stored with version=2, and now has version=1',
+            fold('version=3, upgrade=lambda n, version: None'): "n: upgrade= returned no state for the key 'a'",
+            fold('version=2') + "\ns.unique('k', was='n')": "n: was='n' names a step that still exists",
+        }
+        for steps, message in refusals.items():
+            task = Task(fold('version=2'))
+            task.feed({'k': 'a'})
+            with self.assertRaisesRegex(IncompatibleStateError, message):
+                task.load(steps)
+
+    def test_dropped_state_need_not_be_loadable(self):
+        task = Task(fold(''))
+        task.log.append(b'\x80\x05}\x8c\x01n\x8c\x01xC\x04junk\x89\x87s.')  # {'n': ('x', b'junk', False)}
+        task.load(fold(''), n=2)
+        task.feed({'k': 'a'})
+        task.load(fold(''), n=2)
+        self.assertEqual(task.feed(), [{'k': 'a', 'n': 1}])
+
+    def test_a_new_window_waits_for_the_splits_that_were_opened_before_it(self):
+        task = Task(fold("time='t', time_format='%s', every='1h', late='0s'"))
+        task.feed({'k': 'a', 't': 1}, notice={'opened': ['one', 'two'], 'split': 'one'})
+        task.load(fold("time='t', time_format='%s', every='10s', late='0s', name='m'"), n=2)
+        self.assertEqual(task.feed({'k': 'a', 't': 100}, notice={'split': 'one'}), [])
+        task.feed({'k': 'a', 't': 5}, notice={'split': 'two'})
+        self.assertEqual([one['m'] for one in task.feed()], [1, 1])
+
+    def test_records_that_were_routed_by_an_old_key_never_count_under_it(self):
+        def sent(task, *records):
+            return task.send(lines_of(records)).split(b'\n', 1)[1]
+
+        new = fold('').replace("'k'", "'j'")
+        reader, keyed = Task(fold(''), 0, True), Task(fold(''), 1, True)
+        in_flight = sent(reader, {'k': 'a', 'j': 'x'}, {'k': 'y', 'j': 'y'})
+        for task in (reader, keyed):
+            task.load(new, n=2)
+        keyed.send(in_flight + sent(reader, {'k': 'a', 'j': 'z'}))
+        self.assertEqual(keyed.feed(), [{'j': 'y', 'n': 1}, {'j': 'z', 'n': 1}])
+
+    def test_a_step_cannot_start_empty_after_its_input_has_ended(self):
+        task = Task(fold(''))
+        task.feed({'k': 'a'})
+        task.send(b'\n', marker=True, ended=True)
+        with self.assertRaisesRegex(IncompatibleStateError, 'already been read to its end'):
+            task.load(fold(''), n=2)
+
+
+if __name__ == '__main__':
+    unittest.main()
