@@ -30,6 +30,7 @@ export const topics = {
   operators: 'operators in any language, Unix filters and bundled operators',
   clusters: 'deployment, fault tolerance, security, HyDFS and upgrades',
   operations: 'job lifecycle, logs, dead-letter queue, scaling and disk space',
+  'code-changes': 'updating a running job; renaming, upgrading and dropping state',
   monitoring: 'the web UI, Prometheus metrics, alerts and the Grafana dashboard',
   savepoints: 'moving a job with its state; inspecting state',
   guarantees: 'what exactly-once covers and how to verify it',
