@@ -131,7 +131,7 @@ test.serial(
     t.is(refused.code, 2);
     t.regex(
       refused.stderr,
-      /^rainstorm: an unfinished job named job \(\w{8}\) exists with different settings; .*--restart.*\n$/,
+      /^rainstorm: an unfinished job named job \(\w{8}\) exists with different settings \(rate was 20 and is now 0\); .*--restart.*\n$/,
     );
     t.is(place.text(), before);
     await place.done(t, [...changed, '--restart']);

@@ -86,7 +86,7 @@ class ChainBuilder(Builder):
 class TimesInlet(Inlet):
     """The newest time in a record's line is also a watermark."""
 
-    def receive(self, producer: int, found: Records | int) -> None:
+    def receive(self, producer: int, found: Records | int, is_outdated: bool = False) -> None:
         super().receive(producer, found)
         if isinstance(found, Records):
             self.advance(0, found.times()[-1])
