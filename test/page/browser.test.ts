@@ -91,7 +91,7 @@ testUnless(
     const { program, strange } = await openPage(t, page, args, place);
     await sees(page, 'Yes, on all 3 nodes');
     await page.getByRole('button', { name: 'Samples' }).click({ timeout });
-    await sees(page, /^in\.txt:\d+\s+\d+$/);
+    await sees(page, /^in\.txt:\d+: \d+$/);
     await page.getByRole('button', { name: 'No, 3 failed' }).click({ timeout });
     await sees(page, "ValueError: could not convert string to float: '<img'");
     await sees(page, 'reading = float(line.split()[1])');

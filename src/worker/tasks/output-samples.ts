@@ -106,6 +106,6 @@ function firstRecords(bytes: Uint8Array, count: number): string[] {
   return Array.from({ length: count }, (_, i) => {
     const key = decode(keys, i === 0 ? 0 : keyEnds[i - 1], keyEnds[i]);
     const value = decode(values, i === 0 ? 0 : valueEnds[i - 1], valueEnds[i]);
-    return key === '' ? value : `${key}\t${value}`;
+    return key === '' ? value : `${key}: ${value}`;
   });
 }
