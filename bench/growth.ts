@@ -12,8 +12,6 @@
  * For small files in a cluster see many-files.ts. Processor time is that of the engine without its operators;
  * other load hardly moves it. Not measured: several machines.
  */
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -21,20 +19,12 @@ import { join } from 'node:path';
 import { writeProgram } from '../scripts/packaging/test-program.mjs';
 import { present, sleep, systemClock } from '../src/core/index.ts';
 import { Cluster } from '../test/cluster/cluster.ts';
+import { engineCost, processorMs } from './engine-cost.ts';
 import { benchOptions, machineLine, peakMebibytes, print, printTable } from './harness.ts';
 
 const TIMES = [1, 3, 10];
 const KEYS = 1000;
-const LOOK_MS = 20;
-/** The unit of processor time in `/proc`. */
-const TICK_MS = 10;
 const IDLE_MS = 10_000;
-
-interface Cost {
-  readonly ms: number;
-  readonly cpu: number;
-  readonly mebibytes: number;
-}
 
 const { small, parts } = benchOptions(['lines', 'keys', 'sources', 'jobs', 'nodes']);
 const LINES = small ? 1000 : 100_000;
@@ -83,7 +73,7 @@ async function job(
     await writeFile(join(dir, name), text);
   }
   await writeFile(join(dir, 'job.yaml'), jobOf(names));
-  const { ms, cpu, mebibytes } = await run(dir, ['run', '--quiet', 'job.yaml']);
+  const { ms, cpu, mebibytes } = await engineCost(program, dir, ['run', '--quiet', 'job.yaml']);
   const counts = readFileSync(join(dir, 'out.txt'), 'utf8').trimEnd().split('\n');
   const sum = counts.reduce((total, line) => total + Number(line.slice(line.lastIndexOf(' '))), 0);
   const wanted = Math.ceil(lines / files) * files;
@@ -119,9 +109,9 @@ async function rememberedJobs(): Promise<void> {
       made += 1;
       const text = `name: job${made}\n${jobOf(['in-0.csv']).replace('out.txt', `${made}.txt`)}`;
       await writeFile(join(dir, 'job.yaml'), text);
-      last = await run(dir, ['run', '--quiet', 'job.yaml']);
+      last = await engineCost(program, dir, ['run', '--quiet', 'job.yaml']);
     }
-    const listed = await run(dir, ['jobs']);
+    const listed = await engineCost(program, dir, ['jobs']);
     const { cpu, mebibytes } = present(last, 'more jobs were run');
     const disk = bytesBelow(join(dir, '.rainstorm')) / 2 ** 20;
     const costs = { 'a run, processor s': cpu / 1000, 'a run, memory MiB': mebibytes };
@@ -146,36 +136,6 @@ async function idleNodes(): Promise<void> {
       await cluster.close();
     }
   });
-}
-
-/** Runs the program in `cwd`; the costs are those of its last look, at most `LOOK_MS` before its end. */
-async function run(cwd: string, words: readonly string[]): Promise<Cost> {
-  const start = systemClock.now();
-  const child = spawn(process.execPath, [program, ...words], {
-    cwd,
-    stdio: ['ignore', 'ignore', 'pipe'],
-  });
-  let said = '';
-  child.stderr.setEncoding('utf8').on('data', (text: string) => {
-    said += text;
-  });
-  const pid = present(child.pid, 'Node.js could be started');
-  const ended = once(child, 'close');
-  let [cpu, mebibytes] = [0, 0];
-  while (child.exitCode === null && child.signalCode === null) {
-    cpu = Math.max(cpu, processorMs(pid));
-    mebibytes = Math.max(mebibytes, peakMebibytes(pid));
-    await Promise.race([sleep(systemClock, LOOK_MS), ended]);
-  }
-  const [code] = await ended;
-  if (code !== 0) throw new Error(`${words.join(' ')} ended with ${code}: ${said}`);
-  return { ms: systemClock.now() - start, cpu, mebibytes };
-}
-
-/** The processor time that process `pid` has used. */
-function processorMs(pid: number): number {
-  const fields = readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ')[1].split(' ');
-  return (Number(fields[11]) + Number(fields[12])) * TICK_MS;
 }
 
 function bytesBelow(dir: string): number {
