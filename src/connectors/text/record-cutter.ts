@@ -28,6 +28,8 @@ export interface RecordCutterOptions {
   readonly fileNumber?: number | undefined;
   /** text that is read at a time, when that is less than usual */
   readonly readBytes?: number | undefined;
+  /** how many times the usual number of records one `take` may return */
+  readonly scale?: number;
 }
 
 export interface CutRecords {
@@ -76,9 +78,9 @@ export class RecordCutter {
   }
 
   async #cut(first: number, most: number): Promise<CutRecords | null> {
-    const { kernels, file, fileNumber, routes, sourceIndex, format } = this.#options;
+    const { kernels, file, fileNumber, routes, sourceIndex, format, scale = 1 } = this.#options;
     const buffer = this.#buffer;
-    const maxTuples = Math.min(most, format.kind === 'text' ? TEXT_TUPLES : BLOCK_TUPLES);
+    const maxTuples = Math.min(most, format.kind === 'text' ? TEXT_TUPLES : scale * BLOCK_TUPLES);
     for (let chunk = this.#portion(maxTuples); ; chunk = buffer.bytes) {
       const result = await kernels.run('source', {
         format,

@@ -36,6 +36,8 @@ const SMALL_READ_BYTES = 64 * 1024;
 /** Read at a time for a stream, which gets as much in one batch; less of each where there are many sources. */
 const TEXT_READ_BYTES = 2 * 1024 * 1024;
 const TEXT_READ_BYTES_ALL = 4 * TEXT_READ_BYTES;
+/** Tasks of one stage that `READ_BYTES` are enough for. */
+const TASKS_PER_READ = 8;
 /** Jobs that end earlier need no checksum of their file, and would take a tenth longer with it. */
 const LEARN_AFTER_MS = 20_000;
 const LF = 10;
@@ -125,7 +127,9 @@ export class TextSource implements Source {
       const source = await specOf(plan.spec.sources[index], { input, extent, file });
       const text = new SourceText({ input, source, extent });
       const format = sourceFormat(plan.spec, index, file === null ? undefined : source);
+      const scale = readScale(plan);
       const records = new RecordCutter({
+        scale,
         kernels,
         text,
         offset: position.offset,
@@ -134,7 +138,7 @@ export class TextSource implements Source {
         fileNumber: file?.number,
         readBytes:
           content === null
-            ? readBytesFor(format, plan.spec.sources.length)
+            ? readBytesFor(format, plan.spec.sources.length, scale)
             : Math.min(SMALL_READ_BYTES, identity.size + 1),
         sourceIndex: index,
         routes,
@@ -310,9 +314,19 @@ export class TextSource implements Source {
   }
 }
 
-function readBytesFor({ kind }: RecordFormat, sources: number): number | undefined {
-  if (kind !== 'text') return undefined;
-  return Math.max(READ_BYTES, Math.min(TEXT_READ_BYTES, TEXT_READ_BYTES_ALL / sources));
+/**
+ * One read is divided among the tasks of the first stage, and each share again among those of the next. Wide stages
+ * get larger reads, because their channels would otherwise carry one message per record.
+ */
+function readScale({ stages }: SourceOptions['plan']): number {
+  return Math.ceil(
+    Math.max(...stages.slice(1).map(({ tasksAtFirst }) => tasksAtFirst), 1) / TASKS_PER_READ,
+  );
+}
+
+function readBytesFor({ kind }: RecordFormat, sources: number, scale: number): number {
+  const wanted = kind === 'text' ? TEXT_READ_BYTES : scale * READ_BYTES;
+  return Math.max(READ_BYTES, Math.min(wanted, TEXT_READ_BYTES_ALL / sources));
 }
 
 function locationOf({ spec }: SourceOptions['plan'], { name, path }: SetFile): FileLocation {
