@@ -168,6 +168,26 @@ const SCENARIOS: Readonly<Record<string, (cluster: MixedCluster) => Promise<void
     assert.match(scaled.text, NAMES_FIRST);
   },
 
+  async 'new commands wait for the last old node'(cluster) {
+    await cluster.open(['current', 'current', 'second']);
+    const name = cluster.write('python', 'rate: 1');
+    assert.equal((await cluster.ask('current', 0, ['run', `${name}.yaml`, '--detach'])).code, 0);
+    const commands = [
+      ['update', name],
+      ['savepoint', name, 'saved'],
+    ];
+    for (const command of commands) {
+      assert.match((await cluster.ask('current', 1, command)).text, NAMES_SECOND);
+    }
+    await cluster.kill(2);
+    await cluster.start(2, 'current');
+    await cluster.until(2, ['points'], /all .* points have 3/);
+    for (const command of commands) {
+      const { code, text } = await cluster.ask('current', 1, command);
+      assert.equal(code, 0, text);
+    }
+  },
+
   async 'the first release leads'(cluster) {
     await cluster.open(['first', 'current', 'second']);
     for (const place of [0, 1, 2]) await cluster.expect('current', place, 'csv', NAMES_FIRST);
