@@ -318,10 +318,8 @@ export class TextSource implements Source {
  * One read is divided among the tasks of the first stage, and each share again among those of the next. Wide stages
  * get larger reads, because their channels would otherwise carry one message per record.
  */
-function readScale({ stages }: SourceOptions['plan']): number {
-  return Math.ceil(
-    Math.max(...stages.slice(1).map(({ tasksAtFirst }) => tasksAtFirst), 1) / TASKS_PER_READ,
-  );
+function readScale({ spec }: SourceOptions['plan']): number {
+  return Math.ceil(Math.max(1, ...spec.stages.map(({ tasks }) => tasks)) / TASKS_PER_READ);
 }
 
 function readBytesFor({ kind }: RecordFormat, sources: number, scale: number): number {
