@@ -49,10 +49,7 @@ export const options = {
   stop: flag('--stop', 'end the job at the savepoint, so that a restored job repeats nothing'),
   detach: flag('--detach', 'submit the job, print its id and exit'),
   print: flag('--print', 'stream the results to stdout'),
-  threads: count(
-    '--threads N',
-    'number of extra threads for batch work (default: cores - 2, at most 4)',
-  ),
+  threads: count('--threads N', 'worker threads for batch work (default: cores - 1, from 1 to 4)'),
   transport: textOr(
     'in-process',
     '--transport T',

@@ -2,7 +2,6 @@
 
 import { existsSync, readdirSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
-import { availableParallelism } from 'node:os';
 import { basename, dirname, join, resolve } from 'node:path';
 import { tagConnectors } from '../connectors/index.ts';
 import { closingAfter, fault, isFault, reasonOf, sleep } from '../core/index.ts';
@@ -224,7 +223,7 @@ function noFile(path: string, cwd: string): string {
 }
 
 function nodeOptions(flags: Flags, io: Io): Parameters<typeof Node.open>[0] {
-  const { transport, sync, threads = kernelThreads(availableParallelism()) } = flags;
+  const { transport, sync, threads } = flags;
   if (transport !== 'in-process' && transport !== 'tcp') {
     throw fault('USAGE', { problem: `--transport must be in-process or tcp, not ${transport}` });
   }
@@ -232,12 +231,4 @@ function nodeOptions(flags: Flags, io: Io): Parameters<typeof Node.open>[0] {
     throw fault('USAGE', { problem: `--sync must be always, group or os, not ${sync}` });
   }
   return { data: resolve(io.cwd, flags.data), transport, sync, threads, clock: io.clock };
-}
-
-/**
- * Threads for batch work: the cores that are left beside the main thread and an operator, at most four. On
- * two cores there is none, and moving work between threads only costs.
- */
-function kernelThreads(cores: number): number {
-  return Math.max(0, Math.min(4, cores - 2));
 }

@@ -36,6 +36,24 @@ export class SpareBytes {
     return new Uint8Array(buffer, 0, length);
   }
 
+  /** Call it before `buffer` moves to another thread. True if it came from `take`: that thread may `adopt` it. */
+  disown(buffer: ArrayBuffer): boolean {
+    return this.#lent.delete(buffer);
+  }
+
+  /** Treats a buffer that another thread has disowned as if it came from `take`. */
+  adopt(buffer: ArrayBuffer): void {
+    this.#lent.add(buffer);
+  }
+
+  /** Keeps buffers that another thread has disowned and does not need. */
+  stock(buffers: readonly ArrayBuffer[]): void {
+    for (const buffer of buffers) {
+      this.adopt(buffer);
+      this.give(new Uint8Array(buffer));
+    }
+  }
+
   /** The memory of `bytes`, if it came from `take`, may be taken again. */
   give({ buffer }: Uint8Array): void {
     if (!(buffer instanceof ArrayBuffer) || !this.#lent.delete(buffer)) return;

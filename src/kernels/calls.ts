@@ -1,38 +1,68 @@
 import { commit } from './commit.ts';
+import { dedup, dedupBytes } from './dedup.ts';
 import { formatSink } from './format-sink.ts';
 import { ingest } from './ingest.ts';
-import { mergeBlocks } from './merge-blocks.ts';
+import { recordBytes, sealRecords } from './seal-records.ts';
 import { splitRecords } from './split-records.ts';
 
 interface Kernels {
+  /** splits a source into records and partitions them */
   readonly source: typeof splitRecords;
-  readonly merge: typeof mergeBlocks;
+  readonly dedup: typeof dedup;
+  /** writes logged inputs as operator text, for replay */
   readonly ingest: typeof ingest;
+  /** partitions an operator's outputs */
   readonly commit: typeof commit;
   readonly sink: typeof formatSink;
+  readonly wal: typeof sealRecords;
 }
 
 export type KernelName = keyof Kernels;
 export type KernelArgs<N extends KernelName> = Parameters<Kernels[N]>[0];
 export type KernelResult<N extends KernelName> = ReturnType<Kernels[N]>;
 
-const kernels: { readonly [N in KernelName]: (args: KernelArgs<N>) => KernelResult<N> } = {
-  source: splitRecords,
-  merge: mergeBlocks,
-  ingest,
-  commit,
-  sink: formatSink,
+interface Kernel<N extends KernelName> {
+  readonly run: (args: KernelArgs<N>) => KernelResult<N>;
+  /** How much work a call is, in bytes of text to parse. */
+  readonly work: (args: KernelArgs<N>) => number;
+}
+
+/** A checksum reads so many bytes in the time that parsing takes for one. */
+const CHECKSUM_SPEEDUP = 4;
+
+const kernels: { readonly [N in KernelName]: Kernel<N> } = {
+  source: { run: splitRecords, work: ({ chunk }) => chunk.length },
+  dedup: { run: dedup, work: dedupBytes },
+  ingest: { run: ingest, work: ({ block }) => block.length },
+  commit: { run: commit, work: ({ answers }) => answers.length },
+  sink: { run: formatSink, work: ({ answers }) => answers.length },
+  wal: {
+    run: sealRecords,
+    work: ({ records }) =>
+      records.reduce((sum, record) => sum + recordBytes(record), 0) / CHECKSUM_SPEEDUP,
+  },
 };
 
-/** Runs the kernel `name` here and now. */
+export const KERNEL_NAMES = Object.keys(kernels) as readonly KernelName[];
+
+/** Runs the kernel `name` on this thread. */
 export function runKernel<N extends KernelName>(name: N, args: KernelArgs<N>): KernelResult<N> {
-  return kernels[name](args);
+  return kernels[name].run(args);
+}
+
+export function workOf<N extends KernelName>(name: N, args: KernelArgs<N>): number {
+  return kernels[name].work(args);
 }
 
 /** The buffers of a result, which can be handed to another thread without copying. */
-export function resultBuffers(result: KernelResult<KernelName>): ArrayBuffer[] {
-  if (result instanceof Uint8Array) return [result.buffer];
-  if ('text' in result) return [result.text.buffer];
-  if ('blocks' in result) return result.blocks.map((block) => block.bytes.buffer);
-  return 'bytes' in result ? [result.bytes.buffer] : [];
+export function resultBuffers(result: KernelResult<KernelName>): Set<ArrayBuffer> {
+  return new Set(viewsOf(result).map(({ buffer }) => buffer));
+}
+
+function viewsOf(result: KernelResult<KernelName>): readonly Uint8Array<ArrayBuffer>[] {
+  if ('heads' in result) return result.heads;
+  if ('blocks' in result) return result.blocks.map(({ bytes }) => bytes);
+  if ('block' in result && result.block !== null) return [result.block, result.text];
+  if ('text' in result) return [result.text];
+  return 'bytes' in result ? [result.bytes] : [];
 }

@@ -1,9 +1,8 @@
 /**
  * Byte and word buffers that grow and are used again: the scratch memory of the kernels.
  *
- * Copies of the usual tuple size are done four bytes at a time through a DataView: 27 ns for 60 bytes
- * against 115 for a byte loop and 64 for `Buffer.copy`, whose call costs more than it saves below
- * some 300 bytes.
+ * Copies of the usual tuple size are done eight bytes at a time through a DataView. The call of `Buffer.copy` costs
+ * more than it saves below some 500 bytes.
  *
  * Behind what is written there are always STORE_SLACK bytes: V8's middle compiler (Maglev, as of
  * Node 24) takes a store of a word into the last eight bytes of a view for one out of bounds, and after
@@ -12,7 +11,7 @@
 
 import { unsetBytes } from '../core/index.ts';
 
-const FAR_COPY_BYTES = 256;
+const FAR_COPY_BYTES = 512;
 /** Bytes that a `ByteSink` needs behind what is written to it. */
 export const STORE_SLACK = 4;
 
@@ -87,13 +86,32 @@ export class ByteSink implements Bytes {
 
 /** Copies `count` bytes; the ranges must lie inside and not overlap. */
 export function copyBytes(from: Bytes, at: number, to: Bytes, toAt: number, count: number): void {
-  if (count > FAR_COPY_BYTES) {
+  if (count < 8) {
+    for (let i = 0; i < count; i++) to.bytes[toAt + i] = from.bytes[at + i];
+  } else if (count > FAR_COPY_BYTES || !copyAsDoubles(from.view, at, to.view, toAt, count)) {
     from.bytes.copy(to.bytes, toAt, at, at + count);
-    return;
   }
-  const words = count & ~3;
-  const source = from.view;
-  const target = to.view;
-  for (let i = 0; i < words; i += 4) target.setInt32(toAt + i, source.getInt32(at + i, true), true);
-  for (let i = words; i < count; i++) to.bytes[toAt + i] = from.bytes[at + i];
+}
+
+/**
+ * Copies eight bytes at a time; the last step may overlap the one before. False if some of them were a NaN, the only
+ * kind of double whose bits JavaScript may change.
+ */
+function copyAsDoubles(
+  from: DataView,
+  at: number,
+  to: DataView,
+  toAt: number,
+  count: number,
+): boolean {
+  const last = count - 8;
+  const tail = from.getFloat64(at + last, true);
+  let isExact = !Number.isNaN(tail);
+  for (let i = 0; i < last; i += 8) {
+    const word = from.getFloat64(at + i, true);
+    if (Number.isNaN(word)) isExact = false;
+    to.setFloat64(toAt + i, word, true);
+  }
+  to.setFloat64(toAt + last, tail, true);
+  return isExact;
 }

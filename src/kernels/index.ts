@@ -1,8 +1,9 @@
 /**
- * kernels: the batch work of a task as pure functions bytes -> bytes, inline or in a thread pool.
+ * kernels: the batch work of a task (deduplication, partitioning, WAL batching) as pure functions from bytes to
+ * bytes, which run in a thread pool or inline.
  *
  *   const pool = new KernelPool({ threads: 2, log });
- *   const { text, count } = await pool.run('ingest', { block, skip: 0 });
+ *   const { text, count } = await pool.run('dedup', { blocks, form: 'pairs' });
  *   // ... the operator answers; an AnswerScanner of `plan` cuts out the answers of `count` inputs
  *   const done = await pool.run('commit', { answers, count, block, skip: 0, consumers, slots });
  *   if (done.kind === 'mismatch') throw ...;
@@ -22,6 +23,7 @@ export { commit } from './commit.ts';
 export { isFormula, TextCells } from './csv-cell.ts';
 export { csvCells } from './csv-field.ts';
 export { CsvRows } from './csv-rows.ts';
+export { dedup, type SequencedBlock } from './dedup.ts';
 export { type FormatSinkArgs, formatSink, type SinkLines } from './format-sink.ts';
 export { ByteSink, type Bytes, bytesOf } from './growable.ts';
 export { type IngestArgs, type IngestResult, ingest } from './ingest.ts';
@@ -32,7 +34,7 @@ export {
   KernelPool,
   type KernelPoolOptions,
   type KernelPoolStats,
-  type KernelRunOptions,
+  type KernelUsage,
   OFFLOAD_BYTES,
 } from './kernel-pool.ts';
 export { KeyFields } from './key-fields.ts';
@@ -43,11 +45,13 @@ export {
   type DeadLetter,
   decodeRecord,
   encodeRecord,
+  frameRecord,
   type WalKeep,
   type WalOutput,
   type WalRecord,
   type WalRecordKind,
 } from './record.ts';
+export { type FramedRecord, recordBytes } from './seal-records.ts';
 export { sourceFormat, tableForStream } from './source-format.ts';
 export { splitJson } from './split-json.ts';
 export { type RecordFormat, recordFormatOf, splitRecords } from './split-records.ts';

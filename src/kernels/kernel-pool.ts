@@ -1,44 +1,58 @@
 /**
- * Runs kernels here or in a Piscina pool, whichever is cheaper.
+ * Runs kernels in a Piscina pool, which keeps the main thread free for heartbeats, acknowledgements and the web UI.
  *
- * 1. The result is the same either way, byte for byte and fault for fault.
- * 2. A call is offloaded when its input has OFFLOAD_BYTES or more, the threads are warm, and no more
- *    than `threads` calls wait in front of it. Otherwise it runs inline, before `run` returns.
- * 3. Threads are started by the first call that is large enough, which itself runs inline: nobody
- *    waits for a thread to start. A pool that cannot start is reported once and never tried again.
- * 4. A caller's buffer is never detached unless it said `transfer`: blocks have other users.
+ * 1. The result is the same in the pool and inline, byte for byte and fault for fault.
+ * 2. A call goes to the pool if it is OFFLOAD_BYTES of work or more and the threads are ready. Otherwise it runs
+ *    inline, before `run` returns. The pool's queue has no limit of its own: each task bounds its batches.
+ * 3. By default the threads start after START_BYTES of large calls, and no call waits for them. A pool that cannot
+ *    start is reported once and never tried again.
+ * 4. Inputs are copied, because blocks have other users. Results are moved.
  * 5. The threads do not keep the process alive when idle; `close` ends them.
- * 6. The library is loaded with the first threads: a node without any starts sooner.
+ * 6. The library is loaded with the first threads, so a short job never loads it.
  */
+import { availableParallelism } from 'node:os';
 import { fileURLToPath } from 'node:url';
 import type { Piscina } from 'piscina';
-import { assert, embedded, type Logger, reasonOf } from '../core/index.ts';
-import { type KernelArgs, type KernelName, type KernelResult, runKernel } from './calls.ts';
-import { type Envelope, openEnvelope } from './envelope.ts';
+import { assert, embedded, type Logger, reasonOf, spareBytes } from '../core/index.ts';
+import {
+  KERNEL_NAMES,
+  type KernelArgs,
+  type KernelName,
+  type KernelResult,
+  runKernel,
+  workOf,
+} from './calls.ts';
+import { type Envelope, type KernelCall, openEnvelope } from './envelope.ts';
 
 /**
- * Input bytes from which a call is worth another thread. Handing a call over costs this thread about
- * 0.1 ms whatever its size, which is what 12 KiB of answers cost inline; at 32 KiB two thirds of this
- * thread's time are saved, and the call alone takes about 0.15 ms longer (`bench/kernels.ts`).
+ * The work from which a call is worth another thread. A handover costs the main thread about 0.1 ms, and a smaller
+ * call would finish sooner inline (`bench/kernels.ts`).
  */
-export const OFFLOAD_BYTES = 32 * 1024;
+export const OFFLOAD_BYTES = 64 * 1024;
+
+/** This much work takes about half a second inline, which is what it costs to start a thread and optimize its code. */
+const START_BYTES = 256 * 1024 * 1024;
+
+/** With more, the main thread could not keep them supplied. */
+const DEFAULT_THREADS_MAX = 4;
+
+/** Calls that are sent ahead to a thread, so that it does not wait for the main thread between two. */
+const CALLS_PER_THREAD = 2;
 
 /** The packaged worker answers to this name (see `pool-entry.ts`). */
 const EMBEDDED_TASKS = '/embedded/tasks';
 
 export interface KernelPoolOptions {
-  /** pool threads; 0 runs everything inline */
-  readonly threads: number;
+  /**
+   * Pool threads, started by the first large call; 0 runs everything inline. Default: one per core besides the main
+   * thread's, 1 to 4, started lazily (3).
+   */
+  readonly threads?: number | undefined;
   readonly log: Logger;
   /** another OFFLOAD_BYTES, for measurements */
   readonly offloadBytes?: number;
   /** another task file, for tests of threads that die */
   readonly taskFile?: string;
-}
-
-export interface KernelRunOptions {
-  /** the caller gives its input buffers away */
-  readonly transfer?: boolean;
 }
 
 type PoolState =
@@ -48,10 +62,19 @@ type PoolState =
   | { readonly kind: 'unavailable' }
   | { readonly kind: 'closed' };
 
-/** Counts of what went where. */
+/** Counts of calls by where they ran. */
 export interface KernelPoolStats {
   readonly inline: number;
   readonly offloaded: number;
+}
+
+/** How the pool is used, for metrics. */
+export interface KernelUsage {
+  /** 0 until they are started */
+  readonly threads: number;
+  /** calls that are running in the pool or waiting for it */
+  readonly pending: number;
+  readonly calls: readonly (KernelPoolStats & { readonly kernel: string })[];
 }
 
 export class KernelPool {
@@ -59,45 +82,81 @@ export class KernelPool {
   readonly #log: Logger;
   readonly #offloadBytes: number;
   readonly #taskFile: string;
+  readonly #calls = KERNEL_NAMES.map((kernel) => ({ kernel, inline: 0, offloaded: 0 }));
+  /** Of the spare buffers that threads have sent here with results; the next call replaces them. */
+  readonly #owedSizes: number[] = [];
   #state: PoolState = { kind: 'cold' };
-  #inFlight = 0;
-  #inline = 0;
-  #offloaded = 0;
+  #bytesUntilStart: number;
+  #pending = 0;
 
   constructor(options: KernelPoolOptions) {
-    this.#threads = options.threads;
+    const spareCores = Math.max(1, availableParallelism() - 1);
+    this.#threads = options.threads ?? Math.min(DEFAULT_THREADS_MAX, spareCores);
+    this.#bytesUntilStart = options.threads === undefined ? START_BYTES : 0;
     this.#log = options.log;
     this.#offloadBytes = options.offloadBytes ?? OFFLOAD_BYTES;
     this.#taskFile = options.taskFile ?? defaultTaskFile();
   }
 
   get stats(): KernelPoolStats {
-    return { inline: this.#inline, offloaded: this.#offloaded };
+    return {
+      inline: this.#calls.reduce((sum, { inline }) => sum + inline, 0),
+      offloaded: this.#calls.reduce((sum, { offloaded }) => sum + offloaded, 0),
+    };
+  }
+
+  get usage(): KernelUsage {
+    return {
+      threads: ['starting', 'warm'].includes(this.#state.kind) ? this.#threads : 0,
+      pending: this.#pending,
+      calls: this.#calls.map((counts) => ({ ...counts })),
+    };
   }
 
   /**
    * Runs the kernel `name`.
    * @throws what the kernel throws, or the error of a thread that died
    */
-  async run<N extends KernelName>(
+  async run<N extends KernelName>(name: N, args: KernelArgs<N>): Promise<KernelResult<N>> {
+    return this.call(name, args);
+  }
+
+  /** As `run`, but an inline call returns its result, or throws, at once. */
+  call<N extends KernelName>(
     name: N,
     args: KernelArgs<N>,
-    { transfer = false }: KernelRunOptions = {},
-  ): Promise<KernelResult<N>> {
-    const piscina = this.#threadsFor(inputBytes(args));
+  ): KernelResult<N> | Promise<KernelResult<N>> {
+    const piscina = this.#threadsFor(workOf(name, args));
+    const counts = this.#calls[KERNEL_NAMES.indexOf(name)];
     if (piscina === null) {
-      this.#inline += 1;
+      counts.inline += 1;
       return runKernel(name, args);
     }
-    this.#offloaded += 1;
-    const buffers = new Set<ArrayBuffer>();
-    const packed = pack(args, transfer, buffers);
-    this.#inFlight += 1;
+    counts.offloaded += 1;
+    return this.#offload(piscina, name, args);
+  }
+
+  async #offload<N extends KernelName>(
+    piscina: Piscina,
+    name: N,
+    args: KernelArgs<N>,
+  ): Promise<KernelResult<N>> {
+    const copies: ArrayBuffer[] = [];
+    const replacements = this.#owedSizes.splice(0).map((size) => spareBytes.take(size).buffer);
+    const call: KernelCall<N> = {
+      args: copyOf(args, copies) as KernelArgs<N>,
+      borrowed: copies.filter((buffer) => spareBytes.disown(buffer)),
+      replacements: replacements.filter((buffer) => spareBytes.disown(buffer)),
+    };
+    const transferList = [...copies, ...call.replacements];
+    this.#pending += 1;
     try {
-      const answer: unknown = await piscina.run(packed, { name, transferList: [...buffers] });
-      return openEnvelope(answer as Envelope<N>);
+      const envelope = (await piscina.run(call, { name, transferList })) as Envelope<N>;
+      const reusable = envelope.kind === 'result' ? envelope.reusable : [];
+      this.#owedSizes.push(...reusable.map(({ byteLength }) => byteLength));
+      return openEnvelope(envelope);
     } finally {
-      this.#inFlight -= 1;
+      this.#pending -= 1;
     }
   }
 
@@ -115,13 +174,14 @@ export class KernelPool {
     if (state.kind === 'warm') await state.piscina.destroy();
   }
 
-  /** The pool for a call with this much input, or null to run it inline (2, 3). */
+  /** The pool for a call with this much work, or null to run it inline (2, 3). */
   #threadsFor(bytes: number): Piscina | null {
     assert(this.#state.kind !== 'closed', 'a closed kernel pool is not used');
     if (this.#threads === 0 || bytes < this.#offloadBytes) return null;
-    if (this.#state.kind === 'cold') this.#start();
-    if (this.#state.kind !== 'warm') return null;
-    return this.#inFlight < 2 * this.#threads ? this.#state.piscina : null;
+    if (this.#state.kind === 'warm') return this.#state.piscina;
+    this.#bytesUntilStart -= bytes;
+    if (this.#state.kind === 'cold' && this.#bytesUntilStart <= 0) this.#start();
+    return null;
   }
 
   #start(): void {
@@ -137,6 +197,8 @@ export class KernelPool {
       name: 'warm',
       minThreads: this.#threads,
       maxThreads: this.#threads,
+      concurrentTasksPerWorker: CALLS_PER_THREAD,
+      recordTiming: false,
     });
     piscina.on('error', (error) => this.#failed(error));
     return piscina;
@@ -165,7 +227,7 @@ export class KernelPool {
   }
 }
 
-/** Ends the threads of a pool; that it could not be made has been told. */
+/** Ends the threads of a pool; a failure to create it has already been reported. */
 async function destroyMade(made: Promise<Piscina>): Promise<void> {
   await made.then(
     (piscina) => piscina.destroy(),
@@ -178,29 +240,18 @@ function defaultTaskFile(): string {
   return fileURLToPath(new URL('./pool-worker.ts', import.meta.url));
 }
 
-function inputBytes(value: unknown): number {
-  if (value instanceof Uint8Array) return value.length;
-  if (typeof value !== 'object' || value === null || ArrayBuffer.isView(value)) return 0;
-  let bytes = 0;
-  for (const part of Object.values(value)) bytes += inputBytes(part);
-  return bytes;
-}
-
-/** `value` with buffers of its own, added to `buffers`, which can be moved to a thread (4). */
-function pack(value: unknown, transfer: boolean, buffers: Set<ArrayBuffer>): unknown {
+/** `value` with buffers of its own, which are added to `buffers` and can be moved to a thread (4). */
+function copyOf(value: unknown, buffers: ArrayBuffer[]): unknown {
   if (typeof value !== 'object' || value === null) return value;
   if (value instanceof Uint8Array) {
-    const bytes = transfer && ownsBuffer(value) ? value : new Uint8Array(value);
-    buffers.add(bytes.buffer);
+    const bytes = spareBytes.take(value.length);
+    bytes.set(value);
+    buffers.push(bytes.buffer);
     return bytes;
   }
   if (value instanceof Uint16Array) return value.slice();
-  if (Array.isArray(value)) return value.map((part) => pack(part, transfer, buffers));
-  const parts = Object.entries(value).map(([name, part]) => [name, pack(part, transfer, buffers)]);
+  if (Array.isArray(value)) return value.map((part) => copyOf(part, buffers));
+  if (Object.getPrototypeOf(value) !== Object.prototype) return value; // cloned when it is sent
+  const parts = Object.entries(value).map(([name, part]) => [name, copyOf(part, buffers)]);
   return Object.fromEntries(parts);
-}
-
-/** True when nobody else can look at these bytes through another part of their buffer. */
-function ownsBuffer(bytes: Uint8Array): bytes is Uint8Array<ArrayBuffer> {
-  return bytes.buffer instanceof ArrayBuffer && bytes.byteLength === bytes.buffer.byteLength;
 }

@@ -38,7 +38,7 @@ interface Part {
 }
 
 /** Scratch that every call uses again, as in `Partitioner`. */
-const SCRATCH_BYTES_KEPT = 8 * BLOCK_BYTES;
+const SCRATCH_BYTES_KEPT = 2 * BLOCK_BYTES;
 const column = (): Uint32Array => new Uint32Array(BLOCK_TUPLES_MAX);
 const joined = {
   idHi: column(),

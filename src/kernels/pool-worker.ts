@@ -3,42 +3,38 @@
  *
  * Piscina loads this file by name in development; packaged, it is bundled behind `pool-entry.ts`.
  * An error loses its class on the way between threads, so faults and assertions travel as values
- * (`Envelope`) and are made anew by the pool.
+ * (`Envelope`) and are rebuilt by the pool.
  */
 import { move, transferableSymbol, valueSymbol } from 'piscina';
-import { AssertionFailure, Fault } from '../core/index.ts';
-import {
-  type KernelArgs,
-  type KernelName,
-  type KernelResult,
-  resultBuffers,
-  runKernel,
-} from './calls.ts';
-import type { Envelope } from './envelope.ts';
+import { AssertionFailure, Fault, spareBytes } from '../core/index.ts';
+import { type KernelName, type KernelResult, resultBuffers, runKernel } from './calls.ts';
+import type { Envelope, KernelCall } from './envelope.ts';
 
 /** Answers as soon as the thread can take work. */
 export function warm(): true {
   return true;
 }
 
-export const source = (args: KernelArgs<'source'>): unknown => seal('source', args);
-export const merge = (args: KernelArgs<'merge'>): unknown => seal('merge', args);
-export const ingest = (args: KernelArgs<'ingest'>): unknown => seal('ingest', args);
-export const commit = (args: KernelArgs<'commit'>): unknown => seal('commit', args);
-export const sink = (args: KernelArgs<'sink'>): unknown => seal('sink', args);
+export const source = (call: KernelCall<'source'>): unknown => seal('source', call);
+export const dedup = (call: KernelCall<'dedup'>): unknown => seal('dedup', call);
+export const ingest = (call: KernelCall<'ingest'>): unknown => seal('ingest', call);
+export const commit = (call: KernelCall<'commit'>): unknown => seal('commit', call);
+export const sink = (call: KernelCall<'sink'>): unknown => seal('sink', call);
+export const wal = (call: KernelCall<'wal'>): unknown => seal('wal', call);
 
-function seal<N extends KernelName>(name: N, args: KernelArgs<N>): unknown {
+function seal<N extends KernelName>(name: N, call: KernelCall<N>): unknown {
+  spareBytes.stock(call.replacements);
   let result: KernelResult<N>;
   try {
-    result = runKernel(name, args);
+    result = runKernel(name, call.args);
   } catch (error) {
     return sealError(error);
   }
-  const envelope: Envelope<N> = { kind: 'result', result };
-  return move({
-    [transferableSymbol]: resultBuffers(result),
-    [valueSymbol]: envelope,
-  });
+  const buffers = resultBuffers(result);
+  const reusable = [...buffers].filter((buffer) => spareBytes.disown(buffer));
+  const free = call.borrowed.filter((buffer) => !buffers.has(buffer));
+  const envelope: Envelope<N> = { kind: 'result', result, reusable, free };
+  return move({ [transferableSymbol]: [...buffers, ...free], [valueSymbol]: envelope });
 }
 
 function sealError(error: unknown): Envelope<KernelName> {

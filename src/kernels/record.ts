@@ -29,8 +29,9 @@
  *    of the record's bytes, and `decodeBlock` checks them where they are used.
  */
 import { Decoder, Encoder } from 'cbor-x';
-import { assert, crc32, crc32Of, fault, reasonOf } from '../core/index.ts';
+import { assert, crc32, fault, reasonOf } from '../core/index.ts';
 import { type RecordHeader, recordHeader } from './record-header.ts';
+import { type FramedRecord, hasBytes, PREFIX_BYTES, sealedHead } from './seal-records.ts';
 
 export type WalRecordKind = RecordHeader['kind'];
 
@@ -68,28 +69,35 @@ export interface WalKeep {
 }
 
 const MAGIC = 0x31525352;
-const PREFIX_BYTES = 12;
 /** Longest header: dead letters carry keys and values, each up to a 16 MiB line. */
 const HEADER_BYTES_MAX = 64 * 1024 * 1024;
+
+/** Reserves the last four bytes of a header for the checksum of its blocks. */
+const CRC_PLACEHOLDER = 0xffff_ffff;
 
 const encoder = new Encoder({ useRecords: false, tagUint8Array: false, structuredClone: false });
 const decoder = new Decoder({ useRecords: false, mapsAsObjects: true });
 
 /** The record's bytes as parts to be written one after the other; blocks are the given buffers. */
 export function encodeRecord(record: WalRecord): Uint8Array[] {
+  const framed = frameRecord(record);
+  return [sealedHead(framed), ...framed.blocks];
+}
+
+/** The first half of `encodeRecord`, which reads no block. The `wal` kernel does the rest. */
+export function frameRecord(record: WalRecord): FramedRecord {
   const blocks: Uint8Array[] = [];
   for (const output of record.outputs) blocks.push(output.block);
   for (const kept of record.keep) blocks.push(kept.block);
   blocks.push(...(record.changes ?? []));
-  const header = encoder.encode(headerOf(record, crc32Of(blocks)));
+  const header = encoder.encode(headerOf(record, hasBytes(blocks) ? CRC_PLACEHOLDER : 0));
   assert(header.length <= HEADER_BYTES_MAX, 'a record header stays below its limit');
   const head = new Uint8Array(PREFIX_BYTES + header.length);
   head.set(header, PREFIX_BYTES);
   const view = new DataView(head.buffer);
   view.setUint32(0, MAGIC, true);
   view.setUint32(4, header.length, true);
-  view.setUint32(8, crc32(header), true);
-  return [head, ...blocks];
+  return { head, blocks };
 }
 
 /**

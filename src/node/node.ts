@@ -77,8 +77,8 @@ const LOCAL = 'local';
 export interface NodeOptions {
   readonly data: string;
   readonly sync?: SyncMode;
-  /** threads of the kernel pool; 0 = none */
-  readonly threads?: number;
+  /** threads of the kernel pool; 0 = none; default: see `KernelPool` */
+  readonly threads?: number | undefined;
   /** how tasks of this node reach each other */
   readonly transport?: 'in-process' | 'tcp';
   /** true: nothing is run here, jobs and files are only looked at; the node joins no leader */
@@ -172,7 +172,7 @@ async function openParts(
   closers.push(() => control.close());
   const fs = await LocalFileSystem.open({ disk, root: dir.hydfs, clock, log, sync });
   closers.push(() => fs.close());
-  const kernels = new KernelPool({ threads: options.threads ?? 0, log });
+  const kernels = new KernelPool({ threads: options.threads, log });
   closers.push(() => kernels.close());
 
   const bootId = randomId(random);
@@ -213,7 +213,7 @@ async function openParts(
     closers.push(() => history.close());
   }
   if (!options.idle) for (const gone of control.state.nodes.keys()) leader.nodeLost(gone);
-  const here = new NodeTasks({ worker, dir, vm: LOCAL });
+  const here = new NodeTasks({ worker, kernels, dir, vm: LOCAL });
   closers.push(...cleaners({ control, fs, clock, log }, here, options.idle === true));
   const jobs = new JobManager({
     leader,

@@ -37,6 +37,7 @@ export async function metricsText({ service, cluster, name }: Answering): Promis
     ...workMetrics(figures),
     ...watermarkMetrics(figures, systemClock.wall()),
     ...sizeMetrics(figures),
+    ...poolMetrics(figures),
     ...processMetrics(figures),
   ];
   if (cluster === null) metrics.push(...jobMetrics(await service.jobs(), systemClock.wall()));
@@ -208,6 +209,24 @@ function watermarkMetrics(
   const help =
     'Wall clock minus the watermark; held_by names the source that holds the watermark back.';
   return [gauge('rainstorm_watermark_lag_seconds', help, [...lowest.values()])];
+}
+
+function poolMetrics({ kernels }: NodeFigures): Metric[] {
+  if (kernels === undefined) return [];
+  return [
+    counter(
+      'rainstorm_kernel_calls_total',
+      'Batches processed by each kernel, in the thread pool or inline on the main thread.',
+      kernels.calls.flatMap(({ kernel, inline, offloaded }): Sample[] => [
+        [{ kernel, thread: 'pool' }, offloaded],
+        [{ kernel, thread: 'main' }, inline],
+      ]),
+    ),
+    gauge('rainstorm_pool_threads', 'Worker threads that have started.', [[{}, kernels.threads]]),
+    gauge('rainstorm_pool_pending_calls', 'Kernel calls running in the pool or waiting for it.', [
+      [{}, kernels.pending],
+    ]),
+  ];
 }
 
 function processMetrics({

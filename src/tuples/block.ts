@@ -29,8 +29,8 @@ import { withoutNotice } from './notice.ts';
 import { decodeTextBlock, TEXT_BLOCK_HEAD } from './text-block.ts';
 import { FAN_STEP_BYTES_MAX } from './tuple-id.ts';
 
-/** Payload (key and value bytes) at which a block closes. */
-export const BLOCK_BYTES = 256 * 1024;
+/** Payload (key and value bytes) at which a block closes. Each block costs a commit and a kernel call. */
+export const BLOCK_BYTES = 1024 * 1024;
 /** Tuples at which a block closes. */
 export const BLOCK_TUPLES = 8192;
 /** Most tuples a reader accepts: room for later writers with larger blocks. */

@@ -57,7 +57,13 @@ export {
   slotOfHash,
 } from './slots.ts';
 export { endOfRow, isRunaway, OPEN_QUOTE, RUNAWAY_QUOTE, withDoubledQuotes } from './table-row.ts';
-export { decodeTextBlock, encodeTextBlock, TEXT_TUPLES, TextBlock } from './text-block.ts';
+export {
+  decodeTextBlock,
+  encodeTextBlock,
+  TEXT_BLOCK_HEAD,
+  TEXT_TUPLES,
+  TextBlock,
+} from './text-block.ts';
 export type { TextForm } from './text-form.ts';
 export {
   FAN_STEP_BYTES_MAX,

@@ -111,6 +111,7 @@ export const smallLimits: readonly Patch[] = [
     from: 'SOURCE_QUEUE_BYTES = 8 * 1024 * 1024',
     to: 'SOURCE_QUEUE_BYTES = 4 * 1024 * 1024',
   },
+  { file: 'tuples/block.ts', from: 'BLOCK_BYTES = 1024 * 1024', to: 'BLOCK_BYTES = 256 * 1024' },
   {
     file: 'worker/channels/input-queue.ts',
     from: 'BATCH_BYTES = BLOCK_BYTES;',

@@ -8,7 +8,9 @@ export function ingest(): never {
   process.exit(7);
 }
 
+export const wal = ingest;
+
 /** Throws something that is no fault. */
-export function merge(): never {
+export function commit(): never {
   throw new RangeError('thrown in a thread');
 }

@@ -1,6 +1,6 @@
 import test from 'ava';
 import fc from 'fast-check';
-import { ByteSink, bytesOf, STORE_SLACK } from '../../src/kernels/growable.ts';
+import { ByteSink, bytesOf, copyBytes, STORE_SLACK } from '../../src/kernels/growable.ts';
 import { ingest } from '../../src/kernels/index.ts';
 import { encodeBlock } from '../../src/tuples/index.ts';
 import { blockOf, lineBytes, tuples } from './tuples.ts';
@@ -25,5 +25,21 @@ test('an operator text has room for a word behind it', (t) => {
       return text.buffer.byteLength - text.length >= STORE_SLACK;
     }),
   );
+  t.pass();
+});
+
+test('bytes that spell a NaN are copied exactly, at any length and place', (t) => {
+  const signalingNan = Buffer.from('010000000000f07f', 'hex');
+  for (let count = 0; count <= 40; count++) {
+    for (let at = 0; at < 40; at++) {
+      const from = Buffer.alloc(64, 'abc');
+      from.set(signalingNan, at);
+      const to = Buffer.alloc(64);
+      copyBytes(bytesOf(from), 1, bytesOf(to), 3, count);
+      const expected = Buffer.alloc(64);
+      from.copy(expected, 3, 1, 1 + count);
+      if (!to.equals(expected)) t.fail(`${count} bytes with a NaN at ${at}`);
+    }
+  }
   t.pass();
 });

@@ -1,17 +1,19 @@
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
-import { isFault, silentLog } from '../../src/core/index.ts';
+import { isFault, silentLog, spareBytes } from '../../src/core/index.ts';
 import {
   commit,
+  decodeRecord,
+  dedup,
   formatSink,
+  frameRecord,
   ingest,
   KernelPool,
   type KernelPoolOptions,
-  mergeBlocks,
   OFFLOAD_BYTES,
   splitSource,
 } from '../../src/kernels/index.ts';
-import { evenSlots } from '../../src/tuples/index.ts';
+import { decodeBlock, encodeTextBlock, evenSlots } from '../../src/tuples/index.ts';
 
 const slots = evenSlots(3, 1).tasks;
 const chunk = Buffer.from(
@@ -51,8 +53,8 @@ test('the pool gives what the kernel gives inline', async (t) => {
     await pool.run('ingest', { block, skip: 3, dead: [9] }),
     ingest({ block, skip: 3, dead: [9] }),
   );
-  const blocks = source.blocks.map(({ bytes }) => ({ bytes, skip: 1 }));
-  t.deepEqual(await pool.run('merge', { blocks }), mergeBlocks({ blocks }));
+  const blocks = source.blocks.map(({ bytes }) => ({ bytes, firstSeq: 5, takenSeq: 6 }));
+  t.deepEqual(await pool.run('dedup', { blocks, form: 'pairs' }), dedup({ blocks, form: 'pairs' }));
   t.deepEqual(await pool.run('commit', commitArgs), commit(commitArgs));
   const sinkArgs = { answers, count, skip: 0, format: 'json' } as const;
   t.deepEqual(await pool.run('sink', sinkArgs), formatSink(sinkArgs));
@@ -75,17 +77,51 @@ test('faults and assertions come back from a thread as what they are', async (t)
   t.deepEqual(pool.stats, { inline: 0, offloaded: 2 });
 });
 
-test('a buffer stays with its owner unless it is given away', async (t) => {
+test('the pool drops exactly the records that were taken before', async (t) => {
   const pool = await warmPool(t);
-  const shared = block.slice();
-  await pool.run('ingest', { block: shared, skip: 0 });
-  t.is(shared.length, block.length);
-  const part = Buffer.concat([Buffer.of(0, 0, 0), block]).subarray(3);
-  await pool.run('ingest', { block: part, skip: 0 }, { transfer: true });
-  t.is(part.length, block.length, 'a part of a buffer is not ours to move');
-  const given = block.slice();
-  await pool.run('ingest', { block: given, skip: 0 }, { transfer: true });
-  t.is(given.length, 0);
+  const text = Buffer.from('11\n12\n13\n14\n');
+  const bytes = encodeTextBlock({ count: 4, source: 0, first: 0, keyPrefix: Buffer.of(), text });
+  const kept = async (range: { takenSeq: number; untilSeq?: number }): Promise<string> => {
+    const blocks = [{ bytes, firstSeq: 11, ...range }];
+    const result = await pool.run('dedup', { blocks, form: 'records' });
+    t.is(decodeBlock(result.block ?? bytes).count, result.count);
+    return Buffer.from(result.text).toString();
+  };
+  t.is(await kept({ takenSeq: 10 }), '11\n12\n13\n14\n');
+  t.is(await kept({ takenSeq: 12 }), '13\n14\n');
+  t.is(await kept({ takenSeq: 11, untilSeq: 13 }), '12\n13\n');
+});
+
+test('WAL records that the pool has sealed pass their checksums', async (t) => {
+  const pool = await warmPool(t);
+  const records = [[block, answers], [], [new Uint8Array(0)]].map((changes) =>
+    frameRecord({ kind: 'batch', inputs: [], outputs: [], dead: [], keep: [], changes }),
+  );
+  const { heads } = await pool.run('wal', { records });
+  const read = heads.map((head, i) => decodeRecord(Buffer.concat([head, ...records[i].blocks])));
+  t.deepEqual(
+    read.map(({ changes = [] }) => changes.map(({ length }) => length)),
+    [[block.length, answers.length], [], [0]],
+  );
+  t.deepEqual(pool.stats, { inline: 0, offloaded: 1 });
+});
+
+test('reused buffers never overwrite an input or a result that is still held', async (t) => {
+  const pool = await warmPool(t);
+  const before = block.slice();
+  const skips = Array.from({ length: 12 }, (_, i) => i);
+  const held = [];
+  for (const skip of skips) {
+    const [kept, dropped] = await Promise.all(
+      [skip, 50].map((each) => pool.run('ingest', { block, skip: each })),
+    );
+    held.push(kept);
+    spareBytes.give(dropped.text);
+  }
+  t.deepEqual(block, before);
+  t.true(
+    skips.every((skip) => Buffer.compare(held[skip].text, ingest({ block, skip }).text) === 0),
+  );
 });
 
 test('small calls, calls of a cold pool and calls without threads run inline', async (t) => {
@@ -108,20 +144,33 @@ test('small calls, calls of a cold pool and calls without threads run inline', a
   t.true(OFFLOAD_BYTES > 0);
 });
 
-test('when the threads are busy, further calls run inline', async (t) => {
+test('when the threads are busy, further calls wait for them', async (t) => {
   const pool = await warmPool(t);
-  const results = await Promise.all(
-    Array.from({ length: 5 }, () => pool.run('source', sourceArgs)),
-  );
-  t.deepEqual(pool.stats, { inline: 3, offloaded: 2 });
-  for (const result of results) t.deepEqual(result, source);
+  const calls = Array.from({ length: 5 }, () => pool.run('source', sourceArgs));
+  t.like(pool.usage, { threads: 1, pending: 5 });
+  for (const result of await Promise.all(calls)) t.deepEqual(result, source);
+  t.deepEqual(pool.usage.calls[0], { kernel: 'source', inline: 0, offloaded: 5 });
+});
+
+test('by default the threads start by themselves, but only after much work', async (t) => {
+  const pool = new KernelPool({ log: silentLog });
+  t.teardown(() => pool.close());
+  // One record is taken from each MiB, which keeps the test short.
+  const args = { ...sourceArgs, chunk: Buffer.alloc(2 ** 20, 'a\n'), maxTuples: 1 };
+  for (let i = 0; i < 255; i++) await pool.run('source', args);
+  t.is(pool.usage.threads, 0);
+  await pool.run('source', args);
+  t.true(pool.usage.threads > 0);
+  await pool.warm();
+  await pool.run('source', args);
+  t.deepEqual(pool.stats, { inline: 256, offloaded: 1 });
 });
 
 test('a thread that dies rejects its call, and the pool goes on', async (t) => {
   const taskFile = join(import.meta.dirname, 'doomed-tasks.ts');
   const pool = await warmPool(t, { taskFile });
   await t.throwsAsync(pool.run('ingest', { block, skip: 0 }));
-  await t.throwsAsync(pool.run('merge', { blocks: [{ bytes: block, skip: 0 }] }), {
+  await t.throwsAsync(pool.run('commit', commitArgs), {
     message: 'thrown in a thread',
   });
 });

@@ -130,12 +130,12 @@ test('blocks close at their limits', (t) => {
     many.map((b) => b.count),
     [BLOCK_TUPLES, BLOCK_TUPLES, BLOCK_TUPLES, 1],
   );
-  const wide = split(Buffer.from(`${'x'.repeat(1000)}\n`.repeat(300)), one).blocks;
+  const wide = split(Buffer.from(`${'x'.repeat(1000)}\n`.repeat(3000)), one).blocks;
   for (const { bytes } of wide) {
     const payload = payloadBytes(decodeBlock(bytes));
     t.true(payload <= BLOCK_BYTES);
   }
-  t.true(wide.length <= Math.ceil((300 * 1020) / (BLOCK_BYTES - 1020)));
+  t.true(wide.length <= Math.ceil((3000 * 1020) / (BLOCK_BYTES - 1020)));
 });
 
 test('a line larger than a block is a block of its own', (t) => {

@@ -41,6 +41,9 @@ const named = [
   'rainstorm_has_leader',
   'rainstorm_disk_free_bytes',
   'rainstorm_build_info',
+  'rainstorm_kernel_calls_total',
+  'rainstorm_pool_threads',
+  'rainstorm_pool_pending_calls',
   'process_cpu_seconds_total',
   'process_resident_memory_bytes',
 ];
@@ -97,6 +100,8 @@ testUnless(missing, 'a node tells Prometheus what it has done, under its own tok
     })?.[2];
   t.is(figureOf('rainstorm_source_unread_bytes', { job: name }), 0);
   t.is(figureOf('rainstorm_dead_letters_total', { job: name, stage: 'same' }), 0);
+  t.true(Number(figureOf('rainstorm_kernel_calls_total', { kernel: 'dedup', thread: 'main' })) > 0);
+  t.is(figureOf('rainstorm_pool_threads', {}), 0, 'a short job starts no thread');
   t.is(figureOf('rainstorm_members', { status: 'alive' }), 1);
 });
 

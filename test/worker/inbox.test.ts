@@ -103,8 +103,10 @@ test('blocks leave in pieces of any size, each tuple once and in order, the end 
 
 /** Tuples in the parts of a batch, by where each part begins and ends in its block. */
 function piecesOf(batch: InputBatch, counts: readonly number[]): number {
-  return batch.blocks.reduce((sum, { bytes, skip, until = bytes.length / 10 }) => {
-    return sum + (counts.includes(bytes.length / 10) ? until - skip : Number.NaN);
+  return batch.blocks.reduce((sum, { bytes, firstSeq, takenSeq, untilSeq }) => {
+    const count = bytes.length / 10;
+    const taken = (untilSeq ?? firstSeq + count - 1) - takenSeq;
+    return sum + (counts.includes(count) ? taken : Number.NaN);
   }, 0);
 }
 

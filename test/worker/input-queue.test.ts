@@ -14,7 +14,14 @@ function queueOf(producers: number, rules: InputRules, words: string): InputQueu
       m: markerBlock({}, { source: 0, line: 0 }),
     }[word[1]];
     if (word[1] === '.') queue.add({ kind: 'end', ...from });
-    else queue.add({ kind: 'block', ...from, bytes: bytes ?? PLAIN, skip: 0, tuples: 1 });
+    else
+      queue.add({
+        kind: 'block',
+        ...from,
+        bytes: bytes ?? PLAIN,
+        firstSeq: from.lastSeq,
+        takenSeq: from.lastSeq - 1,
+      });
   }
   return queue;
 }

@@ -6,6 +6,7 @@ import { CHECKPOINT_RECORDS } from '../../src/worker/commits/log-commit.ts';
 import type { StagedBatch } from '../../src/worker/commits/staged-batch.ts';
 import type { TaskContext } from '../../src/worker/tasks/task-context.ts';
 import { openOutputs, type TaskOutputs } from '../../src/worker/tasks/task-outputs.ts';
+import { kernels } from '../helpers/inline-kernels.ts';
 import { microtasks, openFiles, simDisk } from '../hydfs/helpers.ts';
 
 const job = `
@@ -27,7 +28,7 @@ function attempt(fs: FileSystem, epoch: number): Promise<TaskOutputs> {
   const context = {
     plan,
     attempt: { ...task, epoch },
-    services: { fs },
+    services: { fs, kernels },
     slots: new Uint16Array(1024),
   } as TaskContext;
   const broken = (error: unknown): void => {

@@ -7,6 +7,7 @@ import { nodeDisk } from '../../src/storage/index.ts';
 import type { TaskContext } from '../../src/worker/tasks/task-context.ts';
 import { openOutputs } from '../../src/worker/tasks/task-outputs.ts';
 import { Workshop } from '../crash/program.ts';
+import { kernels } from '../helpers/inline-kernels.ts';
 import { tmpDir } from '../helpers/tmp-dir.ts';
 import { stillClock } from '../hydfs/helpers.ts';
 
@@ -48,7 +49,7 @@ async function lettersAfter(t: ExecutionContext, open: typeof openOutputs): Prom
   const broken = (error: unknown): void => t.fail(String(error));
   const attempt = (fs: FileSystem, epoch: number) => {
     const task = { job: 'j', stage: 1, index: 0, epoch };
-    const context = { plan, attempt: task, services: { fs } } as TaskContext;
+    const context = { plan, attempt: task, services: { fs, kernels } } as TaskContext;
     const retries = epoch === 1 ? null : new TaskRetries([entry], task);
     return open(context, { progressed: () => undefined, broken }, retries);
   };

@@ -11,6 +11,7 @@ import { SlotDrain } from '../../src/worker/channels/slot-drain.ts';
 import { firstSlots } from '../../src/worker/channels/tuple-routes.ts';
 import type { TaskContext } from '../../src/worker/tasks/task-context.ts';
 import { openOutputs, type TaskOutputs } from '../../src/worker/tasks/task-outputs.ts';
+import { kernels } from '../helpers/inline-kernels.ts';
 import { openFiles, simDisk } from '../hydfs/helpers.ts';
 
 const spec = parseJobFile(
@@ -45,7 +46,7 @@ class Attempt {
   #isReady = Promise.resolve();
 
   static async open(fs: FileSystem, index: number, epoch: number): Promise<Attempt> {
-    const services = { fs, checkpointRecords: 1 } as TaskContext['services'];
+    const services = { fs, kernels, checkpointRecords: 1 } as TaskContext['services'];
     const journal = { line: (_: string) => undefined } as TaskContext['journal'];
     const attempt = { job: 'j', stage: 1, index, epoch };
     const context = { plan, attempt, services, journal } as TaskContext;

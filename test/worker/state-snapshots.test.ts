@@ -8,6 +8,7 @@ import { nodeDisk } from '../../src/storage/index.ts';
 import { appendsFrom, type StateSnapshots } from '../../src/worker/state/state-snapshots.ts';
 import type { TaskContext } from '../../src/worker/tasks/task-context.ts';
 import { openOutputs, type TaskOutputs } from '../../src/worker/tasks/task-outputs.ts';
+import { kernels } from '../helpers/inline-kernels.ts';
 import { until } from '../helpers/poll.ts';
 import { tmpDir } from '../helpers/tmp-dir.ts';
 import { stillClock } from '../hydfs/helpers.ts';
@@ -41,7 +42,7 @@ class Attempt {
 
   static async open(fs: FileSystem, epoch: number): Promise<Attempt> {
     const made = new Attempt();
-    const services = { fs, checkpointRecords: 20 };
+    const services = { fs, kernels, checkpointRecords: 20 };
     const context = { plan, attempt: { ...task, epoch }, services } as TaskContext;
     made.outputs = await openOutputs(context, {
       progressed: () => made.outputs?.strategy.progressed(),

@@ -78,6 +78,7 @@ function optionsOf(flags: Flags, io: Io): ClusterNodeOptions {
     repairBytesPerSecond: repairRateOf(flags.repairRate),
     dropRate: dropRateOf(flags.dropRate),
     sync: syncOf(flags.sync),
+    threads: flags.threads,
     console: plainLog(io.stderr, io.clock),
   };
 }
@@ -136,6 +137,7 @@ Without --key-file, a node listens on loopback only. On Ctrl-C or SIGTERM it lea
     'repairRate',
     'dropRate',
     'sync',
+    'threads',
     'ui',
     ...PAGE_FLAGS,
   ],

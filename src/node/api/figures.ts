@@ -1,4 +1,5 @@
 /** What a node counts of its own work, for metrics. */
+import type { KernelUsage } from '../../kernels/index.ts';
 import type { TaskWatermark } from '../../wire/index.ts';
 import type { StageGauges, StageTotals } from '../../worker/index.ts';
 import { answer, type Requests } from './request.ts';
@@ -12,6 +13,8 @@ export interface NodeFigures {
   readonly watermarks?: readonly (TaskWatermark & Pick<StageTotals, 'job' | 'stage'>)[];
   /** Of the tasks that run here; absent from earlier releases. */
   readonly gauges?: readonly StageGauges[];
+  /** Absent from earlier releases. */
+  readonly kernels?: KernelUsage;
   /** Seconds since 1970; absent from earlier releases. */
   readonly startedSeconds?: number;
   readonly cpuSeconds: number;

@@ -103,8 +103,8 @@ export interface ClusterNodeOptions {
   /** for experiments: the share of membership datagrams that is thrown away */
   readonly dropRate: number;
   readonly sync?: SyncMode;
-  /** threads of the kernel pool; none unless given */
-  readonly threads?: number;
+  /** threads of the kernel pool; 0 = none; default: see `KernelPool` */
+  readonly threads?: number | undefined;
   readonly clock?: Clock;
   readonly random?: Random;
   /** where people read what happens, besides the log file */
@@ -360,7 +360,7 @@ async function openNode(options: ClusterNodeOptions, closers: Closer[]): Promise
   closers.push(() => files.close());
   const { fs } = files;
   const { dir } = base;
-  const threads = options.threads ?? 0;
+  const { threads } = options;
   const jobs = new JobParts({ dir, control, fs, transport, threads, clock, random, log });
   closers.push(() => jobs.close());
   const keyed = keys !== null;

@@ -52,7 +52,7 @@ export interface JobPartsOptions {
   readonly fs: FileSystem;
   readonly transport: Transport;
   /** threads of the kernel pool; 0 = none */
-  readonly threads: number;
+  readonly threads: number | undefined;
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Logger;
@@ -100,7 +100,12 @@ export class JobParts {
       spillFolder: dir.root,
       node: control.address,
     });
-    this.#here = new NodeTasks({ worker: this.#worker, dir, vm: control.address });
+    this.#here = new NodeTasks({
+      worker: this.#worker,
+      kernels: this.#kernels,
+      dir,
+      vm: control.address,
+    });
     this.#jobLog = new JobLog({ fs, log, isKnown: (job) => control.state.jobs.has(job) });
     this.#leadership = new JobLeadership({
       control: control.log,

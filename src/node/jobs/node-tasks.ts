@@ -11,6 +11,7 @@ import { readdir, rm, stat } from 'node:fs/promises';
 import { basename, dirname } from 'node:path';
 import { fault, isFault } from '../../core/index.ts';
 import type { TaskRef } from '../../job/index.ts';
+import type { KernelPool } from '../../kernels/index.ts';
 import { freeBytes } from '../../storage/index.ts';
 import type { Worker } from '../../worker/index.ts';
 import type {
@@ -28,6 +29,7 @@ const FILE_FORM = /^(\d+)-(\d+)\.log(\.1)?$/;
 
 export interface NodeTasksOptions {
   readonly worker: Worker;
+  readonly kernels: KernelPool;
   readonly dir: DataDir;
   /** what the node is called in lists */
   readonly vm: string;
@@ -36,11 +38,13 @@ export interface NodeTasksOptions {
 export class NodeTasks implements TaskHost {
   readonly vm: string;
   readonly #worker: Worker;
+  readonly #kernels: KernelPool;
   readonly #dir: DataDir;
 
-  constructor({ worker, dir, vm }: NodeTasksOptions) {
+  constructor({ worker, kernels, dir, vm }: NodeTasksOptions) {
     this.vm = vm;
     this.#worker = worker;
+    this.#kernels = kernels;
     this.#dir = dir;
   }
 
@@ -70,6 +74,7 @@ export class NodeTasks implements TaskHost {
       unread: this.#worker.unread,
       watermarks: this.#worker.watermarks,
       gauges: this.#worker.gauges,
+      kernels: this.#kernels.usage,
       startedSeconds: Math.floor(performance.timeOrigin) / 1000,
       cpuSeconds: (user + system) / 1e6,
       memoryBytes: process.memoryUsage.rss(),

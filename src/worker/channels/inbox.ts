@@ -10,7 +10,6 @@
  *   I4  Acks say only what `committed` was told. Several in one turn of the event loop go as one.
  *   I5  A source that the task does not read has ended from the start, so the task never waits for it.
  */
-import { BLOCK_BYTES } from '../../tuples/index.ts';
 import type { ConsumedInput } from '../commits/staged-batch.ts';
 import { ChannelReceiver } from './channel-receiver.ts';
 import {
@@ -25,8 +24,8 @@ import type { ChannelTurn } from './output-port.ts';
 
 /** Bytes on the way to one task, over all its producers. */
 export const INBOX_BYTES = 8 * 1024 * 1024;
-/** The least that one producer may have on the way: a block. */
-const CREDIT_BYTES_MIN = BLOCK_BYTES;
+/** The least that one producer may have on the way. A larger block travels alone. */
+const CREDIT_BYTES_MIN = 256 * 1024;
 
 /** How the inbox answers one producer; made by the hub for each opening of the channel. */
 export interface InboundLink {
@@ -179,8 +178,8 @@ export class Inbox {
       lastSeq: frame.firstSeq + frame.count - 1,
       bytes: frame.block,
       retried,
-      skip: admission.skip,
-      tuples: frame.count - admission.skip,
+      firstSeq: frame.firstSeq,
+      takenSeq: frame.firstSeq - 1 + admission.skip,
     });
   }
 

@@ -9,7 +9,7 @@
  *   Q4  Pausing cannot deadlock the job. A paused producer is left alone only while the operator waits for another one,
  *       and while backpressure on it cannot reach a producer that is awaited.
  */
-import type { MergePart } from '../../kernels/index.ts';
+import type { SequencedBlock } from '../../kernels/index.ts';
 import { BLOCK_BYTES, BLOCK_TUPLES_MAX, hasNotice } from '../../tuples/index.ts';
 import type { ConsumedInput } from '../commits/staged-batch.ts';
 
@@ -25,7 +25,7 @@ export interface RetriedFrom {
 
 /** Blocks that go through the operator together. */
 export interface InputBatch {
-  readonly blocks: readonly MergePart[];
+  readonly blocks: readonly SequencedBlock[];
   readonly inputs: readonly ConsumedInput[];
   readonly tuples: number;
   readonly bytes: number;
@@ -41,10 +41,9 @@ export interface QueuedBlock {
   readonly lastSeq: number;
   readonly bytes: Uint8Array;
   readonly retried?: RetriedFrom | undefined;
-  /** leading tuples that are not to be taken (any more) */
-  skip: number;
-  /** tuples that are left */
-  tuples: number;
+  readonly firstSeq: number;
+  /** Records up to this number are duplicates, or are in an earlier batch. */
+  takenSeq: number;
 }
 
 export interface QueuedEnd {
@@ -187,7 +186,7 @@ function isAlone({ bytes, retried }: QueuedBlock): boolean {
 
 /** A batch while it is put together. */
 class GrowingBatch implements InputBatch {
-  readonly blocks: MergePart[] = [];
+  readonly blocks: SequencedBlock[] = [];
   readonly inputs: ConsumedInput[] = [];
   tuples = 0;
   bytes = 0;
@@ -205,20 +204,20 @@ class GrowingBatch implements InputBatch {
   /** Adds what fits of `item`; false when something of it stays behind. */
   add(item: QueuedBlock): boolean {
     const full = this.bytes > 0 && this.bytes + item.bytes.length > BATCH_BYTES;
-    const isWhole = this.tuples === 0 && item.skip === 0 && item.tuples <= this.#wanted;
-    const room = isWhole ? item.tuples : this.#tuplesMax - this.tuples;
-    const taken = full ? 0 : Math.min(item.tuples, room);
+    const { bytes, firstSeq, takenSeq, lastSeq } = item;
+    const left = lastSeq - takenSeq;
+    const isWhole = this.tuples === 0 && takenSeq < firstSeq && left <= this.#wanted;
+    const room = isWhole ? left : this.#tuplesMax - this.tuples;
+    const taken = full ? 0 : Math.min(left, room);
     if (taken <= 0) return false;
-    const left = item.tuples - taken;
-    const until = item.skip + taken;
-    this.blocks.push({ bytes: item.bytes, skip: item.skip, ...(left > 0 ? { until } : {}) });
-    this.#consumed(item, { lastSeq: item.lastSeq - left, tuples: taken, ended: false });
+    const untilSeq = takenSeq + taken;
+    this.blocks.push({ bytes, firstSeq, takenSeq, ...(untilSeq < lastSeq && { untilSeq }) });
+    this.#consumed(item, { lastSeq: untilSeq, tuples: taken, ended: false });
     this.retried = item.retried;
     this.tuples += taken;
-    this.bytes += Math.ceil((item.bytes.length * taken) / until);
-    item.skip += taken;
-    item.tuples = left;
-    return left === 0;
+    this.bytes += Math.ceil((bytes.length * taken) / (untilSeq + 1 - firstSeq));
+    item.takenSeq = untilSeq;
+    return untilSeq === lastSeq;
   }
 
   end(item: QueuedEnd, isMarker: boolean): void {

@@ -16,7 +16,7 @@
  */
 import { failpoint } from '../../core/index.ts';
 import type { FileSystem, FileWriter } from '../../hydfs/index.ts';
-import { encodeRecord, type WalRecord } from '../../kernels/index.ts';
+import { frameRecord, type KernelPool, recordBytes, type WalRecord } from '../../kernels/index.ts';
 import type { OutputPort } from '../channels/output-port.ts';
 import type { OutputSlots } from '../channels/output-slots.ts';
 import type { DurableCounts } from '../counts.ts';
@@ -33,6 +33,7 @@ import {
   storedRecordState,
 } from './recovered-task.ts';
 import type { StagedBatch, StagedDeath, StagedOutput } from './staged-batch.ts';
+import { WalWriter } from './wal-writer.ts';
 
 /** A checkpoint is written, and the log before it may go, after this much log. */
 const CHECKPOINT_BYTES = 8 * 1024 * 1024;
@@ -48,6 +49,7 @@ interface Checkpoint {
 export interface LogCommitOptions {
   readonly fs: FileSystem;
   readonly writer: FileWriter;
+  readonly kernels: KernelPool;
   /** bytes in the log when `writer` was opened */
   readonly length: number;
   readonly recovered: RecoveredTask;
@@ -69,6 +71,7 @@ export interface LogCommitOptions {
 
 export class LogCommit implements CommitStrategy {
   readonly #options: LogCommitOptions;
+  readonly #wal: WalWriter;
   readonly #committedSeqs: number[];
   readonly #ended: boolean[];
   #counts: DurableCounts;
@@ -94,6 +97,7 @@ export class LogCommit implements CommitStrategy {
 
   constructor(options: LogCommitOptions) {
     this.#options = options;
+    this.#wal = new WalWriter(options.writer, options.kernels);
     this.#committedSeqs = [...options.recovered.committedSeqs];
     this.#ended = [...options.recovered.ended];
     this.#counts = options.recovered.counts;
@@ -282,16 +286,15 @@ export class LogCommit implements CommitStrategy {
   }
 
   async #append(record: WalRecord): Promise<void> {
-    const parts = encodeRecord(record);
-    let bytes = 0;
-    for (const part of parts) bytes += part.length;
+    const framed = frameRecord(record);
+    const bytes = recordBytes(framed);
     this.#offset += bytes;
     this.#bytesSince += bytes;
     this.#recordsSince += 1;
     this.#seq += 1;
     const end = this.#offset;
     const meta = encodeLogMeta(this.#from);
-    await this.#options.writer.append({ seq: this.#seq, parts, meta });
+    await this.#wal.append({ seq: this.#seq, record: framed, meta });
     this.#options.kept?.add(record.keep, end);
   }
 }

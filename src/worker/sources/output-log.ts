@@ -10,9 +10,10 @@
  */
 import { failpoint } from '../../core/index.ts';
 import type { FileSystem, FileWriter } from '../../hydfs/index.ts';
-import { encodeRecord, type WalOutput } from '../../kernels/index.ts';
+import { frameRecord, type KernelPool, recordBytes, type WalOutput } from '../../kernels/index.ts';
 import type { SlotAssignment } from '../channels/tuple-routes.ts';
 import { encodeLogMeta } from '../commits/log-meta.ts';
+import { WalWriter } from '../commits/wal-writer.ts';
 import type { SourceBatch, SourceLog } from './source-log.ts';
 import {
   encodeSourceState,
@@ -33,6 +34,7 @@ interface LoggedBatch {
 export interface OutputLogOptions {
   readonly fs: FileSystem;
   readonly writer: FileWriter;
+  readonly kernels: KernelPool;
   /** bytes that the log has */
   readonly length: number;
   /** where its newest acknowledged record begins */
@@ -49,6 +51,7 @@ export class OutputLog implements SourceLog {
   pendingBytes = 0;
   readonly #fs: FileSystem;
   readonly #writer: FileWriter;
+  readonly #wal: WalWriter;
   #stopAt: SourceProgress | null;
   #slots: readonly SlotAssignment[];
   /** Not acknowledged, oldest first. */
@@ -58,9 +61,10 @@ export class OutputLog implements SourceLog {
   #seq: number;
   #length: number;
 
-  constructor({ fs, writer, length, from, state }: OutputLogOptions) {
+  constructor({ fs, writer, kernels, length, from, state }: OutputLogOptions) {
     this.#fs = fs;
     this.#writer = writer;
+    this.#wal = new WalWriter(writer, kernels);
     this.#stopAt = state.stopAt;
     this.#slots = state.slots;
     this.isOver = state.isOver;
@@ -130,7 +134,7 @@ export class OutputLog implements SourceLog {
       ...{ progress: this.current, stopAt: this.#stopAt, reach: 0 },
       ...{ slots: this.#slots, isOver: this.isOver },
     };
-    const parts = encodeRecord({
+    const record = frameRecord({
       kind: 'source',
       inputs: [],
       outputs,
@@ -138,8 +142,8 @@ export class OutputLog implements SourceLog {
       keep: [],
       state: encodeSourceState(state),
     });
-    for (const part of parts) this.#length += part.length;
+    this.#length += recordBytes(record);
     const meta = encodeLogMeta(this.#from);
-    return this.#writer.append({ seq: this.#seq, parts, meta });
+    return this.#wal.append({ seq: this.#seq, record, meta });
   }
 }

@@ -114,13 +114,13 @@ interface LogParts {
 }
 
 async function openLog(
-  { services: { fs } }: TaskContext,
+  { services: { fs, kernels } }: TaskContext,
   { isReplayable, writer, from, state }: LogParts,
 ): Promise<SourceLog> {
   const { length } = await fs.stat(writer.name);
   return isReplayable
     ? new PositionLog({ fs, writer, length, state })
-    : new OutputLog({ fs, writer, length, from, state });
+    : new OutputLog({ fs, writer, kernels, length, from, state });
 }
 
 function openPorts(

@@ -9,7 +9,14 @@
 import { InputNames } from '../../connectors/index.ts';
 import { fault, spareBytes, truncate } from '../../core/index.ts';
 import { hasGoneOn, producersOf, stageSpecOf, taskName } from '../../job/index.ts';
-import type { AnswerFault, KernelPool, TupleRoutes } from '../../kernels/index.ts';
+import {
+  type AnswerFault,
+  type IngestResult,
+  ingest,
+  type KernelPool,
+  mergeBlocks,
+  type TupleRoutes,
+} from '../../kernels/index.ts';
 import {
   type BatchAnswer,
   type BatchTags,
@@ -125,10 +132,8 @@ export class BatchWork {
     const position = this.#position;
     this.#position += batch.tuples;
     const tags = this.#tagger.tags(batch, position, routesOf(shape));
-    const [first] = batch.blocks;
-    const only = batch.blocks.length === 1 && first.skip === 0 && first.until === undefined;
-    const block = only ? first.bytes : await this.#merge(batch, position, tags);
-    const ingested = await this.#kernels.run('ingest', { block, skip: 0, form: this.#form });
+    const ingested = await this.#ingest(batch, position, tags);
+    const block = ingested.block ?? batch.blocks[0].bytes;
     const [unspeakable] = ingested.unspeakable;
     if (unspeakable !== undefined) {
       const tuple = await this.#idOf(block, unspeakable);
@@ -137,7 +142,7 @@ export class BatchWork {
     const { text, count: tuples } = ingested;
     return {
       block,
-      merged: !only,
+      merged: ingested.block !== null,
       text,
       tuples,
       shape,
@@ -146,23 +151,26 @@ export class BatchWork {
     };
   }
 
-  async #merge(
+  #ingest(
     { blocks, tuples }: InputBatch,
     position: number,
     tags: BatchTags = {},
-  ): Promise<Uint8Array> {
-    if (tags.ended === true) return opaqueBlock(EMPTY_RECORD, 1, position);
+  ): Promise<IngestResult & { readonly block: Uint8Array | null }> {
+    const form = this.#form;
+    const joined = (text: Uint8Array, count: number) => {
+      const block = opaqueBlock(text, count, position);
+      return { block, ...ingest({ block, skip: 0, form }) };
+    };
+    if (tags.ended === true) return Promise.resolve(joined(EMPTY_RECORD, 1));
     const areLines = this.#opening !== undefined && isOpaque(this.#opening, tags);
-    if (!areLines || blocks.length === 1) return this.#kernels.run('merge', { blocks });
+    if (!areLines || blocks.length === 1) return this.#kernels.run('dedup', { blocks, form });
     // The ids of opaque lines mean nothing, so their texts are simply joined.
-    const texts = await Promise.all(
-      blocks.map(async ({ bytes, skip, until }) => {
-        const isWhole = skip === 0 && until === undefined;
-        const block = isWhole ? bytes : await this.cut(bytes, skip, until);
-        return (await this.#kernels.run('ingest', { block, skip: 0, form: 'records' })).text;
-      }),
+    const parts = blocks.map((each) =>
+      this.#kernels.run('dedup', { blocks: [each], form: 'records' }),
     );
-    return opaqueBlock(Buffer.concat(texts), tuples, position);
+    return Promise.all(parts).then((all) =>
+      joined(Buffer.concat(all.map(({ text }) => text)), tuples),
+    );
   }
 
   /** What `answer` makes of the tuples of a batch from number `from` on. */
@@ -236,9 +244,9 @@ export class BatchWork {
   }
 
   /** A new block with the records from `skip` up to `until`. */
-  cut(bytes: Uint8Array, skip: number, until?: number): Promise<Uint8Array> {
+  async cut(bytes: Uint8Array, skip: number, until?: number): Promise<Uint8Array> {
     const part = { bytes, skip, ...(until !== undefined && { until }) };
-    return this.#kernels.run('merge', { blocks: [part] });
+    return mergeBlocks({ blocks: [part] });
   }
 
   get #taskName(): string {
@@ -274,7 +282,7 @@ export class BatchWork {
 
   /** Gives every output to every consumer stage, or to the sink. */
   async #shapeAll({ shape, block, from, dead, count, answers }: Answered): Promise<Shaped> {
-    const input = { answers, count, form: this.#form, block, skip: from, dead };
+    const input = { answers, count, form: this.#form, skip: from, dead };
     if (shape.kind === 'lines') {
       const result = await this.#kernels.run('sink', { ...input, ...shape });
       if (result.kind === 'mismatch') throw await this.#mismatch(block, result);
@@ -282,7 +290,7 @@ export class BatchWork {
       const outputs = lines === 0 ? [] : [{ port: 0, count: lines, bytes }];
       return { outputs, out: lines, filtered, missing };
     }
-    const result = await this.#kernels.run('commit', { ...input, ...shape.routes });
+    const result = await this.#kernels.run('commit', { ...input, block, ...shape.routes });
     if (result.kind === 'mismatch') throw await this.#mismatch(block, result);
     const outputs = result.blocks.map(({ consumer, count: tuples, bytes }) => ({
       port: consumer,

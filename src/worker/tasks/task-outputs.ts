@@ -156,6 +156,7 @@ async function openLog(
   const deadLetters = openDeadLetters(context, events, recovered.counts.dead);
   const strategy = new LogCommit({
     fs: services.fs,
+    kernels: services.kernels,
     writer,
     length: info.length,
     recovered,
