@@ -20,7 +20,7 @@ class Engine(FakeEngine):
     """As in the real engine, a source has the same input number in every plan."""
 
     def __init__(self, job, tasks, random):
-        super().__init__(job.script, job.files, tasks, random)
+        super().__init__(job.script, job.files, tasks, random, (None, 1))
         self.tasks = [task for each in self.parts.values() for task in each]
         self.sources = [source['name'] for source in LocalProcess(job.script).stream['sources']]
         self.feeds = {}
