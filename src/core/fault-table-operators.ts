@@ -105,7 +105,7 @@ export const operatorFaults = {
   OPERATOR_STATE_UNREADABLE: {
     domain: 'user',
     exit: 1,
-    says: 'cannot load the stored state of {step} in {operator} ({reason}); the state is intact, so put back what it needs and resume (for a renamed class, add `OldName = NewName`), or run the job from the start with --restart',
+    says: 'cannot load the stored state of {step} in {operator} ({reason}); the state is intact, so put back what it needs and resume (for a renamed class, add `OldName = NewName`), discard it with --drop-state, or run the job from the start with --restart',
   },
   OPERATOR_SPILL_FAILED: {
     domain: 'environment',

@@ -36,7 +36,8 @@ export class ProcessSession<Process extends SessionProcess> {
   /** The process has been sent stored state. */
   hasState = false;
   #wake: (() => void) | null = null;
-  readonly #gone = Promise.withResolvers<null>();
+  /** The requests that the end of the process answers with null; null once it has ended. */
+  #waiting: Set<(answer: null) => void> | null = new Set();
   /** The process has the operator's state. */
   readonly #rebuilt = Promise.withResolvers<void>();
   #isRebuilt = false;
@@ -91,13 +92,13 @@ export class ProcessSession<Process extends SessionProcess> {
   /** The next part of a snapshot; null when the process ends before it says it. */
   states(mayExtend: boolean): Promise<SnapshotPart | null> {
     const asked = (this.#isRebuilt && this.protocol.states?.(mayExtend)) || Promise.resolve(null);
-    return Promise.race([asked, this.#gone.promise]);
+    return this.#unlessGone(asked);
   }
 
   /** See `Operator.release`. */
   release(shares: readonly (readonly number[])[]): Promise<ReleasedStates | null> {
     const asked = this.#rebuilt.promise.then(() => this.protocol.release?.(shares) ?? null);
-    return Promise.race([asked, this.#gone.promise]);
+    return this.#unlessGone(asked);
   }
 
   /** See `Operator.take`. What comes while the process is rebuilt is given to it behind that. */
@@ -112,12 +113,23 @@ export class ProcessSession<Process extends SessionProcess> {
   }
 
   async #confirm(last: boolean): Promise<void> {
-    await Promise.race([this.protocol.confirm?.(last), this.#gone.promise]);
+    await this.#unlessGone(Promise.resolve(this.protocol.confirm?.(last)));
+  }
+
+  /** `Promise.race` with a promise for the end would keep every answer in memory for as long as the process runs. */
+  #unlessGone<T>(asked: Promise<T>): Promise<T | null> {
+    const waiting = this.#waiting;
+    const { promise, resolve, reject } = Promise.withResolvers<T | null>();
+    asked.then(resolve, reject).finally(() => waiting?.delete(resolve));
+    if (waiting === null) resolve(null);
+    else waiting.add(resolve);
+    return promise;
   }
 
   /** The process has ended. */
   ended(): void {
-    this.#gone.resolve(null);
+    for (const resolve of this.#waiting ?? []) resolve(null);
+    this.#waiting = null;
   }
 
   /** Something happened that `replay` may wait for. */

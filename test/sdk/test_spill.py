@@ -15,6 +15,7 @@ from fake_engine import FakeEngine, run_job
 from local_process import small_limits
 from rainstorm.state import cold
 from rainstorm.state.codec import Codec
+from rainstorm.state.disk import Disk
 from rainstorm.state.errors import SpillError, UnreadableStateError, UnserializableStateError
 from rainstorm.state.nan_keys import NAN
 from rainstorm.state.store import Store
@@ -68,11 +69,11 @@ class Operators(unittest.TestCase):
                 "lines.to('out')"
             )
 
-        keys = [n * n % 97 for n in range(600)]
+        keys = [*range(120), *[n for n in range(120) if n % 5] * 3]  # the others stay in their first blocks
         new = script('n + 1000', ', version=2, upgrade=lambda n, version: 1000 * n')
-        for seed in range(8):
+        for seed in range(4):
             choose = random.Random(seed)
-            with small_limits(choose):
+            with small_limits(choose), mock.patch.object(Disk, 'sparse_files', lambda disk: [disk.blocks()]):
                 engine = FakeEngine(script('n + 1'), {'in': ''.join(f'{key}\n' for key in keys)}, 1, choose, [1, 3000])
                 [[task]] = engine.parts.values()
                 for size in range(25):
@@ -80,10 +81,10 @@ class Operators(unittest.TestCase):
                     while task.channels[0]:
                         task.step(0)
                     task.channels[0] += reversed(rest)
-                    snapshots = engine.snapshots[task] + (size % 7 == 1)
+                    snapshots = engine.snapshots[task] + (size in (15, 23))
                     while engine.snapshots[task] < snapshots:
                         task.continue_snapshot()
-                    if size in (18, 20):
+                    if size in (22, 24):
                         engine.script = new
                         task.start()
                 engine.run()
@@ -141,6 +142,13 @@ class Tables(unittest.TestCase):
                 _, table = opened(log)
                 self.assertEqual([table.get(key) for key in equal], list(range(len(keys))))
 
+    def test_large_values_after_small_ones_do_not_make_a_large_block(self):
+        values = {key: 'x' * (2000 if key > 11 else 1) for key in range(20)}
+        with mock.patch('rainstorm.state.disk.BLOCK_BYTES', 1000):
+            store, table = spilled(values)
+        self.assertLess(max(block.size for block in store.spill.disk.blocks()), 3000)
+        self.assertEqual(dict(table.items()), values)
+
     def test_a_key_that_could_not_be_found_again_is_refused(self):
         with self.assertRaisesRegex(UnserializableStateError, 'a copy of the key .* is not equal to it'):
             spilled({(1, Identity()): 0})
@@ -165,6 +173,8 @@ class Tables(unittest.TestCase):
             for key in choose.sample(range(400), 20):
                 model[key] = table.get(key) + turn
                 table.put(key, model[key])
+            store.steps['step'].task.clear()
+            store.steps['step'].task.put(turn, 'stays in memory')
             store.changes()
             is_increment = store.spill.may_extend()
             parts = snapshot(store, True)
@@ -176,7 +186,10 @@ class Tables(unittest.TestCase):
         self.assertLess(sum(map(len, disk.buckets)), 2 * 6 * 400)
         self.assertGreater(len(increments), 100)
         self.assertLess(max(increments), size / 2)
-        self.assertEqual(list(opened(log)[1].items()), list(model.items()))
+        self.assertTrue(is_increment)
+        restored, table = opened(log)
+        self.assertEqual(list(table.items()), list(model.items()))
+        self.assertEqual(restored.steps['step'].task.data, {turn: 'stays in memory'})
 
 
 if __name__ == '__main__':

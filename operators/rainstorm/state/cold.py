@@ -177,6 +177,8 @@ class ColdTable:
             except Exception:
                 pickles = [pickled(self.step.name, entry) for entry in part]
             offsets = list(accumulate(map(len, pickles), initial=0))
+            fitting = max(1, bisect_right(offsets, 2 * limits.BLOCK_BYTES) - 1)
+            del part[fitting:], pickles[fitting:], offsets[fitting + 1 :]
             keys = list(map(key_in, part))
             hashing = HASHING if self._is_hashed_by_value(keys) else None
             data = b''.join(pickles) + self._hashes(keys)
