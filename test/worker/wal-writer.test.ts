@@ -38,6 +38,27 @@ test('small records wait for a large one in the pool, and follow it as one batch
   t.deepEqual(kernels.stats, { inline: 1, offloaded: 1 });
 });
 
+test('records that share a sync are reported durable in order, wherever they were sealed', async (t) => {
+  const kernels = new KernelPool({ threads: 1, log: silentLog });
+  t.teardown(() => kernels.close());
+  await kernels.warm();
+  const arrived = [1, 2].map(() => Promise.withResolvers<void>());
+  const sync = Promise.withResolvers<void>();
+  const append = ({ seq }: { readonly seq: number }): Promise<void> => {
+    arrived[seq - 1].resolve();
+    return sync.promise;
+  };
+  const wal = new WalWriter({ append }, kernels);
+  const durable: number[] = [];
+  const large = wal.append(entry(1, 2 ** 20)).then(() => durable.push(1));
+  await arrived[0].promise;
+  const small = wal.append(entry(2, 9)).then(() => durable.push(2));
+  await arrived[1].promise;
+  sync.resolve();
+  await Promise.all([large, small]);
+  t.deepEqual(durable, [1, 2]);
+});
+
 test('no record reaches the log after a thread has died with one', async (t) => {
   const taskFile = join(import.meta.dirname, '../kernels/doomed-tasks.ts');
   const kernels = new KernelPool({ threads: 1, log: silentLog, taskFile });

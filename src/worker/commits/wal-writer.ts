@@ -5,6 +5,8 @@
  *   B1  Records reach the log in the order of `append`. One kernel call runs at a time, and the records that arrive
  *       meanwhile form the next batch. A batch is appended at once, so it shares a write and a sync.
  *   B2  After a batch has failed in the pool, no later record reaches the log.
+ *   B3  The promises of `append` resolve in order. That of a record that has waited resolves a step after the log's
+ *       own, so no record is written directly until it has.
  */
 import type { FileWriter } from '../../hydfs/index.ts';
 import type { FramedRecord, KernelPool, KernelResult } from '../../kernels/index.ts';
@@ -22,6 +24,8 @@ export class WalWriter {
   readonly #writer: Pick<FileWriter, 'append'>;
   readonly #kernels: KernelPool;
   readonly #waiting: Waiting[] = [];
+  /** Records that have waited and are not durable yet (B3). */
+  #unsettled = 0;
   #failure: { readonly error: unknown } | null = null;
 
   constructor(writer: Pick<FileWriter, 'append'>, kernels: KernelPool) {
@@ -34,7 +38,8 @@ export class WalWriter {
     if (this.#failure !== null) return Promise.reject(this.#failure.error);
     if (this.#waiting.length > 0) return this.#wait(entry);
     const sealed = this.#seal([entry]);
-    if (!(sealed instanceof Promise)) return this.#write(entry, sealed.heads[0]);
+    const isDirect = !(sealed instanceof Promise) && this.#unsettled === 0;
+    if (isDirect) return this.#write(entry, sealed.heads[0]);
     const durable = this.#wait(entry);
     void this.#drain(sealed);
     return durable;
@@ -43,11 +48,16 @@ export class WalWriter {
   #wait(entry: WalEntry): Promise<void> {
     const waiting = { ...entry, ...Promise.withResolvers<void>() };
     this.#waiting.push(waiting);
+    this.#unsettled += 1;
+    const settled = (): void => {
+      this.#unsettled -= 1;
+    };
+    waiting.promise.then(settled, settled);
     return waiting.promise;
   }
 
-  /** Writes the records that wait, batch by batch, starting with the one that is in the pool. */
-  async #drain(first: Promise<Sealed>): Promise<void> {
+  /** Writes the records that wait, batch by batch, starting with `first`. */
+  async #drain(first: Sealed | Promise<Sealed>): Promise<void> {
     try {
       for (let { heads } = await first; ; { heads } = await this.#seal(this.#waiting)) {
         for (const head of heads) {
