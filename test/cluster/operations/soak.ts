@@ -21,13 +21,19 @@ const [minutes = 30, seed = 1] = process.argv.slice(2).map(Number);
 const TOPICS = ['clicks', 'buys'] as const;
 /** When, as a share of the duration, the job is restored with how many tasks. */
 const RESTORES = [
-  { at: 0.12, tasks: 1 },
-  { at: 0.25, tasks: 3 },
+  { at: 0.08, tasks: 1 },
+  { at: 0.16, tasks: 3 },
 ];
 const JUDGED_FROM = 0.45;
 /** Before this, logs have not reached the sizes at which they are trimmed. */
 const JUDGED_MINUTES_MIN = 20;
 const PAUSE_MS = Math.min(20_000, minutes * 2000);
+/** Logs are trimmed by whole segments. At this rate, segments of 16 MiB would take hours to reach a steady size. */
+const SMALL_SEGMENTS = {
+  file: 'storage/segmented-log.ts',
+  from: 'SEGMENT_BYTES = 16 * 1024 * 1024',
+  to: 'SEGMENT_BYTES = 1024 * 1024',
+};
 const SAMPLE_MS = 5000;
 
 class Soak {
@@ -158,7 +164,8 @@ class Soak {
       () => this.#killOperator(),
       () => this.#inspect(),
     ];
-    for (let round: typeof acts = []; this.#share < 1 || restores.length > 0; ) {
+    // The last round is completed, so that even a short run has every act.
+    for (let round = [...acts]; this.#share < 1 || restores.length + round.length > 0; ) {
       await sleep(systemClock, PAUSE_MS / 2 + (this.#random.u32() % PAUSE_MS));
       const [restore] =
         this.#share >= (restores.at(0)?.at ?? Number.POSITIVE_INFINITY)
@@ -221,7 +228,10 @@ class Soak {
 
 const server = new PostgresServer();
 const brokers = await Brokers.start(1);
-const cluster = await Cluster.make([], null, { env: { PGPASSWORD: PASSWORD } });
+const cluster = await Cluster.make([], null, {
+  env: { PGPASSWORD: PASSWORD },
+  patches: [SMALL_SEGMENTS],
+});
 try {
   await server.start();
   await server.sql(TABLES);

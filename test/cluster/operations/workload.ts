@@ -5,8 +5,8 @@ import type { PostgresServer } from '../../connectors/postgres/server.ts';
 
 export const PARTITIONS = 3;
 /** Records per second of event time. */
-export const RATES = { clicks: 400, buys: 200 } as const;
-const USERS = 4000;
+export const RATES = { clicks: 800, buys: 400 } as const;
+const USERS = 8000;
 const SHOPS = 20;
 const WINDOW_S = 10;
 const START_S = 1_800_000_000;
@@ -42,7 +42,7 @@ def matched(buy, click):
 def rescaled(state, version):
     return state * REVISION // version
 
-@buys.process(key='shop', version=REVISION, upgrade=rescaled)
+@buys.process(key='shop', version=REVISION, upgrade=rescaled if REVISION > 1 else None)
 def numbered(match, state=0):
     yield {**match, 'number': state // REVISION + 1, 'revision': REVISION}
     return state + REVISION
