@@ -57,6 +57,8 @@ export interface StartOptions {
 /** What is unusual about the program of a cluster. */
 export interface Variant {
   readonly patches?: readonly Patch[];
+  /** A patched program has the client libraries of connectors only with this. */
+  readonly hasConnectors?: boolean;
   readonly env?: Readonly<Record<string, string>>;
 }
 
@@ -110,7 +112,10 @@ export class Cluster {
     variant: Variant = {},
   ): Promise<Cluster> {
     const workshop = new Workshop();
-    const { command, env } = await workshop.build(variant.patches);
+    const { patches = [], hasConnectors = false } = variant;
+    const { command, env } = hasConnectors
+      ? (await workshop.buildAll({ patches })).patches
+      : await workshop.build(patches);
     const program = { command, env: { ...env, ...variant.env } };
     return new Cluster(workshop, program, flags, network);
   }

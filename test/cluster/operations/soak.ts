@@ -231,6 +231,7 @@ const brokers = await Brokers.start(1);
 const cluster = await Cluster.make([], null, {
   env: { PGPASSWORD: PASSWORD },
   patches: [SMALL_SEGMENTS],
+  hasConnectors: true,
 });
 try {
   await server.start();

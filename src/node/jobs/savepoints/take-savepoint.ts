@@ -138,6 +138,7 @@ class Taking {
     let [before, since] = [await this.#cut(), clock.now()];
     for (;;) {
       const { state, reason } = this.#record;
+      const began = clock.now();
       const cut = await this.#cut();
       this.#check(cut);
       const problem = cut === null ? 'its tasks keep restarting' : inconsistency(this.#plan, cut);
@@ -160,7 +161,8 @@ class Taking {
         );
       }
       before = cut;
-      if (problem !== null) await sleep(clock, POLL_MS);
+      // Reading long logs must not take the processor from the tasks that are to catch up.
+      if (problem !== null) await sleep(clock, POLL_MS + 2 * (clock.now() - began));
     }
   }
 
