@@ -224,6 +224,7 @@ async function openParts(
     random,
     here,
     sparesWorking: true,
+    spillFolder: dir.root,
   });
   const logs: LogSearch = {
     searchLogs: (pattern, signal) => searchFolder(dir.logs, { node: 'local', pattern }, signal),

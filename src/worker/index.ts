@@ -22,6 +22,7 @@ export { rewritePosition, seedSource, seedState } from './seed-logs.ts';
 export { SourceRoutes } from './sources/source-routes.ts';
 export { readSourceLog, type SourceState } from './sources/source-state.ts';
 export { arrivedStates } from './state/moved-states.ts';
+export { spillOf } from './state/operator-recovery.ts';
 export { storedState } from './state/stored-state.ts';
 export type { StageGauges } from './task-gauges.ts';
 export {

@@ -25,8 +25,8 @@ class Task:
         inputs = [{'part': parts[self.part - 1]['name']}] if self.part else [SOURCE]
         wanted = {'name': part['name'], 'plan': plan, 'outputs': part['outputs']}
         opening = {'state': part['stateful'], 'part': wanted, 'inputs': inputs, 'dropped': dropped}
-        for head, data in [({'open': opening}, b''), *(({}, entry) for entry in self.log), ({}, b'')]:
-            self.process.ask({'kind': 'check', **head}, data)
+        head = {'kind': 'check', 'open': opening, 'sizes': list(map(len, self.log)), 'last': True}
+        self.process.ask(head, b''.join(self.log))
 
     def send(self, text, **tags):
         """The output for some lines; without any, for the end of the input."""

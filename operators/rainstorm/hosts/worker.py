@@ -162,9 +162,11 @@ class Worker:
     def on_check(self, head: Head, data: bytes) -> None:
         if 'open' in head:
             self.on_open(head['open'], b'')
-        elif data:
-            self.on_restore(head, data)
-        else:
+        start = 0
+        for size in head['sizes']:
+            self.on_restore(head, data[start : start + size])
+            start += size
+        if head.get('last'):
             self.finish_restore()
             self._migration.check_inputs()
         self.connection.write('checked')

@@ -194,6 +194,7 @@ export class JobParts {
       ...common,
       operators,
       specBytesMax: CLUSTER_SPEC_BYTES_MAX,
+      spillFolder: this.#options.dir.root,
       here,
     });
     const jobs = completeJobs(

@@ -96,6 +96,7 @@ export interface JobManagerOptions {
   /** Jobs at work belong to the processes that wait for them: none is ended for another one. */
   readonly sparesWorking?: boolean;
   readonly specBytesMax?: number;
+  readonly spillFolder?: string;
 }
 
 export class JobManager implements JobService {
@@ -448,7 +449,7 @@ export class JobManager implements JobService {
         { id, request, job },
       );
       const view = this.#known.named(job.spec.name).at(0);
-      const earlier = view && { view, plan: this.#known.planOf(view.job) };
+      const earlier = view && !request.savepoint && { view, plan: this.#known.planOf(view.job) };
       const run = { ...accepted, id, spec: accepted.resolved.spec, request };
       const warnings = earlier ? await checkEarlierRun(this.#options.fs, earlier, run) : [];
       return { ...accepted, rivals, warnings };

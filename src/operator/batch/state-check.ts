@@ -8,6 +8,9 @@ import { readMessage, refusalOf } from './messages.ts';
 
 /** `upgrade=` converts all states of a task within one answer. */
 const ANSWER_MS = 600_000;
+/** A slow job logs many small entries, and each frame waits for its answer. */
+const FRAME_BYTES = 1024 * 1024;
+const FRAME_ENTRIES = 1000;
 
 export class StateCheck {
   readonly #command: OperatorCommand;
@@ -30,20 +33,28 @@ export class StateCheck {
     state: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
   ): Promise<void> {
     await this.#ask({ open });
-    for await (const part of state) if (part.length > 0) await this.#ask({}, part);
-    await this.#ask({});
+    let entries: Uint8Array[] = [];
+    let bytes = 0;
+    for await (const entry of state) {
+      if (entry.length > 0) entries.push(entry);
+      bytes += entry.length;
+      if (bytes < FRAME_BYTES && entries.length < FRAME_ENTRIES) continue;
+      await this.#ask({}, entries);
+      [entries, bytes] = [[], 0];
+    }
+    await this.#ask({ last: true }, entries);
   }
 
   close(): Promise<void> {
     return this.#process.kill();
   }
 
-  async #ask(members: object, data: Uint8Array = new Uint8Array(0)): Promise<void> {
+  async #ask(members: object, entries: readonly Uint8Array[] = []): Promise<void> {
     const command = this.#command;
     const late = this.#clock.timer(ANSWER_MS, () => void this.#process.kill());
     try {
-      const bytes = Buffer.from(data.buffer, data.byteOffset, data.length);
-      const { head } = await this.#process.request({ kind: 'check', ...members }, bytes);
+      const frame = { kind: 'check', ...members, sizes: entries.map(({ length }) => length) };
+      const { head } = await this.#process.request(frame, Buffer.concat(entries));
       const message = readMessage(head);
       if (message.kind !== 'refused') return;
       const { cause, ...refusal } = refusalOf(message);

@@ -55,12 +55,16 @@ function replaysAllInput(plan: JobPlan, stage: number): boolean {
   return from === 'log' || from === 'source';
 }
 
-function spillOf({ plan, attempt, services }: TaskContext): Pick<OperatorRecovery, 'spill'> {
-  const { tasks } = stageOf(plan, attempt.stage);
-  const memory = stateMemory(processEnvironment().RAINSTORM_STATE_MEMORY, tasks);
-  return services.spillFolder === undefined
-    ? {}
-    : { spill: { memory, folder: services.spillFolder } };
+export function spillOf(
+  plan: JobPlan,
+  stage: number,
+  folder?: string,
+): Pick<OperatorRecovery, 'spill'> {
+  const memory = stateMemory(
+    processEnvironment().RAINSTORM_STATE_MEMORY,
+    stageOf(plan, stage).tasks,
+  );
+  return folder === undefined ? {} : { spill: { memory, folder } };
 }
 
 export function operatorRecovery(context: TaskContext, sources: RecoverySources): OperatorRecovery {
@@ -87,7 +91,7 @@ export function operatorRecovery(context: TaskContext, sources: RecoverySources)
   if (states !== null) {
     return {
       ...refusal,
-      ...spillOf(context),
+      ...spillOf(context.plan, context.attempt.stage, context.services.spillFolder),
       restore: () => thenLoggedInput<KeptState>(() => states.read(committed)),
     };
   }

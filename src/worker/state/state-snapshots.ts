@@ -106,7 +106,19 @@ export class StateSnapshots {
     await whenDurable();
     const { fs } = context.services;
     await this.#naming; // what is read now is not trimmed: no other snapshot counts before the operator is back
-    for await (const state of stateSince(fs, context.attempt, log.snapshot)) yield { state };
+    const { snapshot } = log;
+    for await (const state of snapshot === null
+      ? []
+      : snapshotParts(fs, context.attempt, snapshot)) {
+      yield { state };
+    }
+    for await (const entry of appendsFrom(
+      fs,
+      walFileName(context.attempt),
+      snapshot?.offset ?? 0,
+    )) {
+      for (const state of decodeRecord(entry.data).changes ?? []) yield { state };
+    }
   }
 
   /** N4. */
@@ -200,32 +212,7 @@ export async function* appendsFrom(
   }
 }
 
-/** The parts of a snapshot, and then the changes that the log has since. */
-export async function* stateSince(
-  fs: FileSystem,
-  task: TaskRef,
-  snapshot: StateSnapshot | null,
-): AsyncGenerator<Uint8Array> {
-  // After a spill the log is short, and a running task would trim it many times while the snapshot is read.
-  const early: Uint8Array[] = [];
-  const changes = changesFrom(fs, task, snapshot?.offset ?? 0);
-  if (snapshot?.resident !== undefined) for await (const each of changes) early.push(each);
-  if (snapshot !== null) yield* snapshotParts(fs, task, snapshot);
-  yield* early;
-  yield* changes;
-}
-
-async function* changesFrom(
-  fs: FileSystem,
-  task: TaskRef,
-  offset: number,
-): AsyncGenerator<Uint8Array> {
-  for await (const entry of appendsFrom(fs, walFileName(task), offset)) {
-    yield* decodeRecord(entry.data).changes ?? [];
-  }
-}
-
-async function* snapshotParts(
+export async function* snapshotParts(
   fs: FileSystem,
   task: TaskRef,
   { from, to }: StateSnapshot,

@@ -3,12 +3,18 @@ import { type Clock, closingAfter, fault, isFault } from '../../../core/index.ts
 import { formerOpening } from '../../../format-2/index.ts';
 import { type JobPlan, type JobSpec, stageSpecOf, type TaskRef } from '../../../job/index.ts';
 import { StateCheck } from '../../../operator/index.ts';
-import { partOpening, recordsFormat } from '../../../worker/index.ts';
+import { partOpening, recordsFormat, spillOf } from '../../../worker/index.ts';
 import type { JobOperators } from '../operators.ts';
 
 /** A task takes a snapshot only after logging as much as its state, so reading soon wins the race. */
 const READ_ATTEMPTS = 5;
 const STATEFUL_KINDS = ['aggregate', 'process', 'unique', 'join', 'timed', 'union'];
+
+export interface CheckStateOptions {
+  readonly operators: JobOperators;
+  readonly clock: Clock;
+  readonly spillFolder?: string;
+}
 
 export interface StateQuestion {
   /** With the new code. */
@@ -22,7 +28,7 @@ export interface StateQuestion {
  * @throws as `StateCheck.check`
  */
 export async function checkState(
-  { operators, clock }: { readonly operators: JobOperators; readonly clock: Clock },
+  { operators, clock, spillFolder }: CheckStateOptions,
   { plan, tasks, stateOf }: StateQuestion,
 ): Promise<void> {
   for (const stage of new Set(tasks.map((task) => task.stage).filter((each) => each > 0))) {
@@ -31,7 +37,8 @@ export async function checkState(
     const spec = stageSpecOf(plan, stage);
     const records = stage === 1 ? recordsFormat(plan, 0) : { format: 'lines' };
     const opening = partOpening(plan, stage) ?? { records, ...formerOpening(spec) };
-    const open = { ...opening, anyOrder: spec.anyOrder, state: spec.logsState };
+    const spill = spillOf(plan, stage, spillFolder);
+    const open = { ...opening, ...spill, anyOrder: spec.anyOrder, state: spec.logsState };
     const process = new StateCheck(command, clock);
     await closingAfter(
       () => process.close(),

@@ -9,7 +9,7 @@
  * U3  A request that is repeated, because its answer was lost, changes nothing.
  */
 import { type ControlLog, type JobRecord, taskKey } from '../../../control/index.ts';
-import { type Clock, failpoint, fault, type Random, silentLog } from '../../../core/index.ts';
+import { failpoint, fault, type Random, silentLog } from '../../../core/index.ts';
 import { type FileSystem, lengthOf } from '../../../hydfs/index.ts';
 import {
   decodeJobSpec,
@@ -30,18 +30,15 @@ import { storedState } from '../../../worker/index.ts';
 import type { Updated, UpdateRequest } from '../../api/index.ts';
 import { checkSpec } from '../check-spec.ts';
 import { adoptPackage } from '../job-package.ts';
-import type { JobOperators } from '../operators.ts';
 import { describeJob } from '../streams/describe-job.ts';
-import { checkDropped, checkState } from './check-state.ts';
+import { type CheckStateOptions, checkDropped, checkState } from './check-state.ts';
 import { codeOf, replan, unsupportedChange } from './replan.ts';
 import { differingSetting, readWritten, storeWritten, type WrittenJob } from './written-job.ts';
 
-export interface CodeUpdateOptions {
+export interface CodeUpdateOptions extends CheckStateOptions {
   readonly leader: Leader;
   readonly control: ControlLog;
   readonly fs: FileSystem;
-  readonly operators: JobOperators;
-  readonly clock: Clock;
   readonly random: Random;
   readonly specBytesMax?: number;
 }
