@@ -13,6 +13,7 @@ import { parts, wishOf } from '../test/sim/worker-jobs.ts';
 const args = process.argv.slice(2);
 const flag = args[0] === '--parts' ? `${args.shift()} ` : '';
 const kindOf = flag === '' ? wishOf : (seed) => parts[(seed >> 2) % parts.length];
+const hasSlowKernels = (seed) => seed % 5 < 2;
 if (args[0] === '--seed') await replay(Number(args[1]));
 else await soak(Number(args[0] ?? 60), Number(args[1] ?? 1));
 
@@ -24,7 +25,10 @@ async function soak(seconds, first) {
   let failed = 0;
   for (; process.hrtime.bigint() < end && failed < 10; seed++) {
     try {
-      const { counted } = await chaos(seed, { wish: kindOf(seed) });
+      const { counted } = await chaos(seed, {
+        wish: kindOf(seed),
+        hasSlowKernels: hasSlowKernels(seed),
+      });
       for (const [name, n] of Object.entries(counted)) sums[name] = (sums[name] ?? 0) + n;
     } catch (error) {
       failed += 1;
@@ -41,7 +45,11 @@ async function soak(seconds, first) {
 
 async function replay(seed) {
   const history = new History();
-  const outcome = await chaos(seed, { wish: kindOf(seed), log: history.logOf }).catch((error) => {
+  const outcome = await chaos(seed, {
+    wish: kindOf(seed),
+    hasSlowKernels: hasSlowKernels(seed),
+    log: history.logOf,
+  }).catch((error) => {
     process.exitCode = 1;
     return error;
   });

@@ -26,6 +26,8 @@ export interface Outcome {
 export interface ChaosOptions {
   readonly plant?: Plant;
   readonly wish?: Wish;
+  /** Kernel calls take time, as in a thread pool. */
+  readonly hasSlowKernels?: boolean;
   readonly log?: (process: string, time: SimTime) => Logger;
   /** Of simulated time, after which a job that nothing disturbs counts as stuck. */
   readonly convergeMs?: number;
@@ -36,13 +38,13 @@ const CONVERGE_MS = 60_000;
 
 /** Lives through `seed`: every third one in a storm, the others with a single fault. @throws Broken */
 export async function chaos(seed: number, options: ChaosOptions = {}): Promise<Outcome> {
-  const { plant, log = () => silentLog } = options;
+  const { plant, hasSlowKernels = false, log = () => silentLog } = options;
   const random = seededRandom(seed);
   const nodes = [0, 2, 0, 3][seed % 4];
   const job = jobOf(random, options.wish);
   const program = (name: string) => programOf(name, user.hasMended);
   const site = new Site({
-    ...{ seed: random.u32(), nodes, program, log },
+    ...{ seed: random.u32(), nodes, program, log, hasSlowKernels },
     ...(plant === undefined ? {} : { plant }),
     ...(job.graph === undefined ? {} : { outputBytesMax: between(random, 50, 2000) }),
   });

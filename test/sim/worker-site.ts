@@ -23,6 +23,7 @@ import { type Pace, timedDisk } from './hydfs-disk.ts';
 import { SimNetwork } from './hydfs-network.ts';
 import { SimProcess, SimTime } from './hydfs-time.ts';
 import { SimDisk } from './sim-disk.ts';
+import { SlowKernels } from './slow-kernels.ts';
 import { RemoteFiles } from './worker-files.ts';
 import { type OpenProgram, type OperatorPace, SimOperator } from './worker-operators.ts';
 
@@ -51,6 +52,7 @@ export interface SiteOptions {
   /** Small where backpressure matters. */
   readonly outputBytesMax?: number;
   readonly plant?: Plant;
+  readonly hasSlowKernels?: boolean;
   readonly log: (process: string, time: SimTime) => Logger;
 }
 
@@ -100,7 +102,10 @@ export class Site {
     this.#slow = between(this.random, 0, 16).toString(16);
     this.network = new SimNetwork(this.time, this.#child());
     this.disk = new SimDisk({ random: this.#child(), shortWrites: 0.01 });
-    this.#kernels = new KernelPool({ threads: 0, log: options.log('kernels', this.time) });
+    this.#kernels =
+      options.hasSlowKernels === true
+        ? new SlowKernels(this.time, this.#child())
+        : new KernelPool({ threads: 0, log: options.log('kernels', this.time) });
     this.time.after = () => {
       if (this.disk.dead) this.cutPower();
     };

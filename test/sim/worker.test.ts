@@ -129,6 +129,17 @@ test.serial('it does so when what died is taken in again by a mended script', as
   t.true(retries >= MENDED_SEEDS / 2, `letters were taken in ${retries} times`);
 });
 
+test.serial(
+  'results stay exact when pooled kernel calls are overtaken by inline ones',
+  async (t) => {
+    t.timeout(TEST_MS);
+    const wishes = [{}, {}, elastic, withChangelog[0], moving[0], parts[0]];
+    for (const [i, wish] of wishes.entries()) {
+      await t.notThrowsAsync(chaos(i + 1, { wish, hasSlowKernels: true }), `seed ${i + 1}`);
+    }
+  },
+);
+
 test.serial('the same seed gives the same life of a job', async (t) => {
   const runs: Outcome[] = [];
   for (const seed of [6, 6, 9]) runs.push(await chaos(seed));
