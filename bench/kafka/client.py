@@ -84,7 +84,7 @@ def check(topic, count):
 
 
 def send_steadily(topic, count, rate):
-    producer = Producer(CONFIG)
+    producer = Producer({**CONFIG, 'enable.idempotence': True})
     producer.list_topics(topic)
     start, sent = time.monotonic(), 0
     while sent < count:

@@ -113,7 +113,6 @@ export class KafkaDestination implements Destination {
         const isRest = pending.to === batch.to && pending.count === batch.records.length;
         assert(isRest, 'a batch is repeated without its rejected records');
       }
-      await this.#setProgress('delivered', batch.to);
       await this.#opened.producer.end('commit');
       this.delivered = batch.to;
       return [];
@@ -134,7 +133,7 @@ export class KafkaDestination implements Destination {
   }
 
   /**
-   * Begins a transaction with the records. If the broker rejects some, the transaction stays open for the next
+   * Begins a transaction with the records and the progress. If the broker rejects some, the transaction stays open for the next
    * append: aborting it would show the others twice to `read_uncommitted` consumers.
    */
   async #write({ from, to, records }: DeliveryBatch): Promise<readonly Rejection[]> {
@@ -152,11 +151,10 @@ export class KafkaDestination implements Destination {
       { name: this.#topic.name, partitions: [...partitions.keys()] },
     ];
     await producer.begin(topics.filter(({ partitions }) => partitions.length > 0));
-    const { rejections } = await producer.send(
-      this.#topic,
-      partitions,
-      options.compression ?? 'none',
-    );
+    const [{ rejections }] = await Promise.all([
+      producer.send(this.#topic, partitions, options.compression ?? 'none'),
+      this.#setProgress('delivered', to),
+    ]);
     if (rejections.length > 0) this.#pending = { to, count: records.length - rejections.length };
     return rejections;
   }

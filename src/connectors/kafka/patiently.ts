@@ -16,14 +16,15 @@ const DELAY_MS_MAX = 200;
 /** Repeats a request to a coordinator while that is starting or is finishing the previous transaction. */
 export async function patiently<T>(cluster: Cluster, request: () => Promise<T>): Promise<T> {
   const { clock, signal } = cluster.context;
-  const deadline = clock.now() + PATIENCE_MS;
-  for (let delayMs = 1; ; delayMs = Math.min(2 * delayMs, DELAY_MS_MAX)) {
+  const start = clock.now();
+  for (;;) {
     try {
       return await request();
     } catch (error) {
-      if (!NOT_YET.some((code) => hasCode(error, code)) || clock.now() > deadline) throw error;
+      if (!NOT_YET.some((code) => hasCode(error, code)) || clock.now() - start > PATIENCE_MS) throw error;
       if (hasCode(error, 'NOT_COORDINATOR')) cluster.forgetCoordinators();
     }
-    await sleep(clock, delayMs, signal);
+    // Back-to-back transactions usually wait here, so the delay is a small part of the wait so far.
+    await sleep(clock, Math.min(DELAY_MS_MAX, Math.ceil((clock.now() - start) / 4) || 1), signal);
   }
 }
