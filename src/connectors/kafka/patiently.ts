@@ -21,7 +21,8 @@ export async function patiently<T>(cluster: Cluster, request: () => Promise<T>):
     try {
       return await request();
     } catch (error) {
-      if (!NOT_YET.some((code) => hasCode(error, code)) || clock.now() - start > PATIENCE_MS) throw error;
+      if (!NOT_YET.some((code) => hasCode(error, code)) || clock.now() - start > PATIENCE_MS)
+        throw error;
       if (hasCode(error, 'NOT_COORDINATOR')) cluster.forgetCoordinators();
     }
     // Back-to-back transactions usually wait here, so the delay is a small part of the wait so far.
