@@ -4,9 +4,10 @@ import json
 import multiprocessing
 import sys
 import time
+from collections.abc import Callable
 
 from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, Producer, TopicPartition, admin
-from steps import is_paid, reshape
+from order_steps import Order, is_paid, reshape
 
 PARTITIONS = 3
 COUNTRIES = ['de', 'fr', 'us', 'br', 'in', 'jp', 'ke']
@@ -14,7 +15,7 @@ SILENCE_SECONDS = 30
 CONFIG = {'bootstrap.servers': sys.argv[1], 'log_level': 0}
 
 
-def order(number, created=1_800_000_000.5):
+def order(number: int, created: float = 1_800_000_000.5) -> Order:
     return {
         'id': number,
         'customer': f'customer-{number * 7919 % 100_000}',
@@ -26,17 +27,17 @@ def order(number, created=1_800_000_000.5):
     }
 
 
-def expected_ids(count):
+def expected_ids(count: str) -> list[int]:
     return [number for number in range(int(count)) if is_paid(order(number))]
 
 
-def create(*topics):
+def create(*topics: str) -> None:
     client = admin.AdminClient(CONFIG)
     for future in client.create_topics([admin.NewTopic(topic, PARTITIONS, 1) for topic in topics]).values():
         future.result()
 
 
-def fill(topic, count):
+def fill(topic: str, count: str) -> int:
     """Write the orders, and return how many results they have."""
     producer = Producer({**CONFIG, 'enable.idempotence': True, 'queue.buffering.max.messages': 0})
     for number in range(int(count)):
@@ -46,12 +47,13 @@ def fill(topic, count):
     return len(expected_ids(count))
 
 
-def read(topic, count):
+def read(topic: str, count: int) -> list[tuple[bytes, float]]:
     """The committed messages with their arrival times: at least `count`, and then up to the end of the topic."""
     settings = {'group.id': 'bench', 'enable.auto.commit': False, 'enable.partition.eof': True}
     consumer = Consumer({**CONFIG, **settings, 'isolation.level': 'read_committed', 'fetch.queue.backoff.ms': 5})
     consumer.assign([TopicPartition(topic, index, OFFSET_BEGINNING) for index in range(PARTITIONS)])
-    arrived, ended = [], set()
+    arrived: list[tuple[bytes, float]] = []
+    ended: set[int] = set()
     while len(arrived) < count or len(ended) < PARTITIONS:
         message = consumer.poll(SILENCE_SECONDS)
         if message is None:
@@ -67,9 +69,9 @@ def read(topic, count):
     return arrived
 
 
-def checked(arrived, ids):
+def checked(arrived: list[tuple[bytes, float]], ids: list[int]) -> list[Order]:
     """The results in order of arrival. Exits unless each of the orders `ids` has its result exactly once."""
-    results = json.loads(b'[%b]' % b','.join(value for value, _ in arrived))
+    results: list[Order] = json.loads(b'[%b]' % b','.join(value for value, _ in arrived))
     if sorted(result['id'] for result in results) != ids:
         sys.exit('results are missing or duplicated')
     for result in results:
@@ -78,12 +80,12 @@ def checked(arrived, ids):
     return results
 
 
-def check(topic, count):
+def check(topic: str, count: str) -> int:
     ids = expected_ids(count)
     return len(checked(read(topic, len(ids)), ids))
 
 
-def send_steadily(topic, count, rate):
+def send_steadily(topic: str, count: int, rate: int) -> None:
     producer = Producer({**CONFIG, 'enable.idempotence': True})
     producer.list_topics(topic)
     start, sent = time.monotonic(), 0
@@ -97,7 +99,7 @@ def send_steadily(topic, count, rate):
     producer.flush()
 
 
-def latency(source, sink, count, rate, warm_up):
+def latency(source: str, sink: str, count: str, rate: str, warm_up: str) -> list[float]:
     """Milliseconds from each order's `produce` to its result's `poll`, sorted, without the first `warm_up` orders."""
     ids = expected_ids(count)
     sender = multiprocessing.Process(target=send_steadily, args=(source, int(count), int(rate)))
@@ -109,5 +111,5 @@ def latency(source, sink, count, rate, warm_up):
 
 
 if __name__ == '__main__':
-    commands = {'create': create, 'fill': fill, 'check': check, 'latency': latency}
+    commands: dict[str, Callable[..., object]] = {'create': create, 'fill': fill, 'check': check, 'latency': latency}
     print(json.dumps(commands[sys.argv[2]](*sys.argv[3:])))

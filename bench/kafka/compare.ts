@@ -50,7 +50,7 @@ async function client<T>(...words: readonly (string | number)[]): Promise<T> {
 
 function job(input: string, output: string): string[] {
   const [from, to] = [input, output].map((topic) => `kafka://${address}/${topic}`);
-  return [...engine, 'run', here('orders.py'), from, '--to', to, '--data', join(dir, output)];
+  return [...engine, 'run', here('paid_orders.py'), from, '--to', to, '--data', join(dir, output)];
 }
 
 async function throughput(): Promise<void> {

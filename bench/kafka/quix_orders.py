@@ -2,8 +2,8 @@
 
 import sys
 
+from order_steps import is_paid, reshape
 from quixstreams import Application
-from steps import is_paid, reshape
 
 broker, source, sink, results = sys.argv[1:]
 app = Application(
