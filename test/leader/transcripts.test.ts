@@ -196,6 +196,29 @@ test('a suspended job comes to rest stage by stage and goes on with the next epo
   ]);
 });
 
+function update(leader: Transcript): string[] {
+  const spec = { ...leader.control.jobs.get('j')?.spec, code: { id: 'new', revision: 2 } };
+  return leader.decide({ kind: 'job-update', job: 'j', spec, fingerprint: 'f' });
+}
+
+test('an update pauses stage by stage, and the job starts again by itself', (t) => {
+  const leader = running();
+  t.deepEqual(update(leader), ['a <- stop 0/0#1 pause']);
+  t.deepEqual(leader.report('a 0/0 quiet'), ['a <- stop 1/0#1 pause']);
+  t.true(leader.report('a 1/0 quiet').includes('a <- start 1/0#3'));
+  t.is(leader.leader.runs.get('j')?.plan.spec.code?.revision, 2);
+});
+
+test('the next leader completes an update, and adopts no attempt of the old code', (t) => {
+  const first = running();
+  update(first);
+  const next = new Transcript(first.control);
+  const orders = next.connect('a', ['0/0#1', '1/0#1']);
+  for (const order of ['stop 0/0#1 now', 'stop 1/0#1 now', 'start 1/0#3']) {
+    t.true(orders.includes(`a <- ${order}`), orders.join('\n'));
+  }
+});
+
 test('a task that is lost while a job comes to rest is not waited for', (t) => {
   const leader = running();
   leader.move('suspending');

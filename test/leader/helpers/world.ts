@@ -194,7 +194,7 @@ export class World {
     if (link?.connected) link.orders.push(effect.message);
   }
 
-  #propose(wish: { kind: 'job-submit' | 'job-state' } & Record<string, unknown>): void {
+  #propose(wish: { kind: Command['kind'] } & Record<string, unknown>): void {
     this.#proposals.push({ ...wish, term: this.#term, at: 1 } as unknown as Command);
   }
 
@@ -304,7 +304,11 @@ export class World {
   }
 
   #ask(): void {
-    const wish = (['suspend', 'stop', 'cancel'] as const)[between(this.random, 0, 3)];
+    const wish = (['suspend', 'stop', 'cancel', 'update'] as const)[between(this.random, 0, 4)];
+    if (wish === 'update') {
+      this.#propose({ kind: 'job-update', job: JOB, spec: { ...this.spec }, fingerprint: 'f' });
+      return;
+    }
     if (wish === 'cancel' && unit(this.random) < 0.8) return;
     const to = { suspend: 'suspending', stop: 'stopping', cancel: 'cancelling' }[wish];
     const state = this.job?.state;
