@@ -181,6 +181,25 @@ test('a job file may change arguments, and other settings are refused by name', 
   t.is(job.results().at(-1)?.count, 21);
 });
 
+test('a script of the line protocol is started before it replaces the old one', async (t) => {
+  const job = new Followed(t, '', { type: 'transform' });
+  const script = (value: string): string => `import sys
+for key in sys.stdin:
+    next(sys.stdin)
+    print('forward', key.rstrip(), 'value: ${value}', sep='\\n', flush=True)
+`;
+  job.place.write('s.py', script('old'));
+  job.start(t);
+  await job.feed(1);
+  job.place.write('s.py', `import no_such_module\n${script('broken')}`);
+  t.regex((await job.update()).stderr, /keeps running its old code.*no_such_module/s);
+  await job.feed(1);
+  job.place.write('s.py', script('new'));
+  await job.place.done(t, ['update', 's.py', '--name', 'job']);
+  await job.feed(1);
+  t.deepEqual(job.place.lines(), ['old', 'old', 'new']);
+});
+
 for (const failpoint of placesOfUpdates) {
   test(`nothing is lost or repeated when the engine is killed at ${failpoint}`, async (t) => {
     const job = new Followed(t, COUNT);
