@@ -33,7 +33,7 @@ def small_limits(random):
         (sessions, {'GROUP_SESSIONS': size}),
         (disk, {'BUCKETS': 4, 'BLOCK_ENTRIES': min(size, 5), 'FILE_BYTES': 300}),
         (memory, {'monotonic': lambda: 0}),
-        (spill, {'PART_BYTES': 50 * size}),
+        (spill, {'PART_BYTES': 50 * size, 'CHAIN_FACTOR': 20}),
         (store, {'SNAPSHOT_KEYS': size}),
         *((module, {'CHUNK_RECORDS': size}) for module in (aggregation, chunk, results)),
         (watch, {'is_user_module': lambda module: False, 'perf_counter': lambda: 0}),

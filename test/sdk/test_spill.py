@@ -13,11 +13,12 @@ from unittest import mock
 
 from fake_engine import FakeEngine, run_job
 from local_process import small_limits
-from rainstorm.state import cold
+from rainstorm.state import cold, spill
 from rainstorm.state.codec import Codec
 from rainstorm.state.disk import Disk
 from rainstorm.state.errors import SpillError, UnreadableStateError, UnserializableStateError
 from rainstorm.state.nan_keys import NAN
+from rainstorm.state.spill import CHAIN_FACTOR
 from rainstorm.state.store import Store
 from rainstorm.state.table import ARRIVAL
 
@@ -165,6 +166,7 @@ class Tables(unittest.TestCase):
         self.assertFalse(issubclass(SpillError, Exception))
 
     def test_files_index_and_snapshots_stay_bounded_while_keys_change(self):
+        spill.CHAIN_FACTOR = CHAIN_FACTOR  # the real one, until `small_limits` ends
         choose, model = random.Random(1), dict.fromkeys(range(400), 0)
         store, table = spilled(model)
         log = snapshot(store)

@@ -221,6 +221,7 @@ class ColdTable:
         if hashing != HASHING or not data.startswith(self._hashes([key]), offsets[-1]):
             keys = list(map(key_in, self._unpickled(data, offsets, repeat(1))))
             data, hashing = data[: offsets[-1]] + self._hashes(keys), hashing and HASHING
+            self.disk.rehashed.add(serial)
         self._add(Block(serial, low, high, offsets, hashing), data)
 
     def drop(self) -> None:

@@ -103,6 +103,7 @@ class Disk:
         self.buckets = [bytearray() for _ in range(BUCKETS)]
         self.numbered: list[Block | None] = []
         self.unindexed: dict[Block, None] = {}
+        self.rehashed: set[int] = set()  # restored blocks whose hashes have changed, by serial
         self._file: File | None = None
 
     def add(self, block: Block, data: bytes) -> None:
@@ -137,6 +138,18 @@ class Disk:
                 columns = [compress(column, block.alive) for column in columns]
             deque(map(bytearray.extend, map(bucket_at, columns[0]), map(pack, *columns[1:])), 0)
         self.unindexed.clear()
+
+    def adopt_numbers(self, serials: list[int | None]) -> None:
+        """The buckets have been restored. `serials` has the block of each number in them."""
+        blocks = self.blocks()
+        by_serial: dict[int | None, Block] = {one.serial: one for one in blocks if one.serial not in self.rehashed}
+        self.numbered = [by_serial.get(serial) for serial in serials]
+        for block in blocks:
+            block.number = -1
+        for number, found in enumerate(self.numbered):
+            if found is not None:
+                found.number = number
+        self.unindexed = {block: None for block in blocks if block.number < 0}
 
     def trim_index(self) -> None:
         """Start the index again if a third of it is dead, or most block numbers are."""

@@ -4,14 +4,17 @@
 2. A snapshot begins with a spill. It then has the blocks that the previous one lacks, a manifest of each step, and the
    tables that stay in memory. A restore copies the blocks without loading their entries.
 3. A manifest replaces all earlier state of its step, except the blocks that it names.
+4. Indexing would take most of a restore, so a snapshot includes the index once enough entries are not in the last one.
 """
 
 from __future__ import annotations
 
+from array import array
+from itertools import accumulate
 from operator import itemgetter
 
 from .cold import ColdTable
-from .disk import Disk
+from .disk import Disk, File
 from .memory import MemoryLimit
 from .table import TASK, Operation
 
@@ -30,6 +33,8 @@ PART_BYTES = 4 << 20
 INSPECTION_BYTES = 128 << 20
 # A snapshot is complete again when a restore would otherwise read this many times as much.
 CHAIN_FACTOR = 1.5
+# The share of all entries that a restore may have to index (4).
+UNINDEXED_SHARE = 0.25
 TO_DIGITS, FROM_DIGITS = bytes.maketrans(b'\0\1', b'01'), bytes.maketrans(b'01', b'\0\1')
 
 
@@ -70,6 +75,22 @@ class Manifest(Operation):
         step.prune(list(step.tables))
 
 
+class Buckets(Operation):
+    """Consecutive buckets of the index. The last of them come with the `serials` of the blocks that they refer to."""
+
+    def __init__(self, first: int, sizes: array[int], data: bytes, serials: list[int | None] | None) -> None:
+        self.first, self.sizes, self.data, self.numbered = first, sizes, data, serials
+
+    def apply(self, step: StepState, name: Any) -> None:
+        disk = step.store.spiller().disk
+        if disk is not None:
+            ends = list(accumulate(self.sizes, initial=0))
+            found = map(memoryview(self.data).__getitem__, map(slice, ends, ends[1:]))
+            disk.buckets[self.first : self.first + len(self.sizes)] = map(bytearray, found)
+            if self.numbered is not None:
+                disk.adopt_numbers(self.numbered)
+
+
 class Spiller:
     def __init__(self, store: Store) -> None:
         self._store = store
@@ -77,6 +98,7 @@ class Spiller:
         self.disk: Disk | None = None  # until the first spill
         self.closed: list[ColdTable] = []  # their values may be read until the end of the batch
         self.chain_bytes = 0  # of the last complete snapshot and its increments
+        self._unindexed = 0  # entries in the snapshot's blocks that its index lacks
         self.resident_bytes = 0  # of the last snapshot, without its blocks
 
     def cold(self, step: StepState, name: Any) -> ColdTable:
@@ -129,6 +151,9 @@ class Spiller:
                 block.saved = None
             unsaved.append((step, name, [block for block in blocks if block.saved is None]))
             manifests[step][name] = {block.serial: _save(block) for block in blocks}
+        added = sum(block.count for _, _, blocks in unsaved for block in blocks if block.hashing is not None)
+        self._unindexed = added + (self._unindexed if is_increment else 0)
+        index = self._copy_index()
         if not is_increment:  # parts from before the first spill may precede this
             yield {step.name: (step.signature, {TASK: ({}, [Manifest({})])}) for step in steps}, False
         part: Changes = {}
@@ -145,6 +170,26 @@ class Spiller:
         if part:
             yield part, True
         yield {step.name: (step.signature, {TASK: ({}, [Manifest(manifests[step])])}) for step in steps}, False
+        for buckets in index:
+            self.chain_bytes += len(buckets.data)
+            yield {steps[-1].name: (steps[-1].signature, {TASK: ({}, [buckets])})}, True
+
+    def _copy_index(self) -> Iterator[Buckets]:
+        """The index as of now, if it is due (4). It waits in a file of its own."""
+        disk = self.disk
+        assert disk is not None
+        if self._unindexed <= max(len(disk.buckets), UNINDEXED_SHARE * sum(block.count for block in disk.blocks())):
+            return iter(())
+        self._unindexed = 0
+        disk.index()
+        file, parts = File(disk.folder), []
+        serials = [block.serial if block else None for block in disk.numbered]
+        step = max(1, len(disk.buckets) * PART_BYTES // max(1, sum(map(len, disk.buckets))))
+        for first in range(0, len(disk.buckets), step):
+            buckets = disk.buckets[first : first + step]
+            last = serials if first + step >= len(disk.buckets) else None
+            parts.append((first, array('I', map(len, buckets)), file.append(b''.join(buckets)), last))
+        return (Buckets(first, sizes, file.read(start, sum(sizes)), last) for first, sizes, start, last in parts)
 
 
 def _save(block: Block) -> int | None:
