@@ -141,6 +141,8 @@ class Task:
             self.engine.events['incremental snapshot'] += 1
         if part:
             parts.append(part)
+            if 'spilled' in answer and self.random.random() < 0.95:  # the engine holds new batches back
+                self.continue_snapshot()
         else:
             self.log, self.snapshot = parts + self.log[begin:], None
             self.stored_parts = self.settled = len(parts)
