@@ -25,6 +25,8 @@ export interface Connector {
   readonly keepsQuery?: boolean;
   /** Conventional variables that hold its secrets, such as `PGPASSWORD`. Operators do not get them. */
   readonly secretVariables?: readonly string[];
+  /** Loads a large client library ahead of `check`, while the job's Python files are starting. */
+  readonly preload?: () => unknown;
   readonly source?: SourceConnector;
   readonly sink?: SinkConnector;
 }

@@ -31,6 +31,7 @@ export {
   boundSource,
   type ConnectorHost,
   isExternal,
+  preloadConnectors,
   secretFiles,
   secretVariables,
   usualSecretVariables,

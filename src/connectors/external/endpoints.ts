@@ -90,6 +90,11 @@ export function withEnvelope(source: SourceSpec): SourceSpec {
   };
 }
 
+/** @throws CONNECTOR_NODE_TOO_OLD */
+export async function preloadConnectors(spec: Job['spec']): Promise<void> {
+  for (const endpoint of [...spec.sources, ...sinkSpecs(spec)]) connectorOf(endpoint)?.preload?.();
+}
+
 /** The environment variables that hold the secrets of a job's connectors. */
 export function secretVariables(spec: Job['spec']): string[] {
   return [...spec.sources, ...sinkSpecs(spec)].flatMap(({ connector }) => {

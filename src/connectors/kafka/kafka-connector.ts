@@ -6,6 +6,7 @@ import { type Cluster, withCluster } from './cluster.ts';
 import { translating } from './failures.ts';
 import { type CheckedSink, KafkaDestination, transactionalId } from './kafka-destination.ts';
 import { KafkaSource } from './kafka-source.ts';
+import { kafka } from './load-kafka.ts';
 import { formatsOf } from './message-encoder.ts';
 import {
   checkOptions,
@@ -75,6 +76,7 @@ export const kafkaSink: SinkConnector<KafkaSinkOptions, CheckedSink> = {
 export const kafkaConnector: Connector = {
   kind: 'kafka',
   schemes: ['kafka'],
+  preload: kafka,
   source: kafkaSource,
   sink: kafkaSink,
 };

@@ -48,7 +48,8 @@ export class MessageEncoder {
       result[2] === DOLLAR && result.toString('latin1', 0, WRAPPED.length) === WRAPPED;
     if (isWrapped) return this.#fromEnvelope(memberOf(result, '$message') ?? result, now);
     if (this.#isEnvelope) return this.#fromEnvelope(result, now);
-    const value = within('value', () => this.#plainValue(result));
+    const isText = this.#formats.value === 'text';
+    const value = isText ? result : within('value', () => this.#plainValue(result));
     return { key: this.#keyOf(result), value, headers: NO_HEADERS, time: now };
   }
 

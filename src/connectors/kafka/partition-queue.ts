@@ -1,5 +1,5 @@
 /** The batches of one partition that were fetched and not yet taken. */
-import { type Batch, decodeBatch, type StoredMessage } from './record-batch.ts';
+import { type Batch, BatchReader, type StoredMessage } from './record-batch.ts';
 
 export class PartitionQueue {
   readonly index: number;
@@ -13,8 +13,8 @@ export class PartitionQueue {
   listedOffset = 0;
   bufferedBytes = 0;
   #batches: Batch[] = [];
-  /** Of the first batch, if it was taken in part: its remaining messages, last first. */
-  #rest: StoredMessage[] | null = null;
+  /** Of the first batch, if it was taken in part: its remaining messages. */
+  #rest: BatchReader | null = null;
   /** Messages before this offset were taken. A fetched batch may begin before it. */
   #takenTo: number;
 
@@ -79,16 +79,14 @@ export class PartitionQueue {
     let [size, used] = [0, 0];
     while (used < this.#batches.length && messages.length < most && size < bytes) {
       const batch = this.#batches[used];
-      this.#rest ??= decodeBatch(batch)
-        .filter(({ offset }) => offset >= this.#takenTo && offset < this.end)
-        .reverse();
-      const message = this.#rest.pop();
-      if (message !== undefined) {
+      this.#rest ??= new BatchReader(batch);
+      const message = this.#rest.left > 0 ? this.#rest.next() : null;
+      if (message !== null && message.offset >= this.#takenTo && message.offset < this.end) {
         messages.push(message);
         size += 1 + Math.max(0, message.keyLength) + Math.max(0, message.valueLength);
         this.#takenTo = message.offset + 1;
       }
-      if (this.#rest.length > 0) continue;
+      if (this.#rest.left > 0 && this.#takenTo < this.end) continue;
       this.#rest = null;
       this.bufferedBytes -= batch.bytes.length;
       used += 1;

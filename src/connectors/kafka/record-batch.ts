@@ -143,16 +143,31 @@ export function markerOf(batch: Batch): 'abort' | 'commit' | null {
 }
 
 export function decodeBatch(batch: Batch): StoredMessage[] {
-  const { bytes } = batch;
-  const attributes = bytes.readInt16BE(AT.attributes);
-  const count = bytes.readInt32BE(AT.count);
-  if (count === 0) return [];
-  const codec = kafka().compressionsAlgorithmsByBitmask[attributes & CODEC_BITS];
-  const cursor = new Cursor(codec.decompressSync(bytes.subarray(AT.records)));
-  const hasOwnTime = (attributes & LOG_APPEND_TIME) === 0;
-  const messages: StoredMessage[] = [];
-  for (let i = 0; i < count; i++) messages.push(new StoredMessage(cursor, batch, hasOwnTime));
-  return messages;
+  const reader = new BatchReader(batch);
+  return Array.from({ length: reader.left }, () => reader.next());
+}
+
+/** Decodes the messages of a batch one by one, so that they are garbage before they cost a collection. */
+export class BatchReader {
+  left: number;
+  readonly #batch: Batch;
+  readonly #cursor: Cursor;
+  readonly #hasOwnTime: boolean;
+
+  constructor(batch: Batch) {
+    const attributes = batch.bytes.readInt16BE(AT.attributes);
+    const codec = kafka().compressionsAlgorithmsByBitmask[attributes & CODEC_BITS];
+    const records = batch.bytes.subarray(AT.records);
+    this.left = batch.bytes.readInt32BE(AT.count);
+    this.#batch = batch;
+    this.#cursor = new Cursor(this.left === 0 ? records : codec.decompressSync(records));
+    this.#hasOwnTime = (attributes & LOG_APPEND_TIME) === 0;
+  }
+
+  next(): StoredMessage {
+    this.left -= 1;
+    return new StoredMessage(this.#cursor, this.#batch, this.#hasOwnTime);
+  }
 }
 
 /** The most bytes that `message` takes in an uncompressed batch. */
@@ -168,15 +183,22 @@ export function encodeBatch(
   options: ProducerIdentity & { readonly sequence: number; readonly compression: Compression },
 ): Buffer {
   const firstTime = messages[0].time;
-  const cursor = new Cursor(Buffer.allocUnsafe(messages.reduce((sum, m) => sum + sizeOf(m), 0)));
+  let size: number = AT.records;
+  for (const message of messages) size += sizeOf(message);
+  const cursor = new Cursor(Buffer.allocUnsafe(size).fill(0, 0, AT.records));
+  cursor.at = AT.records;
   let maxTime = firstTime;
-  messages.forEach((message, i) => {
-    maxTime = Math.max(maxTime, message.time);
-    cursor.putMessage(message, message.time - firstTime, i);
-  });
+  for (let i = 0; i < messages.length; i++) {
+    const { time } = messages[i];
+    maxTime = Math.max(maxTime, time);
+    cursor.putMessage(messages[i], time - firstTime, i);
+  }
   const codec = kafka().compressionsAlgorithms[options.compression];
-  const records = codec.compressSync(cursor.bytes.subarray(0, cursor.at));
-  const batch = Buffer.concat([Buffer.alloc(AT.records), records]);
+  let batch = cursor.bytes.subarray(0, cursor.at);
+  if (options.compression !== 'none') {
+    const records = codec.compressSync(batch.subarray(AT.records));
+    batch = Buffer.concat([batch.subarray(0, AT.records), records]);
+  }
   batch.writeInt32BE(batch.length - AT.leaderEpoch, AT.length);
   batch.writeInt32BE(-1, AT.leaderEpoch);
   batch[AT.magic] = 2;

@@ -1,6 +1,6 @@
 /** What is found out about a job when it is accepted, so that every attempt of it does the same. */
 
-import { type ConnectorHost, checkConnectors } from '../../connectors/index.ts';
+import { type ConnectorHost, checkConnectors, preloadConnectors } from '../../connectors/index.ts';
 import type { Clock } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
 import {
@@ -73,7 +73,9 @@ export async function openJob(
     const isStream = readers.some(({ protocol }) => protocol === 'batch');
     return isStream ? lookAhead({ id, spec: written, fs }, i) : null;
   });
-  return { ...(await describeJob(written, commands, clock)), ahead };
+  const describing = describeJob(written, commands, clock);
+  const [described] = await Promise.all([describing, preloadConnectors(written)]);
+  return { ...described, ahead };
 }
 
 /**
