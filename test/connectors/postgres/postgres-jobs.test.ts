@@ -76,3 +76,49 @@ testUnless(
     t.deepEqual(await leftovers(), []);
   },
 );
+
+testUnless(
+  postgresMissing,
+  'a savepoint hands the replication slot over to the restored job',
+  async (t) => {
+    const own = new PostgresServer(); // the other test crashes its server
+    t.teardown(() => own.remove());
+    await own.start();
+    await own.sql(`CREATE TABLE sales (id serial PRIMARY KEY, country text, amount int);
+    CREATE TABLE running (country text, revenue int)`);
+    const sell = (amount: number) =>
+      own.sql(`INSERT INTO sales (country, amount) VALUES ('DE', ${amount})`);
+    const totals = () => own.sql('SELECT revenue FROM running ORDER BY revenue');
+    const untilTotal = (total: string) =>
+      until(async () => (await totals()).includes(total), { what: `a total of ${total}` });
+    const slots = () => own.sql('SELECT slot_name FROM pg_replication_slots');
+    const place = new Place(t);
+    place.write('sales.py', REVENUE);
+    const secret = `password.file=${place.write('password', PASSWORD)}`;
+    const run = ['run', 'sales.py', `${own.url('sales')}?${secret}`, '--follow'];
+    run.push('--to', `${own.url('running')}?${secret}`);
+    await sell(1);
+    const first = place.start(run);
+    t.teardown(() => first.interrupt());
+    await untilTotal('1');
+    await sell(2);
+    await untilTotal('3');
+    t.regex((await place.run(['savepoint', 'sales', 'sp'])).stderr, /pass --stop to hand it over/);
+    t.regex(
+      (await place.run(['savepoint', 'sales', 'sp', '--stop'])).stderr,
+      /is kept for the restored job/,
+    );
+    await first.ended;
+    await place.done(t, ['stop', 'sales', '--now']);
+
+    await sell(4);
+    const second = place.start([...run, '--from', 'sp', '--tasks', '2']);
+    t.teardown(() => second.interrupt());
+    await untilTotal('7');
+    t.is((await slots()).length, 1);
+    await place.done(t, ['stop', 'sales']);
+    await second.ended;
+    t.deepEqual([await totals(), await slots()], [['1', '3', '7'], []]);
+    t.regex((await place.run([...run, '--from', 'sp'])).stderr, /they would be sent again/);
+  },
+);
