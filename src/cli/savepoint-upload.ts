@@ -31,7 +31,11 @@ export async function withSavepoint(
 ): Promise<SubmitRequest> {
   const chunks = (): AsyncIterable<Uint8Array> => readFileChunks(resolve(io.cwd, path), path);
   const { id: savepoint } = await savepointHeader(chunks(), path);
-  if (request.restart || !(await isRestored(service, request.spec.name, savepoint))) {
+  if (
+    request.restart ||
+    request.overwrite ||
+    !(await isRestored(service, request.spec.name, savepoint))
+  ) {
     await checkSavepoint(chunks(), path);
     const name = savepointFileName(request.id, 'from');
     await service.create(name);

@@ -30,7 +30,7 @@ export const savepointFaults = {
   SAVEPOINT_UNVERIFIABLE: {
     domain: 'user',
     exit: 2,
-    says: 'cannot verify {name}: it started from a savepoint, so its logs do not cover its whole input; use `rainstorm crash-test` to check its code',
+    says: 'cannot verify or trace {name}: it started from a savepoint, so its logs do not cover its whole input; use `rainstorm crash-test` to check its code',
   },
   STATE_UNAVAILABLE: {
     domain: 'user',

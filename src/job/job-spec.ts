@@ -122,6 +122,8 @@ export interface SourceSpec {
   readonly splits?: { readonly ticks: boolean } | undefined;
   /** It had been read to its end when the job's savepoint was taken, and is not opened. */
   readonly isExhausted?: boolean | undefined;
+  /** How many of its records precede the job's savepoint. They keep their numbers, but the job does not count them. */
+  readonly recordsBefore?: number | undefined;
 }
 
 /** One operator and how it is run. */

@@ -74,6 +74,7 @@ const storedJob = z.strictObject({
     headerRow: z.array(z.string()).optional(),
     declaredBy: name.optional(),
     isExhausted: z.boolean().optional(),
+    recordsBefore: z.int().min(0).optional(),
     splits: z.strictObject({ ticks: z.boolean() }).optional(),
     began: z
       .strictObject({ inode: z.number(), size: z.number(), modifiedMs: z.number() })

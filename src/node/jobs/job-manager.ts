@@ -23,7 +23,6 @@ import {
   type JobSpec,
   notesOnOldNodes,
   planJob,
-  savepointFileName,
   sinksOf,
   specFingerprint,
   withPythonApi,
@@ -70,6 +69,7 @@ import type { JobOperators } from './operators.ts';
 import { acceptRerun, copyInputs } from './rerun.ts';
 import { openJob } from './resolve-job.ts';
 import { adoptBrought, resumeJob, unfinishedFault } from './resume-job.ts';
+import { withUploadedSavepoint } from './savepoints/restore.ts';
 import { showState } from './savepoints/show-state.ts';
 import { takeSavepoint } from './savepoints/take-savepoint.ts';
 import { recordScripts, storeScripts } from './script-versions.ts';
@@ -119,13 +119,9 @@ export class JobManager implements JobService {
    * @throws JOB_UNFINISHED, JOB_AT_WORK, JOB_NAME_AT_WORK, DESTINATION_TAKEN, DESTINATION_EXISTS, SOURCE_MISSING, OPERATOR_NOT_FOUND, ...
    */
   submit(request: SubmitRequest): Promise<Submitted> {
-    return this.#inTurn(async () => {
-      const submitted = await this.#submit({ ...request, spec: tagConnectors(request.spec) });
-      const { id, savepoint } = request;
-      if (id !== undefined && savepoint !== undefined)
-        await removeFile(this.#options.fs, savepointFileName(id, 'from'));
-      return submitted;
-    });
+    const submit = (): Promise<Submitted> =>
+      this.#submit({ ...request, spec: tagConnectors(request.spec) });
+    return this.#inTurn(() => withUploadedSavepoint(this.#options.fs, request, submit));
   }
 
   savepoint(job: string, isFinal: boolean): Promise<TakenSavepoint> {
@@ -271,19 +267,18 @@ export class JobManager implements JobService {
   }
 
   async verify(job: string): Promise<Verdict> {
-    const record = await this.#withLogs(job);
-    if (record.spec.savepoint !== undefined)
-      throw fault('SAVEPOINT_UNVERIFIABLE', { name: record.name });
-    return verifyJob({ record, fs: this.#options.fs });
+    return verifyJob({ record: await this.#withLogs(job), fs: this.#options.fs });
   }
 
   async trace(job: string, tuple: string): Promise<readonly TraceStep[]> {
     return traceTuple({ record: await this.#withLogs(job), fs: this.#options.fs }, tuple);
   }
 
-  /** @throws JOB_CLEANED */
+  /** @throws JOB_CLEANED, SAVEPOINT_UNVERIFIABLE */
   async #withLogs(job: string): Promise<JobRecord> {
     const record = this.#known.record(job);
+    if (record.spec.savepoint !== undefined)
+      throw fault('SAVEPOINT_UNVERIFIABLE', { name: record.name });
     if (!(await this.#disk.isCleaned(record.job))) return record;
     throw fault('JOB_CLEANED', { name: record.name, job: record.job.slice(0, 8) });
   }

@@ -346,7 +346,8 @@ export class SourceTask implements Task {
 
   #countRead({ source, log }: SourceSide): void {
     const { line, missing = [] } = log.current;
-    this.#read = { records: line, bytes: source.bytesRead, missing };
+    const { recordsBefore = 0 } = this.#context.plan.spec.sources[this.#context.attempt.index];
+    this.#read = { records: line - recordsBefore, bytes: source.bytesRead, missing };
   }
 
   /** Ends the stream at the present record (F3). */

@@ -80,7 +80,9 @@ export function continuedSource(
   const connector = now.connector && { ...now.connector, checked: was?.checked };
   const isUnread = records === 0 && !isExhausted && before.pattern !== true;
   const source = { ...(isUnread ? now : before), name, file, rate, declaredBy, splits, connector };
-  return JSON.parse(JSON.stringify({ ...source, isExhausted: isExhausted || undefined })); // without undefined members
+  return JSON.parse(
+    JSON.stringify({ ...source, recordsBefore: records, isExhausted: isExhausted || undefined }),
+  ); // without undefined members
 }
 
 /** Why the saved position does not fit the new source, with a remedy; null if it does. */

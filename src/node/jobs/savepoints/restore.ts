@@ -8,7 +8,7 @@ import {
   restoredPosition,
   type SourcePosition,
 } from '../../../connectors/index.ts';
-import { closingAfter, fault, silentLog } from '../../../core/index.ts';
+import { closingAfter, Fault, fault, silentLog } from '../../../core/index.ts';
 import type { FileSystem } from '../../../hydfs/index.ts';
 import {
   decodeJobSpec,
@@ -28,6 +28,7 @@ import {
 import { KernelPool } from '../../../kernels/index.ts';
 import { decodeCbor } from '../../../wire/index.ts';
 import { SourceRoutes, seedSource } from '../../../worker/index.ts';
+import type { SubmitRequest } from '../../api/index.ts';
 import type { AcceptedSinks } from '../accept-sinks.ts';
 import { removeFile } from '../job-disk.ts';
 import type { KnownJobs } from '../known-jobs.ts';
@@ -51,6 +52,22 @@ export interface RestoreOptions extends StateProcessOptions {
 }
 
 type Job = Pick<JobPlan, 'id' | 'spec'>;
+
+/** Removes the savepoint of `request`, if it has one, once `submit` has an answer that a repeat would not change. */
+export async function withUploadedSavepoint<T>(
+  fs: FileSystem,
+  { id, savepoint }: SubmitRequest,
+  submit: () => Promise<T>,
+): Promise<T> {
+  if (id === undefined || savepoint === undefined) return submit();
+  const remove = (): Promise<void> => removeFile(fs, savepointFileName(id, 'from'));
+  const submitted = await submit().catch(async (error: unknown) => {
+    if (error instanceof Fault && error.domain === 'user') await remove();
+    throw error;
+  });
+  await remove();
+  return submitted;
+}
 
 export class Restore {
   readonly saved: JobPlan;

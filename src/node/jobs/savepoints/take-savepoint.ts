@@ -9,7 +9,7 @@
 import { stat } from 'node:fs/promises';
 import { isDeepStrictEqual } from 'node:util';
 import { locateSink, savepointTerms } from '../../../connectors/index.ts';
-import type { JobRecord } from '../../../control/index.ts';
+import { type JobRecord, taskKey } from '../../../control/index.ts';
 import {
   type Clock,
   closingAfter,
@@ -20,7 +20,13 @@ import {
   sleep,
 } from '../../../core/index.ts';
 import { type FileSystem, lengthOf } from '../../../hydfs/index.ts';
-import { type JobPlan, savepointFileName, sinksOf, storedSpec } from '../../../job/index.ts';
+import {
+  deadLettersFileName,
+  type JobPlan,
+  savepointFileName,
+  sinksOf,
+  storedSpec,
+} from '../../../job/index.ts';
 import { AT_SAVEPOINT, endedAtSavepoint, isResting, type Leader } from '../../../leader/index.ts';
 import type { TakenSavepoint } from '../../api/index.ts';
 import { openResults } from '../../results/open-results.ts';
@@ -176,7 +182,7 @@ class Taking {
       takenAt: new Date(clock.wall()).toISOString(),
       spec: storedSpec({ ...plan.spec, stages }),
       sources: cut.sources.map(({ records }, i) => ({
-        records,
+        records: Math.max(records, this.#finalCount(i)),
         isExhausted: isExhausted(plan, cut, i),
       })),
       sinks: await savedSinks(fs, plan, cut),
@@ -184,6 +190,12 @@ class Taking {
     await removeFile(fs, this.#file);
     await storeBytes(fs, this.#file, encodeSavepoint(savedFrames(fs, plan, { cut, header })));
     await (wasResting ? this.#export() : this.#whenExported(header));
+  }
+
+  /** A source task does not log the position at which it ends. 0 if it has not ended. */
+  #finalCount(source: number): number {
+    const counts = this.#record.tasks.get(taskKey(0, source))?.done;
+    return counts ? counts.in + (this.#plan.spec.sources[source].recordsBefore ?? 0) : 0;
   }
 
   /** No run is writing the local files of the job. */
@@ -218,11 +230,17 @@ class Taking {
     }
   }
 
-  #taken(file: string, isFinal: boolean): TakenSavepoint {
+  async #taken(file: string, isFinal: boolean): Promise<TakenSavepoint> {
     const plan = this.#plan;
     const notes = plan.spec.sources.flatMap(
       (_, i) => savepointTerms(plan, i, null).handsOver?.note ?? [],
     );
+    const letters = deadLettersFileName(plan.id);
+    if (((await lengthOf(this.#options.fs, letters)) ?? 0) > 0) {
+      notes.push(
+        `warning: the job's dead letters are not in the savepoint, and are removed when another job of its name starts here; export them with \`rainstorm fs cat ${letters}\``,
+      );
+    }
     return { job: plan.id, name: plan.spec.name, file, isFinal, notes };
   }
 }
