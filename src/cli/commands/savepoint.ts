@@ -75,7 +75,7 @@ async function report(
 ): Promise<void> {
   const { job, name, isFinal, notes } = taken;
   const path = line.words[2];
-  const saved = `saved job ${name} (${job.slice(0, 8)}) after ${records} source records to ${visible(path)}`;
+  const saved = `saved job ${name} (${job.slice(0, 8)}) to ${visible(path)}; source records: ${records}`;
   await printResult(line, io, {
     text: saved,
     json: { job, name, path, records, stopped: isFinal },
