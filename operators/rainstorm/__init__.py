@@ -21,6 +21,11 @@ but without crash recovery. See `rainstorm help python` for the full guide.
 """
 from __future__ import annotations
 
+import os as _os
+
+# Spark imports the package by a relative path, and its tasks then change the working directory.
+__file__, __path__[0] = _os.path.abspath(__file__), _os.path.abspath(__path__[0])
+
 from ._bytecode import IS_STARTED, kept_bytecode
 
 with kept_bytecode():

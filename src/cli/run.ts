@@ -42,6 +42,9 @@ const DATA_FILE = /\.(?:csv|tsv|jsonl|ndjson|log|gz|zst)$/i;
 
 /** Runs the job of `line`: a job file, a Python file or the positional form. */
 export async function run(line: CommandLine, io: Io): Promise<ExitCode> {
+  if (line.flags.spark !== undefined) return (await import('./spark-run.ts')).runOnSpark(line, io);
+  if (line.given.includes('files') || line.given.includes('sparkConf'))
+    throw fault('USAGE', { problem: '--files and --spark-conf apply only with --spark' });
   try {
     return await runJob(line, io);
   } catch (error) {

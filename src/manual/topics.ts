@@ -29,6 +29,7 @@ export const topics = {
   parquet: 'reading and writing Parquet; column types',
   operators: 'operators in any language, Unix filters and bundled operators',
   clusters: 'deployment, fault tolerance, security, HyDFS and upgrades',
+  spark: 'running the same Python file on Apache Spark, and when that pays',
   operations: 'job lifecycle, logs, dead-letter queue, scaling and disk space',
   'code-changes': 'updating a running job; renaming, upgrading and dropping state',
   monitoring: 'the web UI, Prometheus metrics, alerts and the Grafana dashboard',

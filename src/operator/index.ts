@@ -60,6 +60,7 @@ export { findPython, findPythonAhead, type Python } from './command/python.ts';
 export { pythonPackage } from './command/python-package.ts';
 export { PythonEnvironments, type Requirements } from './command/requirements.ts';
 export { operatorName, type ResolveOptions, resolveOperator } from './command/resolve-operator.ts';
+export { pythonOf } from './command/shebang.ts';
 export { isStream } from './command/streams.ts';
 export { type NamedEntry, namedEntries } from './command/surroundings.ts';
 export { checkSyntax } from './command/syntax.ts';

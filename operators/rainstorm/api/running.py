@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import sys
 
 from .._bytecode import IS_STARTED
@@ -17,6 +18,17 @@ if TYPE_CHECKING:
 
 # All sinks, and the sources of the main file. An imported file may have a stream of its own that is not meant to run.
 declared: list[Node] = []
+
+
+def _is_on_spark() -> bool:
+    """Whether `rainstorm run --spark` or `spark-submit` has started this process."""
+    return 'RAINSTORM_SPARK' in os.environ or 'PYSPARK_GATEWAY_PORT' in os.environ
+
+
+if _is_on_spark():
+    from ..spark.shipping import note_opened
+
+    sys.addaudithook(note_opened)
 
 
 def declare(node: Node) -> None:
@@ -39,6 +51,11 @@ def start(caller: FrameType, sinks: Sequence[Sink], files: Sequence[str], expect
         from .._connection import serve
 
         serve(graph, caller)
+    elif _is_on_spark():
+        from ..spark.driver import start as start_on_spark
+
+        declared.clear()  # an executor may load another file later
+        start_on_spark(graph, files)
     else:
         from ..hosts.standalone import run
 

@@ -35,7 +35,7 @@ def plan(graph: Graph, parallel: bool = False, split_sources: Collection[str] = 
     """The parts, with producers before their consumers. `split_sources` have several splits, or clock ticks."""
     is_stateful = any(node.is_stateful or node.is_limited for node in graph.nodes)
     if parallel and is_stateful:
-        placed = _place(graph, split_sources)
+        placed = place_steps(graph, _place_sources(graph, split_sources))
     else:
         placed = dict.fromkeys(graph.nodes, Part('main', 'serial' if is_stateful else 'stateless'))
     return connect(graph, placed)
@@ -59,8 +59,8 @@ def connect(graph: Graph, placed: dict[Node, Part]) -> list[Part]:
     return parts
 
 
-def _place(graph: Graph, split_sources: Collection[str]) -> dict[Node, Part]:
-    placed = _place_sources(graph, split_sources)
+def place_steps(graph: Graph, placed: dict[Node, Part]) -> dict[Node, Part]:
+    """Add the part of every other node to `placed`, which has at least the sources."""
     for node in graph.nodes:
         if node in placed:
             continue

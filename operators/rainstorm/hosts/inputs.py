@@ -23,6 +23,8 @@ if TYPE_CHECKING:
 OPEN_FILES_MAX = 64
 SMALL_READ_BYTES = 4096
 TICK_SECONDS = 1.0
+# In the order of the Unicode Collation Algorithm.
+PUNCTUATION = ' _-,;:!?.\'"()[]{}@*/\\&#%`^+<=>|~$'
 
 _has_read_stdin: list[bool] = []
 
@@ -40,10 +42,23 @@ def files_of(path: str) -> list[str]:
     from glob import escape, glob
 
     pattern = os.path.join(escape(path), '*') if os.path.isdir(path) else path
-    files = sorted(filter(os.path.isfile, glob(pattern, recursive=True)))
+    files = sorted(filter(os.path.isfile, glob(pattern, recursive=True)), key=natural_order)
     if not files:
         raise Unreadable(f'cannot read {path}: no file matches it')
     return files
+
+
+def natural_order(name: str) -> tuple[Any, ...]:
+    """The sort key of the engine's file order: `part-2` before `part-10`, and letter case only to break ties."""
+    from re import findall
+
+    def weight(token: str) -> tuple[int, Any]:
+        if token[0] in '0123456789':
+            return 1, int(token)
+        return (0, PUNCTUATION.index(token)) if token in PUNCTUATION else (2, token)
+
+    tokens = findall(r'(?s)[0-9]+|.', name)
+    return [weight(token.lower()) for token in tokens], [token.isupper() for token in tokens], name
 
 
 def read_file(path: str, form: Format, is_one_of_many: bool) -> Iterator[Piece]:

@@ -48,24 +48,30 @@ class OutputFile:
             rows = writer(file, lineterminator='\n')
             if columns:
                 rows.writerow(columns)
-            rows.writerows([_cell(row.get(name)) for name in columns] for row in self._rows())
+            rows.writerows([row.get(name, '') for name in columns] for row in self._rows())
 
     def close(self) -> None:
         self.file.close()
         if os.path.exists(self._partial):
             os.unlink(self._partial)
 
-    def _rows(self) -> Iterator[dict[str, Any]]:
+    def _rows(self) -> Iterator[dict[str, str]]:
         self.file.seek(0)
         for line in self.file:
-            try:
-                row = json.loads(line, parse_float=_Number)
-            except ValueError:
-                row = None
-            if not isinstance(row, dict):
+            row = cells_of(line)
+            if row is None:
                 shown = line.decode('utf-8', 'replace').rstrip()[:200]
                 raise Unreadable(f'cannot write {self.path}: a CSV row needs a dictionary, but a result is {shown}')
             yield row
+
+
+def cells_of(line: bytes) -> dict[str, str] | None:
+    """The CSV cells of a result; None unless it is a JSON object."""
+    try:
+        row = json.loads(line, parse_float=_Number)
+    except ValueError:
+        return None
+    return {name: _cell(value) for name, value in row.items()} if isinstance(row, dict) else None
 
 
 class _Number(float):

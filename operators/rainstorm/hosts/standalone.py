@@ -31,7 +31,7 @@ if TYPE_CHECKING:
 
     from .._pieces import Piece
     from ..graph.graph import Graph
-    from ..graph.nodes import Sink, Source
+    from ..graph.nodes import Node, Sink, Source
     from ..runtime.operator import Operator
     from .feeder import Reader
     from .outputs import OutputFile
@@ -52,7 +52,7 @@ def run(graph: Graph, files: Sequence[str]) -> None:
         print(f'usage: python3 {sys.argv[0]} [FILE ...]     with no FILE, reads stdin', about or '', sep='\n\n')
         sys.exit(0)
     gc.set_threshold(YOUNG_OBJECTS, 20, 20)
-    out = _take_stdout()
+    out = take_stdout()
     outputs: dict[Sink, OutputFile] = {}
     try:
         paths = _paths(graph, files)
@@ -120,7 +120,7 @@ class _Collector:
         return ListSink(context, node, self.values)
 
 
-def _take_stdout() -> BinaryIO:
+def take_stdout() -> BinaryIO:
     if not _stdout:
         sys.stdout.flush()
         _stdout.append(os.dup(1))
@@ -184,17 +184,19 @@ def _process(graph: Graph, paths: Sequence[tuple[Source, str]], results: _Writer
     runner = Runner(Builder(context, parts, parts[0], lambda node: results.sink(context, node)))
     readers = [reader(source, path, one.name) for (source, path), one in zip(paths, inputs)]
     records = feed(runner, readers, lambda index: True, before)
-    handled = {node.inputs[0] for node in graph.nodes if node.kind == 'late'}
-    dropped = {
-        node: n for node, n in context.late.items() if node not in handled and not getattr(node, 'on_late', None)
-    }
-    report.end(records, dropped)
+    report.end(records, dropped_late(graph, context.late))
     for name in silent_steps(graph.user_steps()) if records and not results else ():
         say(
             f'{name} returns nothing, so it dropped every record; make its function `return` the new record, '
             'or True or False if it is a filter'
         )
     return bool(report.causes) and not results
+
+
+def dropped_late(graph: Graph, late: dict[Node, int]) -> dict[Node, int]:
+    """The counts of late records that neither `late()` nor `on_late=` received."""
+    handled = {node.inputs[0] for node in graph.nodes if node.kind == 'late'}
+    return {node: n for node, n in late.items() if node not in handled and not getattr(node, 'on_late', None)}
 
 
 def _size(path: str) -> int | None:

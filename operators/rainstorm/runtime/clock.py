@@ -176,6 +176,10 @@ class Clock(StatefulOperator):
             self._started |= {index}
             self.state.task.put('started', self._started)
 
+    def resume(self, index: int, newest: int) -> None:
+        """Input `index` continues a file whose earlier records another process reads."""
+        self._open((index, None))[NEWEST] = newest
+
     def before_records(self, index: int, notice: dict[str, Any]) -> None:
         self._start(index)
         for name in notice.get('opened', ()):

@@ -39,7 +39,9 @@ def is_user_function(fn: FunctionType) -> bool:
 
 
 def _is_user_namespace(namespace: dict[str, object]) -> bool:
-    return namespace.get('__name__') == '__main__' or is_user_file(namespace.get('__file__'))
+    name = str(namespace.get('__name__'))
+    is_spark = name.partition('.')[0] in ('pyspark', 'py4j')  # Spark runs them from its own folder
+    return name == '__main__' or (not is_spark and is_user_file(namespace.get('__file__')))
 
 
 class ImportListener:

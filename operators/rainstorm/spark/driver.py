@@ -1,0 +1,228 @@
+"""The Spark driver: the command line, the session, the outputs and the summary."""
+
+from __future__ import annotations
+
+import os
+import shutil
+import sys
+from argparse import ArgumentParser
+from collections import Counter
+from functools import partial
+from importlib.util import find_spec
+
+from .._encoding import Unreadable
+from .._report import Report, counters, say
+from ..hosts.standalone import INTERRUPTED, PIPE_CLOSED, SHORT_BYTES, dropped_late, take_stdout
+from ..state.slots import SLOTS
+from . import RefusedError, SparkError
+from .dataflow import Dataflow
+from .planning import check_sink, check_source, check_steps, plan_for_spark
+from .shipping import LOADING, MASTER, Loaded, Shipment
+from .tasks import Job
+from .writing import column_names, csv_blocks, csv_text
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from argparse import Namespace
+    from collections.abc import Sequence
+    from typing import Any, BinaryIO
+
+    from ..graph.graph import Graph
+    from ..graph.nodes import Sink
+    from .dataflow import Rdd
+    from .storage import Storage
+
+# With SHORT_BYTES, the engine's limit for a short input (`src/node/jobs/resolve-order.ts`).
+SHORT_FILES = 200
+PARTITION_BYTES = 32 << 20
+DEAD_LETTERS = '_dead-letters'
+
+
+def start(graph: Graph, files: Sequence[str]) -> None:
+    """Called by `run()`, on the driver and on the executors."""
+    if os.environ.get(MASTER) == LOADING:
+        raise Loaded(graph)
+    try:
+        options = _options()
+        paths = _source_paths(graph, options.input or files, options.source)
+        _prepare_sinks(graph, options)
+        check_steps(graph)
+        plan_for_spark(graph, True)
+        shipment = Shipment(sys.argv[0], options.files.split(',') if options.files else ())
+        _check_installation()
+        with take_stdout() as out:
+            _run_in_session(graph, options, paths, shipment, out)
+    except (SparkError, Unreadable) as error:
+        verb = 'cannot run' if isinstance(error, RefusedError) else 'failed to run'
+        say(f'rainstorm: {verb} {os.path.basename(sys.argv[0])} on Spark: {error}')
+        sys.exit(getattr(error, 'exit_code', 1))
+    except KeyboardInterrupt:
+        sys.exit(INTERRUPTED)
+    except BrokenPipeError:
+        sys.exit(PIPE_CLOSED)
+
+
+def _options() -> Namespace:
+    parser = ArgumentParser(description='Run this job on Spark; see `rainstorm help spark`.', allow_abbrev=False)
+    parser.add_argument('input', nargs='*')
+    for name in ('--to', '--format', '--columns', '--files', '--name'):
+        parser.add_argument(name)
+    for name in ('--source', '--spark-conf'):
+        parser.add_argument(name, action='append', default=[])
+    for name in ('--overwrite', '--strict'):
+        parser.add_argument(name, action='store_true')
+    parser.add_argument('--tasks', type=int)
+    options = parser.parse_intermixed_args()
+    if options.tasks is not None and not 1 <= options.tasks <= SLOTS:
+        raise RefusedError(f'--tasks must be from 1 to {SLOTS}')
+    for given in (*options.source, *options.spark_conf):
+        if not all(given.partition('=')):
+            raise RefusedError(f'--source and --spark-conf need NAME=VALUE, not {given}')
+    return options
+
+
+def _source_paths(graph: Graph, files: Sequence[str], replacements: Sequence[str]) -> dict[str, Sequence[str]]:
+    replaced = dict(given.split('=', 1) for given in replacements)
+    paths: dict[str, Sequence[str]] = {}
+    unread = files
+    for source in graph.sources:
+        name = graph.names[source]
+        is_followed = source.follow and name not in replaced
+        path = replaced.pop(name, source.path)
+        paths[name], unread = (files or ['-'], ()) if path is None else ([path], unread)
+        for one in paths[name]:
+            check_source(name, one, is_followed)
+    if replaced:
+        raise RefusedError(f'--source {next(iter(replaced))}: no source has that name; choose from {", ".join(paths)}')
+    if unread:
+        raise RefusedError(f'nothing reads {unread[0]}, because every source has its own path; use --source NAME=PATH')
+    return paths
+
+
+def _prepare_sinks(graph: Graph, options: Namespace) -> None:
+    unnamed = next((sink for sink in graph.sinks if sink.path is None), None)
+    if unnamed is not None:
+        unnamed.path = None if options.to == '-' else options.to
+        unnamed.options = {'format': options.format or ('csv' if options.columns else 'json')}
+        if options.columns:
+            unnamed.options['columns'] = [name.strip() for name in options.columns.split(',')]
+    elif options.to or options.format or options.columns:
+        raise RefusedError('every sink has its own path; leave out --to, --format and --columns')
+    for sink in graph.sinks:
+        check_sink(sink)
+    folders = sorted(os.path.normpath(sink.path) + '/' for sink in graph.sinks if sink.path)
+    for outer, inner in zip(folders, folders[1:]):
+        if inner.startswith(outer):
+            raise RefusedError(f'the output {inner} lies in the output {outer}; give each sink a folder of its own')
+
+
+def _check_installation() -> None:
+    if find_spec('pyspark') is None:
+        raise RefusedError(f'PySpark is not installed; run `{sys.executable} -m pip install pyspark`')
+    java = os.path.join(os.environ['JAVA_HOME'], 'bin/java') if os.environ.get('JAVA_HOME') else 'java'
+    if 'PYSPARK_GATEWAY_PORT' not in os.environ and not shutil.which(java):
+        raise RefusedError(
+            'Java was not found; install Java 17 or newer, for example with `apt install default-jre-headless`, '
+            'or set JAVA_HOME'
+        )
+
+
+def _run_in_session(
+    graph: Graph, options: Namespace, paths: dict[str, Sequence[str]], shipment: Shipment, out: BinaryIO
+) -> None:
+    from pyspark.sql import SparkSession
+
+    builder = SparkSession.builder.appName(options.name or os.path.basename(sys.argv[0]))
+    if master := os.environ.get(MASTER):
+        builder = builder.master(master)
+        if master.startswith('local'):
+            os.environ.setdefault('PYSPARK_PYTHON', sys.executable)
+    for given in options.spark_conf:
+        builder = builder.config(*given.split('=', 1))
+    is_own = SparkSession.getActiveSession() is None
+    spark = builder.getOrCreate()
+    try:
+        shipment.send(spark.sparkContext)
+        _run(spark, graph, options, paths, shipment, out)
+    finally:
+        if is_own:
+            spark.stop()
+
+
+def _run(
+    spark: Any, graph: Graph, options: Namespace, paths: dict[str, Sequence[str]], shipment: Shipment, out: BinaryIO
+) -> None:
+    from pyspark import StorageLevel
+
+    from .storage import Storage
+
+    storage, job = Storage(spark), Job(shipment.load, 0)
+    for source in graph.sources:
+        name = graph.names[source]
+        job.files[name] = [file for path in paths[name] for file in storage.files(path, source.form)]
+        for uri, number in Counter(file.uri for file in job.files[name]).most_common(1):
+            if number > 1:
+                raise RefusedError(f'{uri} is listed twice; list each input file once')
+        job.columns[name] = storage.columns(job.files[name], source.form)
+    files = [file for own in job.files.values() for file in own]
+    size = sum(file.size for file in files)
+    job.is_short = size <= SHORT_BYTES and len(files) <= SHORT_FILES
+    job.partitions = options.tasks or min(SLOTS, max(spark.sparkContext.defaultParallelism, size // PARTITION_BYTES))
+    folders = [sink.path for sink in graph.sinks if sink.path is not None]
+    for path in folders:
+        storage.check_output(path, files, options.overwrite)
+    flow = Dataflow(graph, job, spark.sparkContext, storage.lines, StorageLevel.DISK_ONLY)
+    try:
+        flow.run()
+        results = {sink: _formatted(flow.results(sink), sink) for sink in graph.sinks}
+        for sink, (header, blocks) in results.items():
+            if sink.path is None:
+                _print(header, blocks, out)
+            else:
+                storage.write(blocks, sink.path, options.overwrite)
+        _conclude(graph, flow, storage, folders, options.strict)
+    finally:
+        for rows in flow.rows.values():
+            rows.unpersist()
+
+
+def _formatted(blocks: Rdd, sink: Sink) -> tuple[bytes, Rdd]:
+    """The header for stdout, and the blocks. In a folder, each CSV file has a header."""
+    if sink.options['format'] != 'csv':
+        return b'', blocks
+    found = blocks.mapPartitions(column_names).collect()
+    for line in (one for one in found if isinstance(one, bytes)):
+        raise SparkError(f'a CSV row needs a dictionary, but a result is {line.decode("utf-8", "replace")[:200]}')
+    columns = sink.options.get('columns') or list(dict.fromkeys(name for names in found for name in names))
+    header = csv_text([columns]) if columns else b''
+    return header, blocks.mapPartitions(partial(csv_blocks, columns, sink.path is not None))
+
+
+def _print(header: bytes, blocks: Rdd, out: BinaryIO) -> None:
+    out.write(header)
+    out.writelines(blocks.toLocalIterator())
+    out.flush()
+
+
+def _conclude(graph: Graph, flow: Dataflow, storage: Storage, folders: Sequence[str], is_strict: bool) -> None:
+    """Write the dead letters and the summary. As under plain Python, failures without any result are an error."""
+
+    def counted(kind: str) -> dict[Any, int]:
+        return {key[1:]: number for key, number in flow.summary.counts.items() if key[0] == kind and number}
+
+    report, results, late = Report(), counted('results'), counted('late')
+    report.causes.update(counted('failed'))
+    if report.causes and folders:
+        storage.write(flow.dead_letters(), f'{folders[0]}/{DEAD_LETTERS}', False)
+        say(f'the failed records are in {folders[0]}/{DEAD_LETTERS}')
+    elif report.causes:
+        _print(b'', flow.dead_letters(), sys.stderr.buffer)
+    counters.update({name: number for (name,), number in counted('counted').items()})
+    dropped = dropped_late(graph, {node: late[name,] for node, name in graph.names.items() if (name,) in late})
+    report.end(flow.summary.counts['read',], dropped)
+    for sink in graph.sinks:
+        say(f'{sink.path or "stdout"}: {results.get((graph.names[sink],), 0):,} results')
+    if report.causes and not results:
+        raise SparkError('records failed, and there is no result')
+    if is_strict and (report.causes or dropped):
+        raise SparkError('records failed or were late, and --strict is set')

@@ -1,0 +1,180 @@
+"""Carries streams between parts through Spark's shuffle, and restores the order of a single process.
+
+Each record becomes an entry that starts with its place in that order, as in `runtime/exchange.py`: its event time and a
+rank that derives from its input position. Spark moves sorted blocks of entries and sorts them by their first entry. The
+receiver merges the blocks that overlap, so neither a partition nor the records of one key have to fit in memory.
+"""
+
+from __future__ import annotations
+
+from bisect import bisect_left
+from itertools import groupby, repeat
+from operator import itemgetter
+
+from .._pickled import dumps, loads
+from ..runtime.builder import Builder
+from ..runtime.chunk import CHUNK_RECORDS, FOREVER, NEVER, Chunk
+from ..runtime.context import Failure
+from ..runtime.operator import Operator
+from ..state.slots import slot_of
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterable, Iterator, Sequence
+    from typing import Any
+
+    from ..graph.nodes import Node, Sink
+    from ..graph.planner import Part
+    from ..runtime.context import Context
+
+    # Phase, time, side and rank, which are unique and give the order; then key, event time and record.
+    Entry = tuple[Any, ...]
+    Block = tuple[tuple[int, Entry], bytes]  # its partition, the order of its first entry, and the pickled entries
+
+BLOCK_RECORDS = 1024
+# A rank is the number of its task followed by this many bits of a counter.
+COUNTER_BITS = 40
+
+
+class Sender(Operator):
+    """Collects the output of `node` for the input `side` of `consumer`."""
+
+    def __init__(self, context: Context, node: Node, consumer: Node, side: int, first_rank: int) -> None:
+        super().__init__(context, node)
+        self.name = f'to {self.name}'
+        self.consumer, self.side = consumer, side
+        self.phase = 0 if consumer.uses_time else side  # lookup joins and untimed unions read one input after another
+        self.is_ranked = self.has_times = False
+        self.watermark = NEVER  # the last finite one
+        self.entries: list[Entry] = []
+        self._next = first_rank
+
+    def push(self, side: int, chunk: Chunk) -> None:
+        numbers = range(self._next, self._next + len(chunk.values))
+        self._next = numbers.stop
+        ranks: Iterable[Any] = zip(chunk.ranks or repeat(0), numbers) if self.is_ranked else numbers
+        times = chunk.times if self.has_times and chunk.times else repeat(0)
+        keys, events = (repeat(None) if one is None else one for one in (chunk.keys, chunk.events))
+        self.entries += zip(repeat(self.phase), times, repeat(self.side), ranks, keys, events, chunk.values)
+
+    def advance(self, side: int, watermark: int) -> None:
+        if watermark < FOREVER and self.has_times:
+            self.watermark = watermark
+
+    def blocks(self, partitions: int) -> Iterator[Block]:
+        """Take the collected entries."""
+        entries, self.entries = self.entries, []
+        entries.sort()
+        buckets = [entries]
+        if self.consumer.is_keyed:
+            buckets = [[] for _ in range(partitions)]
+            for slot, entry in zip(map(slot_of, map(itemgetter(4), entries)), entries):
+                buckets[slot % partitions].append(entry)
+        for partition, bucket in enumerate(buckets):
+            for start in range(0, len(bucket), BLOCK_RECORDS):
+                block = bucket[start : start + BLOCK_RECORDS]
+                try:
+                    data = dumps(block)
+                except Exception:
+                    data = dumps(list(filter(self._can_send, block)))
+                yield (partition, block[0][:4]), data
+
+    def _can_send(self, entry: Entry) -> bool:
+        try:
+            dumps(entry)
+        except Exception as error:
+            reason = f'the record cannot be sent to another task: {error}; use plain data'
+            self.context.failed(Failure(TypeError(reason), entry[-1], {0: self.node.label}))
+            return False
+        return True
+
+
+class Receiver(Operator):
+    """Emits the output of `node`, which another part has computed, to `consumer`."""
+
+    def __init__(self, context: Context, node: Node, consumer: Node, is_ranked: bool) -> None:
+        super().__init__(context, node)
+        self.name = f'from {self.name}'
+        self.consumer, self.is_ranked = consumer, is_ranked
+        self.keeps_times = is_ranked or node.is_timed
+        self._watermark = NEVER
+
+    def take(self, entries: Sequence[Entry]) -> None:
+        _, times, _, ranks, keys, events, values = zip(*entries)
+        chunk = Chunk(values, list(times), ranks if self.is_ranked else None)
+        chunk.keys = keys if self.consumer.is_keyed else None
+        chunk.events = None if events[0] is None else events
+        self.emit(chunk)
+
+    def forward(self, watermark: int) -> None:
+        if watermark > self._watermark:
+            self._watermark = watermark
+            super().forward(watermark)
+
+
+class SparkBuilder(Builder):
+    """`task` orders the tasks of one part. Only the first node of a part has inputs from other parts."""
+
+    def __init__(
+        self, context: Context, parts: list[Part], part: Part, sink: Callable[[Sink], Operator], task: int
+    ) -> None:
+        super().__init__(context, parts, part, sink)
+        self._task = task
+        self.senders: list[tuple[Part, Sender]] = []
+        self.receivers: list[Receiver] = []  # by side
+
+    def _needs_times(self, node: Node) -> bool:
+        """Files are merged by time in the shuffle, even if no later step reads the times."""
+        return (node.is_timed and self._leaves(node)) or super()._needs_times(node)
+
+    def outlet(self, upstream: Node, node: Node, side: int) -> Operator:
+        sender = Sender(self.context, upstream, node, side, self._task << COUNTER_BITS)
+        sender.is_ranked, sender.has_times = self.part.mode == 'keyed', self._needs_times(upstream)
+        self.senders.append((self._part_of[node], sender))
+        return sender
+
+    def inlet(self, upstream: Node, node: Node, side: int) -> Operator:
+        self.receivers.append(Receiver(self.context, upstream, node, self.part.mode == 'keyed'))
+        return self.receivers[-1]
+
+
+def receive(receivers: Sequence[Receiver], blocks: Iterable[Block], watermarks: Sequence[int]) -> Iterator[int]:
+    """Feed sorted blocks to the sides, then end each at its last watermark. Yields the size of each chunk."""
+
+    def end(sides: int) -> None:
+        for receiver, watermark in zip(receivers[:sides], watermarks):
+            receiver.forward(watermark)
+            receiver.forward(FOREVER)
+
+    is_merged = receivers[0].consumer.uses_time
+    for chunk in _merged(blocks):
+        for phase, group in groupby(chunk, itemgetter(0)):
+            end(phase)
+            entries = list(group)
+            for side in range(len(receivers)) if is_merged else (phase,):
+                if own := [entry for entry in entries if entry[2] == side]:
+                    receivers[side].take(own)
+                if receivers[side].node.is_timed:
+                    receivers[side].forward(entries[-1][1])
+        yield len(chunk)
+    end(len(receivers))
+
+
+def _merged(blocks: Iterable[Block]) -> Iterator[list[Entry]]:
+    """All entries in order. No later block has an entry before the first of this one."""
+    pending: list[Entry] = []
+    limit = CHUNK_RECORDS
+    for (_, first), data in blocks:
+        if len(pending) >= limit:
+            pending.sort()
+            ready = bisect_left(pending, first)
+            yield from _chunks(pending[:ready])
+            del pending[:ready]
+            limit = max(CHUNK_RECORDS, 2 * len(pending))
+        pending += loads(data)
+    pending.sort()
+    yield from _chunks(pending)
+
+
+def _chunks(entries: list[Entry]) -> Iterator[list[Entry]]:
+    return (entries[start : start + CHUNK_RECORDS] for start in range(0, len(entries), CHUNK_RECORDS))

@@ -1,0 +1,202 @@
+"""Lists, reads and writes files through Spark, so that every Hadoop file system works."""
+
+from __future__ import annotations
+
+import io
+import json
+import os
+from base64 import b64encode
+from datetime import timezone
+from functools import partial
+
+from py4j.protocol import Py4JJavaError
+from pyspark.sql import functions
+
+from .._files import PIECE_BYTES, pieces_of
+from ..hosts.inputs import natural_order
+from . import RefusedError
+from .reading import HEAD_BYTES, File, head_of
+from .tasks import normal_uri
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+    from typing import Any
+
+    from .._files import Format
+    from .dataflow import Rdd
+    from .tasks import Line
+
+SETTING = 'spark.sql.files.'
+# Spark's own default, 128 MiB, is meant for tasks that are much faster than Python.
+SEGMENT_DEFAULT = '32m'
+COMPRESSED = ('.bz2', '.deflate', '.gz', '.gzip', '.lz4', '.snappy', '.zst', '.zstd')
+HIDDEN = ('.', '_')  # Spark skips such files
+
+
+class Storage:
+    def __init__(self, spark: Any) -> None:
+        self._spark = spark
+        self._apache = spark.sparkContext._jvm.org.apache
+        size = spark.conf.get(f'{SETTING}maxPartitionBytes', SEGMENT_DEFAULT)
+        self._segment_bytes = max(2 * HEAD_BYTES, self._apache.spark.network.util.JavaUtils.byteStringAsBytes(size))
+
+    def files(self, pattern: str, form: Format) -> list[File]:
+        """The files of a source, in the engine's order. The first one decides whether they are Parquet."""
+        system, path = self._locate(pattern)
+        is_literal = not set('*?[{') & set(pattern) or system.exists(path)
+        is_folder = is_literal and system.isDirectory(path)
+        if is_literal and not system.exists(path):
+            raise RefusedError(f'cannot read {pattern}: there is no such file; check the path')
+        found = system.listStatus(path) if is_literal else system.globStatus(path)
+        listed = [(one.getPath(), one.getLen()) for one in found or () if one.isFile()]
+        files = [
+            File(one.toString().removeprefix('file:'), normal_uri(one.toUri().toString()), size)
+            for one, size in listed
+            if not one.getName().startswith(HIDDEN)
+        ]
+        if not files:
+            what = 'the folder has no file' if is_folder else 'no file matches it'
+            raise RefusedError(f'cannot read {pattern}: {what}; Spark skips names that start with _ or a dot')
+        files.sort(key=lambda file: natural_order(file.name))
+        is_parquet = self._start_of(next((file for file in files if file.size), files[0]), 4) == b'PAR1'
+        for file in files:
+            file.is_parquet, is_large = is_parquet, file.size > self._segment_bytes
+            if is_large and not is_parquet and not file.name.endswith(COMPRESSED):
+                file.head = head_of(self._start_of(file, HEAD_BYTES + PIECE_BYTES), form)
+            file.is_split = is_large and (is_parquet or file.head is not None)
+        return files
+
+    def columns(self, files: Sequence[File], form: Format) -> tuple[str, ...]:
+        """The names in the first CSV file, which files without a header take."""
+        first = next((file for file in files if file.size), None)
+        if form.dialect is None or first is None or first.is_parquet:
+            return ()
+        with _Input(self._open(first, True)) as file:
+            next(pieces_of(file, first.name, form), None)
+        return form.dialect.found
+
+    def lines(self, files: Sequence[File]) -> Rdd:
+        whole = [file for file in files if file.size > self._segment_bytes and not file.is_split]
+        others = list(set(files).difference(whole))
+        groups = [(whole, max((file.size for file in whole), default=0)), (others, self._segment_bytes)]
+        return self._spark.sparkContext.union([self._read(group, size) for group, size in groups if group])
+
+    def _read(self, files: Sequence[File], segment_bytes: int) -> Rdd:
+        """Spark splits exactly the files that are larger than `segment_bytes`."""
+        conf, reader = self._spark.conf, self._spark.read
+        settings = {f'{SETTING}maxPartitionBytes': segment_bytes, f'{SETTING}minPartitionNum': 1}
+        before = {name: conf.get(name, None) for name in settings}
+        paths = [''.join(f'\\{char}' if char in '\\*?[]{}' else char for char in _path(file)) for file in files]
+        place = '_metadata.file_path', '_metadata.file_block_start'
+        try:
+            for name, value in settings.items():
+                conf.set(name, str(value))
+            if not files[0].is_parquet:
+                return reader.text(paths, lineSep='\n').select(*place, functions.col('value').cast('binary')).rdd
+            table = reader.option('mergeSchema', 'true').parquet(*paths)
+            to_line = partial(_json_line, table.schema, None if self._has_int96(files) else timezone.utc)
+            return table.select(*place, functions.struct('*')).rdd.map(to_line)
+        finally:
+            for name, old in before.items():
+                conf.unset(name) if old is None else conf.set(name, old)
+
+    def _has_int96(self, files: Sequence[File]) -> bool:
+        """Spark takes these old timestamps for instants, but the files give them no time zone."""
+        system, path = self._locate(_path(max(files, key=lambda file: file.size)))
+        footer = self._apache.parquet.hadoop.ParquetFileReader.readFooter(system.getConf(), path)
+        columns = footer.getFileMetaData().getSchema().getColumns()
+        return any(one.getPrimitiveType().getPrimitiveTypeName().name() == 'INT96' for one in columns)
+
+    def check_output(self, folder: str, inputs: Sequence[File], may_replace: bool) -> None:
+        system, path = self._locate(folder)
+        if not system.exists(path):
+            return
+        inside = normal_uri(system.makeQualified(path).toUri().toString()) + '/'
+        if any(f'{file.uri}/'.startswith(inside) for file in inputs):
+            raise RefusedError(f'cannot write {folder}: it holds input of the job; choose another path')
+        if not (system.isDirectory(path) and system.exists(self._locate(f'{folder}/_SUCCESS')[1])):
+            raise RefusedError(f'{folder} exists and holds no Spark results; remove it or choose another path')
+        if not may_replace:
+            raise RefusedError(f'{folder} holds the results of an earlier run; pass --overwrite to replace them')
+
+    def write(self, blocks: Rdd, folder: str, may_replace: bool) -> None:
+        """Binary values keep bytes that are not UTF-8. Spark adds the last line feed of each block."""
+        table = self._spark.createDataFrame(blocks.map(_without_line_feed), 'value binary', verifySchema=False)
+        writer = table.select(functions.col('value').cast('string')).write
+        writer.mode('overwrite' if may_replace else 'error').text(folder)
+
+    def _locate(self, text: str) -> tuple[Any, Any]:
+        path = self._apache.hadoop.fs.Path(text)
+        try:
+            return path.getFileSystem(self._spark.sparkContext._jsc.hadoopConfiguration()), path
+        except Py4JJavaError as error:
+            reason = error.java_exception.getMessage()
+            raise RefusedError(f"cannot open {text}: {reason}; add the file system's Hadoop connector") from None
+
+    def _open(self, file: File, decompresses: bool = False) -> Any:
+        system, path = self._locate(_path(file))
+        stream = system.open(path)
+        codecs = self._apache.hadoop.io.compress.CompressionCodecFactory(system.getConf())
+        codec = decompresses and not file.name.endswith('.zst') and codecs.getCodec(path)
+        return codec.createInputStream(stream) if codec else stream
+
+    def _start_of(self, file: File, size: int) -> bytes:
+        with _Input(self._open(file)) as stream:
+            return stream.read(size) or b''
+
+
+class _Input(io.RawIOBase):
+    """A Java stream."""
+
+    def __init__(self, stream: Any) -> None:
+        self._stream = stream
+
+    def readable(self) -> bool:
+        return True
+
+    def seekable(self) -> bool:
+        return True  # the readers then take a whole sample
+
+    def tell(self) -> int:
+        return 0
+
+    def readinto(self, buffer: Any) -> int:
+        data = self._stream.readNBytes(len(buffer))
+        buffer[: len(data)] = data
+        return len(data)
+
+    def close(self) -> None:
+        self._stream.close()
+        super().close()
+
+
+def _path(file: File) -> str:
+    return f'file:{file.name}' if os.path.isabs(file.name) else file.name
+
+
+def _without_line_feed(block: bytes) -> tuple[bytes]:
+    return (block[:-1],)
+
+
+def _json_line(schema: Any, zone: timezone | None, row: Any) -> Line:
+    uri, start, record = row
+    return uri, start, json.dumps(_plain(record, schema, zone), ensure_ascii=False, separators=(',', ':')).encode()
+
+
+def _plain(value: Any, kind: Any, zone: timezone | None) -> Any:
+    """A Parquet value as the engine reads it (src/manual/parquet.md)."""
+    if value is None or type(value) in (str, int, float, bool):
+        return value
+    name = kind.typeName()
+    if name == 'struct':
+        return {field.name: _plain(one, field.dataType, zone) for field, one in zip(kind.fields, value)}
+    if name == 'array':
+        return [_plain(one, kind.elementType, zone) for one in value]
+    if name == 'map':
+        return {_plain(key, kind.keyType, zone): _plain(one, kind.valueType, zone) for key, one in value.items()}
+    if name == 'binary':
+        return b64encode(value).decode()
+    if name == 'decimal':
+        return f'{value:.{kind.scale}f}'
+    return (value.astimezone(timezone.utc).replace(tzinfo=zone) if name == 'timestamp' else value).isoformat()

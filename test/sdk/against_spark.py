@@ -1,0 +1,244 @@
+"""Jobs give the same rows on the engine and on real Spark, with two executor processes on loopback.
+
+    against_spark.py RAINSTORM          three Nexmark queries, one of them with an executor killed, and a CSV job
+    against_spark.py RAINSTORM --all    all queries and cookbook recipes, more formats, and both ways to start a job
+
+Names after --all select single jobs.
+"""
+
+import gzip
+import os
+import re
+import runpy
+import shutil
+import signal
+import subprocess
+import sys
+import tempfile
+import time
+import traceback
+from collections import Counter
+from pathlib import Path
+from unittest import mock
+
+import pyspark
+from pyspark.sql import SparkSession
+
+ROOT = Path(__file__).resolve().parent.parent.parent
+NEXMARK = ROOT / 'operators/examples/nexmark'
+MASTER = 'local-cluster[2,1,1024]'
+SETTINGS = {
+    'spark.ui.enabled': 'false',
+    'spark.ui.showConsoleProgress': 'false',
+    'spark.driver.bindAddress': '127.0.0.1',
+    'spark.driver.host': '127.0.0.1',
+    'spark.master.rest.enabled': 'false',
+    'spark.log.level': 'ERROR',
+    'spark.sql.files.maxPartitionBytes': '512k',  # so that small files are read in segments
+    'spark.executor.extraJavaOptions': '-XX:TieredStopAtLevel=1',
+    'spark.driver.extraJavaOptions': '-XX:TieredStopAtLevel=1',
+}
+# An order-sensitive fold over CSV, with failures, a class, a module, and a file that is read at import.
+FOLD = """
+import json
+from dataclasses import dataclass
+import rainstorm
+
+FACTOR = json.load(open('factor.json'))
+
+@dataclass
+class Sale:
+    shop: str
+    price: float
+
+rows = rainstorm.csv()
+
+@rows.transform
+def sale(row):
+    from prices import parse
+    return Sale(row.shop, parse(row.price) * FACTOR)
+
+@rows.aggregate(key='shop')
+def smoothed(sale, average=0.0):
+    return 0.99 * average + 0.01 * sale.price
+
+rows.run()
+"""
+PARQUET = """
+select id, id % 7 as k, cast(id / 8 as decimal(9, 2)) as price, timestamp_micros(id * 250000) as at,
+  cast(timestamp_seconds(id) as timestamp_ntz) as local, date_from_unix_date(cast(id % 999 as int)) as day,
+  cast(sha(cast(id as string)) as binary) as data, array(id, null) as list, map(id, 'é') as map,
+  named_struct('x', cast(id / 10 as float)) as inner, if(id % 2 = 0, null, true) as flag
+from range(0, 20000, 1, 1)
+"""
+
+
+class Comparison:
+    def __init__(self, rainstorm, spark):
+        self.rainstorm, self.spark, self.failures, self.jobs = rainstorm, spark, 0, 0
+        self.only = sys.argv[3:]
+
+    def check(self, name, script, *words, outputs=('out',), run=None, failed=0):
+        if self.only and name not in self.only:
+            return
+        began = time.monotonic()
+        words = [*words, *(['--to', 'out'] if outputs == ('out',) else [])]
+        self.jobs += 1
+        engine = [self.rainstorm, 'run', str(script), *words, '--quiet', '--name', f'job-{self.jobs}']
+        ended = subprocess.run(engine, capture_output=True, text=True, errors='replace')
+        assert ended.returncode == 0, ended.stderr
+        expected = [take_rows(Path(output)) for output in outputs]
+        try:
+            (run or self.in_session)(str(script), words)
+        except (Exception, SystemExit):
+            print(f'{name}: FAILED\n{traceback.format_exc(-1)[:2000]}', flush=True)
+            self.failures += 1
+            return
+        letters = [line for part in Path(outputs[0]).glob('_dead-letters/part-*') for line in lines_of(part)]
+        found = [take_rows(Path(output)) for output in outputs]
+        rows = sum(sum(one.values()) for one in expected)
+        is_same = found == expected and rows > 0 and len(letters) == failed
+        is_same = is_same and all(b'Traceback' in letter for letter in letters)
+        verdict = 'same' if is_same else 'DIFFERENT'
+        print(f'{name}: {rows} rows, {len(letters)} failed, {verdict} ({time.monotonic() - began:.0f} s)', flush=True)
+        for wanted, got in zip(expected, found) if not is_same else ():
+            print(f'  missing {list(wanted - got)[:2]}\n  unexpected {list(got - wanted)[:2]}')
+        self.failures += not is_same
+
+    def in_session(self, script, words):
+        with mock.patch.object(sys, 'argv', [script, *words]):
+            runpy.run_path(script, run_name='__main__')
+
+    def with_kill(self, script, words):
+        """Kills an executor that holds rows of the first part, just before the first shuffle needs them."""
+        from rainstorm.spark.dataflow import Dataflow
+
+        shuffle, killed = Dataflow._shuffle, []
+
+        def shuffle_after_kill(flow, *arguments):
+            if not killed:
+                killed.append(self.executor_of(next(iter(flow.rows.values()))))
+                os.kill(killed[0], signal.SIGKILL)
+            return shuffle(flow, *arguments)
+
+        with mock.patch.object(Dataflow, '_shuffle', shuffle_after_kill):
+            self.in_session(script, words)
+        assert not Path(f'/proc/{killed[0]}').exists()
+
+    def executor_of(self, rdd):
+        context = self.spark.sparkContext
+        holder = context._jsc.sc().getPreferredLocs(rdd._jrdd.rdd(), 0).head()
+        threads = Path(f'/proc/{context._gateway.proc.pid}/task').glob('*/children')
+        children = [int(pid) for path in threads for pid in path.read_text().split()]
+        wanted = f'--executor-id\0{holder.executorId()}\0'.encode()
+        return next(pid for pid in children if wanted in Path(f'/proc/{pid}/cmdline').read_bytes())
+
+    def by_command(self, script, words):
+        settings = [f'--spark-conf={name}={value}' for name, value in SETTINGS.items()]
+        command = [self.rainstorm, 'run', script, *words[:-2], '--spark', 'local[2]', *settings]
+        with open('out', 'wb') as stdout:
+            subprocess.run(command, stdout=stdout, check=True, env=own_environment())
+
+    def by_submit(self, script, words):
+        subprocess.run([self.rainstorm, 'op', 'package', 'package'], check=True, capture_output=True)
+        subprocess.run([sys.executable, '-m', 'zipfile', '-c', 'rainstorm.zip', 'package/rainstorm'], check=True)
+        settings = [word for name, value in SETTINGS.items() for word in ('--conf', f'{name}={value}')]
+        command = ['spark-submit', '--master', 'local[2]', *settings, '--py-files', 'rainstorm.zip', script, *words]
+        subprocess.run(command, check=True, env=own_environment())
+
+
+def own_environment():
+    return {name: value for name, value in os.environ.items() if name != 'RAINSTORM_SPARK'}
+
+
+def lines_of(path):
+    return path.read_bytes().split(b'\n')[:-1]
+
+
+def take_rows(path):
+    """The lines of a file or of a folder's parts, with a CSV header counted once. Removes them."""
+    parts = [lines for part in (path.glob('part-*') if path.is_dir() else [path]) if (lines := lines_of(part))]
+    rows = Counter(line for lines in parts for line in lines)
+    if path.suffix == '.csv':
+        rows[parts[0][0]] -= len(parts) - 1
+    shutil.rmtree(path) if path.is_dir() else path.unlink()
+    return rows
+
+
+def check_csv(comparison, **options):
+    rows = [f'Laden {n % 13}é;{n * 7919 % 10007},5\n' if n % 25000 else 'Laden 1é;none\n' for n in range(1, 75001)]
+    Path('sales').mkdir(exist_ok=True)
+    Path('sales/part 2 [a].csv').write_text('shop;price\n' + ''.join(rows[:74000]), 'cp1252')
+    Path('sales/part 10.csv.gz').write_bytes(gzip.compress(''.join(rows[74000:74900]).encode()))
+    Path('sales/part 11.csv').write_text('shop;price\n' + ''.join(rows[74900:]), 'utf-16')
+    Path('factor.json').write_text('3')
+    Path('prices.py').write_text("def parse(text):\n    return float(text.replace(',', '.'))\n")
+    Path('fold.py').write_text(FOLD)
+    comparison.check(options.pop('name'), 'fold.py', 'sales', **options)
+
+
+def check_formats(comparison):
+    Path('copy_rows.py').write_text('import rainstorm\nrainstorm.jsonl().run()\n')
+    for kind in ('INT96', 'TIMESTAMP_MICROS'):
+        comparison.spark.conf.set('spark.sql.parquet.outputTimestampType', kind)
+        comparison.spark.sql(PARQUET).write.option('parquet.block.size', 200_000).parquet(kind)
+        comparison.check(f'Parquet with {kind}', 'copy_rows.py', f'{kind}/*.parquet')
+    Path('array.json').write_text('[\n' + ',\n'.join(f'{{"n":\n{n}}}' for n in range(60000)) + ']')
+    comparison.check('a JSON array', 'copy_rows.py', 'array.json')
+    Path('raw.log').write_bytes('é\n'.encode() * 9 + b'stray \xff byte\r\n\ncarriage\rreturn\nlast')
+    Path('copy_lines.py').write_text('import rainstorm\nrainstorm.lines().run()\n')
+    comparison.check('text', 'copy_lines.py', 'raw.log')
+
+
+def check_cookbook(comparison):
+    files = dict(re.findall(r'`([\w.]+)`:\n\n```\w+\n(.*?)```', (ROOT / 'src/manual/cookbook.md').read_text(), re.S))
+    for name, text in files.items():
+        Path(name).write_text(text)
+    recipes = [name for name in files if name.endswith('.py')]
+    assert len(recipes) >= 10, recipes
+    for name in recipes:
+        outputs = tuple(re.findall(r"\.to\('([^']+)'", files[name])) or ('out',)
+        comparison.check(name, name, 'events.jsonl', outputs=outputs)
+
+
+def check_all(comparison, is_complete):
+    subprocess.run([sys.executable, NEXMARK / 'generate.py', '.', '--events', '12000'], check=True)
+    assert Path('bid.jsonl').stat().st_size > 512 << 10
+    check_csv(comparison, name='CSV', failed=3)
+    if is_complete:
+        check_formats(comparison)
+    queries = sorted(NEXMARK.glob('q*.py')) if is_complete else [NEXMARK / 'q5.py', NEXMARK / 'q13.py']
+    assert len(queries) in (2, 16)
+    for query in queries:
+        comparison.check(query.stem, query)
+    comparison.check('q4 with an executor killed', NEXMARK / 'q4.py', run=comparison.with_kill)
+    if is_complete:
+        comparison.check('rainstorm run --spark', NEXMARK / 'q11.py', run=comparison.by_command)
+        check_csv(comparison, name='spark-submit', failed=3, run=comparison.by_submit)
+        check_cookbook(comparison)
+
+
+def main():
+    rainstorm, home = os.path.abspath(sys.argv[1]), Path(pyspark.__file__).parent
+    sys.dont_write_bytecode = True
+    sys.path.insert(0, str(ROOT / 'operators'))  # not in PYTHONPATH: the executors must receive the package
+    os.environ.update(RAINSTORM_SPARK=MASTER, SPARK_LOCAL_IP='127.0.0.1', SPARK_LOCAL_HOSTNAME='127.0.0.1')
+    os.environ.update(SPARK_SCALA_VERSION='2.13', PYSPARK_PYTHON=sys.executable)
+    with tempfile.TemporaryDirectory(prefix='rainstorm-spark-test-') as folder:
+        # As on a cluster, Spark's own Python modules then lie outside site-packages.
+        Path(folder, 'spark').symlink_to(home)
+        os.environ['SPARK_HOME'] = f'{folder}/spark'
+        os.mkdir(f'{folder}/jobs')
+        os.chdir(f'{folder}/jobs')
+        spark = SparkSession.builder.master(MASTER).config(map=SETTINGS).getOrCreate()
+        comparison, application = Comparison(rainstorm, spark), spark.sparkContext.applicationId
+        try:
+            check_all(comparison, '--all' in sys.argv)
+        finally:
+            spark.stop()
+            shutil.rmtree(home / 'work' / application, ignore_errors=True)
+    sys.exit(comparison.failures > 0)
+
+
+if __name__ == '__main__':
+    main()

@@ -1,0 +1,85 @@
+"""Lists in place of RDDs, so that the parts, tasks and shuffle of `rainstorm.spark` run without a JVM."""
+
+import json
+import pickle
+import zlib
+from collections import defaultdict
+from fnmatch import filter as matching
+from types import SimpleNamespace
+
+from rainstorm.api import running
+from rainstorm.graph.graph import Graph
+from rainstorm.graph.nodes import Sink
+from rainstorm.spark.dataflow import Dataflow
+from rainstorm.spark.reading import File, head_of
+from rainstorm.spark.tasks import Job
+from rainstorm.variables.watch import Watch
+
+
+class Rdd:
+    def __init__(self, partitions, random):
+        self.partitions, self.random = partitions, random
+
+    def mapPartitionsWithIndex(self, fn):
+        return Rdd([list(fn(index, iter(rows))) for index, rows in enumerate(self.partitions)], self.random)
+
+    def mapPartitions(self, fn):
+        return self.mapPartitionsWithIndex(lambda _, rows: fn(rows))
+
+    def repartitionAndSortWithinPartitions(self, number, partition_of):
+        rows, partitions = pickle.loads(pickle.dumps(self.collect())), defaultdict(list)
+        self.random.shuffle(rows)
+        for row in sorted(rows, key=lambda row: row[0]):
+            partitions[partition_of(row[0]) % number].append(row)
+        return Rdd([partitions[index] for index in range(number)], self.random)
+
+    def persist(self, level):
+        return self
+
+    def collect(self):
+        return [row for rows in self.partitions for row in rows]
+
+
+def graph_of(script):
+    running.declared.clear()
+    exec(script, {'__name__': 'job', '__file__': 'job.py'})
+    return Graph([node for node in running.declared if isinstance(node, Sink)])
+
+
+def run_job(script, files, random, segment_lines, partitions=3, is_short=True):
+    """Run a script on `files`, which maps names to bytes. They are cut into segments of `segment_lines` lines."""
+    graph = graph_of(script)
+    watch = Watch(fn for node in graph.nodes for fn in node.functions())
+    job = Job(lambda: (graph, watch), partitions)
+    job.is_short = is_short
+    for source in graph.sources:
+        name = graph.names[source]
+        job.files[name], job.columns[name] = [], ()
+        for path in sorted(matching(files, source.path)):
+            file, data = File(path, path, len(files[path])), files[path]
+            is_tiny_json = source.form.kind == 'jsonl' and data.startswith(b'{"')
+            file.head = zlib.compress(data[: data.find(b'\n') + 1]) if is_tiny_json else head_of(data, source.form)
+            file.is_split = file.head is not None
+            job.files[name].append(file)
+
+    def lines(wanted):
+        segments = []
+        for file in wanted:
+            own = files[file.name].removesuffix(b'\n').split(b'\n') if file.size else []
+            size = segment_lines if file.is_split else len(own) + 1
+            segments += [[(file.uri, at, line) for line in own[at : at + size]] for at in range(0, len(own), size)]
+        random.shuffle(segments)
+        return Rdd([[row for rows in segments[first::2] for row in rows] for first in range(2)], random)
+
+    context = SimpleNamespace(
+        broadcast=lambda value: SimpleNamespace(value=value),
+        union=lambda rdds: Rdd([rows for rdd in rdds for rows in rdd.partitions], random),
+    )
+    flow = Dataflow(graph, job, context, lines, None)
+    flow.run()
+    sinks = {sink.path: records_in(flow.results(sink)) for sink in graph.sinks}
+    return SimpleNamespace(sinks=sinks, letters=records_in(flow.dead_letters()), counts=flow.summary.counts, job=job)
+
+
+def records_in(blocks):
+    return [json.loads(line) for line in b''.join(blocks.collect()).splitlines()]
