@@ -15,6 +15,7 @@ from ..runtime.chunk import NEVER
 from ..runtime.clock import NEWEST, WHOLE_STREAM
 from ..state.codec import Codec, pickled
 from ..state.errors import UnreadableStateError
+from ..state.sessions import packed, unpacked
 from ..state.store import IncompatibleStateError
 from ..state.table import TASK
 from .lines import lateness
@@ -67,7 +68,8 @@ class ChainCodec(Codec):
                     values.pop(key, None)
                 if node.gap:
                     values = {
-                        key: [[*one, (NEVER, next(self._sessions))] for one in found] for key, found in values.items()
+                        key: packed([*one, (NEVER, next(self._sessions))] for one in found)
+                        for key, found in values.items()
                     }
                 tables['sessions' if node.gap else start] = values, deleted
             if times is not None and times[0] > NEVER:
@@ -87,7 +89,8 @@ class ChainCodec(Codec):
             states, gone = {}, {}
             for name, (values, deleted) in changes[state.name][1].items() if state and state.name in changes else ():
                 if name == 'sessions':
-                    name, values = None, {key: [tuple(one[:3]) for one in found] for key, found in values.items()}
+                    name = None
+                    values = {key: [tuple(one[:3]) for one in unpacked(found)] for key, found in values.items()}
                 if name != TASK and values:
                     states[name] = values
                 if name != TASK and deleted:

@@ -12,12 +12,13 @@ from itertools import count
 from .._time import iso
 from ..graph.reducers import FunctionReducer
 from ..state.copies import copy_of
+from ..state.sessions import FIRST, LAST, OPENED, RANK, SESSION_ITEMS, STATE, packed, unpacked
 from .chunk import FOREVER
 from .windowed import FINAL, Windowed
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Sequence
     from typing import Any
 
     from ..graph.aggregate import Aggregate
@@ -26,24 +27,22 @@ if TYPE_CHECKING:
     from .context import Context
     from .operator import Failed
 
-# A session is stored as a list of these. `OPENED` is the time and rank of the record that began it.
-FIRST, LAST, STATE, OPENED = range(4)
 # Sessions whose end is still far away wait in groups of this many, which takes a tenth of the memory of heap entries.
 GROUP_SESSIONS = 1024
 
 
 class Sessions(Windowed):
-    """The heap `_ends` has the end, `OPENED`, a unique number, the key and the session.
+    """The heap `_ends` has the end, `OPENED`, a unique number, the key and a group.
 
-    An entry with an empty `OPENED` comes first among equal ends. It stands for a group, which is a list of alternating
-    keys and sessions, or, if that is empty, for the keys on disk. No end in the heap is later than the real one.
+    An entry with an empty `OPENED` comes first among equal ends. It stands for its group, a list of alternating
+    keys and ranks, or, if that is empty, for the keys on disk. No end in the heap is later than the real one.
     """
 
     def __init__(self, context: Context, node: Aggregate) -> None:
         super().__init__(context, node)
         self.gap = node.gap or node.ttl
         self.sessions = self.state.table('sessions')
-        self._ends: list[tuple[int, Any, int, Any, list[Any]]] = []
+        self._ends: list[tuple[int, Any, int, Any, Sequence[Any]]] = []
         self._pushes = count()
         self._group: list[Any] = []
         self._group_end = FOREVER
@@ -54,8 +53,8 @@ class Sessions(Windowed):
         super().rebuild()
         self._schedule_all()
 
-    def _first_end(self, sessions: list[list[Any]]) -> int:
-        last: int = sessions[0][LAST] if len(sessions) == 1 else min(one[LAST] for one in sessions)
+    def _first_end(self, stored: tuple[Any, ...]) -> int:
+        last: int = min(stored[LAST::SESSION_ITEMS])
         return last + self.gap
 
     def _schedule_all(self) -> None:
@@ -69,13 +68,13 @@ class Sessions(Windowed):
         if (end := self.sessions.first_spilled()) is not None:
             heappush(self._ends, (end, (), next(self._pushes), None, []))
 
-    def _schedule_key(self, key: Any, sessions: list[list[Any]]) -> None:
-        for session in sessions:
-            self._schedule(key, session)
+    def _schedule_key(self, key: Any, stored: tuple[Any, ...]) -> None:
+        for at in range(0, len(stored), SESSION_ITEMS):
+            self._schedule(key, stored[at + LAST], stored[at + RANK])
 
-    def _schedule(self, key: Any, session: list[Any]) -> None:
-        self._group += key, session
-        if (end := session[LAST] + self.gap) < self._group_end:
+    def _schedule(self, key: Any, last: int, rank: Any) -> None:
+        self._group += key, rank
+        if (end := last + self.gap) < self._group_end:
             self._group_end = end
         if len(self._group) >= 2 * GROUP_SESSIONS:
             self._push_group()
@@ -88,7 +87,7 @@ class Sessions(Windowed):
         return bool(table == 'sessions')
 
     def converted(self, value: Any, convert: Callable[[Any], Any]) -> Any:
-        return [[*one[:STATE], convert(one[STATE]), *one[STATE + 1 :]] for one in value]
+        return packed([*one[:STATE], convert(one[STATE]), one[OPENED]] for one in unpacked(value))
 
     def fold(self, chunk: Chunk) -> None:
         self.count(self.node, len(chunk.values), 0)
@@ -105,35 +104,42 @@ class Sessions(Windowed):
                 failed.append((chunk.index(), error, record))
                 continue
             if session and self.node.period:
-                self.note_change(session[OPENED], key, now, rank)
+                self.note_change(session[OPENED:], key, now, rank)
             if running:
                 self.results.add([running], now, rank)
         if failed:
             self.report(chunk, failed, {0: self.node.label})
         self.results.flush()
 
-    def _take(self, record: Any, key: Any, time: int, now: int, rank: Any) -> list[Any] | None:
-        """The session that the record has become part of; None if it is late."""
-        node, gap = self.node, self.gap
-        sessions: list[list[Any]] = self.sessions.data.get(key) or []
-        near = [one for one in sessions if one[FIRST] - gap < time < one[LAST] + gap > now]
+    def _take(self, record: Any, key: Any, time: int, now: int, rank: Any) -> tuple[Any, ...] | None:
+        """The session that the record has become part of, packed; None if it is late."""
+        gap, reducer, table = self.gap, self.node.reducer, self.sessions
+        stored: tuple[Any, ...] = table.data.get(key, ())
+        if len(stored) == SESSION_ITEMS:
+            first, last, state, opened_at, opened_by = stored
+            if first <= time < last + gap > now:  # the usual case of what follows
+                table.put(key, stored)
+                stored = first, time if time > last else last, reducer.fold(record, state), opened_at, opened_by
+                table.put(key, stored)
+                return stored
+        sessions = unpacked(stored) if stored else []
+        near = sessions and [one for one in sessions if one[FIRST] - gap < time < one[LAST] + gap > now]
         if not near:
             if time + gap <= now:
                 self.drop_late(record, time, now)
                 return None
-            session = [time, time, node.reducer.fold(record, node.reducer.new()), (now, rank)]
-            self.sessions.put(key, sessions + [session])  # unpacking would allocate spare room
-            self._schedule(key, session)
-            return session
-        self.sessions.put(key, sessions)  # the function may change the state in place and then raise
+            new = time, time, reducer.fold(record, reducer.new()), now, rank
+            table.put(key, stored + new)
+            self._schedule(key, time, rank)
+            return new
+        table.put(key, stored)  # the function may change the state in place and then raise
         near.sort(key=lambda one: one[FIRST])
         session = near[0]
         state = session[STATE] if len(near) == 1 else self._merged(key, session[STATE], near[1][STATE])
-        session[STATE] = node.reducer.fold(record, state)
+        session[STATE] = reducer.fold(record, state)
         session[FIRST], session[LAST] = min(session[FIRST], time), max(near[-1][LAST], time)
-        if len(near) > 1:
-            self._remove(key, near[1])
-        return session
+        table.put(key, packed(one for one in sessions if len(near) == 1 or one is not near[1]))
+        return packed([session])
 
     def _merged(self, key: Any, one: Any, other: Any) -> Any:
         name, merge, reducer = self.node.label, self.node.merge, self.node.reducer
@@ -166,42 +172,51 @@ class Sessions(Windowed):
                 self._push_group()
             if not ends or ends[0][0] > watermark:
                 break
-            end, opened, _, key, session = heappop(ends)
+            end, opened, _, key, group = heappop(ends)
             if not opened:
-                self._expand(end, session, watermark)
+                self._expand(end, group, watermark)
                 continue
-            if not any(one is session for one in self.sessions.data.get(key, ())):
+            stored = self.sessions.data.get(key, ())
+            if (at := _place_of(stored, opened)) is None:
                 continue
-            if session[LAST] + gap > end:
-                self._schedule(key, session)
+            if stored[at + LAST] + gap > end:
+                self._schedule(key, stored[at + LAST], stored[at + RANK])
                 continue
-            self._remove(key, session)
+            if len(stored) > SESSION_ITEMS:
+                self.sessions.put(key, stored[:at] + stored[at + SESSION_ITEMS :])
+            else:
+                self.sessions.delete(key)
             if not self.node.is_running:
-                self.results.add([self._result(key, session, False)], end - 1, (FINAL, opened))
+                self.results.add([self._result(key, stored[at:], False)], end - 1, (FINAL, opened))
         self.results.flush()
 
-    def _expand(self, end: int, group: list[Any], watermark: int) -> None:
-        for key, session in zip(group[::2], group[1::2]):
-            heappush(self._ends, (session[LAST] + self.gap, session[OPENED], next(self._pushes), key, session))
+    def _expand(self, end: int, group: Sequence[Any], watermark: int) -> None:
+        for key, rank in zip(group[::2], group[1::2]):
+            stored = self.sessions.data.get(key, ())
+            for at in range(0, len(stored), SESSION_ITEMS):
+                if stored[at + RANK] == rank:
+                    opened = stored[at + OPENED], rank
+                    heappush(self._ends, (stored[at + LAST] + self.gap, opened, next(self._pushes), key, ()))
         if not group:
             self.state.load_due(self.sessions, end, watermark == FOREVER)
             self._schedule_spilled()
 
     def early_result(self, window: Any, key: Any) -> dict[str, Any] | None:
-        sessions = self.sessions.get(key, ())
-        return next((self._result(key, one, True) for one in sessions if one[OPENED] == window), None)
+        stored = self.sessions.get(key, ())
+        at = _place_of(stored, window)
+        return None if at is None else self._result(key, stored[at:], True)
 
-    def _result(self, key: Any, session: list[Any], is_open: bool) -> dict[str, Any]:
+    def _result(self, key: Any, session: Sequence[Any], is_open: bool) -> dict[str, Any]:
         return (self.open_result if is_open else self.result)(
             key, session[STATE], iso(session[FIRST]), iso(session[LAST])
         )
 
-    def _remove(self, key: Any, session: list[Any]) -> None:
-        others = [one for one in self.sessions.data[key] if one is not session]
-        if others:
-            self.sessions.put(key, others)
-        else:
-            self.sessions.delete(key)
+
+def _place_of(stored: tuple[Any, ...], opened: tuple[Any, ...]) -> int | None:
+    for at in range(0, len(stored), SESSION_ITEMS):
+        if stored[at + OPENED : at + SESSION_ITEMS] == opened:
+            return at
+    return None
 
 
 def _are_equal(one: Any, other: Any) -> bool:

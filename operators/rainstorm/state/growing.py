@@ -40,11 +40,11 @@ class Tail:
 
 
 class Deltas:
-    """Converts the states of a step for the changelog. A state is made of nested lists."""
+    """Converts the states of a step for the changelog. A state is made of nested lists and tuples."""
 
     def shrink(self, state: Any) -> Any:
-        if type(state) is list:
-            return list(map(self.shrink, state))
+        if type(state) in (list, tuple):
+            return type(state)(map(self.shrink, state))
         if type(state) is not Growing:
             return state
         offset, state.logged = state.logged, len(state.items)
@@ -53,8 +53,8 @@ class Deltas:
 
     def expand(self, state: Any, stored: Any) -> Any:
         """`stored` is the key's previous state. If a snapshot has a newer one, later entries correct the result."""
-        if type(state) is list:
-            return [self.expand(part, stored) for part in state]
+        if type(state) in (list, tuple):
+            return type(state)(self.expand(part, stored) for part in state)
         if type(state) is not Tail:
             return state
         items = next((one.items for one in _growing_in(stored) if one.token == state.token), [])
@@ -65,5 +65,5 @@ class Deltas:
 def _growing_in(state: Any) -> Iterator[Growing]:
     if type(state) is Growing:
         yield state
-    for part in state if type(state) is list else ():
+    for part in state if type(state) in (list, tuple) else ():
         yield from _growing_in(part)
