@@ -8,7 +8,7 @@
  */
 import { createSocket } from 'node:dgram';
 import { on } from 'node:events';
-import { readFileSync, writeFileSync } from 'node:fs';
+import { copyFileSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { present, sleep, systemClock } from '../src/core/index.ts';
 import {
@@ -22,7 +22,7 @@ import { Cluster, type ClusterProcess } from '../test/cluster/cluster.ts';
 import { benchOptions, machineLine, median, print, printTable, ResultHash } from './harness.ts';
 
 const { small } = benchOptions();
-const ROWS = small ? 100_000 : 500_000;
+const ROWS = small ? 100_000 : 300_000;
 const ROUNDS = small ? 1 : 2;
 /** With the default, the two warm-up jobs start the pool. */
 const SETTINGS = { '--threads 0': ['--threads', '0'], default: small ? ['--threads', '1'] : [] };
@@ -53,6 +53,8 @@ class Subject {
       source,
       `id,user,path,price,street\n${Array.from({ length: ROWS }, (_, i) => row(i)).join('')}`,
     );
+    const operator = new URL('operators/forward_all.py', import.meta.url);
+    copyFileSync(operator, join(this.#cluster.dir, 'forward_all.py'));
     await this.#done('fs', 'create', 'in.csv', source);
     await Promise.all([this.#job(), this.#job()]);
   }
@@ -72,7 +74,8 @@ class Subject {
     for (const name of names) {
       const path = join(this.#cluster.dir, `${name}.out`);
       await this.#done('fs', 'get', name, path);
-      hash.add(readFileSync(path, 'utf8').split('\n').sort().join('\n'));
+      hash.add(readFileSync(path));
+      rmSync(path);
     }
     return hash.toString();
   }
@@ -93,11 +96,8 @@ class Subject {
   async #job(): Promise<string> {
     const name = `job-${this.#jobs++}`;
     const path = join(this.#cluster.dir, `${name}.json`);
-    const stage = { type: 'filter', protocol: 'text', run: 'grep' };
-    const stages = [
-      { ...stage, name: 'shop', args: ['-F', 'shop'], keyBy: ['user'] },
-      { ...stage, name: 'item', args: ['-F', 'item/976'], keyBy: ['path'] },
-    ];
+    const stage = { type: 'transform', run: './forward_all.py', shim: false };
+    const stages = ['user', 'path'].map((field) => ({ ...stage, name: field, keyBy: [field] }));
     const sources = [{ file: 'in.csv', format: 'csv' }];
     writeFileSync(path, JSON.stringify({ name, sources, stages, sink: { file: name } }));
     await this.#done('run', path, '--quiet');
