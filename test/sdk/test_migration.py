@@ -4,6 +4,7 @@ import json
 import unittest
 
 from local_process import LocalProcess
+from rainstorm.runtime.exchange import Records, decode_lines
 from rainstorm.state.store import IncompatibleStateError
 
 SOURCE = {'source': 's', 'name': 'in', 'records': {'format': 'lines'}, 'bounded': False, 'splits': True}
@@ -15,6 +16,7 @@ class Task:
 
     def __init__(self, steps, part=0, parallel=False):
         self.log, self.part, self.parallel, self.position = [], part, parallel, 0
+        self.snapshot_parts = 0
         self.load(steps)
 
     def load(self, steps, **dropped):
@@ -22,7 +24,8 @@ class Task:
         plan = {'parallel': self.parallel, 'splitSources': []}
         parts = self.process.ask({'kind': 'plan', **plan})[0][0]['parts']
         part = parts[self.part]
-        inputs = [{'part': parts[self.part - 1]['name']}] if self.part else [SOURCE]
+        sources = [{**SOURCE, 'source': name} for name in part['sources']]
+        inputs = [{'part': parts[self.part - 1]['name']}] if self.part else sources
         wanted = {'name': part['name'], 'plan': plan, 'outputs': part['outputs']}
         opening = {'state': part['stateful'], 'part': wanted, 'inputs': inputs, 'dropped': dropped}
         head = {'kind': 'check', 'open': opening, 'sizes': list(map(len, self.log)), 'last': True}
@@ -43,8 +46,25 @@ class Task:
         return list(map(json.loads, self.send(lines_of(records), **tags).splitlines()))
 
 
+def spill(task):
+    """Moves the keys to disk, and replaces the log by a snapshot, which is incremental if it can be."""
+    store = task.process.worker.context.store
+    store.spiller().spill(list(store.steps.values()))
+    parts = []
+    while (answer := task.process.ask({'kind': 'snapshot', 'extend': True})[0])[1]:
+        parts.append(answer[1])
+        kept = task.log[: task.snapshot_parts] if answer[0].get('extends') else []
+    task.log = kept + parts
+    task.snapshot_parts = len(task.log)
+
+
 def lines_of(records):
     return ''.join(json.dumps(record) + '\n' for record in records).encode()
+
+
+def sent(task, *records):
+    """The lines for the next part."""
+    return task.send(lines_of(records)).split(b'\n', 1)[1]
 
 
 def fold(options, step=1):
@@ -121,9 +141,6 @@ class MigrationTest(unittest.TestCase):
         self.assertEqual([one['m'] for one in task.feed()], [1, 1])
 
     def test_records_that_were_routed_by_an_old_key_never_count_under_it(self):
-        def sent(task, *records):
-            return task.send(lines_of(records)).split(b'\n', 1)[1]
-
         new = fold('').replace("'k'", "'j'")
         reader, keyed = Task(fold(''), 0, True), Task(fold(''), 1, True)
         in_flight = sent(reader, {'k': 'a', 'j': 'x'}, {'k': 'y', 'j': 'y'})
@@ -131,6 +148,74 @@ class MigrationTest(unittest.TestCase):
             task.load(new, n=2)
         keyed.send(in_flight + sent(reader, {'k': 'a', 'j': 'z'}))
         self.assertEqual(keyed.feed(), [{'j': 'y', 'n': 1}, {'j': 'z', 'n': 1}])
+
+    def test_a_shorter_ttl_also_applies_to_spilled_keys(self):
+        task = Task(TIMED + fold("ttl='1h'"))
+        task.feed({'k': 'a', 't': 1}, {'k': 'b', 't': 2})
+        spill(task)
+        task.load(TIMED + fold("ttl='10s'"))
+        self.assertEqual(task.feed({'k': 'c', 't': 100}), [{'k': 'a', 'n': 1}, {'k': 'b', 'n': 1}])
+
+    def test_no_early_result_is_emitted_after_the_period_is_removed(self):
+        task = Task(TIMED + fold("every='1h', emit='10m'"))
+        task.feed({'k': 'a', 't': 1})
+        task.load(TIMED + fold("every='1h'"))
+        self.assertEqual([one['n'] for one in task.feed({'k': 'a', 't': 300}) + task.feed()], [2])
+
+    def test_windows_that_had_running_results_can_be_merged_with_those_of_other_tasks(self):
+        def steps(emit):
+            return TIMED + fold(f"every='1h', emit='{emit}'") + "\ns.unique('n')"
+
+        reader, keyed = Task(steps('each'), 0, True), Task(steps('each'), 1, True)
+        keyed.send(sent(reader, {'k': 'a', 't': 1}))
+        keyed.load(steps('end'))
+        keyed.send(sent(reader, {'k': 'b', 't': 2}))
+        groups = [one for one in decode_lines(filter(None, keyed.send(b'').splitlines()[1:])) if len(one) > 2]
+        self.assertEqual(len(sorted(Records(groups, 0).ranks())), 2)
+
+    def test_a_new_window_does_not_wait_for_a_split_that_ended_between_two_snapshots(self):
+        task = Task(fold("time='t', time_format='%s', every='1h', late='0s'"))
+        task.feed(*({'k': key, 't': 1} for key in range(300)), notice={'opened': ['one', 'two'], 'split': 'one'})
+        task.feed({'k': 'a', 't': 2}, notice={'split': 'two'})
+        spill(task)
+        task.feed({'k': 'a', 't': 2}, notice={'split': 'one', 'ended': ['one']})
+        spill(task)
+        task.load(fold("time='t', time_format='%s', every='10s', late='0s', name='m'"), n=2)
+        results = task.feed({'k': 'a', 't': 5}, {'k': 'a', 't': 100}, notice={'split': 'two'})
+        self.assertEqual([one['m'] for one in results], [1])
+
+    def test_a_new_window_does_not_wait_for_an_input_that_has_ended(self):
+        def steps(options):
+            return "s = rainstorm.union(s, rainstorm.jsonl('old', name='old'))\n" + fold(options)
+
+        task = Task(steps("time='t', time_format='%s', every='1h', late='0s'"))
+        task.send(b'\n', input=1, marker=True, ended=True)
+        task.feed({'k': 'a', 't': 1}, notice={'opened': ['one'], 'split': 'one'})
+        task.load(steps("time='t', time_format='%s', every='10s', late='0s', name='m'"), n=2)
+        results = task.feed({'k': 'a', 't': 5}, {'k': 'a', 't': 100}, notice={'split': 'one'})
+        self.assertEqual([one['m'] for one in results], [1])
+
+    def test_the_last_stateful_step_can_be_dropped_after_a_spill(self):
+        task = Task(fold(''))
+        task.feed({'k': 'a'})
+        spill(task)
+        task.load('', n=2)
+        self.assertEqual(task.feed({'k': 'a'}), [{'k': 'a'}])
+
+    def test_a_new_step_never_gets_the_state_of_another_with_its_name(self):
+        task = Task('s.unique(repr)')
+        task.feed({'k': 'a'})
+        with self.assertRaisesRegex(IncompatibleStateError, 'unique: another step of this name has been added'):
+            task.load('s.unique(str)\ns.unique(repr)')
+        task.load("s.unique(str, name='new')\ns.unique(repr)")
+        self.assertEqual(task.feed({'k': 'a'}, {'k': 'b'}), [{'k': 'b'}])
+
+    def test_a_letter_without_a_retry_payload_does_not_name_a_line_of_its_group(self):
+        steps = process('') + "\ns.transform(lambda r: {**r, 'unpicklable': (x for x in ())})\ns.unique('k')"
+        reader, keyed = Task(steps, 0, True), Task(steps, 1, True)
+        keyed.send(sent(reader, {'k': 'a'}))
+        [letter] = [one for answer, _ in keyed.process.answers for one in answer.get('failed', ())]
+        self.assertEqual((letter['record'], letter.get('retry')), (None, None))
 
     def test_a_step_cannot_start_empty_after_its_input_has_ended(self):
         task = Task(fold(''))

@@ -2,10 +2,12 @@
 
 RAINSTORM_SOAK_RUNS=N tries 100 N seeds from RAINSTORM_SOAK_SEED.
 """
+import json
 import os
 import random
 import unittest
 from collections import Counter, deque
+from types import SimpleNamespace
 
 from fake_engine import END, SLOTS, FakeEngine
 from local_process import LocalProcess, small_limits
@@ -49,7 +51,7 @@ class Engine(FakeEngine):
         part = {'name': task.part['name'], 'plan': self.plan, 'outputs': task.part['outputs']}
         return {'state': True, 'anyOrder': False, 'part': part, 'inputs': task.inputs}
 
-    def restore(self, old, generation):
+    def restore(self, old, generation, **dropped):
         self.sinks, self.failures = old.sinks, old.failures
         exhausted = []
         for name, (task, number) in self.feeds.items():
@@ -71,7 +73,7 @@ class Engine(FakeEngine):
         inputs = [task.inputs[number] for task, number in map(self.feeds.get, self.sources)]
         target = {'parts': parts, 'renamed': [], 'generation': generation, 'exhausted': exhausted,
                   'origins': list(range(len(inputs)))}
-        ask('begin', opening=parts[0]['opening'], inputs=inputs, dropped={}, target=target)
+        ask('begin', opening=parts[0]['opening'], inputs=inputs, dropped=dropped, target=target)
         for task in old.tasks:
             if task.live and task.log:
                 ask('task', part=task.part['name'], sides=4)
@@ -117,6 +119,32 @@ class Savepoints(unittest.TestCase):
                     engine.run()
                     self.assertEqual(list(job.differences(engine.sinks, True)), [])
         self.assertEqual(set(events), {'pending records', 'exhausted source'})
+
+    def test_waiting_records_never_count_under_the_old_key_of_a_dropped_step(self):
+        def job(key):
+            script = (
+                "import rainstorm\ns = rainstorm.jsonl('in').timed('t', late='0s').unique('t')\n"
+                f"s.aggregate({{'n': rainstorm.agg.count()}}, key='{key}', name='n', every='1d').to('out')"
+            )
+            lines = (json.dumps({'t': 10**9 + t, 'old': 'old', 'new': 'other'}) for t in range(20))
+            return SimpleNamespace(script=script, files={'in': '\n'.join(lines)})
+
+        chance = random.Random(1)
+        with small_limits(chance):
+            old, engine = Engine(job('old'), 3, chance), Engine(job('new'), 1, chance)
+            (reader, number), = old.feeds.values()
+            reader.channels[number].pop()  # the input does not end
+            while ready := [(task, side) for task in old.tasks for side in sorted(task.live) if task.channels[side]]:
+                ready[0][0].step(ready[0][1])
+            self.assertTrue(any(map(waiting_records, old.tasks)))
+            reader.channels[number] += (b'{"t": 1000000020, "new": "new"}', None), END
+            engine.restore(old, 1, n=2)
+            engine.run()
+        self.assertEqual([(one['new'], one['n']) for one in engine.sinks['out']], [('new', 1)])
+
+
+def waiting_records(task):
+    return sum(inlet.buffer.size for inlet in task.process.worker.built.inlets.values())
 
 
 if __name__ == '__main__':

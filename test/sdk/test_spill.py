@@ -37,7 +37,7 @@ def pair(one, other): return {'n': one['n'], 'other': other['n']}
 """
 STEPS = [
     "events.aggregate(mix, key='k')",
-    "events.aggregate(key='k', every='30s', last='60s', all=agg.collect('n'))",
+    "events.aggregate({'all': agg.collect('n')}, key='k', every='30s', last='60s')",
     "events.aggregate(mix, key='k', every='60s', emit='20s')",
     "events.aggregate(mix, key='k', gap='25s')",
     "events.aggregate(mix, key='k', size=3)",

@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from itertools import count
+from itertools import compress, count
 
 from ..graph.planner import plan
 from ..graph.time import Timed
 from ..runtime.aggregation import OPENED, Aggregation
 from ..runtime.chunk import NEVER
 from ..runtime.clock import WHOLE_STREAM, Clock
-from ..runtime.exchange import inlet_name
+from ..runtime.exchange import have_keys, inlet_name
 from ..runtime.operator import StatefulOperator
 from ..runtime.portable import Portable
 from ..runtime.runner import PENDING
@@ -136,6 +136,10 @@ class Conversion:
         if node is None:
             return
         name, stamp = self._graph.state_names.get(node, self._graph.names[node]), self._portable(node).stamp
+        if node.is_keyed and (name in self._dropped or node.was in self._dropped):  # its key may have changed
+            entries = list(entries)
+            keys, records = (one[3] for one in entries), (one[4] for one in entries)
+            entries = compress(entries, have_keys(node.keys[side], keys, records))
         pending = {}
         for time, _, rank, key, record, _, event in entries:
             saved_time, saved_rank = stamp(time, rank, side)

@@ -54,8 +54,11 @@ class Letters:
 
     def take(self) -> list[dict[str, Any]]:
         for identity, retries in self._retries.items():
+            letter = self._letters[identity]
             if retries and (line := _retry_line(retries)):
-                self._letters[identity]['retry'] = line
+                letter['retry'] = line
+            elif 'text' in letter:  # the engine would resend its line, which is empty or holds a whole group
+                letter['record'] = None
         letters = sorted(self._letters.values(), key=lambda letter: (letter['record'] is None, letter['record'] or 0))
         self._letters, self._retries = {}, {}
         return letters

@@ -1,15 +1,16 @@
 """Fits stored state to the present code: renamed steps, dropped state and `upgrade=`.
 
-The log is never rewritten. Each entry carries the signature of its step, which ends in the step's version and in the
-revision of the job's latest `--drop-state`. Every restore therefore makes the same decisions, and old entries
-disappear with the next snapshot.
+The log is never rewritten. Each entry carries the signature of its step, which ends in the step's version, the
+revision of the job's latest `--drop-state`, and the number of stateful steps with its label. Every restore therefore
+makes the same decisions, and old entries disappear with the next snapshot.
 """
 
 from __future__ import annotations
 
 from ..runtime.operator import StatefulOperator
+from ..runtime.runner import PENDING
 from ..state.store import IncompatibleStateError
-from ..state.table import MISSING, Operation
+from ..state.table import MISSING, TASK, Operation
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -33,18 +34,21 @@ class Migration:
         self._outdated: dict[tuple[str, Any], dict[Any, int]] = {}  # by step and table: the version of each key
         self._outdated_blocks: dict[tuple[str, Any], dict[int, int]] = {}  # likewise, of each spilled block
         self._splits: dict[Any, Any] = {}  # that any clock follows, including a removed one
+        self._started: set[int] = set()  # likewise, the inputs
+        self._ended: set[int] = set()
+        labels = [node.label for node in runner.context.graph.state_names]
         for name, operator in self._operators.items():
             node = operator.node
             is_own = name == runner.context.graph.state_names.get(node)  # otherwise it buffers the node's output
             if is_own and node.was and node.was != node.label:
                 self._renamed[name.replace(node.label, node.was, 1)] = name
-            version = node.version if is_own else 1
-            if version != 1 or revision:
-                operator.state.signature += f'\n{version} {revision}'
+            version, namesakes = (node.version, labels.count(node.label)) if is_own else (1, 1)
+            if version != 1 or revision or namesakes != 1:
+                operator.state.signature += f'\n{version} {revision} {namesakes}'
 
     def can_skip(self, stored: str, signature: str) -> bool:
         """Dropped state need not be loadable. That of a clock is still read for its splits."""
-        grouping, _, revision = _parsed(signature)
+        grouping, _, revision, _ = _parsed(signature)
         return grouping != 'timed' and self._is_dropped(stored, revision)
 
     def _is_dropped(self, stored: str, revision: int) -> bool:
@@ -54,22 +58,25 @@ class Migration:
         """Raises IncompatibleStateError if a step is gone or groups its records differently."""
         fitted: Changes = {}
         for stored, (signature, tables) in changes.items():
-            grouping, version, revision = _parsed(signature)
+            grouping, version, revision, namesakes = _parsed(signature)
             name = self._renamed.get(stored, stored)
             step = self._store.steps.get(name)
-            if 'splits' in tables:
-                self._note_splits(*tables['splits'])
+            if grouping == 'timed':
+                self._note_clock(tables)
             if self._is_dropped(stored, revision):
                 continue
             owner = stored.removeprefix(OWN_CLOCK)
-            if step is None and (stored == INPUTS or revision < self._dropped.get(owner, 0)):
+            if step is None and (stored in (INPUTS, PENDING) or revision < self._dropped.get(owner, 0)):
                 continue
             if step is None:
                 raise IncompatibleStateError(owner, self._why_missing(stored, owner))
             if name != stored and stored in self._operators:
                 reason = f'was={owner!r} names a step that still exists; give that step another name'
                 raise IncompatibleStateError(owner, reason)
-            present, wanted, _ = _parsed(step.signature)
+            present, wanted, _, namesakes_now = _parsed(step.signature)
+            if name == stored and namesakes_now > namesakes:  # they are numbered in the order of the file
+                reason = 'another step of this name has been added, and could get its state; give the new step name='
+                raise IncompatibleStateError(owner, reason)
             if grouping != present:
                 raise IncompatibleStateError(name, f'it was stored with {grouping}, and now has {present}')
             if version != wanted or self._outdated:
@@ -95,10 +102,10 @@ class Migration:
         for inlet in self._runner.built.inlets.values():
             if self._oldest < inlet.dropped_in:
                 inlet.discard_waiting()
-        for clock in self._runner.built.clocks if self._splits else ():
+        for clock in self._runner.built.clocks if self._started or self._ended else ():
             if clock.state.name not in self._restored:
                 self._restored.add(clock.state.name)
-                clock.follow(self._splits)
+                clock.follow(self._splits, self._started, self._ended)
 
     def check_inputs(self) -> None:
         """Raises IncompatibleStateError if a step that starts empty would wait for an input that has ended."""
@@ -118,7 +125,13 @@ class Migration:
             return 'the step no longer has time='
         return f'the step has been removed (if it was renamed, add was={owner!r} to it)'
 
-    def _note_splits(self, values: dict[Any, Any], gone: list[Any]) -> None:
+    def _note_clock(self, tables: dict[Any, TableChanges]) -> None:
+        task, operations = tables.get(TASK, ({}, []))
+        if operations and isinstance(operations[0], Operation):  # the manifest of a snapshot replaces earlier entries
+            self._splits.clear()
+        self._started.update(task.get('started', ()))
+        self._ended.update(task.get('ended', ()))
+        values, gone = tables.get('splits', ({}, []))
         for split in gone:
             self._splits.pop(split, None)
         self._splits.update(values)
@@ -161,8 +174,10 @@ class Migration:
             self._store.relieve()
 
 
-def _parsed(signature: str) -> tuple[str, int, int]:
-    """How the state is grouped, its version and its revision."""
+def _parsed(signature: str) -> tuple[str, int, int, int]:
+    """How the state is grouped, its version, its revision, and how many steps have its label."""
     grouping, _, numbers = signature.rpartition('\n')
-    version, _, revision = numbers.partition(' ')
-    return (grouping, int(version), int(revision)) if grouping and revision.isdecimal() else (signature, 1, 0)
+    if not (grouping and numbers.count(' ') == 2 and numbers.replace(' ', '').isdecimal()):
+        return signature, 1, 0, 1
+    version, revision, namesakes = map(int, numbers.split())
+    return grouping, version, revision, namesakes

@@ -123,7 +123,9 @@ class Aggregation(Windowed):
                 self._emit_final([(key, states.pop(key)) for key, _ in part], time, ranks, bounds)
         items = iter(states.items())
         while part := list(islice(items, CHUNK_RECORDS)):
-            self._emit_final(part, time, None, bounds)
+            # In a ranked step, these keys entered the window before an update, when its results were running.
+            ranks = [(FINAL, (END, repr(key))) for key, _ in part] if self.is_ranked else []
+            self._emit_final(part, time, ranks or None, bounds)
 
     def _emit_final(self, items: list[tuple[Any, Any]], time: int, ranks: Any, bounds: Sequence[str]) -> None:
         self.context.beats += 1

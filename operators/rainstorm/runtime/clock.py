@@ -164,12 +164,17 @@ class Clock(StatefulOperator):
             heappush(self._marks, (split[NEWEST] - self.late, split[ORDER], split_id))
         return split
 
-    def follow(self, splits: dict[SplitId, list[Any]]) -> None:
-        """Take over the open splits of other clocks. A clock that an update has added missed their notices."""
+    def follow(self, splits: dict[SplitId, list[Any]], started: set[int], ended: set[int]) -> None:
+        """Take over what other clocks know of the inputs. A clock that an update has added missed their notices."""
         self.rebuild()
+        for index in started.intersection(self.tracked):
+            self._start(index)
+        if own := ended.intersection(self.tracked):
+            self.state.task.put('ended', self._ended | own)
         for split_id, split in splits.items():
             if split_id[0] in self.tracked:
                 self._open(split_id)[IS_DRAINED] = split[IS_DRAINED]
+        self.rebuild()
 
     def _start(self, index: int) -> None:
         if index not in self._started:

@@ -23,6 +23,7 @@ from .._loop import Loop
 from .._pickled import dumps
 from .._warnings import warn
 from ..state.errors import UnreadableStateError
+from ..state.nan_keys import canonical
 from ..state.slots import slots_of
 from .chunk import FOREVER, NEVER, SCATTERED, Chunk, gather
 from .merge import Merge
@@ -107,6 +108,20 @@ def _shape_of(row: tuple[tuple[Any, ...], int]) -> tuple[Any, ...]:
     """The edge, and which columns a group lacks."""
     edge, _, *columns = row[0]
     return edge, *(column is None for column in columns)
+
+
+def have_keys(present: Key, keys: Iterable[Any], records: Iterable[Any]) -> list[bool]:
+    """Whether the present code gives each record the key that it came with."""
+    loop = Loop()
+    found: list[Any] = []
+    present.write(loop, False)
+    loop.add(f'put({loop.bind(canonical)}(k))')
+    loop.function('put')(iter(records), lambda error, record: found.append(error), found.append)
+    same = [(key,) == (now,) for key, now in zip(keys, found)]  # a tuple also finds NaN by identity
+    if not all(same):
+        step = present.step
+        warn(f'old keys of {step}', f'records that were waiting for {step} under its old key are dropped too')
+    return same
 
 
 class Port:
@@ -244,18 +259,8 @@ class Inlet(Merge):
                 waiting.delete(entry[:3])
 
     def _have_keys(self, keys: Iterable[Any], records: Iterable[Any]) -> list[bool]:
-        """Whether the present code gives each record the key that it came with."""
         assert self.key is not None
-        loop = Loop()
-        found: list[Any] = []
-        self.key.write(loop, False)
-        loop.add('put(k)')
-        loop.function('put')(iter(records), lambda error, record: found.append(error), found.append)
-        same = [bool(key == now) for key, now in zip(keys, found)]
-        if not all(same):
-            step = self.key.step
-            warn(f'old keys of {step}', f'records that were waiting for {step} under its old key are dropped too')
-        return same
+        return have_keys(self.key, keys, records)
 
     def advance(self, side: int, watermark: int) -> None:
         if len(self.producers) > 1:

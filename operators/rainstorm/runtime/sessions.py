@@ -31,6 +31,12 @@ if TYPE_CHECKING:
 GROUP_SESSIONS = 1024
 
 
+def _earliest_last(stored: tuple[Any, ...]) -> int:
+    """The order of spilled keys. It leaves out the gap, because an update may change a `ttl`."""
+    last: int = min(stored[LAST::SESSION_ITEMS])
+    return last
+
+
 class Sessions(Windowed):
     """The heap `_ends` has the end, `OPENED`, a unique number, the key and a group.
 
@@ -46,16 +52,12 @@ class Sessions(Windowed):
         self._pushes = count()
         self._group: list[Any] = []
         self._group_end = FOREVER
-        self.state.order_of = {'sessions': self._first_end}.get
+        self.state.order_of = {'sessions': _earliest_last}.get
         self.state.on_load, self.state.on_spill = self._schedule_key, self._schedule_all
 
     def rebuild(self) -> None:
         super().rebuild()
         self._schedule_all()
-
-    def _first_end(self, stored: tuple[Any, ...]) -> int:
-        last: int = min(stored[LAST::SESSION_ITEMS])
-        return last + self.gap
 
     def _schedule_all(self) -> None:
         self._ends.clear()
@@ -65,8 +67,8 @@ class Sessions(Windowed):
         self._schedule_spilled()
 
     def _schedule_spilled(self) -> None:
-        if (end := self.sessions.first_spilled()) is not None:
-            heappush(self._ends, (end, (), next(self._pushes), None, []))
+        if (last := self.sessions.first_spilled()) is not None:
+            heappush(self._ends, (last + self.gap, (), next(self._pushes), None, []))
 
     def _schedule_key(self, key: Any, stored: tuple[Any, ...]) -> None:
         for at in range(0, len(stored), SESSION_ITEMS):
@@ -198,7 +200,7 @@ class Sessions(Windowed):
                     opened = stored[at + OPENED], rank
                     heappush(self._ends, (stored[at + LAST] + self.gap, opened, next(self._pushes), key, ()))
         if not group:
-            self.state.load_due(self.sessions, end, watermark == FOREVER)
+            self.state.load_due(self.sessions, end - self.gap, watermark == FOREVER)
             self._schedule_spilled()
 
     def early_result(self, window: Any, key: Any) -> dict[str, Any] | None:

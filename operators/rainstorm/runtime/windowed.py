@@ -76,12 +76,14 @@ class Windowed(StatefulOperator):
 
     def rebuild(self) -> None:
         super().rebuild()
+        if not self.node.period:  # an update has removed it; without `final`, early results would look like final ones
+            self.changed.clear()
         times = [time for windows in self.changed.data.values() for time, _ in windows.values()]
         self._tick = self._tick_after(min(times)) if times else FOREVER
 
     def _tick_after(self, time: int) -> int:
         period = self.node.period
-        return (time // period + 1) * period if period else time
+        return (time // period + 1) * period
 
     def push(self, side: int, chunk: Chunk) -> None:
         self.catch_up(chunk)
