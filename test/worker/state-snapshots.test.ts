@@ -67,7 +67,7 @@ class Attempt {
         this.#keys ??= [...this.states.keys()];
         const part = this.#keys.splice(0, 7).map((key) => [key, this.states.get(key)]);
         if (part.length === 0) this.#keys = null;
-        return Buffer.from(part.length === 0 ? '' : JSON.stringify(part));
+        return { data: Buffer.from(part.length === 0 ? '' : JSON.stringify(part)) };
       },
     } as Maker['operator'],
     between: (change) => {
