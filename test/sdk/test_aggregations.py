@@ -23,6 +23,10 @@ def piece(records):
 
 
 class Values(unittest.TestCase):
+    def test_an_aggregation_given_as_an_option_is_refused(self):
+        with self.assertRaisesRegex(TypeError, 'no option orders=.*go in a dictionary'):
+            rainstorm.jsonl().aggregate(key='shop', orders=agg.count())
+
     def test_money_is_summed_exactly(self):
         with localcontext() as context:
             context.prec = 2

@@ -141,6 +141,7 @@ class Stream(MappingSteps):
             >>> orders.test({'country': 'FR', 'price': 2}, {'country': 'FR', 'price': 3})
             [{'country': 'FR', 'revenue': 5}]
         """
+        Aggregate.check_option_names(options)
         if isinstance(fn, dict):
             return self._append(Aggregate(self._node, fn, **options))
         return self._decorator(fn, lambda fn: Aggregate(self._node, fn, **options))

@@ -11,7 +11,7 @@ from .time import Timed, microseconds, seconds
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Iterable
     from typing import Any
 
     from .._steps import Field, Step
@@ -105,6 +105,17 @@ class Aggregate(Node):
                 f'the results of {label} would have two fields with the same name ({", ".join(names)}); '
                 f'rename {"one of them" if isinstance(fn, dict) else other}'
             )
+
+    @classmethod
+    def check_option_names(cls, names: Iterable[str]) -> None:
+        """Without this, `aggregate(key='shop', orders=agg.count())` would return a decorator and add no step."""
+        known = cls.__init__.__kwdefaults__ or {}
+        for name in names:
+            if name not in known:
+                raise TypeError(
+                    f'aggregate() has no option {name}=; its options are {", ".join(known)}. Built-in aggregations '
+                    "go in a dictionary, as in aggregate({'orders': agg.count()}, key='shop')"
+                )
 
     def _check_size(self, label: str, size: int | None) -> None:
         if size is not None and (isinstance(size, bool) or not isinstance(size, int) or size < 1):
