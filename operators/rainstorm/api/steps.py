@@ -50,7 +50,16 @@ class MappingSteps:
         return Map(self._node, step)
 
     @overload
-    def filter(self, fn: Function) -> Function: ...
+    def filter(
+        self,
+        fn: Function,
+        *,
+        stateful: bool = False,
+        concurrency: int | None = None,
+        timeout: Duration | None = None,
+        retries: int | None = None,
+        rate: float | None = None,
+    ) -> Function: ...
     @overload
     def filter(
         self,
@@ -97,7 +106,16 @@ class MappingSteps:
         )
 
     @overload
-    def transform(self, fn: Function) -> Function: ...
+    def transform(
+        self,
+        fn: Function,
+        *,
+        stateful: bool = False,
+        concurrency: int | None = None,
+        timeout: Duration | None = None,
+        retries: int | None = None,
+        rate: float | None = None,
+    ) -> Function: ...
     @overload
     def transform(
         self,
@@ -147,7 +165,19 @@ class MappingSteps:
         )
 
     @overload
-    def batch(self, fn: Function) -> Function: ...
+    def batch(
+        self,
+        fn: Function,
+        *,
+        size: int | None = None,
+        frame: Literal['pandas', 'polars', 'arrow'] | None = None,
+        types: Mapping[str, type] | None = None,
+        stateful: bool = False,
+        concurrency: int | None = None,
+        timeout: Duration | None = None,
+        retries: int | None = None,
+        rate: float | None = None,
+    ) -> Function: ...
     @overload
     def batch(
         self,

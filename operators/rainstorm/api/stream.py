@@ -52,7 +52,30 @@ class Stream(MappingSteps):
         return self
 
     @overload
-    def aggregate(self, fn: Function) -> Function: ...
+    def aggregate(
+        self,
+        fn: Function,
+        *,
+        key: KeyOption = None,
+        time: Field | None = None,
+        time_format: str | None = None,
+        every: Duration | None = None,
+        last: Duration | None = None,
+        gap: Duration | None = None,
+        late: Duration | None = None,
+        idle: Duration | None = None,
+        size: int | None = None,
+        zone: str | None = None,
+        ttl: Duration | None = None,
+        emit: Literal['end', 'each'] | Duration = 'end',
+        merge: Callable[[Any, Any], Any] | None = None,
+        on_late: Callable[[Any], object] | None = None,
+        stateful: bool = False,
+        name: str | None = None,
+        was: str | None = None,
+        version: int = 1,
+        upgrade: Callable[[Any, int], Any] | None = None,
+    ) -> Function: ...
     @overload
     def aggregate(
         self,
@@ -256,7 +279,18 @@ class Stream(MappingSteps):
         return made
 
     @overload
-    def process(self, fn: Function) -> Function: ...
+    def process(
+        self,
+        fn: Function,
+        *,
+        key: KeyOption = None,
+        on_timer: Callable[..., Any] | None = None,
+        ttl: Duration | None = None,
+        name: str | None = None,
+        was: str | None = None,
+        version: int = 1,
+        upgrade: Callable[[Any, int], Any] | None = None,
+    ) -> Function: ...
     @overload
     def process(
         self,
