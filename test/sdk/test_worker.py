@@ -10,6 +10,7 @@ from unittest import mock
 from harness import graph_of
 import rainstorm
 from engine import Process
+from fake_engine import FakeEngine
 from rainstorm.hosts.worker import Worker
 
 TRANSCRIPTS = Path(__file__).resolve().parent.parent.parent / 'native-proto/batch'
@@ -124,6 +125,18 @@ class Pieces(unittest.TestCase):
             worker.on_batch({'records': 100}, b'a\n' * 100)
         (_, results, members), = worker.connection.frames
         self.assertEqual((results, members['overheadMs']), (b'1\n8\n64\n27\n', 1000 * worker.watch.seconds))
+
+
+class Watermarks(unittest.TestCase):
+    def test_a_clock_in_a_later_part_names_its_source(self):
+        for path, shown in ('logs/clicks.jsonl', 'logs/clicks.jsonl'), ('kafka://ann:secret@host/topic', 'clicks'):
+            script = (f"import rainstorm\nclicks = rainstorm.jsonl({path!r})\nclicks.transform(dict)\n"
+                      "clicks.timed('at').unique('id').to('out.jsonl')")
+            engine = FakeEngine(script, {}, 2, random.Random(1))
+            task, = engine.parts['timed']
+            self.assertEqual(task.part['sources'], [])
+            (answer, _), = task.ask({'kind': 'batch', 'records': 1, 'input': 0, 'position': 0, 'marker': True}, b'\n')
+            self.assertEqual(answer['watermark']['heldBy'], shown)
 
 
 class Slowness(unittest.TestCase):

@@ -85,6 +85,11 @@ class Graph:
             needed.update(dict.fromkeys(consumer.columns(side), step))
         return needed
 
+    def origin(self, node: Node) -> str:
+        """The sources that `node` depends on, for display. A URL may hold a password, so it is not shown."""
+        sources = [one for one in reachable([node], lambda each: each.inputs) if isinstance(one, Source)]
+        return ', '.join(one.path if one.path and '://' not in one.path else self.names[one] for one in sources)
+
     def split_sources(self, timed: Timed) -> list[Source]:
         """The sources whose splits each get a watermark in `timed`, in the order that breaks ties.
 

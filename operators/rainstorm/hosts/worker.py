@@ -396,7 +396,7 @@ class Worker:
         if running:
             clock = min(running, key=lambda each: each.watermark)
             index, split = clock.held_by if clock.held_by and clock.tracked else (min(clock.all_inputs()), None)
-            held_by = split or self.context.inputs[index].name or clock.node.step
+            held_by = split or self.context.inputs[index].name or self.context.graph.origin(clock.node)
             watermark = {'at': None if clock.watermark == NEVER else clock.watermark, 'heldBy': held_by}
             if watermark != self._watermark:
                 members['watermark'] = self._watermark = watermark
