@@ -1,7 +1,10 @@
 """Stored state meets changed code: `was=`, `version=`, `upgrade=` and dropped steps."""
 
 import json
+import sys
+import types
 import unittest
+from unittest import mock
 
 from local_process import LocalProcess
 from rainstorm.runtime.exchange import Records, decode_lines
@@ -223,6 +226,25 @@ class MigrationTest(unittest.TestCase):
         task.send(b'\n', marker=True, ended=True)
         with self.assertRaisesRegex(IncompatibleStateError, 'already been read to its end'):
             task.load(fold(''), n=2)
+
+    def test_a_dataclass_that_has_gained_a_field_is_refused_until_its_objects_have_it(self):
+        module = types.ModuleType('carts')
+
+        def carts(field, options=''):
+            exec(f'from dataclasses import *\n@dataclass\nclass Cart:\n    n: int\n    {field}', vars(module))
+            return (f"import carts\n@s.process(key='k', {options})\ndef n(r, all=[]):\n"
+                    "    yield [cart.tags for cart in all]\n    return [*all, carts.Cart(1)]")
+
+        tags = 'tags: list = field(default_factory=list)'
+        with mock.patch.dict(sys.modules, carts=module):
+            task = Task(carts(''))
+            task.feed({'k': 'a'})
+            with self.assertRaisesRegex(IncompatibleStateError, r'lack the field Cart\.tags'):
+                task.load(carts(tags))
+            task.load(carts('tags: list = field(init=False)'))
+            task.load(carts('tags: tuple = ()'))
+            task.load(carts(tags, 'version=2, upgrade=lambda all, version: [carts.Cart(cart.n) for cart in all]'))
+            self.assertEqual(task.feed({'k': 'a'}), [[[]]])
 
 
 if __name__ == '__main__':

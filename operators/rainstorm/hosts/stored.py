@@ -43,7 +43,10 @@ class StoredState:
             self._task.finish_restore()
             self._answers = ((lines, {}) for lines in show(self._task.built, head['step'], head.get('key')))
         elif action == 'convert':
+            from .missing_fields import check_fields
+
             self._task.finish_restore()
+            check_fields(self._task.built.operators)
             self._answers = self._conversion.convert(self._task.context.store, self._origin)
         elif action == 'finish':
             self._answers = self._conversion.finish()

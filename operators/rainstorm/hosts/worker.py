@@ -167,8 +167,11 @@ class Worker:
             self.on_restore(head, data[start : start + size])
             start += size
         if head.get('last'):
+            from .missing_fields import check_fields
+
             self.finish_restore()
             self._migration.check_inputs()
+            check_fields(self.built.operators)
         self.connection.write('checked')
 
     def on_stored(self, head: Head, data: bytes) -> None:
