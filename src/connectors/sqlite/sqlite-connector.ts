@@ -40,13 +40,15 @@ const sink: SinkConnector<object, { readonly path: string; readonly host: string
 
   async open(context, writer) {
     checkNodeVersion('sqlite', NODE_VERSIONS, process.versions.node);
-    const { path, host } = context.checked;
+    const { file, table } = parseAddress(context);
+    const { host } = context.checked;
+    // The folder of a local job may have been moved or copied since.
+    const path = context.isOnCluster ? context.checked.path : resolve(context.baseDir, file);
     // Only the machine that submission named creates the database. Later, any that has the file will do.
     const isHere =
       writer.remembered === null ? !context.isOnCluster || host === hostname() : existsSync(path);
     if (!isHere) throw fault('DATABASE_ELSEWHERE', { path, host, here: hostname() });
-    const address = { path, table: parseAddress(context).table };
-    return openTableDestination(context, writer, await SqliteTable.open(context, address));
+    return openTableDestination(context, writer, await SqliteTable.open(context, { path, table }));
   },
 };
 
