@@ -9,9 +9,12 @@
  * `npm run soak:cluster` sets RAINSTORM_SOAK_CUTS=1: more nodes are killed, and operators of each stage twice; and
  * RAINSTORM_SOAK_FAILPOINTS=SEED: all failpoints, in jobs of every shape.
  */
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import test from 'ava';
 import { present } from '../../src/core/index.ts';
 import type { TaskView } from '../../src/leader/index.ts';
+import { command } from '../cli/helpers.ts';
 import { smallLimits } from '../crash/program.ts';
 import { allFailpoints } from '../helpers/failpoints.ts';
 import { until } from '../helpers/poll.ts';
@@ -130,6 +133,51 @@ test.serial('a job runs on all nodes, is seen alike at each, and is exact', asyn
   t.log(await job.isExact());
   t.is((await job.view()).state, 'finished');
   t.regex(await job.log(), /was submitted".* finished"/s);
+});
+
+test.serial('an update uploads the edited script, and its tasks keep their state', async (t) => {
+  const run = (...words: string[]) =>
+    command(cluster.dir, [...words, '--cluster', cluster.living[0].address]);
+  const done = async (...words: string[]): Promise<string> => {
+    const { code, stdout, stderr } = await run(...words);
+    if (code !== 0) throw new Error(`${words.join(' ')}: ${stderr}`);
+    return stdout;
+  };
+  const edit = (name: string, step: number, options = ''): void =>
+    writeFileSync(
+      join(cluster.dir, 'words.py'),
+      `import rainstorm\ns = rainstorm.jsonl()\n@s.aggregate(key='key', emit='each'${options})\n` +
+        `def ${name}(word, n=0):\n    return n + ${step}\ns.run()\n`,
+    );
+  const whenWritten = (lines: number): Promise<unknown> => {
+    const isWritten = async (): Promise<boolean> => {
+      const tasks: TaskView[] = JSON.parse(await done('tasks', 'words', '--json'));
+      return tasks.at(-1)?.counts.out === lines;
+    };
+    return until(isWritten, { what: `${lines} results`, deadlineMs: LONG_MS });
+  };
+
+  writeFileSync(join(cluster.dir, 'words.txt'), '{"key": "a"}\n{"key": "b"}\n');
+  await done('fs', 'create', 'words.txt', 'words.txt');
+  edit('count', 1);
+  await done('run', 'words.py', 'words.txt', '--follow', '--to', 'words.jsonl', '--detach');
+  await whenWritten(2);
+  edit('tally', 10);
+  t.regex((await run('update', 'words')).stderr, /add was='count'/);
+  edit('tally', 10, ", was='count'");
+  t.regex(await done('update', 'words'), /is running revision 2/);
+  await done('fs', 'append', 'words.txt', 'words.txt');
+  await whenWritten(4);
+  await done('stop', 'words');
+  await done('attach', 'words', '--quiet');
+  const lines = (await done('fs', 'cat', 'words.jsonl')).trimEnd().split('\n');
+  t.deepEqual(
+    lines.sort().map((line) => JSON.parse(line)),
+    ['a', 'b'].flatMap((key) => [
+      { key, count: 1 },
+      { key, tally: 11 },
+    ]),
+  );
 });
 
 test.serial(
