@@ -45,6 +45,7 @@ test('a unit that could not work, or would discard results at each start, is ref
   writeFileSync(join(cwd, 'job.py'), '');
   const refusals: [string, RegExp][] = [
     ['run job.py --restart', /--restart is not an option/],
+    ['run job.py --drop-state total', /--drop-state is not an option/],
     ['run absent.py', /absent\.py does not exist/],
     ['node --voters 2', /--voters must be/],
   ];
