@@ -1,6 +1,9 @@
 /** Savepoints, `rainstorm state` and moved projects. Results are compared with counts kept here. */
-import { appendFileSync, cpSync, truncateSync } from 'node:fs';
+import { appendFileSync, cpSync, renameSync, truncateSync } from 'node:fs';
+import { DatabaseSync } from 'node:sqlite';
 import test, { type ExecutionContext } from 'ava';
+import type { JobView } from '../../src/leader/index.ts';
+import { until } from '../helpers/poll.ts';
 import { startRainstorm } from '../helpers/processes.ts';
 import { Place, type Running, range } from './helpers/place.ts';
 
@@ -79,6 +82,7 @@ test('a savepoint that does not fit is refused, and changes nothing', async (t) 
   const place = project(t, 20);
   const running = start(t, place, FOLLOW);
   await place.untilLines(20);
+  t.regex((await place.run(['savepoint', 'j', 'no/j.sp'])).stderr, /the folder no does not exist/);
   t.regex((await place.run(['savepoint', 'j', 'j.sp'])).stderr, /produces all later results again/);
   const { length } = place.bytes();
   appendFileSync(place.path('in.log'), records(20, 30));
@@ -171,6 +175,42 @@ test('a copy of a project resumes, and leaves the original alone', async (t) => 
   await place.done(t, ['stop', 'j']);
   await resumed.ended;
   t.deepEqual([old.lines().sort(), place.lines().sort()], [counts(0, 10), counts(0, 15)]);
+});
+
+test('a copied or moved project writes to its own SQLite database', async (t) => {
+  const words = FOLLOW.with(FOLLOW.indexOf('out.txt'), 'sqlite:out.db/counts');
+  const rows = (place: Place): unknown => {
+    const database = new DatabaseSync(place.path('out.db'), { readOnly: true, timeout: 60_000 });
+    try {
+      return database.prepare('SELECT count(*) AS n FROM counts').get()?.n;
+    } finally {
+      database.close();
+    }
+  };
+  const deliver = async (place: Place, count: number): Promise<void> => {
+    const running = start(t, place, words);
+    const isDelivered = async (): Promise<boolean> => {
+      const { code, stdout } = await place.run(['jobs', '--json']);
+      const jobs: JobView[] = code === 0 ? JSON.parse(stdout) : [];
+      return jobs[0]?.stages.at(-1)?.counts.delivered === count;
+    };
+    await until(isDelivered, { what: `${count} rows` });
+    await suspend(running);
+  };
+  const old = project(t, 10);
+  await deliver(old, 10);
+  const place = new Place(t);
+  cpSync(old.dir, place.dir, { recursive: true });
+  appendFileSync(place.path('in.log'), records(10, 15));
+  await deliver(place, 15);
+  t.deepEqual([rows(old), rows(place)], [10, 15]);
+
+  const moved = new Place(t);
+  renameSync(place.dir, moved.dir);
+  t.regex((await moved.run(['state', 'j', 'count'])).stderr, /resume the job there first/);
+  appendFileSync(moved.path('in.log'), records(15, 20));
+  await deliver(moved, 20);
+  t.is(rows(moved), 20);
 });
 
 test('a join keeps its table and watermarks when a source is added before the others', async (t) => {

@@ -1,4 +1,5 @@
 /** `rainstorm savepoint` and `rainstorm state`. */
+import { existsSync } from 'node:fs';
 import { open, rename, rm, stat } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import { closingAfter, fault, isFault, reasonOf } from '../../core/index.ts';
@@ -60,6 +61,10 @@ async function savepoint(line: CommandLine, io: Io): Promise<ExitCode> {
 
 async function checkTarget(target: string, path: string, overwrite: boolean): Promise<void> {
   const found = await stat(target).catch(() => null); // opening the file reports any other problem
+  if (found === null && !existsSync(dirname(target))) {
+    const reason = `the folder ${dirname(path)} does not exist; create it first`;
+    throw fault('SAVEPOINT_UNWRITABLE', { path, reason });
+  }
   if (found === null || (found.isFile() && overwrite)) return;
   const reason = found.isFile()
     ? 'it exists; pass --overwrite to replace it'

@@ -51,7 +51,7 @@ export function runLine(run: RunReport): string {
     different: `DIFFERENT: ${found}`,
     failed: 'FAILED',
   };
-  return `${`${counted(tasks, 'task')}${used}, ${how}`.padEnd(38)} ${end[outcome]}`;
+  return `${`${counted(tasks, 'task')}${used}, ${how}`.padEnd(44)} ${end[outcome]}`;
 }
 
 export function verdictText(verdict: Verdict, runs: readonly RunReport[]): string {

@@ -1,4 +1,5 @@
 /** `rainstorm state`: loads the committed state of each task of a step into a process of its own. The job is not involved. */
+import { existsSync } from 'node:fs';
 import { isDeepStrictEqual } from 'node:util';
 import { fault, isFault } from '../../../core/index.ts';
 import type { FileSystem } from '../../../hydfs/index.ts';
@@ -26,6 +27,10 @@ export async function* showState(
     fault('STATE_UNAVAILABLE', { name: record.name, problem });
   if (hasEnded(record)) throw refused(`it is ${record.state}, and has no state left`);
   const plan = options.known.planOf(record.job);
+  const { names, baseDir } = plan.spec;
+  if (names === 'local' && !existsSync(baseDir)) {
+    throw refused(`its folder ${baseDir} is gone; if you moved it, resume the job there first`);
+  }
   const stage = stageOfStep(plan, step, refused);
   const process = await StateProcess.start(options, { plan, stage }, refused);
   try {
