@@ -190,12 +190,18 @@ export class Leader {
     return this.#requests.stop(job, mode, reason);
   }
 
-  /** The sources of `job` read nothing new while `work` runs, unless this node loses touch with them. One at a time. */
-  async whileHeld<T>(job: string, work: () => Promise<T>): Promise<T> {
-    if (this.#over) throw fault('CONTROL_UNAVAILABLE', { reason: 'closed' });
+  /**
+   * The sources of `job` read nothing new while `work` runs, unless this node loses touch with them. One at a time.
+   * The hold ends with this node's leadership, and `checkHeld` then throws CONTROL_UNAVAILABLE.
+   */
+  async whileHeld<T>(job: string, work: (checkHeld: () => void) => Promise<T>): Promise<T> {
+    const checkHeld = (): void => {
+      if (this.#over) throw fault('CONTROL_UNAVAILABLE', { reason: 'closed' });
+    };
+    checkHeld();
     this.#holds.hold(job);
     try {
-      return await work();
+      return await work(checkHeld);
     } finally {
       this.#holds.release(job);
     }

@@ -20,8 +20,8 @@ import {
   placesOfReplication,
   placesOfResults,
   placesOfRetries,
-  placesOfUpdates,
   placesOfStates,
+  placesOfUpdates,
 } from './failpoint-plan.ts';
 import { writeJob } from './jobs.ts';
 import { KilledRun } from './kills.ts';

@@ -40,6 +40,17 @@ test('a job is submitted, runs, is seen and ends', async (t) => {
   t.is(clock.waiting, 0);
 });
 
+test('work under a hold learns that the hold has ended with the leadership', async (t) => {
+  const cluster = await Cluster.open();
+  cluster.join();
+  const job = await cluster.leader.submit(spec);
+  await cluster.leader.whileHeld(job, async (checkHeld) => {
+    t.notThrows(checkHeld);
+    await cluster.close();
+    t.throws(checkHeld, { code: 'CONTROL_UNAVAILABLE' });
+  });
+});
+
 test('a watcher sees a few states a second and always the last', async (t) => {
   const cluster = await Cluster.open();
   const { leader, clock } = cluster;

@@ -1,5 +1,5 @@
 /** Jobs as any node of a cluster answers for them. */
-import { isFault, type Random, randomId } from '../../core/index.ts';
+import { type Random, randomId } from '../../core/index.ts';
 import { clusterSpec, type VersionedNode } from '../../job/index.ts';
 import { forwarding, type JobService, jobRequests } from '../api/index.ts';
 import { LeaderJobs, type LeaderJobsOptions } from './leader-jobs.ts';
@@ -27,13 +27,6 @@ export function clusterJobs(options: ClusterJobsOptions): ClusterJobs {
       const id = request.id ?? randomId(options.random);
       const versions = (): Promise<VersionedNode[]> => hosts.versions();
       return leader.ask((jobs) => submitToAnyRelease(jobs, { ...request, id, spec }, versions));
-    },
-    // Checking a large state may outlast the wait for a leader, which then starts once more.
-    update: (request) => {
-      const ask = () => leader.ask((jobs) => jobs.update(request));
-      return ask().catch((error: unknown) =>
-        isFault(error, 'LEADER_MISSING') ? ask() : Promise.reject(error),
-      );
     },
     watch: (job, signal) => leader.watch(job, signal),
     state: (query) => leader.stream((jobs) => jobs.state(query)),

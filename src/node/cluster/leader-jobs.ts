@@ -38,11 +38,12 @@ export class LeaderJobs {
 
   /** J1. @throws LEADER_MISSING */
   async ask<T>(work: (jobs: JobService) => T | Promise<T>): Promise<T> {
-    const until = this.#deadline();
+    let until: number | undefined;
     for (;;) {
       try {
         return await this.#askOnce(work);
       } catch (error) {
+        until ??= this.#deadline(); // a savepoint or an update may have run for longer than that
         await this.#pause(error, until);
       }
     }

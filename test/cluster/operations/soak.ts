@@ -35,6 +35,7 @@ const SMALL_SEGMENTS = {
   to: 'SEGMENT_BYTES = 1024 * 1024',
 };
 const SAMPLE_MS = 5000;
+const COMMAND_MS = 240_000;
 
 class Soak {
   readonly #cluster: Cluster;
@@ -46,6 +47,7 @@ class Soak {
   readonly #begin = systemClock.now();
   readonly #counts = new Map<string, number>();
   readonly #samples: Usage[] = [];
+  readonly #hung = Promise.withResolvers<never>();
   #folder = '';
   #revision = 1;
   #isOver = false;
@@ -67,7 +69,8 @@ class Soak {
     const disturbed = this.#disturb().finally(() => {
       this.#isOver = true;
     });
-    await Promise.all([disturbed, this.#produce(), this.#sample()]);
+    const all = Promise.all([disturbed, this.#produce(), this.#sample()]);
+    await Promise.race([all, this.#hung.promise]);
     const { matches, totals } = this.#workload.expected();
     const hasAll = async (): Promise<boolean> => {
       const [found] = await this.#server.sql(
@@ -108,7 +111,9 @@ class Soak {
 
   async #rainstorm(...words: string[]): Promise<string> {
     const nodes = this.#cluster.living.map(({ address }) => address).join(',');
+    const hung = setTimeout(() => this.#hung.reject(new Error(`${words[0]} hangs`)), COMMAND_MS);
     const { code, stdout, stderr } = await command(this.#folder, [...words, '--cluster', nodes]);
+    clearTimeout(hung);
     strictEqual(code, 0, `rainstorm ${words.join(' ')}: ${stderr}`);
     return stdout;
   }

@@ -90,10 +90,10 @@ class Taking {
     leader.requireFeature('savepoints', 'take a savepoint');
     await this.#removeAbandoned();
     const wasResting = isResting(this.#record.state);
-    await leader.whileHeld(id, () =>
+    await leader.whileHeld(id, (checkHeld) =>
       closingAfter(
         async () => void (this.#hasResumed && (await leader.suspend(id))),
-        () => this.#save(wasResting),
+        () => this.#save(wasResting, checkHeld),
       ),
     );
     return this.#taken(this.#file, this.#isFinal);
@@ -116,10 +116,10 @@ class Taking {
     if (problem !== null) throw this.#refused(problem);
   }
 
-  async #save(wasResting: boolean): Promise<void> {
+  async #save(wasResting: boolean, checkHeld: () => void): Promise<void> {
     const { leader } = this.#options;
     for (let isSaved = false; !isSaved; ) {
-      const cut = await this.#consistentCut(wasResting);
+      const cut = await this.#consistentCut(wasResting, checkHeld);
       const isWritten = (await unlessMoved(this.#write(cut, wasResting))) !== null;
       isSaved = isWritten && isDeepStrictEqual(cut, await this.#cut()); // 2
     }
@@ -139,10 +139,11 @@ class Taking {
   }
 
   /** 1. */
-  async #consistentCut(wasResting: boolean): Promise<Cut> {
+  async #consistentCut(wasResting: boolean, checkHeld: () => void): Promise<Cut> {
     const { leader, clock } = this.#options;
     let [before, since] = [await this.#cut(), clock.now()];
     for (;;) {
+      checkHeld(); // without the hold, a busy job never has a consistent cut
       const { state, reason } = this.#record;
       const began = clock.now();
       const cut = await this.#cut();
