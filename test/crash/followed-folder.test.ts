@@ -52,6 +52,7 @@ test(`each line of ${LOGS} logs has one effect through ${KILLS} kills (seed ${SE
       await sleep(systemClock, TICK_MS);
     }
   }
+  folder.grow(); // otherwise `stop` could end the job before the last run has resumed it
   const last = run.start();
   const isRead = (): boolean => folder.read().length >= folder.written().length;
   await until(isRead, { what: 'all lines' }).catch((cause: unknown) => {
@@ -87,6 +88,10 @@ class LogFolder {
     else if (dice === 1) log.copyAndTruncate();
     else if (dice === 2) log.compress();
     else log.append(`${number}: ${log.written.length}`);
+  }
+
+  grow(): void {
+    this.#logs[0].append(`0: ${this.#logs[0].written.length}`);
   }
 
   async changeUntilDead(running: Running, isShot: boolean): Promise<void> {

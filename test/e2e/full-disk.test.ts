@@ -44,7 +44,7 @@ testUnless(
       .map((word) => `'${word}'`)
       .join(' ');
     const script = [
-      'mount -t tmpfs -o size=1m tmpfs small',
+      'mount -t tmpfs -o size=2m tmpfs small',
       `${run}; echo "first: $?"`,
       // by both names: with one, mount repeats options that only root may give
       'mount -o remount,size=100m tmpfs small',
@@ -89,7 +89,7 @@ testUnless(
   'a command whose disk fills up meanwhile ends well, and the next one says that it is full',
   async (t) => {
     // The append has the directory until its input ends, which is when there is no space any more.
-    const ended = await onSmallDisk(t, '1m', [
+    const ended = await onSmallDisk(t, '2m', [
       `${rainstorm} fs create a --data small/data`,
       'fill() { until grep -qs released.:false small/data/lock.*; do sleep 0.01; done; cat /dev/zero > small/rest; }',
       `fill 2>/dev/null | ${rainstorm} fs append a --quiet --data small/data; echo "first: $?"`,
@@ -101,5 +101,14 @@ testUnless(
       ended.stderr,
       /^rainstorm: no space left while writing [^\n]*data; free some disk space [^\n]*\n$/,
     );
+  },
+);
+
+testUnless(
+  whyNotMounted(),
+  'a disk without room for the Python package is called full',
+  async (t) => {
+    const ended = await onSmallDisk(t, '256k', [`${rainstorm} fs create a --data small/data`]);
+    t.regex(ended.stderr, /^rainstorm: no space left while writing [^\n]*\n$/);
   },
 );

@@ -20,7 +20,7 @@ import {
 } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { embedded } from '../../core/index.ts';
+import { embedded, fault } from '../../core/index.ts';
 
 /** Name of the shim among the bundled files. */
 export const SHIM = 'rainstorm_shim.py';
@@ -54,7 +54,12 @@ export function bundledOperators(directory: string): BundledOperators {
     const folder = fileURLToPath(new URL('../../../operators', import.meta.url));
     return operatorsIn(folder, join(directory, PACKAGES));
   }
-  return writtenOperators(embedded, directory);
+  try {
+    return writtenOperators(embedded, directory);
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== 'ENOSPC') throw error;
+    throw fault('DISK_FULL', { path: directory }, error);
+  }
 }
 
 /** The operators in the folder `folder`, as they are; the package is linked into the folder `packages`. */
