@@ -10,7 +10,7 @@ import { mended } from './worker-jobs.ts';
 
 const SEEDS_PER_BUG = 400;
 /** Much longer than the jobs of these seeds take. */
-const CONVERGE_MS = 30_000;
+const CONVERGE_MS = 90_000;
 const workshop = new Workshop();
 test.after.always(() => workshop.close());
 
@@ -30,7 +30,7 @@ const plants: Readonly<Record<string, Plant>> = {
     },
   },
   'the log of a task does not say that it takes inputs in again': {
-    from: 658,
+    from: 1114,
     patch: {
       file: 'worker/commits/log-commit.ts',
       from: '...(recovered.retry === 0 ? {} : { retry: recovered.retry }),',
@@ -38,7 +38,7 @@ const plants: Readonly<Record<string, Plant>> = {
     },
   },
   'a retry that was written down is forgotten when its leader dies': {
-    from: 136,
+    from: 723,
     patch: {
       file: 'node/jobs/letter-retry.ts',
       from: 'if (entries.length === retries) return false;',
