@@ -72,6 +72,11 @@ const smallBatches: readonly Patch[] = [
     from: 'PIPELINE_BYTES = 6 * 1024 * 1024;',
     to: 'PIPELINE_BYTES = 64 * 1024;',
   },
+  {
+    file: 'worker/channels/input-queue.ts',
+    from: 'BATCH_BYTES = BLOCK_BYTES;',
+    to: 'BATCH_BYTES = 32 * 1024;',
+  },
   smallBlocks,
 ];
 const workshop = new Workshop();
