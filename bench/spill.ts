@@ -20,7 +20,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { present, sleep, systemClock } from '../src/core/index.ts';
 import { descendantsOf } from '../test/helpers/process-tree.ts';
@@ -33,7 +33,7 @@ const { values, positionals } = parseArgs({
 const keys = Number(values.keys ?? (values.small ? 20_000 : 10_000_000));
 const memory = values.memory ?? `${Math.ceil(keys * 0.01024)}KB`;
 const program = process.env.RAINSTORM_BIN
-  ? [process.env.RAINSTORM_BIN]
+  ? [resolve(process.env.RAINSTORM_BIN)]
   : [process.execPath, join(import.meta.dirname, '..', 'src', 'main.ts')];
 const SAMPLE_MS = 100;
 const PRIME = 1_000_003;

@@ -58,7 +58,10 @@ export class DeliveryLog {
   /** Fences older attempts before it reads. @throws FENCED */
   static async open(fs: FileSystem, sink: SinkRef, epoch: number): Promise<DeliveryLog> {
     const writer = await fs.openWriter(deliveryFileName(sink), 'delivery', epoch, { create: true });
-    return new DeliveryLog(fs, writer, await readDelivery(fs, sink));
+    const log = new DeliveryLog(fs, writer, await readDelivery(fs, sink));
+    const { length, trimmedTo } = await fs.stat(writer.name);
+    log.#untrimmed = length - trimmedTo;
+    return log;
   }
 
   /** Not called again before it has resolved. @throws FENCED */

@@ -57,7 +57,8 @@ export class OutputLog implements SourceLog {
   /** Not acknowledged, oldest first. */
   #sent: LoggedBatch[] = [];
   #from: number;
-  #trimmedTo: number;
+  /** Unknown at first. Starting at `from` would let the log grow while attempts are short. */
+  #trimmedTo = 0;
   #seq: number;
   #length: number;
 
@@ -69,7 +70,6 @@ export class OutputLog implements SourceLog {
     this.#slots = state.slots;
     this.isOver = state.isOver;
     this.#from = from;
-    this.#trimmedTo = from;
     this.#seq = writer.position.seq;
     this.#length = length;
     this.current = state.progress;
