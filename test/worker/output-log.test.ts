@@ -1,20 +1,32 @@
 import test from 'ava';
-import { silentLog } from '../../src/core/index.ts';
+import { seededRandom, silentLog, systemClock } from '../../src/core/index.ts';
+import { LocalFileSystem } from '../../src/hydfs/index.ts';
 import { KernelPool } from '../../src/kernels/index.ts';
-import { OutputLog, type OutputLogOptions } from '../../src/worker/sources/output-log.ts';
+import { nodeDisk } from '../../src/storage/index.ts';
+import { OutputLog } from '../../src/worker/sources/output-log.ts';
+import { tmpDir } from '../helpers/tmp-dir.ts';
+
+const ENTRY_BYTES = 1024 * 1024;
+const ENTRIES = 6;
 
 test('a new attempt frees the log that earlier, short attempts have left', async (t) => {
-  const length = 20 * 1024 * 1024;
-  const trims: number[] = [];
+  const base = { disk: nodeDisk, clock: systemClock, random: seededRandom(1), log: silentLog };
+  const more = { root: tmpDir(t), sync: 'os', segmentBytes: ENTRY_BYTES } as const;
+  const fs = await LocalFileSystem.open({ ...base, ...more });
+  t.teardown(() => fs.close());
+  const earlier = await fs.openWriter('wal', 'task', 1, { create: true });
+  for (let seq = 1; seq <= ENTRIES; seq++) {
+    await earlier.append({ seq, parts: [new Uint8Array(ENTRY_BYTES)] });
+  }
+  const length = ENTRIES * ENTRY_BYTES;
   const progress = { position: { offset: 0 }, line: 0, placed: [1] };
   const log = new OutputLog({
-    fs: { trim: async (_name: string, to: number) => void trims.push(to) },
-    writer: { name: 'wal', position: { seq: 0 }, append: async () => undefined },
+    ...{ fs, length, from: length - ENTRY_BYTES },
+    writer: await fs.openWriter('wal', 'task', 2),
     kernels: new KernelPool({ threads: 0, log: silentLog }),
-    ...{ length, from: length - 100 },
-    state: { progress, stopAt: null, slots: [], isOver: false },
-  } as unknown as OutputLogOptions);
-  await log.record({ outputs: [], progress, bytes: 0 } as never);
+    state: { progress, stopAt: null, reach: 0, slots: [], isOver: false },
+  });
+  await log.record({ outputs: [], progress, bytes: 0 });
   await log.acknowledged([1]);
-  t.deepEqual(trims, [length]);
+  t.true((await fs.stat('wal')).trimmedTo >= length - ENTRY_BYTES);
 });
