@@ -121,6 +121,7 @@ export class Place {
     });
     stdin.end(input);
     const interrupts = new Set<(signal: NodeJS.Signals) => void>();
+    let isPending = false;
     const io = {
       stdin: stdin as Duplex as NodeJS.ReadStream,
       stdout: stdout as Duplex as NodeJS.WriteStream,
@@ -133,6 +134,8 @@ export class Place {
       exit: () => undefined,
       onInterrupt: (stop: (signal: NodeJS.Signals) => void) => {
         interrupts.add(stop);
+        if (isPending) queueMicrotask(() => stop('SIGINT'));
+        isPending = false;
         return () => interrupts.delete(stop);
       },
     };
@@ -142,6 +145,7 @@ export class Place {
       stdout: () => texts.stdout,
       stderr: () => texts.stderr,
       interrupt: () => {
+        isPending = interrupts.size === 0; // a real process would die; here the signal must not get lost
         for (const stop of interrupts) stop('SIGINT');
       },
     };
