@@ -15,7 +15,7 @@ from ..runtime.chunk import NEVER
 from ..runtime.clock import NEWEST, WHOLE_STREAM
 from ..state.codec import Codec, pickled
 from ..state.errors import UnreadableStateError
-from ..state.sessions import packed, unpacked
+from ..state.sessions import flatten, sessions_in
 from ..state.store import IncompatibleStateError
 from ..state.table import TASK
 from .lines import lateness
@@ -68,7 +68,7 @@ class ChainCodec(Codec):
                     values.pop(key, None)
                 if node.gap:
                     values = {
-                        key: packed([*one, (NEVER, next(self._sessions))] for one in found)
+                        key: flatten([*one, (NEVER, next(self._sessions))] for one in found)
                         for key, found in values.items()
                     }
                 tables['sessions' if node.gap else start] = values, deleted
@@ -90,7 +90,7 @@ class ChainCodec(Codec):
             for name, (values, deleted) in changes[state.name][1].items() if state and state.name in changes else ():
                 if name == 'sessions':
                     name = None
-                    values = {key: [tuple(one[:3]) for one in unpacked(found)] for key, found in values.items()}
+                    values = {key: [tuple(one[:3]) for one in sessions_in(found)] for key, found in values.items()}
                 if name != TASK and values:
                     states[name] = values
                 if name != TASK and deleted:

@@ -13,7 +13,7 @@ from ..runtime.chunk import END, NEVER
 from ..runtime.operator import StatefulOperator
 from ..runtime.portable import has_event_times
 from ..runtime.windowed import Windowed
-from ..state.sessions import unpacked
+from ..state.sessions import sessions_in
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -79,7 +79,7 @@ def _rows(operator: StatefulOperator, table: Any, key: Any, value: Any) -> Itera
 
 def _windows(operator: Windowed, table: Any, key: Any, value: Any) -> Iterator[Row]:
     if table == 'sessions':
-        for first, last, state, _ in unpacked(value):
+        for first, last, state, _ in sessions_in(value):
             bounds = {'start': iso(first), 'end': iso(last)}
             expiry = _time('expires', last + operator.node.ttl)
             yield {'key': key, **(bounds if operator.node.gap else expiry), 'state': _state(operator, key, state)}

@@ -10,7 +10,7 @@ from __future__ import annotations
 from ..graph.nodes import Union
 from ..graph.time import Late, Timed
 from ..state.ranks import SavedRank
-from ..state.sessions import packed, unpacked
+from ..state.sessions import flatten, sessions_in
 from .chunk import FOREVER, NEVER
 
 TYPE_CHECKING = False
@@ -63,7 +63,7 @@ class Portable:
             time, rank = self.stamp(time, rank, side)
             return (time, side, rank), type(value)((time, side, rank, *rest))
         if table == 'sessions':
-            return key, packed([*session[:3], self.stamp(*session[3])] for session in unpacked(value))
+            return key, flatten([*session[:3], self.stamp(*session[3])] for session in sessions_in(value))
         if table == 'changed':
             return key, {self._window(window): self.stamp(*cause) for window, cause in value.items()}
         if table == 'windows':

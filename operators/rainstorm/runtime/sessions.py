@@ -12,7 +12,7 @@ from itertools import count
 from .._time import iso
 from ..graph.reducers import FunctionReducer
 from ..state.copies import copy_of
-from ..state.sessions import FIRST, LAST, OPENED, RANK, SESSION_ITEMS, STATE, packed, unpacked
+from ..state.sessions import FIRST, LAST, OPENED, RANK, SESSION_ITEMS, STATE, flatten, sessions_in
 from .chunk import FOREVER
 from .windowed import FINAL, Windowed
 
@@ -89,7 +89,7 @@ class Sessions(Windowed):
         return bool(table == 'sessions')
 
     def converted(self, value: Any, convert: Callable[[Any], Any]) -> Any:
-        return packed([*one[:STATE], convert(one[STATE]), one[OPENED]] for one in unpacked(value))
+        return flatten([*one[:STATE], convert(one[STATE]), one[OPENED]] for one in sessions_in(value))
 
     def fold(self, chunk: Chunk) -> None:
         self.count(self.node, len(chunk.values), 0)
@@ -114,7 +114,7 @@ class Sessions(Windowed):
         self.results.flush()
 
     def _take(self, record: Any, key: Any, time: int, now: int, rank: Any) -> tuple[Any, ...] | None:
-        """The session that the record has become part of, packed; None if it is late."""
+        """The session that the record has become part of, in its stored form; None if it is late."""
         gap, reducer, table = self.gap, self.node.reducer, self.sessions
         stored: tuple[Any, ...] = table.data.get(key, ())
         if len(stored) == SESSION_ITEMS:
@@ -124,7 +124,7 @@ class Sessions(Windowed):
                 stored = first, time if time > last else last, reducer.fold(record, state), opened_at, opened_by
                 table.put(key, stored)
                 return stored
-        sessions = unpacked(stored) if stored else []
+        sessions = sessions_in(stored) if stored else []
         near = sessions and [one for one in sessions if one[FIRST] - gap < time < one[LAST] + gap > now]
         if not near:
             if time + gap <= now:
@@ -140,8 +140,8 @@ class Sessions(Windowed):
         state = session[STATE] if len(near) == 1 else self._merged(key, session[STATE], near[1][STATE])
         session[STATE] = reducer.fold(record, state)
         session[FIRST], session[LAST] = min(session[FIRST], time), max(near[-1][LAST], time)
-        table.put(key, packed(one for one in sessions if len(near) == 1 or one is not near[1]))
-        return packed([session])
+        table.put(key, flatten(one for one in sessions if len(near) == 1 or one is not near[1]))
+        return flatten([session])
 
     def _merged(self, key: Any, one: Any, other: Any) -> Any:
         name, merge, reducer = self.node.label, self.node.merge, self.node.reducer

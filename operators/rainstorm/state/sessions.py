@@ -7,16 +7,16 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
     from typing import Any
 
-# An unpacked session is a list of these. `OPENED` is the time and rank of the record that began it.
+# In use, a session is a list of these. `OPENED` is the time and rank of the record that began it.
 FIRST, LAST, STATE, OPENED = range(4)
 # In the tuple, the rank follows the time of `OPENED`.
 RANK, SESSION_ITEMS = 4, 5
 
 
-def unpacked(stored: tuple[Any, ...]) -> list[list[Any]]:
+def sessions_in(stored: tuple[Any, ...]) -> list[list[Any]]:
     starts = range(0, len(stored), SESSION_ITEMS)
     return [[*stored[at : at + OPENED], stored[at + OPENED : at + SESSION_ITEMS]] for at in starts]
 
 
-def packed(sessions: Iterable[Sequence[Any]]) -> tuple[Any, ...]:
+def flatten(sessions: Iterable[Sequence[Any]]) -> tuple[Any, ...]:
     return tuple([item for one in sessions for item in (*one[:OPENED], *one[OPENED])])

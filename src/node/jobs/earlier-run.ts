@@ -110,7 +110,7 @@ function isListener(file: string): boolean {
   return urlScheme(file)?.startsWith('http') === true;
 }
 
-/** Which input of a job a new run may not see, as the start of a sentence; null if it would see all. */
+/** Which input of a job a new run may not see, as the subject of a warning; null if it would see all. */
 export async function goneInput(fs: FileSystem, plan: JobPlan): Promise<string | null> {
   for (const [index, { file, follow, connector, pattern }] of plan.spec.sources.entries()) {
     if (!follow) continue;
