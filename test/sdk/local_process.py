@@ -8,7 +8,7 @@ from rainstorm.graph.description import describe
 from rainstorm.graph.graph import Graph
 from rainstorm.graph.nodes import Sink
 from rainstorm.hosts import worker
-from rainstorm.runtime import aggregation, chunk, exchange, results, sessions
+from rainstorm.runtime import aggregation, chunk, exchange, results, session_timers, sessions
 from rainstorm.state import disk, memory, spill, store
 from rainstorm.variables import watch
 
@@ -30,12 +30,12 @@ def small_limits(random):
     patches = [
         (worker, {'monotonic': monotonic, 'WAITING_RECORDS': random.choice((2, 20)), 'LAST_PART_BYTES': 200}),
         (exchange, {'GROWTH': random.choice((1, 1, 32)), 'GROUP_BYTES': random.choice((400, 1 << 18))}),
-        (sessions, {'GROUP_SESSIONS': size}),
+        (session_timers, {'GROUP_SESSIONS': size}),
         (disk, {'BUCKETS': 4, 'BLOCK_ENTRIES': min(size, 5), 'FILE_BYTES': 300}),
         (memory, {'monotonic': lambda: 0}),
         (spill, {'PART_BYTES': 50 * size, 'CHAIN_FACTOR': 20}),
         (store, {'SNAPSHOT_KEYS': size}),
-        *((module, {'CHUNK_RECORDS': size}) for module in (aggregation, chunk, results)),
+        *((module, {'CHUNK_RECORDS': size}) for module in (aggregation, chunk, results, sessions)),
         (watch, {'is_user_module': lambda module: False, 'perf_counter': lambda: 0}),
     ]
     with ExitStack() as stack:

@@ -9,7 +9,8 @@ import unittest
 
 from harness import Pipeline, form_of
 import rainstorm
-from rainstorm._time import TimeReader, iso
+from rainstorm._time import EARLIEST, LATEST, TimeReader, iso
+from rainstorm.runtime.sessions import _text_of
 
 ROUNDS = 25
 moment = TimeReader('test').read
@@ -150,6 +151,12 @@ class Times(unittest.TestCase):
         for text in ('10/10/2026', '13.13.2026', '2026-13-01', '2026-10-10T25:00', 'soon', ''):
             with self.assertRaises(ValueError, msg=text):
                 moment(text)
+
+    def test_the_bounds_of_sessions_are_written_like_other_times(self):
+        dice = random.Random(1)
+        times = [dice.randint(EARLIEST, LATEST) // unit * unit for unit in (1, 1000, 1000_000) * 100]
+        for time in [EARLIEST, LATEST, -1, 0, 1, *times]:
+            self.assertEqual(_text_of(time), iso(time))
 
     def test_windows_of_fractions_of_a_second_are_exact(self):
         stream = stream_of([], every='100ms')

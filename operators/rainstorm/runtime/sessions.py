@@ -6,14 +6,13 @@ open session. Running results are not sorted, so a record can join two sessions,
 
 from __future__ import annotations
 
-from heapq import heappop, heappush
-from itertools import count
-
 from .._time import iso
+from ..formats.timestamps import SECOND
 from ..graph.reducers import FunctionReducer
 from ..state.copies import copy_of
-from ..state.sessions import FIRST, LAST, OPENED, RANK, SESSION_ITEMS, STATE, flatten, sessions_in
-from .chunk import FOREVER
+from ..state.sessions import FIRST, LAST, OPENED, SESSION_ITEMS, STATE, flatten, place_of, sessions_in
+from .chunk import CHUNK_RECORDS, FOREVER, Chunk
+from .session_timers import SessionTimers
 from .windowed import FINAL, Windowed
 
 TYPE_CHECKING = False
@@ -23,12 +22,9 @@ if TYPE_CHECKING:
 
     from ..graph.aggregate import Aggregate
     from ..graph.initial import InitialState
-    from .chunk import Chunk
     from .context import Context
     from .operator import Failed
-
-# Sessions whose end is still far away wait in groups of this many, which takes a tenth of the memory of heap entries.
-GROUP_SESSIONS = 1024
+    from .session_timers import Timer
 
 
 def _earliest_last(stored: tuple[Any, ...]) -> int:
@@ -38,52 +34,17 @@ def _earliest_last(stored: tuple[Any, ...]) -> int:
 
 
 class Sessions(Windowed):
-    """The heap `_ends` has the end, `OPENED`, a unique number, the key and a group.
-
-    An entry with an empty `OPENED` comes first among equal ends. It stands for its group, a list of alternating
-    keys and ranks, or, if that is empty, for the keys on disk. No end in the heap is later than the real one.
-    """
-
     def __init__(self, context: Context, node: Aggregate) -> None:
         super().__init__(context, node)
         self.gap = node.gap or node.ttl
         self.sessions = self.state.table('sessions')
-        self._ends: list[tuple[int, Any, int, Any, Sequence[Any]]] = []
-        self._pushes = count()
-        self._group: list[Any] = []
-        self._group_end = FOREVER
+        self._timers = SessionTimers(self.sessions)
         self.state.order_of = {'sessions': _earliest_last}.get
-        self.state.on_load, self.state.on_spill = self._schedule_key, self._schedule_all
+        self.state.on_load, self.state.on_spill = self._timers.add_all, self._timers.rebuild
 
     def rebuild(self) -> None:
         super().rebuild()
-        self._schedule_all()
-
-    def _schedule_all(self) -> None:
-        self._ends.clear()
-        self._group, self._group_end = [], FOREVER
-        for key, sessions in self.sessions.data.items():
-            self._schedule_key(key, sessions)
-        self._schedule_spilled()
-
-    def _schedule_spilled(self) -> None:
-        if (last := self.sessions.first_spilled()) is not None:
-            heappush(self._ends, (last + self.gap, (), next(self._pushes), None, []))
-
-    def _schedule_key(self, key: Any, stored: tuple[Any, ...]) -> None:
-        for at in range(0, len(stored), SESSION_ITEMS):
-            self._schedule(key, stored[at + LAST], stored[at + RANK])
-
-    def _schedule(self, key: Any, last: int, rank: Any) -> None:
-        self._group += key, rank
-        if (end := last + self.gap) < self._group_end:
-            self._group_end = end
-        if len(self._group) >= 2 * GROUP_SESSIONS:
-            self._push_group()
-
-    def _push_group(self) -> None:
-        heappush(self._ends, (self._group_end, (), next(self._pushes), None, self._group))
-        self._group, self._group_end = [], FOREVER
+        self._timers.rebuild()
 
     def holds_states(self, table: Any) -> bool:
         return bool(table == 'sessions')
@@ -95,17 +56,33 @@ class Sessions(Windowed):
         self.count(self.node, len(chunk.values), 0)
         self.context.active = chunk
         failed: list[Failed] = []
-        self.sessions.fetch(chunk.keys or ())
-        times = chunk.times or ()
-        events = chunk.events if self.node.gap and chunk.events else times
+        node, gap, table = self.node, self.gap, self.sessions
+        table.fetch(chunk.keys or ())
+        data, fold, has_results = table.data, node.reducer.fold, node.is_running or node.period
+        fresh = table.fresh if table.is_logged else data
+        times = chunk.times or [0]
+        events = chunk.events if node.gap and chunk.events else times
+        # Ranks only order equal times. Where they are ours, they restart at each new time: small integers are free.
+        newest, base = max(times[0], self.watermark) if chunk.ranks is None else FOREVER, 0
+        session: tuple[Any, ...] | None
         for record, key, time, now, rank in zip(chunk.read(), chunk.keys or (), events, times, self.ranks_of(chunk)):
             try:
-                session = self._take(record, key, time, now, rank)
-                running = session and self.node.is_running and self._result(key, session, True)
+                stored = data.get(key, ())
+                if len(stored) == SESSION_ITEMS and stored[0] <= time < stored[1] + gap > now:  # `_take`, but faster
+                    first, last, state, opened_at, opened_by = fresh[key] = stored
+                    session = first, time if time > last else last, fold(record, state), opened_at, opened_by
+                    data[key] = fresh[key] = session
+                else:
+                    if now > newest:
+                        newest, base = now, rank
+                    session = self._take(record, key, stored, time, now, rank - base if base else rank)
+                if not has_results or session is None:
+                    continue
+                running = node.is_running and self._result(key, session, True)
             except Exception as error:
                 failed.append((chunk.index(), error, record))
                 continue
-            if session and self.node.period:
+            if node.period:
                 self.note_change(session[OPENED:], key, now, rank)
             if running:
                 self.results.add([running], now, rank)
@@ -113,26 +90,24 @@ class Sessions(Windowed):
             self.report(chunk, failed, {0: self.node.label})
         self.results.flush()
 
-    def _take(self, record: Any, key: Any, time: int, now: int, rank: Any) -> tuple[Any, ...] | None:
+    def _take(
+        self, record: Any, key: Any, stored: tuple[Any, ...], time: int, now: int, rank: Any
+    ) -> tuple[Any, ...] | None:
         """The session that the record has become part of, in its stored form; None if it is late."""
         gap, reducer, table = self.gap, self.node.reducer, self.sessions
-        stored: tuple[Any, ...] = table.data.get(key, ())
-        if len(stored) == SESSION_ITEMS:
-            first, last, state, opened_at, opened_by = stored
-            if first <= time < last + gap > now:  # the usual case of what follows
-                table.put(key, stored)
-                stored = first, time if time > last else last, reducer.fold(record, state), opened_at, opened_by
-                table.put(key, stored)
-                return stored
         sessions = sessions_in(stored) if stored else []
         near = sessions and [one for one in sessions if one[FIRST] - gap < time < one[LAST] + gap > now]
         if not near:
             if time + gap <= now:
                 self.drop_late(record, time, now)
                 return None
-            new = time, time, reducer.fold(record, reducer.new()), now, rank
+            time |= 0  # a copy without the spare digit that arithmetic leaves in CPython: 32 bytes instead of 48
+            new = time, time, reducer.fold(record, reducer.new()), time if now == time else now, rank
             table.put(key, stored + new)
-            self._schedule(key, time, rank)
+            if stored:
+                self._timers.add_further(key, new)
+            else:
+                self._timers.add_first(key, time)
             return new
         table.put(key, stored)  # the function may change the state in place and then raise
         near.sort(key=lambda one: one[FIRST])
@@ -168,57 +143,56 @@ class Sessions(Windowed):
             return True
 
     def close(self, watermark: int) -> None:
-        ends, gap = self._ends, self.gap
+        limit = watermark - self.gap
         while True:
-            if self._group and self._group_end <= watermark and not (ends and ends[0][0] < self._group_end):
-                self._push_group()
-            if not ends or ends[0][0] > watermark:
-                break
-            end, opened, _, key, group = heappop(ends)
-            if not opened:
-                self._expand(end, group, watermark)
-                continue
-            stored = self.sessions.data.get(key, ())
-            if (at := _place_of(stored, opened)) is None:
-                continue
-            if stored[at + LAST] + gap > end:
-                self._schedule(key, stored[at + LAST], stored[at + RANK])
-                continue
-            if len(stored) > SESSION_ITEMS:
-                self.sessions.put(key, stored[:at] + stored[at + SESSION_ITEMS :])
+            first, spilled = self._timers.first(limit), self.sessions.first_spilled()
+            if spilled is not None and spilled <= (limit if first is None else first):
+                self.state.load_due(self.sessions, spilled, watermark == FOREVER)
+            elif first is None:
+                return
             else:
-                self.sessions.delete(key)
-            if not self.node.is_running:
-                self.results.add([self._result(key, stored[at:], False)], end - 1, (FINAL, opened))
-        self.results.flush()
+                due = self._timers.take(limit if spilled is None else min(limit, spilled - 1))
+                for start in range(0, len(due), CHUNK_RECORDS):
+                    self._close(due[start : start + CHUNK_RECORDS])
 
-    def _expand(self, end: int, group: Sequence[Any], watermark: int) -> None:
-        for key, rank in zip(group[::2], group[1::2]):
-            stored = self.sessions.data.get(key, ())
-            for at in range(0, len(stored), SESSION_ITEMS):
-                if stored[at + RANK] == rank:
-                    opened = stored[at + OPENED], rank
-                    heappush(self._ends, (stored[at + LAST] + self.gap, opened, next(self._pushes), key, ()))
-        if not group:
-            self.state.load_due(self.sessions, end - self.gap, watermark == FOREVER)
-            self._schedule_spilled()
+    def _close(self, due: list[Timer]) -> None:
+        table, is_final, result_of = self.sessions, not self.node.is_running, self._result
+        results, closed = [], []
+        for timer in due:
+            _, opened, _, key = timer
+            stored = table.data.get(key, ())
+            if stored[OPENED:] == opened:
+                table.delete(key)
+            elif (at := place_of(stored, opened)) is not None:
+                table.put(key, stored[:at] + stored[at + SESSION_ITEMS :])
+                stored = stored[at:]
+            else:
+                continue
+            if is_final:
+                results.append(result_of(key, stored, False))
+                closed.append(timer)
+        self.context.beats += 1
+        self.count(self.node, 0, len(results))
+        times = [timer[0] + self.gap - 1 for timer in closed]
+        self.emit(Chunk(results, times, [(FINAL, timer[1]) for timer in closed] if self.is_ranked else None))
 
     def early_result(self, window: Any, key: Any) -> dict[str, Any] | None:
         stored = self.sessions.get(key, ())
-        at = _place_of(stored, window)
+        at = place_of(stored, window)
         return None if at is None else self._result(key, stored[at:], True)
 
     def _result(self, key: Any, session: Sequence[Any], is_open: bool) -> dict[str, Any]:
-        return (self.open_result if is_open else self.result)(
-            key, session[STATE], iso(session[FIRST]), iso(session[LAST])
-        )
+        make, first, last = self.open_result if is_open else self.result, session[FIRST], session[LAST]
+        if not self.node.has_windows:
+            return make(key, session[STATE])
+        start = _text_of(first)
+        return make(key, session[STATE], start, start if first == last else _text_of(last))
 
 
-def _place_of(stored: tuple[Any, ...], opened: tuple[Any, ...]) -> int | None:
-    for at in range(0, len(stored), SESSION_ITEMS):
-        if stored[at + OPENED : at + SESSION_ITEMS] == opened:
-            return at
-    return None
+def _text_of(time: int) -> str:
+    """Equal to `iso`, whose cache works for whole seconds only: the bounds of sessions rarely repeat."""
+    fraction = time % SECOND
+    return f'{iso(time - fraction)[:-1]}.{str(SECOND + fraction)[1:]}Z' if fraction else iso(time)
 
 
 def _are_equal(one: Any, other: Any) -> bool:

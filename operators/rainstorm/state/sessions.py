@@ -10,7 +10,7 @@ if TYPE_CHECKING:
 # In use, a session is a list of these. `OPENED` is the time and rank of the record that began it.
 FIRST, LAST, STATE, OPENED = range(4)
 # In the tuple, the rank follows the time of `OPENED`.
-RANK, SESSION_ITEMS = 4, 5
+SESSION_ITEMS = 5
 
 
 def sessions_in(stored: tuple[Any, ...]) -> list[list[Any]]:
@@ -20,3 +20,11 @@ def sessions_in(stored: tuple[Any, ...]) -> list[list[Any]]:
 
 def flatten(sessions: Iterable[Sequence[Any]]) -> tuple[Any, ...]:
     return tuple([item for one in sessions for item in (*one[:OPENED], *one[OPENED])])
+
+
+def place_of(stored: tuple[Any, ...], opened: tuple[Any, ...]) -> int | None:
+    """Where the session with this `OPENED` begins in the tuple."""
+    for at in range(0, len(stored), SESSION_ITEMS):
+        if stored[at + OPENED : at + SESSION_ITEMS] == opened:
+            return at
+    return None
