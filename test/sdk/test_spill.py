@@ -62,6 +62,24 @@ class Operators(unittest.TestCase):
                 parallel = run_job(script, files, 3, random.Random(seed), [1]).sinks['out']
                 self.assertCountEqual(map(repr, parallel), map(repr, expected))
 
+    def test_a_change_in_place_before_an_error_survives_a_crash(self):
+        script = (
+            "import rainstorm\nlines = rainstorm.lines('in')\n@lines.aggregate(key=int)\n"
+            'def seen(line, found=[]):\n    found.append(1)\n    assert len(found) == 1\n'
+            "lines.to('out')"
+        )
+        files = {'in': ''.join(f'{n % 40}\n' for n in range(120))}
+        for seed, memory in enumerate([None, None, 1]):
+            engine = FakeEngine(script, files, 1, random.Random(seed), [memory])
+            [[task]] = engine.parts.values()
+            end = task.channels[0].pop()
+            while task.channels[0]:
+                task.step(0)
+            task.channels[0].append(end)
+            task.start()
+            engine.run()
+            self.assertEqual(engine.sinks['out'], [{'int': key, 'seen': [1, 1, 1]} for key in range(40)])
+
     def test_each_spilled_state_is_upgraded_once(self):
         def script(body, options=''):
             return (

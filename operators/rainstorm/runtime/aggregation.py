@@ -27,8 +27,8 @@ if TYPE_CHECKING:
     from ..graph.nodes import Map
     from .context import Context
 
-    # Where the loop writes states, how it reads them, and how it reads those that are already in the changelog.
-    States = tuple[dict[Any, Any], Callable[..., Any], Callable[..., Any]]
+    # The states of a window, their `get`, and those that have changed since the last changelog entry.
+    States = tuple[dict[Any, Any], Callable[..., Any], dict[Any, Any]]
 
 MISSING = object()
 OPENED = 'opened'  # with a window's start: the table of the time and rank at which each key entered it
@@ -107,7 +107,7 @@ class Aggregation(Windowed):
             return None
         table = self.state.tables[window]
         bounds = () if window is None else (self.text(window), self.text(self.end_of(window)))
-        return self.open_result(key, table.fresh[key] if key in table.fresh else table.get(key), *bounds)
+        return self.open_result(key, table.get(key), *bounds)
 
     def end_of(self, start: int) -> int:
         return start + self.node.last if self.node.calendar is None else self.node.calendar.end_of(start)
@@ -140,19 +140,16 @@ class Aggregation(Windowed):
         if start is not None and start not in self.is_open:
             self.is_open.add(start)
             heappush(self.starts, start)
-        states = table.fresh if table.is_logged else table.data
-        return states, states.get, table.data.get
+        return table.data, table.data.get, table.fresh
 
     def _windows(self, starts: Sequence[int]) -> list[tuple[int, States]]:
         return list(zip(starts, map(self._window, starts)))
 
     def _recall(self, start: int | None, key: Any) -> Any:
-        """The state of a key that has not changed since the last changelog entry."""
-        table = self.state.tables[start]
-        state = table.data.get(key, MISSING)
-        if state is MISSING and (table.cold is None or (state := table.cold.load(key, MISSING)) is MISSING):
+        """The state of a key that is not in memory."""
+        cold = self.state.tables[start].cold
+        if cold is None or (state := cold.load(key, MISSING)) is MISSING:
             return self.node.reducer.new()
-        table.fresh[key] = state  # the function may change it in place and then raise
         return state
 
     def _note_opened(self, start: int | None, key: Any, time: int, rank: Any) -> None:
@@ -245,8 +242,18 @@ class Aggregation(Windowed):
         """The state of key `k` in window `a` takes the record."""
         node = self.node
         self._write_find(loop)
-        node.reducer.write(loop, self.has_rows)
-        loop.add('state[k] = s')
+        if self.state.is_logged:  # storing `s` in both now is faster than later, when the key has left the CPU's cache
+            loop.enter('try:')
+            node.reducer.write(loop, self.has_rows)
+            loop.leave()
+            loop.enter('except Exception:')  # the function may have changed the state in place
+            loop.add('if k in state: logged[k] = state[k]')
+            loop.add('raise')
+            loop.leave()
+            loop.add('state[k] = logged[k] = s')
+        else:
+            node.reducer.write(loop, self.has_rows)
+            loop.add('state[k] = s')
         if node.period:
             loop.add(f'{loop.bind(self.note_change)}(a, k, n, q)')
         if not node.is_running:
@@ -270,8 +277,6 @@ class Aggregation(Windowed):
         new = f'{loop.bind(self._recall)}(a, k)' if is_logged else constant or f'{loop.bind(reducer.new)}()'
         missing = loop.bind(MISSING)
         loop.add(f's = get(k, {missing})')
-        if is_logged:  # the function may change the state in place and then raise
-            loop.add(f'if s is {missing} and (s := logged(k, s)) is not {missing}: state[k] = s')
         loop.enter(f'if s is {missing}:')
         if not has_string_keys:
             loop.enter(f'if {loop.bind(type)}(k) not in {loop.bind(key.clashes.skipped)}:')

@@ -49,7 +49,7 @@ class Table:
     Once keys have spilled, `data` has only those in memory, and `cold` the others. Fetch a key before changing it.
     """
 
-    __slots__ = ('cold', 'data', 'fresh', 'gone', 'is_logged')
+    __slots__ = ('cold', 'data', 'fresh', 'gone', 'is_logged', 'is_write_only')
 
     def __init__(self, is_logged: bool) -> None:
         self.data: dict[Any, Any] = {}
@@ -57,6 +57,7 @@ class Table:
         self.gone: list[Any] = []
         self.cold: ColdTable | None = None
         self.is_logged = is_logged
+        self.is_write_only = False  # with `log`, new values reach `data` only with the changelog entry
 
     def size(self) -> int:
         return len(self.data) + (0 if self.cold is None else self.cold.count)
@@ -101,6 +102,7 @@ class Table:
     def log(self, entries: Iterable[tuple[Any, Any]]) -> None:
         """Store values that the caller reads only after a restore. Those deleted before the next entry cost nothing."""
         if self.is_logged:
+            self.is_write_only = True
             self.fresh.update(entries)
 
     def delete(self, key: Any) -> None:
@@ -130,6 +132,7 @@ class Table:
 
     def changes(self) -> TableChanges:
         changes = self.fresh, self.gone
-        self.data.update(self.fresh)
+        if self.is_write_only:
+            self.data.update(self.fresh)
         self.fresh, self.gone = {}, []
         return changes
