@@ -1,12 +1,13 @@
 /**
  * Memory, speed and recovery of keyed state, in memory and spilled to disk.
  *
- *   node bench/spill.ts [--keys 10000000] [--memory 100MB] [memory] [disk] [killed] [sessions] [--small]
+ *   node bench/spill.ts [--keys 10000000] [--memory 64MB] [memory] [disk] [killed] [sessions] [--small]
  *
  * `memory` and `disk` sum two records for each key. The second ones come in scattered order after all first ones, so
  * nearly each of them finds its key on disk. A checksum of all totals, in order, is compared with an independent one.
  * `killed` is `disk` with a SIGKILL of the engine and of Python near the end; recovery lasts from the next start until
- * the first record. `sessions` keeps a session open for each of at most a million keys, with the default limit.
+ * the first record, and the times are the sums of both runs.
+ * `sessions` keeps a session open for each of at most a million keys, with the default limit.
  * Not measured: writing a result for every key, a cluster, a disk that is slower than the page cache.
  */
 import { spawn } from 'node:child_process';
@@ -31,7 +32,7 @@ const { values, positionals } = parseArgs({
   options: { small: { type: 'boolean' }, keys: { type: 'string' }, memory: { type: 'string' } },
 });
 const keys = Number(values.keys ?? (values.small ? 20_000 : 10_000_000));
-const memory = values.memory ?? `${Math.ceil(keys * 0.01024)}KB`;
+const memory = values.memory ?? `${Math.ceil((keys * 64 * 1024) / 10_000_000)}KB`;
 const program = process.env.RAINSTORM_BIN
   ? [resolve(process.env.RAINSTORM_BIN)]
   : [process.execPath, join(import.meta.dirname, '..', 'src', 'main.ts')];
@@ -43,7 +44,7 @@ const TOTALS = `import rainstorm
 events = rainstorm.jsonl('totals.jsonl')
 @events.filter
 def progress(event):
-    if event['n'] % 1000 == 0:
+    if event['n'] % ${Math.ceil(keys / 1000)} == 0:
         with open(__file__ + '.progress', 'w') as file:
             file.write(str(event['n']))
     return True
@@ -127,12 +128,12 @@ async function run(words: readonly string[], limit: string, killAt = Number.POSI
     if (progress() >= killAt) {
       for (const each of [...children, pid]) process.kill(each, 'SIGKILL');
       await exit;
-      return found;
+      return { ...found, ms: systemClock.now() - begun, isKilled: true };
     }
     await Promise.race([exit, sleep(systemClock, SAMPLE_MS)]);
   }
   if (child.exitCode !== 0) throw new Error(`the job exited with ${child.exitCode}`);
-  return { ...found, ms: systemClock.now() - begun };
+  return { ...found, ms: systemClock.now() - begun, isKilled: false };
 }
 
 /** Compares the job's checksum with that of `expected`, the result of each user in order. */
@@ -146,22 +147,18 @@ async function totals(limit: string, isKilled: boolean) {
   const userOf = (n: number): number => (n < keys ? n : (n * PRIME) % keys);
   write('totals.jsonl', 2 * keys, (n) => `{"user": "user${userOf(n)}", "n": ${n}}`);
   writeFileSync(join(dir, 'job.py'), TOTALS);
-  const before = isKilled ? await run([], limit, 1.8 * keys) : { engine: 0, python: 0, ms: 0 };
-  if (before.ms > 0) throw new Error('the job ended before it could be killed');
+  const before = isKilled ? await run([], limit, 1.8 * keys) : null;
+  if (before?.isKilled === false) throw new Error('the job ended before it could be killed');
   const found = await run([], limit);
   const sums = new Float64Array(keys);
   for (let n = 0; n < 2 * keys; n++) sums[userOf(n)] += n;
   check(sums);
-  const [engine, python] = [
-    Math.max(before.engine, found.engine),
-    Math.max(before.python, found.python),
-  ];
   return {
     keys,
-    engine,
-    python,
-    cpuMs: isKilled ? 0 : found.cpuMs,
-    ms: isKilled ? 0 : found.ms,
+    engine: Math.max(before?.engine ?? 0, found.engine),
+    python: Math.max(before?.python ?? 0, found.python),
+    cpuMs: found.cpuMs + (before?.cpuMs ?? 0),
+    ms: found.ms + (before?.ms ?? 0),
     firstMs: isKilled ? found.firstMs : 0,
   };
 }

@@ -16,12 +16,13 @@ from bisect import bisect_right
 from heapq import heapify, heappop, heappush
 from itertools import accumulate, chain, compress, count, repeat
 from operator import itemgetter
+from struct import Struct
 from zlib import crc32
 
-from .._pickled import PROTOCOL
+from .._pickled import PROTOCOL, loads
 from . import disk as limits
 from .codec import pickled
-from .disk import INDEX_ENTRY, POSITION_BITS, Block, packed_hashes
+from .disk import INDEX_ENTRY, POSITION_BITS, POSITION_MASK, Block, packed_hashes
 from .errors import UnreadableStateError, UnserializableStateError
 from .table import ARRIVAL, MISSING
 
@@ -43,6 +44,7 @@ HASHING = hash((sys.version_info[:2], 'text', b'bytes', 0.1))
 HASHED_BY_VALUE = {'builtins': ('str', 'int', 'float', 'bool', 'bytes'), 'datetime': ('date', 'datetime', 'timedelta'),
                    'decimal': ('Decimal',), 'uuid': ('UUID',)}  # fmt: skip
 order_in, key_in = itemgetter(0), itemgetter(1)
+pack_hash, split_hash, read_index_entry = Struct('<q').pack, Struct('<H2s4x').unpack, INDEX_ENTRY.unpack_from
 
 
 class ColdTable:
@@ -58,54 +60,48 @@ class ColdTable:
     # Single keys.
 
     def load(self, key: Any, default: Any = None) -> Any:
-        """Move a key that is not in memory there, and return its value."""
-        entry = self._take(key)
-        if entry is None:
-            return default
-        order, key, value = entry
-        self.table.data[key] = value
-        if self.order is ARRIVAL:
-            self.places[key] = order
-        elif self.step.on_load is not None:
-            self.step.on_load(key, value)
-        return value
-
-    def pop(self, key: Any) -> Any:
-        """For a closed table, whose keys are read once."""
-        entry = None if key in self.table.data else self._take(key)
-        return self.table.data.pop(key) if entry is None else entry[2]
-
-    def _take(self, key: Any) -> Entry | None:
+        """Move a key that is not in memory there, and return its value. This runs for each record, so it is flat."""
         disk = self.disk
         if disk.unindexed:
             disk.index()
-        hashed = hash((key, self._salt))
-        bucket, tag = disk.buckets[hashed & limits.BUCKETS - 1], (hashed >> 16 & 0xFFFF).to_bytes(2, 'little')
+        place, tag = split_hash(pack_hash(hash((key, self._salt))))
+        bucket = disk.buckets[place & disk.mask]
         at = bucket.find(tag)
         while at >= 0:
             if not at % 6:
-                number = INDEX_ENTRY.unpack_from(bucket, at)[1]
-                block, position = disk.numbered[number >> POSITION_BITS], number & (1 << POSITION_BITS) - 1
+                number = read_index_entry(bucket, at)[1]
+                block, position = disk.numbered[number >> POSITION_BITS], number & POSITION_MASK
                 if block is not None and block.owner is self and block.alive[position]:
                     start = block.offsets[position]
                     data = block.file.read(block.start + start, block.offsets[position + 1] - start)
                     try:
-                        entry: Entry = pickle.loads(data)
+                        order, found, value = loads(data)
                     except Exception as error:
                         raise UnreadableStateError(self.step.name, error) from error
-                    if entry[1] == key or (entry[1],) == (key,):  # a tuple also finds NaN by identity
-                        del bucket[at : at + 6]
-                        self._kill(block, position)
-                        return entry
+                    if found == key or (found,) == (key,):  # a tuple also finds NaN by identity
+                        break
             at = bucket.find(tag, at + 1)
-        return None
-
-    def _kill(self, block: Block, position: int) -> None:
+        else:
+            return default
+        del bucket[at : at + 6]
         block.alive[position] = 0
         block.count -= 1
         self.count -= 1
         if not block.count:
             self.remove(block)
+        self.table.data[found] = value
+        if self.order is ARRIVAL:
+            self.places[found] = order
+        elif self.step.on_load is not None:
+            self.step.on_load(found, value)
+        return value
+
+    def pop(self, key: Any) -> Any:
+        """For a closed table, whose keys are read once."""
+        if key not in self.table.data:
+            self.load(key)
+            self.places.pop(key, None)
+        return self.table.data.pop(key)
 
     # Whole blocks.
 
@@ -120,7 +116,7 @@ class ColdTable:
 
     def _unpickled(self, data: bytes, offsets: Sequence[int], alive: Iterable[int]) -> list[Entry]:
         try:
-            return list(map(pickle.loads, map(data.__getitem__, compress(map(slice, offsets, offsets[1:]), alive))))
+            return list(map(loads, map(data.__getitem__, compress(map(slice, offsets, offsets[1:]), alive))))
         except Exception as error:
             raise UnreadableStateError(self.step.name, error) from error
 
@@ -155,7 +151,7 @@ class ColdTable:
         return map(itemgetter(1, 2), chain.from_iterable(_merged(runs, [low for low, _, _ in parts[1:]])))
 
     def _resident(self) -> list[Entry]:
-        data = {**self.table.data, **self.table.fresh} if self.table.fresh else self.table.data
+        data = self.table.data
         if self.order is ARRIVAL:
             orders: Iterable[Any] = map(self.places.get, data, count(self._next_place))
         else:
@@ -208,7 +204,7 @@ class ColdTable:
                 is_certain &= self._is_hashed_by_value(list(chain.from_iterable(map(tuple.__iter__, tuples))))
             elif kind.__name__ not in HASHED_BY_VALUE.get(kind.__module__, ()):
                 is_certain = False
-                if (pickle.loads(pickled(self.step.name, sample)),) != (sample,):
+                if (loads(pickled(self.step.name, sample)),) != (sample,):
                     raise UnserializableStateError(self.step.name, f'a copy of the key {sample!r} is not equal to it')
         return is_certain
 

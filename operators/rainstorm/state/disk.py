@@ -22,6 +22,7 @@ if TYPE_CHECKING:
     from typing import Any
 
 POSITION_BITS = 10
+POSITION_MASK = (1 << POSITION_BITS) - 1
 BLOCK_ENTRIES = 1 << POSITION_BITS
 BLOCK_BYTES = 1 << 20
 FILE_BYTES = 8 << 20
@@ -101,6 +102,7 @@ class Disk:
         self.serial = 0  # of the newest block
         self.size = 0  # of all blocks
         self.buckets = [bytearray() for _ in range(BUCKETS)]
+        self.mask = BUCKETS - 1
         self.numbered: list[Block | None] = []
         self.unindexed: dict[Block, None] = {}
         self.rehashed: set[int] = set()  # restored blocks whose hashes have changed, by serial
@@ -126,7 +128,7 @@ class Disk:
 
     def index(self) -> None:
         """Add the new blocks to the index. This waits for the first lookup, when most dead entries are known."""
-        bucket_at, pack, mask = self.buckets.__getitem__, INDEX_ENTRY.pack, BUCKETS - 1
+        bucket_at, pack, mask = self.buckets.__getitem__, INDEX_ENTRY.pack, self.mask
         for block in self.unindexed:
             block.number, entries = len(self.numbered), len(block.alive)
             self.numbered.append(block)

@@ -28,7 +28,8 @@ if TYPE_CHECKING:
     from .store import Changes, StepState, Store
     from .table import Table
 
-PART_BYTES = 4 << 20
+# The engine holds several copies of a part until its next garbage collection.
+PART_BYTES = 1 << 19
 # The limit of a process that was given none, because it only checks or exports state.
 INSPECTION_BYTES = 128 << 20
 # A snapshot is complete again when a restore would otherwise read this many times as much.
