@@ -30,9 +30,14 @@ from ._bytecode import IS_STARTED, kept_bytecode
 
 with kept_bytecode():
     if IS_STARTED:
+        import gc as _gc
+
         from . import _code_cache
 
         _code_cache.install()
+        from .hosts import YOUNG_OBJECTS as _YOUNG_OBJECTS
+
+        _gc.set_threshold(_YOUNG_OBJECTS, 20, 20)  # before the imports, which only create live objects
 
     from ._report import count
     from ._rows import Row

@@ -6,7 +6,6 @@ than to fill it again and again.
 """
 from __future__ import annotations
 
-import gc
 import io
 import os
 import struct
@@ -25,6 +24,7 @@ from .graph.nodes import GraphError
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
+    from collections.abc import Callable
     from types import FrameType
     from typing import Any
 
@@ -41,6 +41,31 @@ DEFINITIONS = {'CACHE', 'EXTENDED_ARG', 'LOAD_CONST', 'MAKE_FUNCTION', 'NOP', 'P
                'SET_FUNCTION_ATTRIBUTE', 'STORE_NAME'}
 
 
+class JsonOptions:
+    """What the scanner of the `json` module reads from a `JSONDecoder`."""
+
+    strict = True
+    object_hook = object_pairs_hook = None
+    parse_float = parse_constant = float
+    parse_int = int
+
+
+def head_decoder() -> Callable[[bytes], Any]:
+    """Like `json.loads` for what the engine writes. Importing `json` would import `re`, a fifth of this process's start."""
+    try:
+        from _json import make_scanner
+
+        scan = make_scanner(JsonOptions())  # type: ignore[arg-type]
+    except (ImportError, AttributeError, TypeError):  # the accelerator is missing or has changed
+        from json import loads
+
+        return loads
+    return lambda head: scan(head.decode('utf-8', 'surrogatepass'), 0)[0]
+
+
+decode_head = head_decoder()
+
+
 class Connection:
     """Frames through a socket. Two threads write, and one reads."""
 
@@ -54,10 +79,8 @@ class Connection:
 
     def read(self) -> tuple[dict[str, Any], bytes] | None:
         """The next frame, or None at the end."""
-        from json import loads
-
         frame = self.frames.get()
-        return None if frame is None else (loads(frame[0]), frame[1])
+        return None if frame is None else (decode_head(frame[0]), frame[1])
 
     def read_ahead(self) -> None:
         while sizes := self.exactly(SIZES.size):
@@ -106,12 +129,10 @@ def serve(graph: Graph, caller: FrameType) -> None:
     except (BrokenPipeError, ConnectionResetError):
         sys.exit(0)  # the engine has gone
     with kept_bytecode():
-        from .hosts import YOUNG_OBJECTS
         from .hosts.worker import Worker
         from .runtime.context import RetryUnsafeError, UnsupportedError
         from .state.errors import SpillError, UnreadableStateError, UnserializableStateError
         from .state.store import IncompatibleStateError
-    gc.set_threshold(YOUNG_OBJECTS, 20, 20)
     sys.setswitchinterval(SWITCH_SECONDS)
     for file in (sys.stdout, sys.stderr):
         if isinstance(file, io.TextIOWrapper):

@@ -77,7 +77,7 @@ def outside_of(fn: FunctionType, has_state: bool, is_method: bool) -> dict[str, 
 
 
 @lru_cache(maxsize=None)
-def tree_of(path: str) -> ast.AST | None:
+def tree_of(path: str) -> ast.Module | None:
     try:
         with open(path, 'rb') as file:
             return ast.parse(file.read())
@@ -88,12 +88,13 @@ def tree_of(path: str) -> ast.AST | None:
 def nodes_of(code: CodeType) -> list[Function]:
     """The function of `code`. Several lambdas of a line are told apart by the names in them."""
     tree = tree_of(code.co_filename)
-    return [] if tree is None else [node for node in ast.walk(tree) if isinstance(
+    around = [] if tree is None else [one for one in tree.body if first_line(one) <= code.co_firstlineno <= (one.end_lineno or 0)]
+    return [node for node in ast.walk(ast.Module(around, [])) if isinstance(
         node, (ast.FunctionDef, ast.AsyncFunctionDef, ast.Lambda))
         and first_line(node) == code.co_firstlineno and names_in(node).issuperset(code.co_names)]
 
 
-def first_line(node: Function) -> int:
+def first_line(node: ast.stmt | ast.Lambda) -> int:
     """Of a decorated function that of its first decorator."""
     return min([node.lineno, *(each.lineno for each in getattr(node, 'decorator_list', ()))])
 

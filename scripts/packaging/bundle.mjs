@@ -10,7 +10,8 @@
  *    (launcher.cjs) cannot hold them.
  * 5. What the command line library would need to read a package.json (lists of licences, for the most
  *    part) is left unread until it does, which is never: that was a tenth of the start. Translations of
- *    zod's messages are left out.
+ *    zod's messages are left out. So is pino's search for its caller, which only its transports need and
+ *    which makes V8 index the lines of the whole program.
  * 6. A tight text has no comments and few spaces: each start copies it. Functions keep their names, and lines are
  *    short enough to find the place of an error.
  */
@@ -171,6 +172,9 @@ const deferring = {
   setup(build) {
     build.onLoad({ filter: /[\\/]zod[\\/]v4[\\/]locales[\\/]index\.js$/ }, () => ({
       contents: 'export { default as en } from "./en.js";',
+    }));
+    build.onLoad({ filter: /[\\/]pino[\\/]lib[\\/]caller\.js$/ }, () => ({
+      contents: 'module.exports = () => [];',
     }));
     build.onLoad({ filter: /[\\/]meow[\\/]build[\\/]dependencies\.js$/ }, ({ path }) => {
       const eager = 'const normalizePackageData = getDefaultExportFromCjs(normalizeExports);';

@@ -4,6 +4,7 @@
  * packager adds the bundled pool worker.
  */
 import { spawnSync } from 'node:child_process';
+import { createHash } from 'node:crypto';
 import { readdirSync, readFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { root } from '../lib/setup.mjs';
@@ -29,9 +30,15 @@ export function embeddedTexts() {
   const { version } = JSON.parse(read('package.json'));
   const texts = { version, commit: commit() };
   for (const path of [...plainFiles, ...pythonFiles()]) texts[path] = read(path);
+  texts['operators-digest'] = digestOf(pythonFiles().map((path) => [path, texts[path]]));
   texts[PAGE] = pageHtml();
   texts[MANUAL] = JSON.stringify(manualPages());
   return texts;
+}
+
+/** Names the copy of the Python files in a user's cache (`src/operator/command/cached-package.ts`). */
+function digestOf(files) {
+  return createHash('sha256').update(JSON.stringify(files)).digest('hex').slice(0, 32);
 }
 
 /** The Markdown of each topic. Images are left out. */

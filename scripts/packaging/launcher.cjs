@@ -51,6 +51,9 @@ function load() {
   const script = compile(readFileSync(text, 'latin1'), readFileSync(compiled));
   if (script.cachedDataRejected) throw new Error(`${compiled} was compiled for another program`);
   compileSchemas();
+  // Node.js would load these during every run: the first for `listen`, the second when it is read.
+  builtIn('node:cluster');
+  void builtIn('node:fs').ReadStream;
   start(script);
 }
 

@@ -121,6 +121,9 @@ export class FileStore {
   protected async removeFile(name: string): Promise<void> {
     checkName(name);
     await this.#inTurn(name, async () => {
+      // Loading a closed file would read and sync its log, only to delete it.
+      const isClosed = this.#open.get(name) === undefined;
+      if (isClosed && (await this.nameIn(this.#dirs.of(name))) === name) return this.#drop(name);
       const found = await this.#load(name).catch((error: unknown) => {
         if (!isFault(error, 'LOG_CORRUPT')) throw error; // a damaged file can still be removed
       });

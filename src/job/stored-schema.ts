@@ -128,13 +128,21 @@ export const jobSpecSchema = storedJob
     error: 'each stage must read from earlier stages, and feed other stages or one sink',
   });
 
+const decoded = new WeakMap<object, JobSpec>();
+
 /**
- * Reads a job that was stored or sent; nothing from outside this process is believed unchecked.
+ * Reads a job that was stored or sent; nothing from outside this process is believed unchecked. Each object is
+ * decoded once, so it must not change afterwards.
  * @throws fault JOB_SPEC_INVALID
  */
 export function decodeJobSpec(value: unknown): JobSpec {
+  const known = decoded.get(value as object);
+  if (known !== undefined) return known;
   const result = jobSpecSchema.safeParse(value);
-  if (result.success) return result.data;
+  if (result.success) {
+    decoded.set(value as object, result.data);
+    return result.data;
+  }
   const problems = result.error.issues.slice(0, 5).map((issue) => {
     return `${issue.path.join('.') || 'the job'}: ${issue.message}`;
   });

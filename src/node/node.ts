@@ -16,6 +16,7 @@ import {
   type Clock,
   type Closer,
   closeAll,
+  embedded,
   fault,
   fileLog,
   isFault,
@@ -30,7 +31,7 @@ import { LocalFileSystem } from '../hydfs/index.ts';
 import type { JobSpec } from '../job/index.ts';
 import { KernelPool } from '../kernels/index.ts';
 import { Leader, type NodeFacts } from '../leader/index.ts';
-import { bundledOperators, reapOrphans } from '../operator/index.ts';
+import { cachedOperators, reapOrphans } from '../operator/index.ts';
 import { fencedDisk, keepReserve, lockDataDir, nodeDisk, type SyncMode } from '../storage/index.ts';
 import {
   type Connection,
@@ -152,7 +153,14 @@ async function openParts(
   const log = fileLog(dir.nodeLog);
   await reapOrphans(dir.groupsFile);
   const environments = pythonEnvironments({ dir, clock, log, vm: 'this machine' });
-  const operators = new OperatorCommands(bundledOperators(dir.operators), environments, clock);
+  const bundled = cachedOperators(dir.operators, {
+    texts: embedded,
+    host: process.env,
+    clock,
+    log,
+  });
+  closers.push(bundled.close);
+  const operators = new OperatorCommands(bundled, environments, clock);
   closers.push(() => operators.close());
   if (options.expected !== undefined) {
     operators.startAhead(options.expected, clock, dir.groupsFile);

@@ -24,6 +24,7 @@ export {
   endWaiting,
   planStream,
   startAhead,
+  startSpares,
 } from './batch/describe-stream.ts';
 export type {
   DescribedSink,
@@ -50,6 +51,7 @@ export {
   operatorsIn,
   writtenOperators,
 } from './command/bundled.ts';
+export { BORROWED_MS, cachedOperators } from './command/cached-package.ts';
 export {
   type HostEnvironment,
   lentEnvironment,

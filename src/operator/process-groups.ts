@@ -158,7 +158,7 @@ function readStamps(path: string): GroupStamp[] {
   return [...live.values()];
 }
 
-function bootId(): string {
+export function bootId(): string {
   return readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim();
 }
 

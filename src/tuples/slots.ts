@@ -66,7 +66,7 @@ export function numbersOfTasks(table: Uint16Array): readonly string[] {
 export function encodeSlots(tasks: Uint16Array): Uint8Array<ArrayBuffer> {
   const bytes = new Uint8Array(tasks.length * 2);
   const view = new DataView(bytes.buffer);
-  for (const [slot, task] of tasks.entries()) view.setUint16(slot * 2, task, true);
+  for (let slot = 0; slot < tasks.length; slot++) view.setUint16(slot * 2, tasks[slot], true);
   return bytes;
 }
 

@@ -60,9 +60,23 @@ export async function acceptJob(
   if (spec !== request.spec) await checkSources(spec, fs);
   if (request.savepoint === undefined)
     refuseRedelivery(spec, await deliveredUrls(fs, known.newest(spec.name)));
-  await storeScripts(fs, id, { ...request, spec });
-  await storeWritten(fs, id, writtenOf(job));
-  if (request.savepoint !== undefined) return acceptRestored(options, { id, request, job });
+  const accept = request.savepoint === undefined ? acceptNew : acceptRestored;
+  const steps = [
+    accept(options, { id, request, job }),
+    storeScripts(fs, id, { ...request, spec }),
+    storeWritten(fs, id, writtenOf(job)),
+  ] as const;
+  await Promise.allSettled(steps); // the files of a refused job are removed, so none may be written later
+  const [accepted] = await Promise.all(steps);
+  return accepted;
+}
+
+async function acceptNew(
+  options: AcceptJobOptions,
+  { id, request, job }: Submission,
+): Promise<AcceptedJob> {
+  const { fs, known } = options;
+  const { spec } = job;
   const accepted = await acceptSinks(fs, known, { id, spec }, request);
   await makePipedFiles(fs, id, spec);
   const seen = await seenBefore(options, request);

@@ -2,7 +2,7 @@
  * Keeps a connector's secrets from a Python file that names the URL itself. The job learns of that URL
  * only when the file has been imported, so the variables are looked for in its text first.
  */
-import { readFile } from 'node:fs/promises';
+import { readFileSync } from 'node:fs';
 import { usualSecretVariables } from '../../connectors/index.ts';
 import type { Clock } from '../../core/index.ts';
 import { isFault } from '../../core/index.ts';
@@ -22,7 +22,7 @@ export async function withoutDeclaredSecrets(
 ): Promise<OperatorCommand> {
   if (command.protocol !== 'batch') return command;
   const [, , script, ...args] = command.argv;
-  const text = [await readFile(script, 'utf8'), ...args].join('\n');
+  const text = [readFileSync(script, 'utf8'), ...args].join('\n');
   const isInherited = (name: string): boolean => name in command.env && !(name in given);
   const without = (usual: readonly string[]): OperatorCommand => {
     const referenced = [...text.matchAll(REFERENCE)].map(([, name]) => name);

@@ -52,6 +52,8 @@ import { removePackage } from './job-package.ts';
 const LEFTOVER_MS = 3_600_000;
 /** A program that removes logs by itself has first looked at them by then, after its first job has ended (D5). */
 const FIRST_LOOK_MS = 7_200_000;
+/** Files that are removed concurrently, so that they share directory syncs. */
+const REMOVALS_MAX = 16;
 
 export interface JobDiskOptions {
   readonly control: ControlLog;
@@ -95,7 +97,10 @@ export class JobDisk {
     if (problem !== null) throw problem;
     const spare = this.#spare(record, files);
     if (record !== undefined) await this.#prepare(record);
-    for (const { name } of spare) await removeFile(fs, name);
+    await removeFiles(
+      fs,
+      spare.map(({ name }) => name),
+    );
     return bytesOf(spare);
   }
 
@@ -247,6 +252,14 @@ async function createFile(fs: FileSystem, name: string): Promise<void> {
   await fs.create(name).catch((error: unknown) => {
     if (!isFault(error, 'FILE_EXISTS')) throw error;
   });
+}
+
+/** Removes files in no particular order. */
+export async function removeFiles(fs: FileSystem, names: readonly string[]): Promise<void> {
+  for (let start = 0; start < names.length; start += REMOVALS_MAX) {
+    const group = names.slice(start, start + REMOVALS_MAX);
+    await Promise.all(group.map((name) => removeFile(fs, name)));
+  }
 }
 
 /** Removes a file that somebody else may be removing. */

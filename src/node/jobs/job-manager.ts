@@ -60,7 +60,7 @@ import { checkSources } from './checks.ts';
 import { checkClient, checkRetryClient } from './client-versions.ts';
 import { checkEarlierRun } from './earlier-run.ts';
 import { connectorHost, inheritDelivered, releaseJob } from './external-systems.ts';
-import { JobDisk, readablePlan, removeFile } from './job-disk.ts';
+import { JobDisk, readablePlan, removeFile, removeFiles } from './job-disk.ts';
 import { destinationTaken, isSameJob, KnownJobs } from './known-jobs.ts';
 import { LetterRetry } from './letter-retry.ts';
 import { followMove } from './moved-job.ts';
@@ -187,6 +187,7 @@ export class JobManager implements JobService {
     }
     if (before !== null) await this.#giveUp(before);
     await this.#certain();
+    this.#options.operators.startProcesses?.({ id, spec: resolved.spec });
     await prepareSinks(this.#options.fs, { id, spec: resolved.spec }, destinations);
     await inheritDelivered(this.#options.fs, id, this.#known.newest(spec.name));
     const accepted = withPythonApi(resolved.spec);
@@ -426,7 +427,10 @@ export class JobManager implements JobService {
     const markers = outputs.map(exportedFileName);
     const files = await fs.list(`jobs/${job}/`);
     // The markers go last: a sink without one, but with an output, would be taken for unexported.
-    for (const file of files) if (!markers.includes(file)) await removeFile(fs, file);
+    await removeFiles(
+      fs,
+      files.filter((file) => !markers.includes(file)),
+    );
     for (const file of files) if (markers.includes(file)) await removeFile(fs, file);
     await control.propose({ kind: 'job-forget', term: control.term, job, at: 0 });
     return warnings;

@@ -5,6 +5,7 @@ import {
   isPipe,
   type JobPlan,
   type JobSpec,
+  type StageSpec,
   sourceReaders,
   sourcesReaching,
   stageSpecOf,
@@ -24,6 +25,7 @@ import {
   type Requirements,
   resolveOperator,
   startAhead,
+  startSpares,
 } from '../../operator/index.ts';
 import type { DataDir } from '../data-dir.ts';
 import { withoutDeclaredSecrets } from './declared-secrets.ts';
@@ -34,6 +36,8 @@ import { pathlessSource } from './streams/declared-files.ts';
 export interface JobOperators {
   /** The command of stage `stage`. @throws OPERATOR_NOT_FOUND, PYTHON_MISSING, ... */
   of(plan: Pick<JobPlan, 'id' | 'spec'>, stage: number): Promise<OperatorCommand>;
+  /** Starts the Python processes of an accepted job while its tasks open their logs, if all of them run here. */
+  startProcesses?(plan: Pick<JobPlan, 'id' | 'spec'>): void;
   /** Nothing is kept for `job` any more. */
   forget(job: string): Promise<void>;
   /** The environment of the process that submitted `job`, if that is another one on this machine. */
@@ -88,6 +92,20 @@ export class OperatorCommands implements JobOperators {
     }
   }
 
+  startProcesses(plan: Pick<JobPlan, 'id' | 'spec'>): void {
+    const { stages } = plan.spec;
+    for (const written of new Set(stages.map((_, i) => writtenStage(stages, i + 1)))) {
+      const parts = [...stages.keys()].filter((i) => writtenStage(stages, i + 1) === written);
+      const count = parts.reduce((sum, i) => sum + processesOf(stages[i]), 0);
+      this.of(plan, parts[0] + 1)
+        .then((command) => {
+          if (command.protocol === 'batch' && !this.#isClosed)
+            startSpares(command, count, this.#clock);
+        })
+        .catch(() => undefined); // the task that needs the process reports the error
+    }
+  }
+
   /**
    * Whether the job `spec`, which will come, reads stdin. A Python file may have paths for all of its sources.
    * @throws as `of`, OPERATOR_START_FAILED, GRAPH_UNSUPPORTED
@@ -108,6 +126,7 @@ export class OperatorCommands implements JobOperators {
   close(): void {
     this.#isClosed = true;
     endAllAhead();
+    for (const command of this.#made.values()) command.then(endWaiting, () => undefined);
   }
 
   async forget(job: string): Promise<void> {
@@ -161,6 +180,11 @@ export class OperatorCommands implements JobOperators {
     });
     return withoutDeclaredSecrets(command, { clock: this.#clock, given: env });
   }
+}
+
+function processesOf({ protocol, type, tasks, processes }: StageSpec): number {
+  if (protocol !== 'batch') return 0;
+  return type === 'aggregate' ? tasks : tasks * processes;
 }
 
 function withoutSecrets(host: HostEnvironment, spec: JobSpec): HostEnvironment {

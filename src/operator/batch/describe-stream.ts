@@ -6,6 +6,8 @@
  *   D2  It is given away once, by the command that it was started with.
  *   D3  It may be started before its job is there (`startAhead`): then the first job that would start the same
  *       gets it.
+ *   D4  Once the job is planned, its other processes may be started before their tasks (`startSpares`). They wait
+ *       and are given away like the first.
  */
 import { type Clock, fault, present, type Timer } from '../../core/index.ts';
 import type { PlanRequest } from '../../job/index.ts';
@@ -23,6 +25,8 @@ import { readMessage } from './messages.ts';
 const ANSWER_MS = 120_000;
 /** How long a process waits for a task (D1). */
 const WAITING_MS = 5000;
+/** Processes of one file that wait for tasks (D4). More would only delay the first ones. */
+const WAITING_MAX = 8;
 
 /** Steps, each with a variable that its source appears to change. */
 export type SuspectedState = readonly (readonly [step: string, variable: string])[];
@@ -41,6 +45,8 @@ interface Started {
 }
 
 const waiting = new WeakMap<OperatorCommand, Started>();
+/** D4. */
+const spares = new WeakMap<OperatorCommand, Started[]>();
 /** D3, by what they were started with. */
 const ahead = new Map<string, Started>();
 
@@ -87,6 +93,25 @@ function keepWaiting(command: OperatorCommand, started: Started, clock: Clock): 
   endWaiting(command);
   started.timer = clock.timer(WAITING_MS, () => endWaiting(command));
   waiting.set(command, started);
+}
+
+/** Starts processes of `command` until `count` of them wait for tasks (D4). */
+export function startSpares(command: OperatorCommand, count: number, clock: Clock): void {
+  const first = waiting.get(command);
+  if (first === undefined) return;
+  const list = spares.get(command) ?? [];
+  spares.set(command, list);
+  while (list.length + 1 < Math.min(count, WAITING_MAX)) {
+    const started = start(command, clock);
+    list.push(started);
+    started.description.then(
+      () => {
+        if (list.includes(started))
+          started.timer = clock.timer(WAITING_MS, () => started.process.kill());
+      },
+      () => undefined, // its task starts it again, and reports why it fails
+    );
+  }
 }
 
 /**
@@ -205,21 +230,22 @@ export function startStream(
   command: OperatorCommand,
   options: Omit<ProcessOptions, 'command'>,
 ): OperatorProcess {
-  const found = waiting.get(command) ?? takeAhead(command);
-  if (!found?.process.isAlive) return new OperatorProcess({ ...options, command });
-  const { process, said, timer } = found;
+  const found = waiting.get(command) ?? spares.get(command)?.shift() ?? takeAhead(command);
   waiting.delete(command);
-  timer.cancel();
+  found?.timer.cancel();
+  if (!found?.process.isAlive) return new OperatorProcess({ ...options, command });
+  const { process, said } = found;
   process.adopt(options);
   // its owner is not ready to listen before it has the process
   queueMicrotask(() => options.owner.output(Buffer.concat(said)));
   return process;
 }
 
-/** Ends the process that waits for a task of `command`, if there is one. */
+/** Ends the processes that wait for tasks of `command`. */
 export function endWaiting(command: OperatorCommand): void {
-  const found = waiting.get(command);
+  for (const found of [waiting.get(command), ...(spares.get(command)?.splice(0) ?? [])]) {
+    found?.timer.cancel();
+    found?.process.kill();
+  }
   waiting.delete(command);
-  found?.timer.cancel();
-  found?.process.kill();
 }

@@ -33,7 +33,7 @@ const WHEEL = 'operators/wheel/';
 
 /** The package that files of users import, and the folder that holds nothing else. */
 const PACKAGE = 'rainstorm';
-const PACKAGES = 'packages';
+export const PACKAGES = 'packages';
 
 /** Where bundled files are. */
 export interface BundledOperators {
@@ -50,16 +50,9 @@ export interface BundledOperators {
  * @param directory a private directory, made when something is written there
  */
 export function bundledOperators(directory: string): BundledOperators {
-  if (embedded === null) {
-    const folder = fileURLToPath(new URL('../../../operators', import.meta.url));
-    return operatorsIn(folder, join(directory, PACKAGES));
-  }
-  try {
-    return writtenOperators(embedded, directory);
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== 'ENOSPC') throw error;
-    throw fault('DISK_FULL', { path: directory }, error);
-  }
+  if (embedded !== null) return writtenOperators(embedded, directory);
+  const folder = fileURLToPath(new URL('../../../operators', import.meta.url));
+  return operatorsIn(folder, join(directory, PACKAGES));
 }
 
 /** The operators in the folder `folder`, as they are; the package is linked into the folder `packages`. */
@@ -96,6 +89,7 @@ function targetOf(link: string): string | null {
 /**
  * Writes the texts named `operators/*.py` into `directory` (mode 0700) and serves them from there.
  * Files are replaced by rename, so processes of several tasks may do this at the same time.
+ * @throws DISK_FULL
  */
 export function writtenOperators(
   texts: Readonly<Record<string, string>>,
@@ -106,8 +100,13 @@ export function writtenOperators(
     .filter((name) => name.startsWith(PREFIX) && name.endsWith('.py') && !name.startsWith(WHEEL))
     .map((name) => name.slice(PREFIX.length));
   const files = names.map((name): OperatorFile => [name, texts[PREFIX + name]]);
-  if (existsSync(directory) || !writeAll(files, directory)) {
-    for (const [name, text] of files) replace(join(directory, name), text);
+  try {
+    if (existsSync(directory) || !writeAll(files, directory)) {
+      for (const [name, text] of files) replace(join(directory, name), text);
+    }
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== 'ENOSPC') throw error;
+    throw fault('DISK_FULL', { path: directory }, error);
   }
   return operatorsIn(directory, join(directory, PACKAGES));
 }

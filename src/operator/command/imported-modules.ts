@@ -7,6 +7,7 @@
  * 2. Python looks beside the script first, so a name that has a file there is that file.
  * 3. A line that only looks like an import, in a text for example, costs nothing: a file is taken if it is there.
  */
+import { existsSync } from 'node:fs';
 import { readFile, stat } from 'node:fs/promises';
 import { dirname, join, sep } from 'node:path';
 
@@ -78,6 +79,7 @@ async function filesOf({ root, names }: ModulePath): Promise<string[]> {
 }
 
 async function isFile(path: string): Promise<boolean> {
-  const found = await stat(path).catch(() => null); // most modules are not beside the script
+  if (!existsSync(path)) return false; // most modules are not beside the script
+  const found = await stat(path).catch(() => null);
   return found?.isFile() === true;
 }

@@ -8,6 +8,7 @@
  * 2. A file that the text opens for writing is left alone: it is a result.
  * 3. What is named from the root, or with `..`, is left alone too.
  */
+import { existsSync } from 'node:fs';
 import { readdir, readFile, stat } from 'node:fs/promises';
 import { dirname, isAbsolute, join, normalize } from 'node:path';
 import { importedModules } from './imported-modules.ts';
@@ -53,7 +54,7 @@ export async function namedEntries(around: Surrounded): Promise<readonly NamedEn
     const matching = all.filter((name) => names.patterns.some((fixed) => matches(fixed, name)));
     for (const name of [...[...names.entries].slice(0, NAMES_MAX), ...matching]) {
       const path = join(folder, name);
-      const isTaken = !names.written.has(name) && !found.has(name) && (await exists(path));
+      const isTaken = !names.written.has(name) && !found.has(name) && existsSync(path);
       if (isTaken) found.set(name, { name, path });
     }
   }
@@ -112,8 +113,4 @@ function matches([first, ...others]: readonly string[], name: string): boolean {
     at = found + part.length;
   }
   return true;
-}
-
-async function exists(path: string): Promise<boolean> {
-  return (await stat(path).catch(() => null)) !== null; // most texts are no names
 }

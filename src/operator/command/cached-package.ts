@@ -1,0 +1,109 @@
+/**
+ * Lets a local run import the Python package from the user's cache. Extracting it into the data directory, or
+ * comparing it with the files there, takes a tenth of a short run.
+ *
+ *   C1  The cache holds one copy for each digest of the package, in a folder that only the user can write to.
+ *   C2  Its files are not synced, so the first run after each boot compares and repairs them.
+ *   C3  The cache may be deleted at any time. Python reaches the package through a link in the data directory, and
+ *       a run that outlasts `BORROWED_MS` points that link at a copy of its own.
+ */
+import { existsSync, mkdirSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { dirname, isAbsolute, join } from 'node:path';
+import { type Clock, type Logger, reasonOf, type Timer } from '../../core/index.ts';
+import { bootId } from '../process-groups.ts';
+import {
+  type BundledOperators,
+  bundledOperators,
+  operatorsIn,
+  PACKAGES,
+  writtenOperators,
+} from './bundled.ts';
+import type { HostEnvironment } from './environment.ts';
+
+/** Among the embedded texts; the packager computes it. */
+const DIGEST = 'operators-digest';
+/** Followed by a boot id (C2). */
+const VERIFIED = 'verified-';
+export const BORROWED_MS = 5000;
+
+export interface CachedOperatorsOptions {
+  /** The embedded texts; null in the source tree, where nothing is extracted. */
+  readonly texts: Readonly<Record<string, string>> | null;
+  readonly host: HostEnvironment;
+  readonly clock: Clock;
+  readonly log: Logger;
+}
+
+/** As `bundledOperators`, but writes to `directory` only when needed. `close` cancels the timer of C3. */
+export function cachedOperators(
+  directory: string,
+  { texts, host, clock, log }: CachedOperatorsOptions,
+): BundledOperators & { close(): void } {
+  let timer: Timer | null = null;
+  const close = (): void => timer?.cancel();
+  if (texts === null) return { ...bundledOperators(directory), close };
+  const cached = cachedCopy(texts, host, log);
+  if (cached === null) return { ...writtenOperators(texts, directory), close };
+  const borrowed = operatorsIn(cached, join(directory, PACKAGES));
+  let own: BundledOperators | null = null;
+  const extract = (): BundledOperators => (own ??= writtenOperators(texts, directory));
+  const leaveCache = (): void => {
+    try {
+      extract().packages();
+    } catch (error) {
+      log.warn('cannot copy the Python package into the data directory', {
+        reason: reasonOf(error),
+      });
+    }
+  };
+  return {
+    names: borrowed.names,
+    path: (name) => extract().path(name),
+    packages: () => {
+      if (own !== null || !existsSync(cached)) return extract().packages();
+      timer ??= clock.timer(BORROWED_MS, leaveCache);
+      return borrowed.packages();
+    },
+    close,
+  };
+}
+
+/** The folder with a verified copy of the operators, or null if the cache is unusable. */
+function cachedCopy(
+  texts: Readonly<Record<string, string>>,
+  host: HostEnvironment,
+  log: Logger,
+): string | null {
+  try {
+    const cache = privateCache(host);
+    if (cache === null) return null;
+    const copy = join(cache, `operators-${texts[DIGEST]}`);
+    const marker = join(copy, VERIFIED + bootId());
+    if (existsSync(marker)) return copy;
+    writtenOperators(texts, copy);
+    for (const name of readdirSync(copy)) {
+      if (name.startsWith(VERIFIED)) rmSync(join(copy, name), { force: true });
+    }
+    writeFileSync(marker, '');
+    return copy;
+  } catch (error) {
+    log.debug('cannot use the cache of the Python package', { reason: reasonOf(error) });
+    return null;
+  }
+}
+
+/** The same folder and rules as `private_folder` in `operators/rainstorm/_code_cache.py`. */
+function privateCache({ XDG_CACHE_HOME, HOME = '' }: HostEnvironment): string | null {
+  const base = XDG_CACHE_HOME || join(HOME, '.cache');
+  if (!isAbsolute(base)) return null;
+  const cache = join(base, 'rainstorm');
+  const user = process.geteuid?.();
+  for (const path of [base, cache]) {
+    // Under sudo, HOME may be that of another user, who must not end up with folders that root owns.
+    if (!existsSync(path) && statSync(dirname(path)).uid === user) {
+      mkdirSync(path, { recursive: true, mode: 0o700 });
+    }
+  }
+  const { uid, mode } = statSync(cache);
+  return uid === user && (mode & 0o022) === 0 ? cache : null;
+}

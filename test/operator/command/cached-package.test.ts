@@ -1,0 +1,72 @@
+import {
+  chmodSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
+import { join } from 'node:path';
+import test, { type ExecutionContext } from 'ava';
+import { silentLog } from '../../../src/core/index.ts';
+import { BORROWED_MS, cachedOperators } from '../../../src/operator/index.ts';
+import { tmpDir } from '../../helpers/tmp-dir.ts';
+import { ManualClock } from '../../leader/helpers/manual-clock.ts';
+
+function release(digest: string): Record<string, string> {
+  return {
+    'operators-digest': digest,
+    'operators/identity.py': 'identity',
+    'operators/rainstorm/__init__.py': `package ${digest}`,
+  };
+}
+
+function machine(t: ExecutionContext) {
+  const home = tmpDir(t);
+  const [data, cache] = [join(home, 'data'), join(home, '.cache', 'rainstorm')];
+  const clock = new ManualClock();
+  const run = (digest = 'a') =>
+    cachedOperators(data, { texts: release(digest), host: { HOME: home }, clock, log: silentLog });
+  return { data, cache, clock, run };
+}
+
+function imported(packages: string): string {
+  return readFileSync(join(packages, 'rainstorm', '__init__.py'), 'utf8');
+}
+
+test('a short run imports its own release from the cache and extracts nothing', (t) => {
+  const { data, run } = machine(t);
+  for (const digest of ['a', 'b', 'a']) t.is(imported(run(digest).packages()), `package ${digest}`);
+  t.deepEqual(run().names(), ['identity']);
+  t.deepEqual(readdirSync(data), ['packages']);
+});
+
+test('a longer run survives the deletion of the cache', (t) => {
+  const { cache, clock, run } = machine(t);
+  const bundled = run();
+  const packages = bundled.packages();
+  clock.advance(BORROWED_MS);
+  rmSync(cache, { recursive: true });
+  t.is(imported(packages), 'package a');
+  t.is(readFileSync(bundled.path('identity.py') ?? '', 'utf8'), 'identity');
+});
+
+test('a cached file that a power failure has emptied is repaired after the boot', (t) => {
+  const { cache, run } = machine(t);
+  run();
+  const copy = join(cache, 'operators-a');
+  const [marker] = readdirSync(copy).filter((name) => name.startsWith('verified-'));
+  renameSync(join(copy, marker), join(copy, 'verified-an-earlier-boot'));
+  writeFileSync(join(copy, 'rainstorm', '__init__.py'), '');
+  t.is(imported(run().packages()), 'package a');
+  t.deepEqual(readdirSync(copy).sort(), ['identity.py', 'rainstorm', marker]);
+});
+
+test('a cache that other users can write to is not used', (t) => {
+  const { cache, run } = machine(t);
+  mkdirSync(cache, { recursive: true });
+  chmodSync(cache, 0o777);
+  t.is(imported(run().packages()), 'package a');
+  t.deepEqual(readdirSync(cache), []);
+});
