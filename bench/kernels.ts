@@ -122,7 +122,7 @@ function scanned(): Uint8Array[] {
   const taken: Uint8Array[] = [];
   for (const { answers } of exchanges) {
     scanner.push(answers);
-    taken.push(scanner.takeUpTo(scanner.answered) ?? new Uint8Array(0));
+    taken.push(scanner.takeUpTo(scanner.answered)?.answers ?? new Uint8Array(0));
   }
   return taken;
 }

@@ -186,8 +186,9 @@ export function entryOf(
 }
 
 /** What `append` asks of its file; its bytes go beside it. */
-export function requestOf({ parts, meta = NO_META, ...numbers }: WriterAppend): AppendRequest {
-  return { kind: 'append', ...numbers, bytes: bytesIn(parts), meta: meta.slice() };
+export function requestOf(append: WriterAppend): AppendRequest {
+  const { writer, epoch, seq, parts, meta = NO_META } = append;
+  return { kind: 'append', writer, epoch, seq, bytes: bytesIn(parts), meta: meta.slice() };
 }
 
 /** What `decode` makes of bytes of the file in `dir`. @throws LOG_CORRUPT when it cannot */

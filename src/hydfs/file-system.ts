@@ -40,6 +40,8 @@ export interface WriterEntry {
   readonly seq: number;
   /** The data in pieces, given away: nobody changes them any more, also when it is durable. */
   readonly parts: readonly Uint8Array[];
+  /** The CRC-32 of `parts`, if the writer knows it. A store in this process then need not read them for it. */
+  readonly crc?: number | undefined;
   /** A few bytes about the append, given back by `openWriter`. */
   readonly meta?: Uint8Array;
 }

@@ -68,13 +68,13 @@ export class LocalFileSystem extends FileStore implements FileSystem, StoredFile
     }
     const position = await file.openWriter(writer, epoch);
     const append = (entry: WriterEntry): Promise<void> =>
-      file.append(requestOf({ writer, epoch, ...entry }), entry.parts);
+      file.append(requestOf({ writer, epoch, ...entry }), entry.parts, entry.crc);
     return { name, position, append };
   }
 
   async appendAs(name: string, append: WriterAppend): Promise<AppendOutcome> {
     const file = await this.#committedFile(name);
-    const appended = file.append(requestOf(append), append.parts);
+    const appended = file.append(requestOf(append), append.parts, append.crc);
     const { length } = file.state;
     await appended;
     return { length };

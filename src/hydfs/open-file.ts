@@ -25,7 +25,7 @@ import {
 import {
   type Disk,
   type Payload,
-  payloadOf,
+  payloadAfter,
   SegmentedLog,
   type SyncMode,
 } from '../storage/index.ts';
@@ -198,10 +198,10 @@ export class OpenFile implements StoredFile {
   }
 
   /** Appends, or waits for the original of a repeat. @throws FENCED, WRITER_GAP, WRITER_NOT_OPEN */
-  async append(request: AppendRequest, parts: readonly Uint8Array[]): Promise<void> {
+  async append(request: AppendRequest, parts: readonly Uint8Array[], crc?: number): Promise<void> {
     this.#gate?.admit();
     const outcome = this.#core.decide(this.state, request);
-    if (outcome.kind === 'logged') return this.#place(request, parts);
+    if (outcome.kind === 'logged') return this.#place(request, parts, crc);
     if (outcome.kind === 'repeat') return this.#whenCommitted(outcome.index);
     throw await this.#refusal(outcome, request);
   }
@@ -402,8 +402,8 @@ export class OpenFile implements StoredFile {
   }
 
   /** Places an accepted request (O1); resolves when it may be told (O2). */
-  async #place(request: FileRequest, parts: readonly Uint8Array[]): Promise<void> {
-    const payload = payloadOf([encodeRequest(this.state, request), ...parts]);
+  async #place(request: FileRequest, parts: readonly Uint8Array[], crc?: number): Promise<void> {
+    const payload = payloadAfter(encodeRequest(this.state, request), parts, crc);
     const { index, durable } = this.#log.place(payload);
     const offset = this.state.length;
     this.#core.apply(this.state, request, index);

@@ -3,20 +3,15 @@
  *
  * The columns are scratch: they hold until the next `parseAnswers` of this thread.
  */
-import { assert } from '../core/index.ts';
+import { assert, spareBytes } from '../core/index.ts';
 import {
-  ANSWER_LINE_BYTES_MAX,
-  answerLineEnd,
-  answerStep,
-  EXPECT_EMIT_KEY,
-  EXPECT_EMIT_VALUE,
-  EXPECT_FORWARD_KEY,
-  EXPECT_VERB,
+  AnswerScanner,
+  EMIT_BYTES,
+  FILTER_BYTES,
   newlineFrom,
-  quoteLine,
   type TextForm,
 } from '../tuples/index.ts';
-import type { Bytes } from './growable.ts';
+import { type Bytes, bytesOf } from './growable.ts';
 
 /** A line that is not what the protocol wants, in the answer number `answer` (from 0). */
 export interface BadAnswer {
@@ -56,74 +51,78 @@ export class AnswerColumns {
 /** The columns of this thread. */
 export const columns = new AnswerColumns();
 
-/** Where `readLines` stopped. */
-const end = { answer: 0, step: 0, expect: EXPECT_VERB as number };
-
-/**
- * Fills `columns` from the answers of exactly `count` inputs; null when all is well.
- * Answers are cut by an `AnswerScanner` before they come here, so too few or too many is a bug.
- */
-export function parseAnswers(
-  from: Bytes,
-  count: number,
-  form: TextForm = 'pairs',
-): BadAnswer | null {
-  if (form === 'records') {
-    readRecords(from, count);
-    return null;
-  }
-  const bad = readLines(from);
-  if (bad !== null) return bad;
-  const { answer, step, expect } = end;
-  assert(answer === count && expect === EXPECT_VERB && step === 0, 'every input has its answer');
-  return null;
+/** The answers of exactly `count` inputs. */
+export interface GivenAnswers {
+  readonly answers: Uint8Array;
+  readonly count: number;
+  /** how the answers are written; default: pairs */
+  readonly form?: TextForm;
+  /** from the `AnswerScanner` that cut them; without these they are scanned here */
+  readonly lineLengths?: Uint32Array | undefined;
 }
 
 /**
- * Nothing is compared behind the loop: V8 enters it in the middle with code that was compiled before
- * the loop had ever ended, and would leave that code there each time.
+ * Fills `columns` from the answers; null when all is well.
+ * Answers are cut by an `AnswerScanner` before they come here, so too few or too many is a bug.
  */
-function readLines(from: Bytes): BadAnswer | null {
-  const { bytes, view } = from;
-  const size = bytes.length;
+export function parseAnswers({
+  answers,
+  count,
+  form,
+  lineLengths,
+}: GivenAnswers): BadAnswer | null {
+  if (form === 'records') {
+    readRecords(bytesOf(answers), count);
+    return null;
+  }
+  const lengths = lineLengths ?? scan(answers, count);
+  if (!(lengths instanceof Uint32Array)) return lengths;
+  assert(readPairs(lengths) === count, 'every input has its answer');
+  return null;
+}
+
+/** Used again for its memory, unless it was left with invalid answers. */
+let scanner: AnswerScanner | null = null;
+
+function scan(answers: Uint8Array, count: number): Uint32Array | BadAnswer {
+  if (scanner === null || scanner.pendingBytes > 0) scanner = new AnswerScanner();
+  const before = scanner.answered;
+  scanner.push(answers);
+  const { mismatch } = scanner;
+  if (mismatch !== null) return { answer: mismatch.answer - before, line: mismatch.line };
+  const taken = scanner.takeUpTo(before + count);
+  assert(taken?.answers.length === answers.length, 'every input has its answer');
+  spareBytes.give(taken.answers);
+  return taken.lineLengths;
+}
+
+/** Returns the number of answers. */
+function readPairs(lengths: Uint32Array): number {
   const c = columns;
   c.count = c.filtered = 0;
-  let expect: number = EXPECT_VERB;
   let answer = 0;
   let step = 0;
-  for (let line = 0; line < size; ) {
-    const newline = answerLineEnd(expect, from, line, line, size);
-    const length = (newline < 0 ? size : newline) - line;
-    const next = newline < 0 ? -1 : answerStep(expect, view, line, length);
-    if (next < 0 || length > ANSWER_LINE_BYTES_MAX) {
-      return { answer, line: quoteLine(bytes, line, length) };
-    }
-    if (expect === EXPECT_VERB) {
-      if (next === EXPECT_VERB) {
-        c.filtered += step === 0 ? 1 : 0;
-        answer += 1;
-        step = 0;
-      }
-    } else if (expect === EXPECT_FORWARD_KEY || expect === EXPECT_EMIT_KEY) {
-      c.reserveOne();
-      c.keyAt[c.count] = line + KEY_BYTES;
-      c.keyEnd[c.count] = newline;
+  for (let line = 0, at = 0; line < lengths.length; ) {
+    const verb = lengths[line++];
+    at += verb + 1;
+    if (verb === FILTER_BYTES) {
+      c.filtered += step === 0 ? 1 : 0;
     } else {
-      const isFinal = expect !== EXPECT_EMIT_VALUE;
-      c.valueAt[c.count] = line + VALUE_BYTES;
-      c.valueEnd[c.count] = newline;
-      c.answer[c.count] = answer;
-      c.step[c.count++] = isFinal && step === 0 ? NO_STEP : step;
-      step = isFinal ? 0 : step + 1;
-      if (isFinal) answer += 1;
+      c.reserveOne();
+      const i = c.count++;
+      c.keyAt[i] = at + KEY_BYTES;
+      at += lengths[line++];
+      c.keyEnd[i] = at++;
+      c.valueAt[i] = at + VALUE_BYTES;
+      at += lengths[line++];
+      c.valueEnd[i] = at++;
+      c.answer[i] = answer;
+      c.step[i] = verb !== EMIT_BYTES && step === 0 ? NO_STEP : step;
     }
-    expect = next;
-    line = newline + 1;
+    step = verb === EMIT_BYTES ? step + 1 : 0;
+    if (step === 0) answer += 1;
   }
-  end.answer = answer;
-  end.step = step;
-  end.expect = expect;
-  return null;
+  return answer;
 }
 
 /**

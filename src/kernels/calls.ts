@@ -27,11 +27,14 @@ interface Kernel<N extends KernelName> {
   readonly work: (args: KernelArgs<N>) => number;
 }
 
-/** A checksum reads so many bytes in the time that parsing takes for one. */
-const CHECKSUM_SPEEDUP = 4;
+/** A checksum, or a count of lines, reads so many bytes in the time that parsing takes for one. */
+const SCAN_SPEEDUP = 4;
 
 const kernels: { readonly [N in KernelName]: Kernel<N> } = {
-  source: { run: splitRecords, work: ({ chunk }) => chunk.length },
+  source: {
+    run: splitRecords,
+    work: ({ chunk, format }) => chunk.length / (format?.kind === 'text' ? SCAN_SPEEDUP : 1),
+  },
   dedup: { run: dedup, work: dedupBytes },
   ingest: { run: ingest, work: ({ block }) => block.length },
   commit: { run: commit, work: ({ answers }) => answers.length },
@@ -39,7 +42,7 @@ const kernels: { readonly [N in KernelName]: Kernel<N> } = {
   wal: {
     run: sealRecords,
     work: ({ records }) =>
-      records.reduce((sum, record) => sum + recordBytes(record), 0) / CHECKSUM_SPEEDUP,
+      records.reduce((sum, record) => sum + recordBytes(record), 0) / SCAN_SPEEDUP,
   },
 };
 

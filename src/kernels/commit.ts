@@ -14,22 +14,16 @@ import {
   decodeBlock,
   FAN_STEP_BYTES_MAX,
   slotOf,
-  type TextForm,
   writeFanStep,
 } from '../tuples/index.ts';
-import { columns, NO_STEP, parseAnswers } from './answers.ts';
+import { columns, type GivenAnswers, NO_STEP, parseAnswers } from './answers.ts';
 import type { BlockWriter, RoutedBlock } from './block-writer.ts';
 import { type Bytes, bytesOf } from './growable.ts';
 import { KeyFields } from './key-fields.ts';
 import { partitioner, type StageRoutes, type TupleRoutes } from './partitioner.ts';
 import { SelectionCursor, type TupleSelection } from './tuple-selection.ts';
 
-export interface CommitArgs extends TupleSelection, TupleRoutes {
-  /** the answers of exactly `count` inputs */
-  readonly answers: Uint8Array;
-  readonly count: number;
-  /** how the answers are written; default: pairs */
-  readonly form?: TextForm;
+export interface CommitArgs extends GivenAnswers, TupleSelection, TupleRoutes {
   /** the input block, for the ids */
   readonly block: Uint8Array;
 }
@@ -64,7 +58,7 @@ export interface Committed {
 export function commit(args: CommitArgs): Committed | AnswerFault {
   const input = decodeBlock(args.block);
   const answers = bytesOf(args.answers);
-  const bad = parseAnswers(answers, args.count, args.form);
+  const bad = parseAnswers(args);
   if (bad !== null) return answerFault(args, bad.answer, bad.line);
   const stages = [args, ...(args.also ?? [])];
   partitioner.begin(stages);
@@ -90,6 +84,7 @@ function route(
   const cursor = new SelectionCursor(args);
   const fields = keyBy.length === 0 ? null : new KeyFields(keyBy, undefined, isPython);
   const c = columns;
+  const { idHi, idLo } = input;
   let tuple = -1;
   for (let i = 0, answer = -1; i < c.count; i++) {
     for (; answer < c.answer[i]; answer++) tuple = cursor.next();
@@ -110,7 +105,7 @@ function route(
     writer.addValue(answers, c.valueAt[i], c.valueEnd[i]);
     if (inputFan !== null) addFanPath(writer, input, inputFan, tuple);
     if (c.step[i] !== NO_STEP) addFanStep(writer, c.step[i]);
-    writer.add(input.idHi[tuple], input.idLo[tuple]);
+    writer.add(idHi[tuple], idLo[tuple]);
   }
   return fields?.missing ?? [];
 }

@@ -19,8 +19,7 @@
  */
 import { unsetBytes } from '../core/index.ts';
 import type { FieldRef, SinkFormat } from '../job/index.ts';
-import type { TextForm } from '../tuples/index.ts';
-import { columns, parseAnswers } from './answers.ts';
+import { columns, type GivenAnswers, parseAnswers } from './answers.ts';
 import { type AnswerFault, answerFault } from './commit.ts';
 import { appendCsv } from './csv-field.ts';
 import { ByteSink, type Bytes, bytesOf } from './growable.ts';
@@ -30,12 +29,7 @@ import { KeyFields } from './key-fields.ts';
 import { RecordRow } from './record-row.ts';
 import type { TupleSelection } from './tuple-selection.ts';
 
-export interface FormatSinkArgs extends TupleSelection {
-  /** the answers of exactly `count` inputs */
-  readonly answers: Uint8Array;
-  readonly count: number;
-  /** how the answers are written; default: pairs */
-  readonly form?: TextForm;
+export interface FormatSinkArgs extends GivenAnswers, TupleSelection {
   readonly format: SinkFormat;
   /** of records, which are JSON objects; none: they stay as they are */
   readonly columns?: readonly string[];
@@ -97,7 +91,7 @@ const out = new ByteSink(64 * 1024);
 /** The lines for the destination file. */
 export function formatSink(args: FormatSinkArgs): SinkLines | AnswerFault {
   const answers = bytesOf(args.answers);
-  const bad = parseAnswers(answers, args.count, args.form);
+  const bad = parseAnswers(args);
   if (bad !== null) return answerFault(args, bad.answer, bad.line);
   const isRecord = args.form === 'records';
   const other = args.objectsOnly === true ? firstNonObject(answers.bytes) : null;

@@ -51,7 +51,7 @@ export {
   type WalRecord,
   type WalRecordKind,
 } from './record.ts';
-export { type FramedRecord, recordBytes } from './seal-records.ts';
+export { type FramedRecord, recordBytes, sealedCrc } from './seal-records.ts';
 export { sourceFormat, tableForStream } from './source-format.ts';
 export { splitJson } from './split-json.ts';
 export { type RecordFormat, recordFormatOf, splitRecords } from './split-records.ts';

@@ -10,9 +10,10 @@
  * In the form `records` the text is each value with a LF behind it, whatever the value holds. A block of text
  * is that already, and the result is a view of it.
  */
-import { assert, spareBytes } from '../core/index.ts';
-import { type Block, decodeBlock, TextBlock, type TextForm } from '../tuples/index.ts';
+import { assert, fault, spareBytes } from '../core/index.ts';
+import { type Block, copyLine, decodeBlock, TextBlock, type TextForm } from '../tuples/index.ts';
 import { type Bytes, bytesOf, copyBytes, STORE_SLACK } from './growable.ts';
+import { LineKey } from './line-key.ts';
 import { SelectionCursor, type TupleSelection } from './tuple-selection.ts';
 
 export interface IngestArgs extends TupleSelection {
@@ -48,9 +49,8 @@ export function ingest(args: IngestArgs): IngestResult {
   const block = decodeBlock(args.block);
   const until = Math.min(args.until ?? block.count, block.count);
   if (block instanceof TextBlock && isWhole(args) && until === block.count) {
-    const { buffer, byteOffset, length } = block.text;
-    const whole = new Uint8Array(buffer as ArrayBuffer, byteOffset, length);
-    return { text: whole, count: block.count, unspeakable: [] };
+    const text = args.form === 'records' ? (block.text as Uint8Array<ArrayBuffer>) : pairsOf(block);
+    if (text !== null) return { text, count: block.count, unspeakable: [] };
   }
   const unspeakable: number[] = [];
   const cursor = new SelectionCursor(args);
@@ -91,9 +91,39 @@ export function ingest(args: IngestArgs): IngestResult {
   return { text: text.subarray(0, at), count, unspeakable };
 }
 
-/** Whether an operator of records is given a block of them just as it is. */
-function isWhole({ form, skip, dead = [] }: IngestArgs): boolean {
-  return form === 'records' && skip === 0 && dead.length === 0;
+function isWhole({ skip, dead = [] }: IngestArgs): boolean {
+  return skip === 0 && dead.length === 0;
+}
+
+/** The pairs of a text block, without making its columns. Null if its keys have a newline. */
+function pairsOf({ count, text, firstKey }: TextBlock): Uint8Array<ArrayBuffer> | null {
+  const { prefix, number } = firstKey;
+  if (prefix.includes(LF)) return null;
+  const keyBytes = prefix.length + String(number + count).length;
+  const pairs = spareBytes.take(count * (FRAME_BYTES + keyBytes) + text.length + STORE_SLACK);
+  const key = new LineKey(Buffer.concat([Buffer.from('key: '), prefix]), number);
+  const [from, to] = [bytesOf(text).view, bytesOf(pairs).view];
+  const size = text.length;
+  let [lines, at, toAt] = [0, 0, 0];
+  for (; lines < count && at < size; lines++) {
+    key.take();
+    toAt = writeKey(key, to, toAt);
+    const length = copyLine(from, at, size, to, toAt);
+    at += length;
+    toAt += length;
+  }
+  if (lines < count || at < size) {
+    throw fault('BLOCK_INVALID', { problem: 'its text has another number of lines than declared' });
+  }
+  return pairs.subarray(0, toAt);
+}
+
+/** Writes the key line and `value: `; returns the offset after them. */
+function writeKey({ view, end }: LineKey, to: DataView, at: number): number {
+  for (let i = 0; i < end; i += 4) to.setInt32(at + i, view.getInt32(i, true), true);
+  to.setInt32(at + end, VALUE_BEGIN, true);
+  to.setInt32(at + end + 4, VALUE_END, true);
+  return at + end + 8;
 }
 
 /** One fast look at all bytes: nearly every block is clean. */

@@ -30,8 +30,11 @@ import { type Envelope, type KernelCall, openEnvelope } from './envelope.ts';
  */
 export const OFFLOAD_BYTES = 64 * 1024;
 
-/** This much work takes about half a second inline, which is what it costs to start a thread and optimize its code. */
-const START_BYTES = 256 * 1024 * 1024;
+/**
+ * Starting a thread and optimizing its code costs about half a second of CPU time, which operators may need. This much
+ * work takes two to three seconds inline, so the start adds at most a quarter to it.
+ */
+const START_BYTES = 1024 * 1024 * 1024;
 
 /** With more, the main thread could not keep them supplied. */
 const DEFAULT_THREADS_MAX = 4;

@@ -17,8 +17,8 @@ export class LineKey implements TupleKey, Bytes {
   #isFirst = true;
 
   constructor(prefix: Uint8Array, first: number) {
-    // 15 digits hold 2^48, and one more for the last increment.
-    this.bytes = Buffer.allocUnsafeSlow(prefix.length + 16);
+    // 15 digits hold 2^48, one more is for the last increment, and three let it be read in words.
+    this.bytes = Buffer.allocUnsafeSlow(prefix.length + 19);
     this.view = new DataView(this.bytes.buffer);
     this.bytes.set(prefix);
     this.#prefix = prefix.length;

@@ -11,6 +11,7 @@ import {
   type Block,
   decodeBlock,
   encodeBlock,
+  encodeTextBlock,
   TextBlock,
 } from '../tuples/index.ts';
 import { ByteSink, bytesOf } from './growable.ts';
@@ -58,7 +59,7 @@ const NO_ENDS = column();
  * @throws fault BLOCK_INVALID
  */
 export function mergeBlocks({ blocks }: MergeArgs): Uint8Array<ArrayBuffer> {
-  const text = blocks.length === 1 ? partOfText(blocks[0]) : null;
+  const text = mergeText(blocks);
   if (text !== null) return text;
   const parts = blocks.map(({ bytes, skip, until }) =>
     partOf(firstTuples(decodeBlock(bytes), until), skip),
@@ -78,11 +79,23 @@ export function mergeBlocks({ blocks }: MergeArgs): Uint8Array<ArrayBuffer> {
   return encodeBlock(block, (length) => spareBytes.take(length));
 }
 
-/** An operator that gets few records at a time gets text all the same; null: the block has none. */
-function partOfText({ bytes, skip, until }: MergePart): Uint8Array<ArrayBuffer> | null {
-  const block = decodeBlock(bytes);
-  if (!(block instanceof TextBlock)) return null;
-  return block.part(skip, until ?? block.count, (length) => spareBytes.take(length));
+/** Consecutive records of text blocks stay text; null for any others. */
+function mergeText(blocks: readonly MergePart[]): Uint8Array<ArrayBuffer> | null {
+  const parts = [];
+  let count = 0;
+  for (const { bytes, skip, until } of blocks) {
+    const block = decodeBlock(bytes);
+    if (!(block instanceof TextBlock) || skip === (until ?? block.count)) return null;
+    const part = block.part(skip, until ?? block.count);
+    const { source, first, keyPrefix } = parts[0] ?? part;
+    const follows = part.source === source && part.first === first + count;
+    if (!follows || Buffer.compare(part.keyPrefix, keyPrefix) !== 0) return null;
+    parts.push(part);
+    count += part.count;
+  }
+  if (parts.length === 0) return null;
+  const text = parts.map((part) => part.text);
+  return encodeTextBlock({ ...parts[0], count, text }, (length) => spareBytes.take(length));
 }
 
 /** The first `count` tuples of `block`, as views of it. */

@@ -1,7 +1,7 @@
 /**
  * How the sources of a job are cut into records. A Python stage that reads a source alone is given its text and cuts
  * that itself, which costs neither side anything; this includes the rows of a CSV file. Where other stages read the
- * source as well, all of them get records.
+ * source as well, all of them get records. Plain lines for any other single task travel as text too.
  */
 import {
   canonicalJson,
@@ -25,7 +25,11 @@ export function sourceFormat(
   source = spec.sources[index],
 ): RecordFormat {
   const format = recordFormatOf(source);
-  if (!isCutByStage(spec, index)) return format;
+  if (!isCutByStage(spec, index)) {
+    return format.kind === 'lines' && takesLines(spec, index)
+      ? { ...format, asText: true }
+      : format;
+  }
   const table = tableForStream(spec, index);
   if (table !== null) {
     const { delimiter, escapes } = table;
@@ -55,6 +59,14 @@ function isCutByStage({ stages }: Sources, index: number): boolean {
   if (readers.length !== 1) return false;
   const { protocol, movesState, part } = stages[readers[0] - 1];
   return protocol === 'batch' && !movesState && (part !== undefined || isReadAlone(stages));
+}
+
+/** True when source `index` is read by one task, under the keys that a text block implies. */
+function takesLines({ stages }: Sources, index: number): boolean {
+  const [reader, ...others] = sourceReaders(stages, index).map((stage) => stages[stage - 1]);
+  return (
+    others.length === 0 && reader?.tasks === 1 && reader.tasksMax <= 1 && reader.keyBy.length === 0
+  );
 }
 
 function hasSeveralFiles({ follow, pattern }: SourceSpec): boolean {

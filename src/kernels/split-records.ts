@@ -15,7 +15,8 @@ interface Escaping {
 
 /** How records are cut: everything about a source that its kernel must know. */
 export type RecordFormat =
-  | { readonly kind: 'lines' }
+  /** `asText`: in text blocks where all go to one task, which needs no `keyBy` */
+  | { readonly kind: 'lines'; readonly asText?: boolean }
   | { readonly kind: 'json' }
   | ({ readonly kind: 'table' } & TableFormat & Escaping)
   /** for operators that cut records themselves: text, where all go to one task; rows of a table keep their quotes */
@@ -52,6 +53,7 @@ function placeOf(column: number | string, names: readonly string[]): number {
 export function splitRecords({ format, ...given }: SplitRecordsArgs): SplitSourceResult {
   const args = { ...given, chunk: asMeant(given, format) };
   if (format?.kind === 'text') return splitForOperator(args, format.delimiter);
+  if (format?.kind === 'lines' && format.asText) return splitForOperator(args, null);
   if (format?.kind === 'table') return splitTable({ ...args, ...format });
   return format?.kind === 'json' ? splitJson(args) : splitSource(args);
 }

@@ -12,7 +12,7 @@ import {
   idHiOfFile,
   LINE_BYTES_MAX,
   lineOf,
-  newlineFrom,
+  skipLines,
   sourceOf,
   TEXT_TUPLES,
 } from '../tuples/index.ts';
@@ -22,6 +22,7 @@ import type { SplitSourceArgs, SplitSourceResult } from './split-source.ts';
 
 /** Text at which a block closes. Each block is a commit: a quarter of this took a quarter more processor time. */
 const TEXT_BYTES = 2 * 1024 * 1024;
+const LF = 10;
 const CR = 13;
 const QUOTE = 34;
 
@@ -31,33 +32,28 @@ export function splitText(args: SplitSourceArgs, isTable: boolean): SplitSourceR
   const idHi = args.file === undefined ? null : idHiOfFile(args.sourceIndex, args.file);
   const source = idHi === null ? args.sourceIndex : sourceOf(idHi);
   const linesBefore = idHi === null ? 0 : lineOf(idHi, 0);
-  const { bytes, view } = bytesOf(chunk);
+  const { bytes } = bytesOf(chunk);
   if (bytes.includes(CR) || (isTable && bytes.includes(QUOTE))) return null;
   const blocks: RoutedBlock[] = [];
   const size = bytes.length;
-  let [line, from, first] = [firstLine, 0, firstLine];
-  let at = 0;
-  const close = (): void => {
-    if (line === first) return;
-    const text = bytes.subarray(from, at);
-    const count = line - first;
-    const block = encodeTextBlock(
-      { count, source, keyPrefix, text, first: linesBefore + first },
-      (length) => spareBytes.take(length),
+  let [lines, from] = [0, 0];
+  while (lines < maxTuples && from < size) {
+    const most = Math.min(maxTuples - lines, TEXT_TUPLES);
+    let { count, end } = skipLines(bytes, from, Math.min(size, from + TEXT_BYTES), most);
+    if (count < most) {
+      // One more line: it crosses TEXT_BYTES, or ends the source without a LF.
+      const newline = bytes.indexOf(LF, end);
+      if ((newline < 0 ? size : newline) - end > LINE_BYTES_MAX) return null;
+      const isWhole = newline >= 0 || (final && end < size);
+      if (isWhole) [count, end] = [count + 1, newline < 0 ? size : newline + 1];
+    }
+    if (count === 0) break;
+    const [text, first] = [bytes.subarray(from, end), linesBefore + firstLine + lines];
+    const block = encodeTextBlock({ count, source, keyPrefix, text, first }, (length) =>
+      spareBytes.take(length),
     );
     blocks.push({ consumer: 0, count, bytes: block });
-    [from, first] = [at, line];
-  };
-  while (line < firstLine + maxTuples && at < size) {
-    const newline = newlineFrom(bytes, view, at, size);
-    if (newline < 0 && !final) break;
-    const end = newline < 0 ? size : newline;
-    if (end - at > LINE_BYTES_MAX) return null;
-    at = Math.min(end + 1, size);
-    line += 1;
-    if (at - from >= TEXT_BYTES || line - first === TEXT_TUPLES) close();
+    [lines, from] = [lines + count, end];
   }
-  close();
-  if (at === 0 && size > LINE_BYTES_MAX) return null;
-  return { consumedBytes: at, lines: line - firstLine, blocks, overlong: null, missing: [] };
+  return { consumedBytes: from, lines, blocks, overlong: null, missing: [] };
 }

@@ -28,6 +28,8 @@ export class PendingBatch {
   /** Inputs whose answers were handed over. */
   #delivered = 0;
   #parts: Uint8Array[] = [];
+  /** Only while there is a single part. */
+  #lineLengths: Uint32Array | undefined;
   /** What they have changed in the operator's state. */
   #changes: Uint8Array[] = [];
   #counted: NamedCount[] = [];
@@ -86,6 +88,7 @@ export class PendingBatch {
     const { answers, changes = [], counted = [], hasOwnState = false } = taken;
     this.#hasOwnState ||= hasOwnState;
     this.#overheadMs += taken.overheadMs ?? 0;
+    this.#lineLengths = this.#parts.length === 0 ? taken.lineLengths : undefined;
     this.#parts.push(answers);
     this.#changes.push(...changes);
     this.#counted.push(...counted);
@@ -148,10 +151,11 @@ export class PendingBatch {
     const detached = this.#detached.length === 0 ? {} : { detached: this.#detached };
     const feedback = this.#feedback === undefined ? {} : { feedback: this.#feedback };
     const more = { ...changes, ...counted, ...ownState, ...overhead, ...detached, ...feedback };
+    const lines = this.#lineLengths && { lineLengths: this.#lineLengths };
     this.#overheadMs = 0;
     this.#forgetAnswers();
     this.#delivered = this.answered;
-    return { count, answers, dead, ...more, rest };
+    return { count, answers, dead, ...lines, ...more, rest };
   }
 
   /** Some answers were not handed over. */
@@ -161,6 +165,7 @@ export class PendingBatch {
 
   #forgetAnswers(): void {
     this.#parts = [];
+    this.#lineLengths = undefined;
     this.#changes = [];
     this.#counted = [];
     this.#detached = [];

@@ -39,9 +39,8 @@ import type {
 
 const DEADLINE_MS = 60_000;
 const START_DEADLINE_MS = 120_000;
-const IN_FLIGHT_BYTES_MAX = 1024 * 1024;
-/** A stream takes a mebibyte of records in less time than this program may need for other work. */
-const RECORDS_IN_FLIGHT_BYTES_MAX = 4 * 1024 * 1024;
+/** Room for the batch that a process works on and for the next, so that it never waits for the engine. */
+const IN_FLIGHT_BYTES_MAX = 4 * 1024 * 1024;
 const CRASH_LIMIT = 3;
 /** Dispatched and not delivered, as a multiple of what the processes may hold (2, 3). */
 const UNDELIVERED_FACTOR = 2;
@@ -89,9 +88,7 @@ export class OperatorPool implements Operator {
     assert(processes >= 1, 'a pool has a process');
     this.#options = options;
     this.#protocol = openProtocol(options, options.crashLimit ?? CRASH_LIMIT);
-    const usual =
-      this.#protocol.form === 'records' ? RECORDS_IN_FLIGHT_BYTES_MAX : IN_FLIGHT_BYTES_MAX;
-    this.#inFlightMax = options.maxInFlightBytes ?? usual;
+    this.#inFlightMax = options.maxInFlightBytes ?? IN_FLIGHT_BYTES_MAX;
     const { log, clock, logger } = options;
     this.#ownLog = typeof log === 'string' ? new TaskLog({ path: log, clock, logger }) : null;
     this.#log = typeof log === 'string' ? this.#ownLog : (log ?? null);

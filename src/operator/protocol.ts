@@ -87,6 +87,8 @@ export interface AnswerBreach extends Breach {
 /** Answers of consecutive inputs, and those of the inputs that failed inside the process. */
 export interface TakenAnswers {
   readonly answers: Uint8Array;
+  /** See `ScannedAnswers`; only if they are known. */
+  readonly lineLengths?: Uint32Array | undefined;
   /** `index` counts from the first answer. */
   readonly dead: readonly DeadInput[];
   readonly detached?: readonly DetachedFailure[];

@@ -80,6 +80,8 @@ export interface BatchAnswer {
   readonly count: number;
   /** Answers of exactly `count` inputs, in the form of the operator; a dead input has no output. */
   readonly answers: Uint8Array;
+  /** See `ScannedAnswers`; only if they are known. */
+  readonly lineLengths?: Uint32Array | undefined;
   readonly dead: readonly DeadInput[];
   readonly detached?: readonly DetachedFailure[];
   readonly feedback?: InputFeedback;

@@ -69,6 +69,21 @@ export function payloadOf(parts: readonly Uint8Array[]): Payload {
   return { parts, bytes: bytesIn(parts), crc: crc32Of(parts) };
 }
 
+/** `head` followed by `parts`, which are not read if their CRC-32 is given. */
+export function payloadAfter(
+  head: Uint8Array,
+  parts: readonly Uint8Array[],
+  crc?: number,
+): Payload {
+  if (crc === undefined) return payloadOf([head, ...parts]);
+  const bytes = bytesIn(parts);
+  return {
+    parts: [head, ...parts],
+    bytes: head.length + bytes,
+    crc: crc32After(crc, bytes, crc32(head)),
+  };
+}
+
 /** The checksum of a payload in a segment. */
 export function saltedCrc({ crc, bytes }: Payload, salt: number): number {
   return crc32After(crc, bytes, salt);

@@ -21,7 +21,13 @@
 export type { SyncMode } from './committer.ts';
 export { type Disk, type DiskFile, errorCode, type OpenMode } from './disk.ts';
 export { diskFault } from './disk-fault.ts';
-export { ENTRY_HEADER_BYTES, ENTRY_PAYLOAD_MAX, type Payload, payloadOf } from './entry.ts';
+export {
+  ENTRY_HEADER_BYTES,
+  ENTRY_PAYLOAD_MAX,
+  type Payload,
+  payloadAfter,
+  payloadOf,
+} from './entry.ts';
 export { fencedDisk } from './fenced-disk.ts';
 export { freeBytes } from './free-bytes.ts';
 export {

@@ -31,8 +31,10 @@ const EMIT = word('emit');
 const KEY = word('key:');
 const VALU = word('valu');
 const UE = word('ue: ');
-const FILTER_BYTES = 6;
-const FORWARD_BYTES = 7;
+/** The verbs differ in length, so the lengths of valid lines describe the answers. */
+export const FILTER_BYTES = 6;
+export const FORWARD_BYTES = 7;
+export const EMIT_BYTES = 4;
 
 /** What the next line must be; a state of the reader, a plain number because readers are hot. */
 export const EXPECT_VERB = 0;
@@ -49,40 +51,87 @@ export function quoteLine(bytes: Buffer, at: number, length: number): string {
 /**
  * The offset of the first newline in [from, end), or -1. `view` covers the same bytes.
  *
- * Four bytes a step with the zero-byte test of Mycroft (1987): some 12 ns for lines of 20 to 60
- * bytes, where a byte loop takes 20 to 40 and the call of `indexOf` alone 35.
+ * Eight bytes a step: some 12 ns for lines of 20 to 60 bytes, where a byte loop takes 20 to 40 and the
+ * call of `indexOf` alone 35.
  */
 export function newlineFrom(bytes: Buffer, view: DataView, from: number, end: number): number {
-  const near = Math.min(end, from + NEAR_BYTES) - 3;
-  let word = from;
-  for (; word < near; word += 4) {
-    const zeroAtLf = view.getInt32(word, true) ^ 0x0a0a0a0a;
-    if (((zeroAtLf - 0x01010101) & ~zeroAtLf & 0x80808080) !== 0) break;
+  const near = Math.min(end, from + NEAR_BYTES) - 7;
+  let at = from;
+  for (; at < near; at += 8) {
+    const low = newlineMarks(view.getInt32(at, true));
+    const high = newlineMarks(view.getInt32(at + 4, true));
+    if ((low | high) !== 0) return low !== 0 ? at + firstMarked(low) : at + 4 + firstMarked(high);
   }
-  const stop = Math.min(end, word + 4);
-  for (let i = word; i < stop; i++) if (bytes[i] === LF) return i;
-  if (stop === end) return -1;
-  const far = bytes.indexOf(LF, stop);
-  return far < end ? far : -1;
+  if (end - at >= 8) {
+    const far = bytes.indexOf(LF, at);
+    return far < end ? far : -1;
+  }
+  for (; at < end; at++) if (bytes[at] === LF) return at;
+  return -1;
 }
 
 /**
- * The end of the line at `line`, as `newlineFrom` finds it. The usual verbs are known by two words, without a
- * search; `search` is where one goes on that has begun.
+ * Copies the line at `at` with its LF, which must be there, and returns its length. Up to three more bytes are written.
+ * @param end of `from`
  */
-export function answerLineEnd(
-  expect: number,
-  { bytes, view }: { readonly bytes: Buffer; readonly view: DataView },
-  line: number,
-  search: number,
+export function copyLine(
+  from: DataView,
+  at: number,
   end: number,
+  to: DataView,
+  toAt: number,
 ): number {
-  if (expect === EXPECT_VERB && end - line > FORWARD_BYTES) {
-    const word = view.getInt32(line, true);
-    if (word === FORW && view.getInt32(line + 4, true) === ARD_LF) return line + FORWARD_BYTES;
-    if (word === FILT && view.getInt32(line + 3, true) === TER_LF) return line + FILTER_BYTES;
+  let done = 0;
+  for (const last = end - at - 4; done <= last; done += 4) {
+    const word = from.getInt32(at + done, true);
+    to.setInt32(toAt + done, word, true);
+    const marks = newlineMarks(word);
+    if (marks !== 0) return done + firstMarked(marks) + 1;
   }
-  return newlineFrom(bytes, view, search, end);
+  for (let byte = 0; byte !== LF; done++) {
+    byte = from.getUint8(at + done);
+    to.setUint8(toAt + done, byte);
+  }
+  return done;
+}
+
+/** 0 if no byte of `word` is a newline; otherwise its lowest bit is in the first one (Mycroft, 1987). */
+const newlineMarks = (word: number): number => {
+  const zeroAtLf = word ^ 0x0a0a0a0a;
+  return ((zeroAtLf - 0x01010101) | 0) & ~zeroAtLf & (0x80808080 | 0);
+};
+
+const firstMarked = (marks: number): number => (31 - Math.clz32(marks & (0 - marks))) >> 3;
+
+/**
+ * Reads the usual answer at `at`: a whole `filter` or `forward`, without `emit`. Stores the lengths of its one or three
+ * lines from `lengths[line]` on, and returns its end. Returns -1 for anything else, which `answerStep` then has to read.
+ */
+export function plainAnswerEnd(
+  bytes: Buffer,
+  view: DataView,
+  at: number,
+  end: number,
+  lengths: Uint32Array,
+  line: number,
+): number {
+  if (end - at <= FORWARD_BYTES) return -1;
+  const word = view.getInt32(at, true);
+  if (word === FILT && view.getInt32(at + 3, true) === TER_LF) {
+    lengths[line] = FILTER_BYTES;
+    return at + FILTER_BYTES + 1;
+  }
+  if (word !== FORW || view.getInt32(at + 4, true) !== ARD_LF) return -1;
+  const key = at + FORWARD_BYTES + 1;
+  const keyEnd = newlineFrom(bytes, view, key, end);
+  if (!isKey(view, key, keyEnd - key)) return -1;
+  const value = keyEnd + 1;
+  const valueEnd = newlineFrom(bytes, view, value, end);
+  if (!isValue(view, value, valueEnd - value) || valueEnd - at > ANSWER_LINE_BYTES_MAX) return -1;
+  lengths[line] = FORWARD_BYTES;
+  lengths[line + 1] = keyEnd - key;
+  lengths[line + 2] = valueEnd - value;
+  return valueEnd + 1;
 }
 
 /** What to expect after this line, or -1 when it is not what was expected. */
@@ -102,7 +151,7 @@ function verb(view: DataView, at: number, length: number): number {
     const isForward = view.getInt32(at, true) === FORW && view.getInt32(at + 3, true) === WARD;
     return isForward ? EXPECT_FORWARD_KEY : -1;
   }
-  return length === 4 && view.getInt32(at, true) === EMIT ? EXPECT_EMIT_KEY : -1;
+  return length === EMIT_BYTES && view.getInt32(at, true) === EMIT ? EXPECT_EMIT_KEY : -1;
 }
 
 function isKey(view: DataView, at: number, length: number): boolean {

@@ -6,8 +6,8 @@
  * 1. The n-th answer belongs to the n-th input; nothing in the text says so, so one wrong line makes
  *    everything after it meaningless. Scanning stops for good at the first line that does not fit.
  * 2. Answers complete before that line can still be taken.
- * 3. Each byte is looked at once, however the stream is cut: the search for a newline goes on where
- *    the bytes ended the last time.
+ * 3. Each byte is looked at twice at most, however the stream is cut: the search for a newline goes on where
+ *    the bytes ended the last time. The lengths of the lines are kept, so that no kernel has to search again.
  * 4. Nothing is allocated per line or per answer. Bytes are copied twice: in by `push` (the caller
  *    may use its chunk again), out by `takeUpTo` (the result can be transferred).
  * 5. A line longer than `ANSWER_LINE_BYTES_MAX` is a mismatch, so a program that never ends its line
@@ -16,16 +16,20 @@
 import { assert, spareBytes } from '../core/index.ts';
 import {
   ANSWER_LINE_BYTES_MAX,
-  answerLineEnd,
   answerStep,
+  EMIT_BYTES,
   EXPECT_EMIT_KEY,
   EXPECT_EMIT_VALUE,
   EXPECT_VERB,
+  FILTER_BYTES,
+  newlineFrom,
+  plainAnswerEnd,
   quoteLine,
 } from './answer-grammar.ts';
 
 const LF = Buffer.from('\n');
 const FILTER = Buffer.from('filter\n');
+const PAIR_LINES = 2;
 const BUFFER_BYTES_MIN = 64 * 1024;
 /** An empty buffer larger than this is given back: one huge value is not paid for ever. */
 const BUFFER_BYTES_KEPT = 4 * 1024 * 1024;
@@ -38,29 +42,55 @@ export interface AnswerMismatch {
   readonly tooLong: boolean;
 }
 
+/** Whole answers that are known to be valid. */
+export interface ScannedAnswers {
+  /** in a buffer of their own, which may be given to `spareBytes` */
+  readonly answers: Uint8Array<ArrayBuffer>;
+  /** of each line, without its LF */
+  readonly lineLengths: Uint32Array;
+}
+
+/** The size of `count` answers whose lines begin at `lengths[first]`. */
+function extentOf(
+  lengths: Uint32Array,
+  first: number,
+  count: number,
+): { readonly lines: number; readonly bytes: number } {
+  let line = first;
+  let bytes = 0;
+  for (let left = count; left > 0; ) {
+    const verb = lengths[line++];
+    bytes += verb + 1;
+    if (verb !== EMIT_BYTES) left -= 1;
+    if (verb === FILTER_BYTES) continue;
+    bytes += lengths[line] + lengths[line + 1] + PAIR_LINES;
+    line += PAIR_LINES;
+  }
+  return { lines: line - first, bytes };
+}
+
 /** Counts and cuts answers; one per operator process. */
 export class AnswerScanner {
   #buffer = Buffer.allocUnsafeSlow(BUFFER_BYTES_MIN);
   #view = new DataView(this.#buffer.buffer);
-  /** Stream offset of `#buffer[0]`. */
-  #base = 0;
   /** Buffer offsets: first byte not taken, start of the current line, where to search on, end. */
   #start = 0;
   #line = 0;
   #search = 0;
   #end = 0;
   #expect: number = EXPECT_VERB;
-  /** Stream offsets of the ends of the answers `#taken`, `#taken + 1`, ... */
-  #ends = new Float64Array(1024);
-  #endsHead = 0;
-  #endsTail = 0;
+  /** Lengths of the lines that were not taken, from `#head` to `#tail`. */
+  #lengths = new Uint32Array(1024);
+  #head = 0;
+  #tail = 0;
+  #answered = 0;
   #taken = 0;
   #mismatch: AnswerMismatch | null = null;
   #hasEmits = false;
 
   /** Complete answers seen since the beginning, taken or not. */
   get answered(): number {
-    return this.#taken + (this.#endsTail - this.#endsHead);
+    return this.#answered;
   }
 
   /** The first line that is not an answer, once seen; the stream is of no use after it. */
@@ -87,24 +117,20 @@ export class AnswerScanner {
     this.#scan();
   }
 
-  /**
-   * The bytes of the answers from the last one taken up to `n` (cumulative, exclusive), in a buffer
-   * of their own that may be given to `spareBytes`; null when they have not all arrived.
-   */
-  takeUpTo(n: number): Uint8Array<ArrayBuffer> | null {
-    const count = n - this.#taken;
-    assert(count >= 0, 'answers are taken once, in order');
-    if (count > this.#endsTail - this.#endsHead) return null;
-    if (count === 0) return new Uint8Array(0);
-    this.#endsHead += count;
+  /** The answers from the last one taken up to `n` (cumulative, exclusive); null when they have not all arrived. */
+  takeUpTo(n: number): ScannedAnswers | null {
+    assert(n >= this.#taken, 'answers are taken once, in order');
+    if (n > this.#answered) return null;
+    const { lines, bytes } = extentOf(this.#lengths, this.#head, n - this.#taken);
+    const lineLengths = this.#lengths.slice(this.#head, this.#head + lines);
+    const answers = spareBytes.take(bytes);
+    answers.set(this.#buffer.subarray(this.#start, this.#start + bytes));
     this.#taken = n;
-    const end = this.#ends[this.#endsHead - 1] - this.#base;
-    const bytes = spareBytes.take(end - this.#start);
-    bytes.set(this.#buffer.subarray(this.#start, end));
-    this.#start = end;
-    if (this.#endsHead === this.#endsTail) this.#endsHead = this.#endsTail = 0;
+    this.#head += lines;
+    this.#start += bytes;
+    if (this.#head === this.#tail) this.#head = this.#tail = 0;
     if (this.#start === this.#end) this.#rewind();
-    return bytes;
+    return { answers, lineLengths };
   }
 
   /**
@@ -119,39 +145,46 @@ export class AnswerScanner {
   }
 
   #scan(): void {
-    const bytes = this.#buffer;
-    const view = this.#view;
-    const from = { bytes, view };
-    const end = this.#end;
-    let line = this.#line;
-    let search = this.#search;
-    let expect = this.#expect;
-    for (;;) {
-      const newline = answerLineEnd(expect, from, line, search, end);
-      const length = (newline < 0 ? end : newline) - line;
-      if (length > ANSWER_LINE_BYTES_MAX) {
-        this.#refuse(line, length);
-        return;
-      }
-      if (newline < 0) break;
-      const next = answerStep(expect, view, line, length);
-      if (next < 0) {
-        this.#refuse(line, length);
-        return;
-      }
-      search = line = newline + 1;
-      if (next === EXPECT_VERB && expect !== EXPECT_EMIT_VALUE) this.#complete(line);
-      else if (next === EXPECT_EMIT_KEY) this.#hasEmits = true;
-      expect = next;
-    }
-    this.#line = line;
-    this.#search = end;
-    this.#expect = expect;
+    do {
+      if (this.#tail + PAIR_LINES >= this.#lengths.length) this.#makeRoomForLengths();
+      if (this.#expect === EXPECT_VERB && this.#search === this.#line) this.#scanPlainAnswers();
+    } while (this.#scanLine());
   }
 
-  #complete(end: number): void {
-    if (this.#endsTail === this.#ends.length) this.#makeRoomForEnds();
-    this.#ends[this.#endsTail++] = this.#base + end;
+  /** Leaves room for the length of one more line. */
+  #scanPlainAnswers(): void {
+    const bytes = this.#buffer;
+    const view = this.#view;
+    const lengths = this.#lengths;
+    const end = this.#end;
+    const last = lengths.length - PAIR_LINES - 1;
+    while (this.#tail < last) {
+      const next = plainAnswerEnd(bytes, view, this.#line, end, lengths, this.#tail);
+      if (next < 0) return;
+      this.#tail += lengths[this.#tail] === FILTER_BYTES ? 1 : 1 + PAIR_LINES;
+      this.#search = this.#line = next;
+      this.#answered += 1;
+    }
+  }
+
+  /** False if the next line is incomplete or wrong. */
+  #scanLine(): boolean {
+    const newline = newlineFrom(this.#buffer, this.#view, this.#search, this.#end);
+    const length = (newline < 0 ? this.#end : newline) - this.#line;
+    const next =
+      newline < 0 ? this.#expect : answerStep(this.#expect, this.#view, this.#line, length);
+    if (next < 0 || length > ANSWER_LINE_BYTES_MAX) {
+      this.#refuse(this.#line, length);
+      return false;
+    }
+    this.#search = newline < 0 ? this.#end : newline + 1;
+    if (newline < 0) return false;
+    if (next === EXPECT_VERB && this.#expect !== EXPECT_EMIT_VALUE) this.#answered += 1;
+    else if (next === EXPECT_EMIT_KEY) this.#hasEmits = true;
+    this.#lengths[this.#tail++] = length;
+    this.#line = this.#search;
+    this.#expect = next;
+    return true;
   }
 
   #refuse(at: number, length: number): void {
@@ -159,14 +192,14 @@ export class AnswerScanner {
     this.#mismatch = { answer: this.answered, line, tooLong: length > ANSWER_LINE_BYTES_MAX };
   }
 
-  #makeRoomForEnds(): void {
-    const live = this.#ends.subarray(this.#endsHead, this.#endsTail);
-    const roomy = live.length * 2 <= this.#ends.length;
-    const target = roomy ? this.#ends : new Float64Array(this.#ends.length * 2);
+  #makeRoomForLengths(): void {
+    const live = this.#lengths.subarray(this.#head, this.#tail);
+    const roomy = live.length * 2 <= this.#lengths.length;
+    const target = roomy ? this.#lengths : new Uint32Array(this.#lengths.length * 2);
     target.set(live);
-    this.#ends = target;
-    this.#endsTail -= this.#endsHead;
-    this.#endsHead = 0;
+    this.#lengths = target;
+    this.#tail -= this.#head;
+    this.#head = 0;
   }
 
   #makeRoom(extra: number): void {
@@ -196,7 +229,6 @@ export class AnswerScanner {
 
   /** The byte at `by` is now at the front of the buffer. */
   #shift(by: number): void {
-    this.#base += by;
     this.#start -= by;
     this.#line -= by;
     this.#search -= by;

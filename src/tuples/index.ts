@@ -8,21 +8,17 @@
  *
  *   const scanner = new AnswerScanner();
  *   scanner.push(chunk);
- *   const answers = scanner.takeUpTo(scanner.answered);
+ *   const { answers } = scanner.takeUpTo(scanner.answered);
  */
 export {
   ANSWER_LINE_BYTES_MAX,
-  answerLineEnd,
-  answerStep,
-  EXPECT_EMIT_KEY,
-  EXPECT_EMIT_VALUE,
-  EXPECT_FORWARD_KEY,
+  copyLine,
+  EMIT_BYTES,
   EXPECT_FORWARD_VALUE,
-  EXPECT_VERB,
+  FILTER_BYTES,
   newlineFrom,
-  quoteLine,
 } from './answer-grammar.ts';
-export { type AnswerMismatch, AnswerScanner } from './answer-scanner.ts';
+export { type AnswerMismatch, AnswerScanner, type ScannedAnswers } from './answer-scanner.ts';
 export {
   BLOCK_BYTES,
   BLOCK_TUPLES,
@@ -44,6 +40,7 @@ export {
   withNotice,
   withoutNotice,
 } from './notice.ts';
+export { skipLines } from './skip-lines.ts';
 export {
   decodeSlots,
   encodeSlots,
@@ -63,6 +60,7 @@ export {
   TEXT_BLOCK_HEAD,
   TEXT_TUPLES,
   TextBlock,
+  type TextBlockArgs,
 } from './text-block.ts';
 export type { TextForm } from './text-form.ts';
 export {

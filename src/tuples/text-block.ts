@@ -5,12 +5,13 @@
  *
  * 1. `text` has `count` lines, each with a LF behind it. The records are numbered on from the id of the first;
  *    their keys are the prefix and that number. So the block says the same as one with columns.
- * 2. The columns are made when somebody reads them: for a dead letter, or for an operator that wants tuples.
- * 3. A part of a block is a block of text again.
+ * 2. The columns are made when somebody reads them: for example for a dead letter.
+ * 3. A part of a block is a block of text again, and so are consecutive blocks that are joined.
  */
-import { assert, fault, unsetBytes } from '../core/index.ts';
+import { assert, bytesIn, fault, unsetBytes } from '../core/index.ts';
 import type { Block, Fan } from './block-columns.ts';
 import { BlockReader } from './block-reader.ts';
+import { skipLines } from './skip-lines.ts';
 import { idHiOf, lineOf, numberOf, sourceOf } from './tuple-id.ts';
 
 export const TEXT_BLOCK_VERSION = 2;
@@ -18,7 +19,7 @@ const FIELDS = 6;
 /** The first byte of a text block: a CBOR array of its fields. */
 export const TEXT_BLOCK_HEAD = 0x80 | FIELDS;
 
-/** Records at which a block of text closes: it is never joined with others, so it may have more than those. */
+/** Records at which a block of text closes. Only small ones are joined, so it may have more than a block of columns. */
 export const TEXT_TUPLES = 32 * 1024;
 
 const BSTR = 2 << 5;
@@ -34,9 +35,11 @@ export interface TextBlockArgs {
   readonly source: number;
   readonly first: number;
   readonly keyPrefix: Uint8Array;
-  /** the records; the last one may lack its LF */
-  readonly text: Uint8Array;
+  /** the records, whole or in pieces; the last one may lack its LF */
+  readonly text: Uint8Array | readonly Uint8Array[];
 }
+
+type DecodedText = TextBlockArgs & { readonly text: Uint8Array };
 
 /** @param take where its memory comes from */
 export function encodeTextBlock(
@@ -44,8 +47,8 @@ export function encodeTextBlock(
   take: (length: number) => Uint8Array<ArrayBuffer> = unsetBytes,
 ): Uint8Array<ArrayBuffer> {
   const { count, source, first, keyPrefix, text } = args;
-  const isOpen = text.length === 0 || text[text.length - 1] !== LF;
-  const length = text.length + (isOpen ? 1 : 0);
+  const pieces = text instanceof Uint8Array ? [text] : text;
+  const length = bytesIn(pieces) + (pieces.at(-1)?.at(-1) === LF ? 0 : 1);
   const out = take(HEAD_BYTES + keyPrefix.length + length);
   const view = new DataView(out.buffer, out.byteOffset);
   out[0] = TEXT_BLOCK_HEAD;
@@ -56,14 +59,17 @@ export function encodeTextBlock(
     view.setBigUint64(at + 1, BigInt(number));
     at += 9;
   }
-  for (const [bytes, size] of [
-    [keyPrefix, keyPrefix.length],
-    [text, length],
+  for (const [parts, size] of [
+    [[keyPrefix], keyPrefix.length],
+    [pieces, length],
   ] as const) {
     out[at] = BSTR | WIDTH_4;
     view.setUint32(at + 1, size);
-    out.set(bytes, at + 5);
-    at += 5 + size;
+    at += 5;
+    for (const part of parts) {
+      out.set(part, at);
+      at += part.length;
+    }
   }
   out[out.length - 1] = LF;
   return out;
@@ -95,10 +101,11 @@ export class TextBlock implements Block {
   readonly count: number;
   readonly text: Uint8Array;
   readonly fan: Fan | null = null;
-  readonly #args: TextBlockArgs;
+  readonly #args: DecodedText;
+  #ids: Ids | null = null;
   #columns: Columns | null = null;
 
-  constructor(args: TextBlockArgs) {
+  constructor(args: DecodedText) {
     this.count = args.count;
     this.text = args.text;
     this.#args = args;
@@ -110,12 +117,20 @@ export class TextBlock implements Block {
     return { hi: idHiOf(source, first), lo: first >>> 0 };
   }
 
+  /** The key of the first record is `prefix` and `number`. */
+  get firstKey(): { readonly prefix: Uint8Array; readonly number: number } {
+    const { source, first, keyPrefix } = this.#args;
+    return { prefix: keyPrefix, number: numberOf(idHiOf(source, first), first) };
+  }
+
   get idHi(): Uint32Array {
-    return this.#read().idHi;
+    this.#ids ??= idsOf(this.#args);
+    return this.#ids.idHi;
   }
 
   get idLo(): Uint32Array {
-    return this.#read().idLo;
+    this.#ids ??= idsOf(this.#args);
+    return this.#ids.idLo;
   }
 
   get keyEnds(): Uint32Array {
@@ -134,18 +149,19 @@ export class TextBlock implements Block {
     return this.#read().values;
   }
 
-  /** The bytes of a block of its records from number `skip` on, up to number `until` (3). */
-  part(
-    skip: number,
-    until: number,
-    take?: (length: number) => Uint8Array<ArrayBuffer>,
-  ): Uint8Array<ArrayBuffer> {
+  /** Its records from number `skip` on, up to number `until` (3). */
+  part(skip: number, until: number): DecodedText {
     assert(skip < until && until <= this.count, 'a part has records of its block');
     const { source, first, keyPrefix, text } = this.#args;
     const from = behindLines(text, 0, skip);
     const to = until === this.count ? text.length : behindLines(text, from, until - skip);
-    const part = { count: until - skip, source, first: first + skip, keyPrefix };
-    return encodeTextBlock({ ...part, text: text.subarray(from, to) }, take);
+    return {
+      count: until - skip,
+      source,
+      first: first + skip,
+      keyPrefix,
+      text: text.subarray(from, to),
+    };
   }
 
   #read(): Columns {
@@ -156,37 +172,45 @@ export class TextBlock implements Block {
 
 /** Where so many lines from place `at` on end. */
 function behindLines(text: Uint8Array, at: number, lines: number): number {
-  let end = at;
-  for (let i = 0; i < lines; i++) {
-    end = text.indexOf(LF, end) + 1;
-    if (end === 0) throw invalid('its text has fewer lines than declared');
-  }
+  const { count, end } = skipLines(text, at, text.length, lines);
+  if (count < lines) throw invalid('its text has fewer lines than declared');
   return end;
 }
 
-type Columns = Omit<Block, 'count' | 'fan'>;
+type Ids = Pick<Block, 'idHi' | 'idLo'>;
+type Columns = Omit<Block, 'count' | 'fan' | keyof Ids>;
 
-function columnsOf({ count, source, first, keyPrefix, text }: TextBlockArgs): Columns {
-  const words = (): Uint32Array => new Uint32Array(count);
-  const [idHi, idLo, keyEnds, valueEnds] = [words(), words(), words(), words()];
-  const values = unsetBytes(text.length - count);
-  const keys: Uint8Array[] = [];
-  let [at, keyEnd, valueEnd] = [0, 0, 0];
+function idsOf({ count, source, first }: DecodedText): Ids {
+  const idHi = new Uint32Array(count).fill(idHiOf(source, first));
+  const idLo = new Uint32Array(count);
+  const low = first | 0;
+  for (let i = 0; i < count; i++) idLo[i] = low + i;
+  idHi.fill(idHiOf(source, first + count - 1), 2 ** 32 - (first >>> 0)); // where the low word wraps
+  return { idHi, idLo };
+}
+
+function columnsOf({ count, source, first, keyPrefix, text }: DecodedText): Columns {
+  const [keyEnds, valueEnds] = [new Uint32Array(count), new Uint32Array(count)];
+  const prefix = Buffer.from(keyPrefix).toString('latin1');
+  const values = Buffer.from(text);
+  let [keys, at, valueEnd] = ['', 0, 0];
   for (let i = 0; i < count; i++) {
-    const end = text.indexOf(LF, at);
+    const end = values.indexOf(LF, at);
     if (end < 0) throw invalid('its text has fewer lines than declared');
-    values.set(text.subarray(at, end), valueEnd);
+    values.copyWithin(valueEnd, at, end);
     valueEnd += end - at;
-    const hi = idHiOf(source, first + i);
-    const number = Buffer.from(String(numberOf(hi, first + i)));
-    keys.push(keyPrefix, number);
-    keyEnd += keyPrefix.length + number.length;
-    [idHi[i], idLo[i], keyEnds[i], valueEnds[i]] = [hi, first + i, keyEnd, valueEnd];
+    keys += prefix + numberOf(idHiOf(source, first + i), first + i);
+    keyEnds[i] = keys.length;
+    valueEnds[i] = valueEnd;
     at = end + 1;
   }
   if (at !== text.length) throw invalid('its text has more lines than declared');
-  assert(valueEnd === values.length, 'the values are the text without its line ends');
-  return { idHi, idLo, keyEnds, valueEnds, keys: Buffer.concat(keys), values };
+  return {
+    keyEnds,
+    valueEnds,
+    keys: Buffer.from(keys, 'latin1'),
+    values: values.subarray(0, valueEnd),
+  };
 }
 
 function invalid(problem: string): Error {

@@ -157,13 +157,13 @@ test('by default the threads start by themselves, but only after much work', asy
   t.teardown(() => pool.close());
   // One record is taken from each MiB, which keeps the test short.
   const args = { ...sourceArgs, chunk: Buffer.alloc(2 ** 20, 'a\n'), maxTuples: 1 };
-  for (let i = 0; i < 255; i++) await pool.run('source', args);
+  for (let i = 0; i < 1023; i++) await pool.run('source', args);
   t.is(pool.usage.threads, 0);
   await pool.run('source', args);
   t.true(pool.usage.threads > 0);
   await pool.warm();
   await pool.run('source', args);
-  t.deepEqual(pool.stats, { inline: 256, offloaded: 1 });
+  t.deepEqual(pool.stats, { inline: 1024, offloaded: 1 });
 });
 
 test('a thread that dies rejects its call, and the pool goes on', async (t) => {

@@ -1,9 +1,9 @@
 import test from 'ava';
 import fc from 'fast-check';
-import { mergeBlocks, splitRecords } from '../../src/kernels/index.ts';
+import { ingest, mergeBlocks, splitRecords } from '../../src/kernels/index.ts';
 import { decodeBlock, encodeTextBlock, evenSlots, TextBlock } from '../../src/tuples/index.ts';
 import { type Split, valuesOf } from './chunks.ts';
-import { tuplesOf } from './tuples.ts';
+import { lineBytes, tuplesOf } from './tuples.ts';
 
 const sizes = fc.array(fc.integer({ min: 1, max: 40 }), { minLength: 1, maxLength: 5 });
 const anyText = (characters: string): fc.Arbitrary<string> =>
@@ -128,4 +128,61 @@ test('a part of a block of text is text, with the numbers and keys of its record
     }),
     { seed: 1, numRuns: 200 },
   );
+});
+
+test('text blocks give an operator the same pairs, and its outputs the same ids, as columns', (t) => {
+  const places = fc.constantFrom(
+    { firstLine: 0 },
+    { firstLine: 95 },
+    { firstLine: 2 ** 32 - 3 },
+    { firstLine: 7, file: 70_000 },
+  );
+  const values = fc.array(
+    lineBytes(20).filter((line) => !line.includes(13)),
+    { minLength: 2 },
+  );
+  const prefixes = fc.constantFrom('', 'ä.txt:', 'a\nb:');
+  fc.assert(
+    fc.property(values, places, prefixes, fc.nat(), (list, place, prefix, at) => {
+      const split = (by: Split, from: number, to?: number): Uint8Array => {
+        const chunk = Buffer.concat(list.slice(from, to).flatMap((line) => [line, Buffer.of(10)]));
+        const firstLine = place.firstLine + from;
+        return by({ ...args, ...place, firstLine, keyPrefix: Buffer.from(prefix), chunk }).blocks[0]
+          .bytes;
+      };
+      const cut = 1 + (at % (list.length - 1));
+      const merged = (by: Split, order: readonly number[]): Uint8Array => {
+        const halves = [split(by, 0, cut), split(by, cut)];
+        return mergeBlocks({ blocks: order.map((i) => ({ bytes: halves[i], skip: 0 })) });
+      };
+      t.true(decodeBlock(merged(lines, [0, 1])) instanceof TextBlock);
+      for (const order of [[0], [0, 1], [1, 0]]) {
+        const [text, columns] = [merged(lines, order), merged(splitRecords, order)];
+        t.deepEqual(tuplesOf(decodeBlock(text)), tuplesOf(decodeBlock(columns)));
+        t.deepEqual(ingest({ block: text, skip: 0 }), ingest({ block: columns, skip: 0 }));
+      }
+    }),
+    { seed: 1, numRuns: 150 },
+  );
+});
+
+test('a large chunk becomes several text blocks, with every line once', (t) => {
+  const sizes = [...new Array(70_000).fill(1), 3 * 2 ** 20, ...new Array(3000).fill(1000), 5];
+  const chunk = Buffer.from(sizes.map((size) => 'x'.repeat(size)).join('\n'));
+  const { blocks, consumedBytes } = lines({ ...args, chunk, maxTuples: sizes.length });
+  const texts = blocks.map(({ bytes }) => ingest({ block: bytes, skip: 0, form: 'records' }));
+  t.is(consumedBytes, chunk.length);
+  t.deepEqual(
+    texts.map(({ count }) => count),
+    [32_768, 32_768, 4465, 2096, 905],
+  );
+  t.true(Buffer.concat(texts.map(({ text }) => text)).equals(Buffer.from(`${chunk}\n`)));
+});
+
+test('pairs are not made of a text block whose line count is wrong', (t) => {
+  for (const count of [1, 3]) {
+    const text = Buffer.from('a\nb\n');
+    const block = encodeTextBlock({ count, source: 0, first: 0, keyPrefix: args.keyPrefix, text });
+    t.throws(() => ingest({ block, skip: 0 }), { code: 'BLOCK_INVALID' });
+  }
 });

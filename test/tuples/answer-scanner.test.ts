@@ -31,7 +31,7 @@ test('answers are found however the stream is cut', (t) => {
       t.is(scanner.mismatch, null);
       t.is(scanner.takeUpTo(replies.length + 1), null);
       texts.forEach((text, i) => {
-        t.deepEqual(Buffer.from(scanner.takeUpTo(i + 1) ?? 'none'), text);
+        t.deepEqual(Buffer.from(scanner.takeUpTo(i + 1)?.answers ?? 'none'), text);
       });
       t.is(scanner.pendingBytes, 0);
     }),
@@ -48,10 +48,10 @@ test('taking in between changes nothing about what follows', (t) => {
     scanner.push(bytes(text.slice(0, 5)));
     scanner.push(bytes(text.slice(5)));
     if (i % 7 === 0)
-      taken += Buffer.from(scanner.takeUpTo(Math.max(0, i - 3)) ?? 'none').toString();
+      taken += Buffer.from(scanner.takeUpTo(Math.max(0, i - 3))?.answers ?? 'none').toString();
     if (i % 7 === 0) scanner.takeUpTo(Math.max(0, i - 3));
   }
-  taken += Buffer.from(scanner.takeUpTo(9000) ?? 'none').toString();
+  taken += Buffer.from(scanner.takeUpTo(9000)?.answers ?? 'none').toString();
   t.is(taken, sent);
 });
 
@@ -72,7 +72,7 @@ test('the first wrong line is quoted with the number of its answer', (t) => {
     scanner.push(bytes(`filter\nemit\nkey: a\nvalue: b\n${line}\nfilter\n`));
     t.deepEqual(scanner.mismatch, { answer: 1, line, tooLong: false }, line);
     t.is(scanner.answered, 1);
-    t.deepEqual(Buffer.from(scanner.takeUpTo(1) ?? 'none'), bytes('filter\n'));
+    t.deepEqual(Buffer.from(scanner.takeUpTo(1)?.answers ?? 'none'), bytes('filter\n'));
   }
 });
 
@@ -111,7 +111,7 @@ test('the longest line is allowed', (t) => {
   scanner.push(text.subarray(0, 9_999_999));
   scanner.push(text.subarray(9_999_999));
   t.is(scanner.answered, 1);
-  t.is(Buffer.compare(scanner.takeUpTo(1) ?? Buffer.alloc(0), text), 0);
+  t.is(Buffer.compare(scanner.takeUpTo(1)?.answers ?? Buffer.alloc(0), text), 0);
 });
 
 test("what was taken is the taker's own, and the pushed chunk is free again", (t) => {
@@ -120,7 +120,7 @@ test("what was taken is the taker's own, and the pushed chunk is free again", (t
   scanner.push(chunk);
   chunk.fill(0);
   scanner.push(bytes('ter\n'));
-  const taken = scanner.takeUpTo(2) ?? new Uint8Array(0);
+  const taken = scanner.takeUpTo(2)?.answers ?? new Uint8Array(0);
   scanner.push(bytes('forward\n'));
   t.is(Buffer.from(taken).toString(), 'filter\nfilter\n');
   t.is(taken.byteLength, taken.buffer.byteLength);

@@ -1,7 +1,10 @@
 import { join } from 'node:path';
+import { crc32 } from 'node:zlib';
 import test from 'ava';
 import { silentLog } from '../../src/core/index.ts';
+import type { WriterEntry } from '../../src/hydfs/index.ts';
 import { decodeRecord, frameRecord, KernelPool } from '../../src/kernels/index.ts';
+import { payloadAfter, payloadOf } from '../../src/storage/index.ts';
 import { WalWriter } from '../../src/worker/commits/wal-writer.ts';
 
 function entry(seq: number, bytes: number) {
@@ -69,4 +72,16 @@ test('no record reaches the log after a thread has died with one', async (t) => 
     [entry(1, 2 ** 20), entry(2, 9)].map((each) => t.throwsAsync(wal.append(each))),
   );
   await t.throwsAsync(wal.append(entry(3, 9)));
+});
+
+test('the checksum that a record passes to the store is that of its bytes', async (t) => {
+  const prefix = Buffer.from('request');
+  const append = async ({ parts, crc }: WriterEntry): Promise<void> => {
+    t.is(crc, crc32(Buffer.concat(parts)));
+    t.deepEqual(payloadAfter(prefix, parts, crc), payloadOf([prefix, ...parts]));
+  };
+  const wal = new WalWriter({ append }, new KernelPool({ threads: 0, log: silentLog }));
+  const sizes = [0, 1, 31, 4097, 100_003];
+  t.plan(2 * sizes.length);
+  for (const [i, size] of sizes.entries()) await wal.append(entry(i + 1, size));
 });

@@ -48,6 +48,8 @@ export class RecordCutter {
   readonly #keyPrefix: Uint8Array;
   readonly #buffer: TextBuffer;
   #recordBytes = RECORD_BYTES_GUESS;
+  /** The last cut filled a block, and what it left would make only a small one. */
+  #hasRemainder = false;
 
   constructor(options: RecordCutterOptions) {
     this.#options = options;
@@ -70,6 +72,8 @@ export class RecordCutter {
    */
   async take(first: number, most: number): Promise<CutRecords | null> {
     const buffer = this.#buffer;
+    if (this.#hasRemainder) await buffer.fill(this.limit);
+    this.#hasRemainder = false;
     do {
       const cut = buffer.drained ? null : await this.#cut(first, most);
       if (cut !== null) return cut;
@@ -80,7 +84,8 @@ export class RecordCutter {
   async #cut(first: number, most: number): Promise<CutRecords | null> {
     const { kernels, file, fileNumber, routes, sourceIndex, format, scale = 1 } = this.#options;
     const buffer = this.#buffer;
-    const maxTuples = Math.min(most, format.kind === 'text' ? TEXT_TUPLES : scale * BLOCK_TUPLES);
+    const full = format.kind === 'text' ? TEXT_TUPLES : scale * BLOCK_TUPLES;
+    const maxTuples = Math.min(most, full);
     for (let chunk = this.#portion(maxTuples); ; chunk = buffer.bytes) {
       const result = await kernels.run('source', {
         format,
@@ -97,6 +102,7 @@ export class RecordCutter {
       if (result.overlong !== null) throw fault('SOURCE_LINE_TOO_LONG', { tuple });
       if (result.unclosed === true) throw fault('SOURCE_QUOTE_OPEN', { place: `record ${tuple}` });
       const text = chunk.subarray(0, result.consumedBytes);
+      this.#hasRemainder = result.lines === full && buffer.bytes.length < 1.5 * text.length;
       if (text.length > 0) return this.#used(text, result);
       // A record longer than expected: look at more.
       if (chunk.length === buffer.bytes.length) return null;

@@ -10,6 +10,7 @@
 import { crc32, fault, isFault, type Timer, unsetBytes } from '../../core/index.ts';
 import type { FileLocation, SourceSpec } from '../../job/index.ts';
 import { type RecordFormat, sourceFormat } from '../../kernels/index.ts';
+import { BLOCK_BYTES } from '../../tuples/index.ts';
 import { fileLocation, sourceLocation } from '../locations.ts';
 import { openInput } from '../open-input.ts';
 import type { Source, SourceOptions, SourceStep } from '../source.ts';
@@ -323,7 +324,7 @@ function readScale({ spec }: SourceOptions['plan']): number {
 }
 
 function readBytesFor({ kind }: RecordFormat, sources: number, scale: number): number {
-  const wanted = kind === 'text' ? TEXT_READ_BYTES : scale * READ_BYTES;
+  const wanted = kind === 'text' ? TEXT_READ_BYTES : Math.max(BLOCK_BYTES, scale * READ_BYTES);
   return Math.max(READ_BYTES, Math.min(wanted, TEXT_READ_BYTES_ALL / sources));
 }
 

@@ -94,8 +94,8 @@ export class ClusterFiles implements FileSystem {
     options: WriterOptions = {},
   ): Promise<FileWriter> {
     const position = await this.#open(name, { writer, epoch, ...options });
-    const append = async ({ seq, parts, meta }: WriterEntry): Promise<void> => {
-      const numbers = { writer, epoch, seq, parts };
+    const append = async ({ seq, parts, crc, meta }: WriterEntry): Promise<void> => {
+      const numbers = { writer, epoch, seq, parts, crc };
       await this.#append(name, meta === undefined ? numbers : { ...numbers, meta: meta.slice() });
     };
     return { name, position, append };

@@ -85,8 +85,8 @@ export class ServedFiles implements PrimaryFiles {
     else if (options.create) await this.#context.firstUse.of(name, point);
     const { files } = this.#context;
     const { position } = await this.#noting(point, files.openWriter(name, writer, epoch, options));
-    const append = async ({ seq, parts, meta }: WriterEntry): Promise<void> => {
-      await this.appendAs(name, { writer, epoch, seq, parts, ...(meta ? { meta } : {}) });
+    const append = async ({ seq, parts, crc, meta }: WriterEntry): Promise<void> => {
+      await this.appendAs(name, { writer, epoch, seq, parts, crc, ...(meta ? { meta } : {}) });
     };
     return { name, position, append };
   }
@@ -301,12 +301,12 @@ export class ServedFiles implements PrimaryFiles {
   #place(
     { point, file }: Served,
     stored: StoredFile,
-    { writer, epoch, seq, parts, meta }: WriterAppend,
+    { writer, epoch, seq, parts, crc, meta }: WriterAppend,
   ): Served & { readonly done: Promise<void> } {
     let bytes = 0;
     for (const part of parts) bytes += part.length;
     const request = { kind: 'append', writer, epoch, seq, bytes } as const;
-    const append = stored.append({ ...request, meta: meta?.slice() ?? NO_META }, parts);
+    const append = stored.append({ ...request, meta: meta?.slice() ?? NO_META }, parts, crc);
     const done = this.#noting(point, append);
     // it is waited for by whoever gets it; until then it may fail without being looked at
     done.catch(() => {});

@@ -31,6 +31,8 @@ export interface WriterAppend {
   readonly epoch: number;
   readonly seq: number;
   readonly parts: readonly Uint8Array[];
+  /** See `WriterEntry`. */
+  readonly crc?: number | undefined;
   readonly meta?: Uint8Array;
 }
 
@@ -62,7 +64,7 @@ export interface StoredFile {
   /** Entries below are durable. */
   readonly durableIndex: number;
   /** An append of a client, decided and placed in this turn; as `FileWriter.append`. */
-  append(request: AppendRequest, parts: readonly Uint8Array[]): Promise<void>;
+  append(request: AppendRequest, parts: readonly Uint8Array[], crc?: number): Promise<void>;
   /**
    * Places entries of another replica in one turn, the first as entry `index`, which must be
    * `nextIndex`; resolves when they are durable.

@@ -3,6 +3,7 @@
  *
  *   frame = head length (u32, little endian) | data length (u32, little endian) | head | data
  */
+import { spareBytes } from '../../core/index.ts';
 
 const SIZES_BYTES = 8;
 /** What a process may say in one frame: far more than a moment's results. */
@@ -10,6 +11,7 @@ const FRAME_BYTES_MAX = 1024 * 1024 * 1024;
 
 export interface Frame {
   readonly head: Readonly<Record<string, unknown>>;
+  /** may be given to `spareBytes` */
   readonly data: Buffer;
 }
 
@@ -26,14 +28,18 @@ export function frameHead(head: object, dataBytes = 0): Buffer {
 
 /** Puts frames together from a stream that arrives in any pieces. */
 export class FrameReader {
-  #pieces: Buffer[] = [];
-  #bytes = 0;
-  /** Bytes that are needed before anything can be read. */
-  #wanted = SIZES_BYTES;
+  /** Receives the frame that is incomplete; `#sizes` until its length is known. */
+  #frame: Buffer;
+  readonly #sizes = Buffer.alloc(SIZES_BYTES);
+  #filled = 0;
+
+  constructor() {
+    this.#frame = this.#sizes;
+  }
 
   /** True within a frame. */
   get isWithin(): boolean {
-    return this.#bytes > 0;
+    return this.#filled > 0;
   }
 
   /**
@@ -41,23 +47,29 @@ export class FrameReader {
    * @throws SyntaxError, RangeError for bytes that are no frame
    */
   *push(piece: Buffer): Generator<Frame> {
-    this.#pieces.push(piece);
-    this.#bytes += piece.length;
-    while (this.#bytes >= this.#wanted) {
-      const bytes = this.#pieces.length === 1 ? this.#pieces[0] : Buffer.concat(this.#pieces);
-      this.#pieces = [bytes];
-      const dataAt = SIZES_BYTES + bytes.readUInt32LE(0);
-      const end = dataAt + bytes.readUInt32LE(4);
-      if (end > FRAME_BYTES_MAX) throw new RangeError(`${end} bytes is too long`);
-      this.#wanted = end;
-      if (bytes.length < end) return;
-      const head: unknown = JSON.parse(bytes.toString('utf8', SIZES_BYTES, dataAt));
-      if (head === null || typeof head !== 'object')
-        throw new SyntaxError('the head is not a JSON object');
-      this.#pieces = bytes.length === end ? [] : [bytes.subarray(end)];
-      this.#bytes = bytes.length - end;
-      this.#wanted = SIZES_BYTES;
-      yield { head: head as Frame['head'], data: bytes.subarray(dataAt, end) };
+    for (let at = 0; at < piece.length; ) {
+      const copied = piece.copy(this.#frame, this.#filled, at);
+      at += copied;
+      this.#filled += copied;
+      if (this.#frame === this.#sizes && this.#filled === SIZES_BYTES) this.#begin();
+      if (this.#filled === this.#frame.length) yield this.#finish();
     }
+  }
+
+  #begin(): void {
+    const size = SIZES_BYTES + this.#sizes.readUInt32LE(0) + this.#sizes.readUInt32LE(4);
+    if (size > FRAME_BYTES_MAX) throw new RangeError(`${size} bytes is too long`);
+    const { buffer, byteOffset } = spareBytes.take(size);
+    this.#frame = Buffer.from(buffer, byteOffset, size);
+  }
+
+  #finish(): Frame {
+    const frame = this.#frame;
+    [this.#frame, this.#filled] = [this.#sizes, 0];
+    const dataAt = SIZES_BYTES + this.#sizes.readUInt32LE(0);
+    const head: unknown = JSON.parse(frame.toString('utf8', SIZES_BYTES, dataAt));
+    if (head === null || typeof head !== 'object')
+      throw new SyntaxError('the head is not a JSON object');
+    return { head: head as Frame['head'], data: frame.subarray(dataAt) };
   }
 }

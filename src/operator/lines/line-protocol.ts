@@ -2,7 +2,7 @@
  * The line protocol (`src/manual/operators.md`): tuples as `key: K` and `value: V`, answered one by one.
  */
 import { present } from '../../core/index.ts';
-import { AnswerScanner } from '../../tuples/index.ts';
+import { AnswerScanner, type ScannedAnswers } from '../../tuples/index.ts';
 import { type Exit, OperatorProcess } from '../operator-process.ts';
 import { DEATHS_MAX } from '../poison-detector.ts';
 import type {
@@ -118,9 +118,10 @@ class LineSession implements ProtocolSession {
   }
 
   take(n: number): TakenAnswers {
-    const answers = this.#next(n);
+    const { answers, lineLengths } = this.#next(n);
     if (answers.length > n * FILTER.length) this.#owesResults = false;
-    return this.#scanner.hasEmits ? takeDeaths(answers, this.#mark) : { answers, dead: [] };
+    const taken = this.#scanner.hasEmits ? takeDeaths(answers, this.#mark) : { answers, dead: [] };
+    return taken.answers === answers ? { ...taken, lineLengths } : taken;
   }
 
   faultAtEnd(exit: Exit, log: string): string | null {
@@ -132,7 +133,7 @@ class LineSession implements ProtocolSession {
   }
 
   lastWords(): LastWords {
-    const answers = this.#next(this.#scanner.answered - this.#taken);
+    const { answers } = this.#next(this.#scanner.answered - this.#taken);
     const hasTalked = this.#isMereTalk && this.#said?.trim() !== '';
     return {
       outputs: lastOutputs(answers),
@@ -141,7 +142,7 @@ class LineSession implements ProtocolSession {
     };
   }
 
-  #next(n: number): Uint8Array {
+  #next(n: number): ScannedAnswers {
     this.#taken += n;
     return present(this.#scanner.takeUpTo(this.#taken), 'only complete answers are taken');
   }

@@ -9,7 +9,12 @@
  *       own, so no record is written directly until it has.
  */
 import type { FileWriter } from '../../hydfs/index.ts';
-import type { FramedRecord, KernelPool, KernelResult } from '../../kernels/index.ts';
+import {
+  type FramedRecord,
+  type KernelPool,
+  type KernelResult,
+  sealedCrc,
+} from '../../kernels/index.ts';
 
 export interface WalEntry {
   readonly seq: number;
@@ -78,6 +83,8 @@ export class WalWriter {
   }
 
   #write({ seq, record, meta }: WalEntry, head: Uint8Array): Promise<void> {
-    return this.#writer.append({ seq, parts: [head, ...record.blocks], meta });
+    const { blocks } = record;
+    const crc = sealedCrc({ head, blocks });
+    return this.#writer.append({ seq, parts: [head, ...blocks], crc, meta });
   }
 }

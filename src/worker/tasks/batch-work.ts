@@ -72,6 +72,7 @@ interface Answered {
   readonly dead?: readonly number[];
   readonly count: number;
   readonly answers: Uint8Array;
+  readonly lineLengths?: Uint32Array | undefined;
 }
 
 interface Shaped {
@@ -157,11 +158,11 @@ export class BatchWork {
     tags: BatchTags = {},
   ): Promise<IngestResult & { readonly block: Uint8Array | null }> {
     const form = this.#form;
-    const joined = (text: Uint8Array, count: number) => {
-      const block = opaqueBlock(text, count, position);
+    const joined = (texts: readonly Uint8Array[], count: number) => {
+      const block = opaqueBlock(texts, count, position, (length) => spareBytes.take(length));
       return { block, ...ingest({ block, skip: 0, form }) };
     };
-    if (tags.ended === true) return Promise.resolve(joined(EMPTY_RECORD, 1));
+    if (tags.ended === true) return Promise.resolve(joined([EMPTY_RECORD], 1));
     const areLines = this.#opening !== undefined && isOpaque(this.#opening, tags);
     if (!areLines || blocks.length === 1) return this.#kernels.run('dedup', { blocks, form });
     // The ids of opaque lines mean nothing, so their texts are simply joined.
@@ -169,7 +170,10 @@ export class BatchWork {
       this.#kernels.run('dedup', { blocks: [each], form: 'records' }),
     );
     return Promise.all(parts).then((all) =>
-      joined(Buffer.concat(all.map(({ text }) => text)), tuples),
+      joined(
+        all.map(({ text }) => text),
+        tuples,
+      ),
     );
   }
 
@@ -181,13 +185,13 @@ export class BatchWork {
     inputs: readonly ConsumedInput[],
   ): Promise<StagedBatch> {
     const { block, tuples, shape, tags } = prepared;
-    const { count, answers, dead, changes, counted } = answer;
+    const { count, answers, lineLengths, dead, changes, counted } = answer;
     // outputs that do not tell their inputs are given to those that did not fail
     const silent = this.#form === 'records' ? dead.map(({ index }) => index) : [];
     const alive = count - silent.length;
     const selection = { shape, block, from, dead: alive === 0 ? [] : silent };
     const shaped = await this.#shape(
-      { ...selection, count: alive, answers },
+      { ...selection, count: alive, answers, lineLengths },
       prepared.position + from,
     );
     spareBytes.give(answers);
@@ -281,8 +285,8 @@ export class BatchWork {
   }
 
   /** Gives every output to every consumer stage, or to the sink. */
-  async #shapeAll({ shape, block, from, dead, count, answers }: Answered): Promise<Shaped> {
-    const input = { answers, count, form: this.#form, skip: from, dead };
+  async #shapeAll({ shape, block, from, ...answered }: Answered): Promise<Shaped> {
+    const input = { ...answered, form: this.#form, skip: from };
     if (shape.kind === 'lines') {
       const result = await this.#kernels.run('sink', { ...input, ...shape });
       if (result.kind === 'mismatch') throw await this.#mismatch(block, result);

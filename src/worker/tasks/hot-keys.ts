@@ -5,7 +5,7 @@
  * each, so a few counters are kept: a key that has none takes that of the rarest, with its count (Metwally et al.,
  * "Efficient computation of frequent and top-k elements", 2005). What was long ago counts less and less.
  */
-import { decodeBlock } from '../../tuples/index.ts';
+import { decodeBlock, TextBlock } from '../../tuples/index.ts';
 
 /** Counters. A key with more than this part of all inputs is never missed. */
 const COUNTERS = 64;
@@ -32,7 +32,9 @@ export class HotKeys {
   take(bytes: Uint8Array, now: number): void {
     if (now - this.#lookedAt < LOOK_MS) return;
     this.#lookedAt = now;
-    const { keys, keyEnds, count } = decodeBlock(bytes);
+    const block = decodeBlock(bytes);
+    if (block instanceof TextBlock) return; // each of its keys occurs once
+    const { keys, keyEnds, count } = block;
     const step = Math.max(1, Math.floor(count / KEYS));
     for (let i = this.#seen % step; i < count; i += step) {
       const start = i === 0 ? 0 : keyEnds[i - 1];

@@ -5,7 +5,14 @@
  *
  * Lines for another part are opaque. They travel as text blocks, so the engine does nothing per line.
  */
-import { encodeTextBlock, SOURCES_MAX, TEXT_TUPLES } from '../../tuples/index.ts';
+import type { unsetBytes } from '../../core/index.ts';
+import {
+  encodeTextBlock,
+  SOURCES_MAX,
+  skipLines,
+  TEXT_TUPLES,
+  type TextBlockArgs,
+} from '../../tuples/index.ts';
 
 /** All lines of an answer for one task of one output. */
 export interface Section {
@@ -18,7 +25,7 @@ export interface Section {
 const LF = 10;
 const HEADER = /^(\d+) (\d+) (\d+) (\d+)$/;
 const HEADER_BYTES_MAX = 64;
-/** A block is closed after the line that takes it over this size. */
+/** Only a block with a single line is larger. */
 const BLOCK_TEXT_BYTES = 1024 * 1024;
 
 /** The sections of an answer, joined by output and task; or the header that is malformed. */
@@ -44,9 +51,14 @@ export function readSections({ buffer, byteOffset, length }: Uint8Array): Sectio
 }
 
 /** A block of lines that are no records of a source. `first` only makes their ids differ. */
-export function opaqueBlock(text: Uint8Array, count: number, first: number): Uint8Array {
+export function opaqueBlock(
+  text: TextBlockArgs['text'],
+  count: number,
+  first: number,
+  take?: typeof unsetBytes,
+): Uint8Array {
   const keyPrefix = new Uint8Array(0);
-  return encodeTextBlock({ count, source: SOURCES_MAX - 1, first, keyPrefix, text });
+  return encodeTextBlock({ count, source: SOURCES_MAX - 1, first, keyPrefix, text }, take);
 }
 
 /** The lines of a section in blocks that a channel can carry. */
@@ -58,13 +70,12 @@ export function opaqueBlocks(
     return [{ count, bytes: opaqueBlock(text, count, first) }];
   }
   const blocks = [];
-  let [start, lines, before] = [0, 0, first];
-  for (let at = 0; at < text.length; ) {
-    at = text.indexOf(LF, at) + 1;
-    lines += 1;
-    if (lines < TEXT_TUPLES && at - start < BLOCK_TEXT_BYTES && at < text.length) continue;
-    blocks.push({ count: lines, bytes: opaqueBlock(text.subarray(start, at), lines, before) });
-    [start, lines, before] = [at, 0, before + lines];
+  for (let [start, before] = [0, first]; start < text.length; ) {
+    const limit = Math.min(text.length, start + BLOCK_TEXT_BYTES);
+    const near = skipLines(text, start, limit, TEXT_TUPLES);
+    const { count: lines, end } = near.count > 0 ? near : skipLines(text, start, text.length, 1);
+    blocks.push({ count: lines, bytes: opaqueBlock(text.subarray(start, end), lines, before) });
+    [start, before] = [end, before + lines];
   }
   return blocks;
 }
