@@ -287,6 +287,16 @@ class Inputs(io.RawIOBase):
         return size
 
 
+class BufferedInputs(io.BufferedReader):
+    """The script's sys.stdin.buffer."""
+
+    closed = False  # as in Inputs
+
+    def close(self):
+        super().close()
+        self.closed = True
+
+
 def report(what):
     if status_fd is not None:
         try:
@@ -388,7 +398,7 @@ def make_streams(source, target):
     inputs, collector = source, target
     settings = dict(encoding='utf-8', errors='surrogateescape', newline='\n')
     sys.stdin = sys.__stdin__ = io.TextIOWrapper(
-        io.BufferedReader(inputs, INPUT_BYTES), **settings)
+        BufferedInputs(inputs, INPUT_BYTES), **settings)
     sys.stdin._CHUNK_SIZE = INPUT_BYTES
     sys.stdin.mode = 'r'
     sys.stdout = sys.__stdout__ = answers = Answers(collector, **settings)

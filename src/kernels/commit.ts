@@ -77,7 +77,7 @@ function route(
   args: CommitArgs,
   answers: Bytes,
   input: Block,
-  { slots, keyBy = [], isPython }: StageRoutes,
+  { consumers, slots, keyBy = [], isPython }: StageRoutes,
   first: number,
 ): readonly number[] {
   const inputFan = input.fan === null ? null : bytesOf(input.fan.bytes);
@@ -98,7 +98,7 @@ function route(
       keyAt = fields.at;
       keyEnd = fields.end;
     }
-    const consumer = first + slots[slotOf(key.bytes, keyAt, keyEnd)];
+    const consumer = consumers === 1 ? first : first + slots[slotOf(key.bytes, keyAt, keyEnd)];
     const payload = keyEnd - keyAt + c.valueEnd[i] - c.valueAt[i];
     const writer = partitioner.writer(consumer, payload);
     writer.addKey(key, keyAt, keyEnd);
