@@ -2,7 +2,7 @@
  * Loaded by each test process of a whole `npm test`: what test files import of `src` comes from the one
  * script that RAINSTORM_TEST_SOURCES names (packaging/test-sources.mjs). Modules that it lacks are read
  * from the tree. The first test file of a group loads the others (test-groups.mjs), and their tests take turns
- * (grouped-tests.mjs).
+ * (grouped-tests.mjs). The modules of `test` are read from copies without types.
  */
 import { readFileSync } from 'node:fs';
 import { createRequire, registerHooks } from 'node:module';
@@ -14,9 +14,10 @@ const root = dirname(dirname(import.meta.dirname));
 const [src, test] = ['src', 'test'].map((name) => `${pathToFileURL(join(root, name)).href}/`);
 const load = createRequire(import.meta.url);
 const { compile } = load('../packaging/launcher.cjs');
-const { RAINSTORM_TEST_GROUPS: file } = process.env;
+const { RAINSTORM_TEST_GROUPS: file, RAINSTORM_TEST_SOURCES: sources } = process.env;
 const groups = file === undefined ? {} : JSON.parse(readFileSync(file));
 const turns = new URL('grouped-tests.mjs', import.meta.url).href;
+const late = new URL('late-optimization.mjs', import.meta.url).href;
 let isGroup = false;
 /** What the script exports, once it was run. */
 let loadersByPath = null;
@@ -39,7 +40,7 @@ registerHooks({
     return next(specifier, context);
   },
   load(url, context, next) {
-    if (url.endsWith('.test.ts')) return withOthers(next(url, context), fileURLToPath(url));
+    if (url.startsWith(test) && url.endsWith('.ts')) return testModule(url);
     if (!url.endsWith(MARK)) return next(url, context);
     const name = url.slice(src.length, -MARK.length);
     exported.set(name, loaders()[name]());
@@ -47,18 +48,26 @@ registerHooks({
   },
 });
 
-/** The module of a test file, with the others of its group, and the end of its tests. */
-function withOthers(module, path) {
-  const others = groups[path] ?? [];
-  isGroup ||= others.length > 0;
-  if (!isGroup) return module;
-  const imports = others.map((other) => `import ${JSON.stringify(pathToFileURL(other).href)};`);
-  const end = `import { endFile } from ${JSON.stringify(turns)}; endFile();`;
-  return { ...module, source: [module.source, ...imports, end].join('\n') };
+function testModule(url) {
+  const stripped = readFileSync(`${sources}.test/${url.slice(test.length)}`, 'utf8');
+  const added = url.endsWith('.test.ts') ? [importOf(late), ...others(fileURLToPath(url))] : [];
+  return { format: 'module', source: [stripped, ...added].join('\n'), shortCircuit: true };
+}
+
+function importOf(url) {
+  return `import ${JSON.stringify(url)};`;
+}
+
+/** The lines that load the other files of a group, and mark the end of the tests of this one. */
+function others(path) {
+  const imports = (groups[path] ?? []).map((other) => importOf(pathToFileURL(other).href));
+  isGroup ||= imports.length > 0;
+  if (!isGroup) return [];
+  return [...imports, `import { endFile } from ${JSON.stringify(turns)}; endFile();`];
 }
 
 function loaders() {
-  loadersByPath ??= runSources(process.env.RAINSTORM_TEST_SOURCES);
+  loadersByPath ??= runSources(sources);
   return loadersByPath;
 }
 

@@ -2,7 +2,7 @@
  * The program for the tests that run its commands: a script that `node` starts like the executable,
  * from its text and its compiled code beside it. The tree takes ten times the work, since its types
  * have to be taken out each time. `node --snapshot-blob PROGRAM.blob PROGRAM ...` goes on from the heap with the
- * loaded program, as the executable does, and saves half of a start again.
+ * loaded program, as the executable does, and saves half of a start again; it needs PROGRAM_FLAGS.
  */
 
 import { execFile } from 'node:child_process';
@@ -10,6 +10,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
+import { PROGRAM_FLAGS } from '../lib/node-flags.mjs';
 import { node24, root } from '../lib/setup.mjs';
 import { bundle, moduleText } from './bundle.mjs';
 import { startNode } from './compiled-code.mjs';
@@ -29,9 +30,9 @@ sink: { file: out.txt }
 
 /**
  * Writes it to the file `path`, and what it reads to files whose names begin like that. `plugins` of the
- * bundler may change it.
+ * bundler may change it. It has to be started with the Node.js options `flags`.
  */
-export async function writeProgram(path, nodeMajor, plugins = []) {
+export async function writeProgram(path, nodeMajor, plugins = [], flags = []) {
   const texts = await textsInside(nodeMajor);
   writeFileSync(`${path}.json`, JSON.stringify(texts));
   const { RAINSTORM_TEST_PROGRAM: made = '' } = process.env;
@@ -39,7 +40,7 @@ export async function writeProgram(path, nodeMajor, plugins = []) {
     made === '' ? await writeLibraries(`${path}.`, nodeMajor) : libraryFiles(`${made}.`);
   const text = await bundle('src/main.ts', texts, nodeMajor, { files, plugins, isTight: true });
   writeFileSync(`${path}.txt`, moduleText(text), 'latin1');
-  await compileAll(`${path}.txt`, `${path}.bin`);
+  await compileAll(`${path}.txt`, `${path}.bin`, flags);
   writeFileSync(
     path,
     `const { readFileSync } = require('node:fs');
@@ -60,19 +61,19 @@ export async function textsInside(nodeMajor) {
 
 /** Writes the program to the file `path` as `writeProgram` does, and to `path`.blob as a heap that has it loaded. */
 export async function writeLoadedProgram(path, nodeMajor) {
-  await writeProgram(path, nodeMajor);
+  await writeProgram(path, nodeMajor, [], PROGRAM_FLAGS);
   const [text, compiled] = [`${path}.txt`, `${path}.loading.bin`];
   // V8 takes compiled code for a snapshot only from a process that did not start from one itself.
-  const flags = ['--no-node-snapshot'];
+  const flags = [...PROGRAM_FLAGS, '--no-node-snapshot'];
   await compileAll(text, compiled, flags);
   await inNewFolder((folder) => startNode([node24, ...flags], text, compiled, folder));
   const env = { ...process.env, RAINSTORM_TEXT: text, RAINSTORM_COMPILED: compiled };
   const words = ['--snapshot-blob', `${path}.blob`, '--build-snapshot', LAUNCHER];
-  await promisify(execFile)(node24, words, { env });
+  await promisify(execFile)(node24, [...PROGRAM_FLAGS, ...words], { env });
 }
 
 /** Has the program run a job, and writes what was compiled for it. */
-function compileAll(text, compiled, flags = []) {
+function compileAll(text, compiled, flags) {
   return inNewFolder(async (cwd) => {
     writeFileSync(join(cwd, 'job.yaml'), JOB);
     writeFileSync(join(cwd, 'in.csv'), 'one\ntwo\n');

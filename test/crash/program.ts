@@ -6,6 +6,7 @@ import { copyFileSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'nod
 import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
+import { PROGRAM_FLAGS } from '../../scripts/lib/node-flags.mjs';
 import { bundle } from '../../scripts/packaging/bundle.mjs';
 import { textsInside, writeProgram } from '../../scripts/packaging/test-program.mjs';
 import { projectRoot, rainstormCommand } from '../helpers/processes.ts';
@@ -42,7 +43,7 @@ export class Workshop {
     const plugins = [patchesPlugin(patches)];
     const texts = await textsInside(NODE_MAJOR);
     writeFileSync(main, await bundle('src/main.ts', texts, NODE_MAJOR, { plugins }));
-    return { command: [process.execPath, main], env: largePages };
+    return { command: [process.execPath, ...PROGRAM_FLAGS, main], env: largePages };
   }
 
   /**
@@ -54,8 +55,8 @@ export class Workshop {
   ): Promise<Readonly<Record<K, Program>>> {
     this.#built += 1;
     const main = join(this.#dir, `${this.#built}.cjs`);
-    await writeProgram(main, NODE_MAJOR, [variantsPlugin(variants)]);
-    const command = [process.execPath, main];
+    await writeProgram(main, NODE_MAJOR, [variantsPlugin(variants)], PROGRAM_FLAGS);
+    const command = [process.execPath, ...PROGRAM_FLAGS, main];
     const named = Object.keys(variants).map((name) => {
       return [name, { command, env: { ...largePages, RAINSTORM_VARIANT: name } }];
     });

@@ -17,8 +17,6 @@ export interface Patch {
   readonly to: string;
 }
 
-const SOURCE = /[\\/]src[\\/].*\.ts$/;
-
 export type Variants = Readonly<Record<string, readonly Patch[]>>;
 
 /** @throws Error when the text is not there exactly once, so that no plant silently stops being one */
@@ -34,7 +32,7 @@ export function patchesPlugin(patches: readonly Patch[]): Plugin {
   return {
     name: 'patches',
     setup(build) {
-      build.onLoad({ filter: SOURCE }, ({ path }) => {
+      build.onLoad({ filter: filterOf(modules) }, ({ path }) => {
         const contents = modules.get(path)?.get('only');
         return contents === undefined ? undefined : { contents, loader: 'ts' };
       });
@@ -48,7 +46,7 @@ export function variantsPlugin(variants: Variants): Plugin {
   return {
     name: 'variants',
     setup(build) {
-      build.onLoad({ filter: SOURCE, namespace: 'file' }, ({ path }) => {
+      build.onLoad({ filter: filterOf(modules), namespace: 'file' }, ({ path }) => {
         const texts = modules.get(path);
         if (texts === undefined) return undefined;
         return { contents: choice(path, texts), loader: 'ts', resolveDir: dirname(path) };
@@ -61,6 +59,12 @@ export function variantsPlugin(variants: Variants): Plugin {
       });
     },
   };
+}
+
+/** Matches the changed modules alone: each match costs the bundler a round trip to this process. */
+function filterOf(modules: ReadonlyMap<string, unknown>): RegExp {
+  const paths = [...modules.keys()].map((path) => path.replace(/[.*+?^${}()|[\]\\]/g, '\\$&'));
+  return RegExp(`^(?:${paths.join('|')})$`);
 }
 
 /** By path: the text of each variant that changes the module, and under '' what it is without one. */

@@ -16,6 +16,7 @@ import { join } from 'node:path';
 import type { Readable, Writable } from 'node:stream';
 import { setImmediate } from 'node:timers/promises';
 import type { ExecutionContext } from 'ava';
+import { PROGRAM_FLAGS } from '../../scripts/lib/node-flags.mjs';
 import { present, systemClock } from '../../src/core/index.ts';
 import { until, untilText } from './poll.ts';
 import { type ProcessTree, signal, watchTree } from './process-tree.ts';
@@ -68,7 +69,7 @@ export function rainstormCommand(): readonly string[] {
   const { RAINSTORM_BIN: executable = '', RAINSTORM_TEST_PROGRAM: script = '' } = process.env;
   if (executable !== '') return [executable];
   if (script === '') return [process.execPath, join(projectRoot, 'src', 'main.ts')];
-  return [process.execPath, '--snapshot-blob', `${script}.blob`, script];
+  return [process.execPath, ...PROGRAM_FLAGS, '--snapshot-blob', `${script}.blob`, script];
 }
 
 /** Runs the program to its end. */
