@@ -40,10 +40,12 @@ export function seededRandom(seed: number): Random {
     d = rotl(d, 11);
     return result;
   };
-  return {
-    u32,
-    bytes: (length) => Uint8Array.from({ length }, () => u32() & 255),
+  const bytes = (length: number): Uint8Array => {
+    const result = new Uint8Array(length);
+    for (let i = 0; i < length; i++) result[i] = u32();
+    return result;
   };
+  return { u32, bytes };
 }
 
 /** Uniform integer in [low, high). */
