@@ -1,5 +1,9 @@
 """Runs a stream piece by piece in this process, which `Stream.test` does not show."""
 
+from functools import cache
+from unittest import mock
+
+from rainstorm import _memory
 from rainstorm.graph.graph import Graph
 from rainstorm.graph.nodes import Sink
 from rainstorm.graph.planner import plan
@@ -7,6 +11,12 @@ from rainstorm.runtime.builder import Builder
 from rainstorm.runtime.context import Context, Input
 from rainstorm.runtime.runner import Runner
 from rainstorm.runtime.sinks import ListSink
+
+
+def opens_many_workers(test):
+    """Decorates a test whose workers would spend most of their time searching the test's modules for state."""
+    test = mock.patch.object(_memory, 'nodes_of', cache(_memory.nodes_of))(test)
+    return mock.patch('rainstorm.variables.watch.is_user_module', lambda module: False)(test)
 
 
 def graph_of(stream):

@@ -8,7 +8,7 @@ from unittest import mock
 
 from test_windows import as_tuples, expected_sessions, expected_windows
 
-from harness import graph_of
+from harness import graph_of, opens_many_workers
 import rainstorm
 from rainstorm.format2 import lines as format2
 from rainstorm._slots import SLOTS, number_of_key, slot_of_record
@@ -183,6 +183,7 @@ class Tasks(unittest.TestCase):
         self.assertEqual(job.results(), right, (options, records))
         self.assertEqual(sum(fold.late for fold in job.folds), len(too_late), (options, records))
 
+    @opens_many_workers
     @mock.patch.multiple('rainstorm.hosts.worker', PART_SECONDS=0, GROWTH=1, SLICE_SECONDS=1e6)
     @mock.patch('rainstorm.runtime.aggregation.CHUNK_RECORDS', 2)
     @mock.patch('rainstorm.state.store.SNAPSHOT_KEYS', 1)

@@ -7,7 +7,7 @@ import unittest
 from pathlib import Path
 from unittest import mock
 
-from harness import graph_of
+from harness import graph_of, opens_many_workers
 import rainstorm
 from engine import Process
 from fake_engine import FakeEngine
@@ -91,6 +91,7 @@ class Pieces(unittest.TestCase):
         (_, results, members), = worker.connection.frames
         return members['records'], members['counts'], results, [one['record'] for one in members.get('failed', ())]
 
+    @opens_many_workers
     def test_the_answer_is_the_same_however_a_batch_is_cut_into_pieces(self):
         dice = random.Random(1)
         for _ in range(200):
