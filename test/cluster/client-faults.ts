@@ -95,7 +95,9 @@ export async function clientsLoseNothing(
     what: 'the others to go on without the primary',
     deadlineMs: LONG_MS,
   });
+  for (const client of others) client.isSlow = true;
   await sleep(systemClock, CUT_MS);
+  for (const client of others) client.isSlow = false;
   cut.end(primary);
   await goOn(20);
   await Promise.all(clients.map((client) => client.stop()));

@@ -20,6 +20,7 @@ const COPIES = 3;
 const LOOK_EVERY = 40;
 /** Between two appends of a client: without it, ten of them have all processors for as long as they live. */
 const PAUSE_MS = 25;
+const SLOW_PAUSE_MS = 250;
 
 export class FileClient {
   readonly id: string;
@@ -31,6 +32,8 @@ export class FileClient {
   looks = 0;
   /** Why it ended before it was stopped. */
   failure: unknown = null;
+  /** Appends seldom, while nothing is expected to happen. */
+  isSlow = false;
   readonly #name: string;
   readonly #node: ClusterProcess;
   readonly #ended: Promise<void>;
@@ -69,7 +72,7 @@ export class FileClient {
         const line = this.#lines++;
         await this.#append(service, line);
         if (line % LOOK_EVERY === LOOK_EVERY - 1) await this.#look(service);
-        await sleep(systemClock, PAUSE_MS);
+        await sleep(systemClock, this.isSlow ? SLOW_PAUSE_MS : PAUSE_MS);
       }
     } finally {
       await service.close();

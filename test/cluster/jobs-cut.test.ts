@@ -32,9 +32,10 @@ const TEST_MS = 900_000;
 /** How long a link stays cut: longer than it takes to notice, to move the tasks and to go on. */
 const CUT_MS = LONG ? 20_000 : 7_000;
 const ACKS_LOST_MS = LONG ? 30_000 : 7_000;
-const RATE = 500;
+/** Lines a second. Up to 500, each is a batch of its own that is logged and replicated at every stage. */
+const RATE = LONG ? 500 : 100;
 /** More than are read during all cuts: the job is drained then. */
-const LINES = LONG ? 400_000 : 200_000;
+const LINES = (LONG ? 800 : 400) * RATE;
 
 interface CutCluster {
   readonly network: Network;

@@ -7,6 +7,13 @@ import { checkInterruption, checkResults, unpack } from '../fixtures/format-2/ch
 import { folderOf, JOBS, runArguments } from '../fixtures/format-2/contents.ts';
 import { reserve } from '../fixtures/format-2/reserve.ts';
 import { rainstorm } from '../helpers/processes.ts';
+import { Place } from './helpers/place.ts';
+
+/**
+ * These are resumed by the bundled program, which finds the Python package of the old release in the data directory.
+ * The others run in this process, whose clock does not wait for their stored rate.
+ */
+const IN_A_PROCESS = ['totals', 'sliding-moving', 'csv-command'];
 
 let ids: Record<string, string> = {};
 let release = (): void => undefined;
@@ -22,7 +29,10 @@ for (const name of Object.keys(JOBS)) {
     const path = join(cwd, `${name}.out`);
     checkInterruption(t, cwd, name, ids[name]);
     const before = existsSync(path) ? readFileSync(path, 'utf8') : '';
-    const resumed = await rainstorm(t, runArguments(name), { cwd });
+    const place = new Place(t, cwd);
+    const resumed = IN_A_PROCESS.includes(name)
+      ? await rainstorm(t, runArguments(name), { cwd })
+      : await place.soon(place.start(runArguments(name)));
     t.is(resumed.code, 0, resumed.stderr);
     const output = readFileSync(path, 'utf8');
     t.true(output.startsWith(before), 'the earlier output is unchanged');

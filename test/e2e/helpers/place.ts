@@ -60,8 +60,8 @@ export class Place {
   readonly dir: string;
   readonly #clock = new LeapingClock();
 
-  constructor(t: ExecutionContext) {
-    this.dir = tmpDir(t);
+  constructor(t: ExecutionContext, dir = tmpDir(t)) {
+    this.dir = dir;
   }
 
   path(name: string): string {
