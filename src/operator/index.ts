@@ -20,7 +20,7 @@
 export {
   describeAhead,
   describeStream,
-  endAllAhead,
+  endAhead,
   endWaiting,
   planStream,
   startAhead,

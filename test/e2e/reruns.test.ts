@@ -107,3 +107,20 @@ test('the end of a run does not make another job in its folder repeat a record',
   t.like(await guest.ended, { code: 0, stdout: '1\n2\n3\n' });
   t.is(place.text('calls.log'), '1\n2\n3\n');
 });
+
+test('the end of a run leaves alone the Python file that another node in its process is loading', async (t) => {
+  const [slow, quick] = [new Place(t), new Place(t)];
+  const script = `import os, time, rainstorm
+print('loading', file=open('loads.log', 'a'), flush=True)
+while not os.path.exists('proceed'): time.sleep(0.01)
+rainstorm.lines().run()
+`;
+  slow.write('s.py', script);
+  const loading = slow.start(['run', 's.py', '--quiet'], 'a\n');
+  await slow.untilLines(1, 'loads.log');
+  quick.write('in.txt', 'b\n');
+  await quick.done(t, quick.job({ sources: ['in.txt'], stages: [same] }));
+  slow.write('proceed', '');
+  t.like(await loading.ended, { code: 0, stdout: 'a\n' });
+  t.is(slow.text('loads.log'), 'loading\n');
+});

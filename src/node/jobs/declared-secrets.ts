@@ -4,21 +4,25 @@
  */
 import { readFileSync } from 'node:fs';
 import { usualSecretVariables } from '../../connectors/index.ts';
-import type { Clock } from '../../core/index.ts';
 import { isFault } from '../../core/index.ts';
-import { describeAhead, type OperatorCommand } from '../../operator/index.ts';
+import type { OperatorCommand, StreamDescription } from '../../operator/index.ts';
 
 const REFERENCE = /[?&][\w.-]+\.env=(\w+)/g;
+
+interface Options {
+  readonly describe: (command: OperatorCommand) => Promise<StreamDescription>;
+  /** Variables that the job file sets for the stage; they stay. */
+  readonly given: Readonly<Record<string, string>>;
+}
 
 /**
  * `command` without the variables that its file refers to as `OPTION.env=NAME`, and without the usual
  * ones of the connectors that it declares. A URL such as `s3://...` may also be meant for the file's own
  * client library, so the file is imported without them, and gets them back unless it declares the URL.
- * @param given variables that the job file sets for the stage; they stay
  */
 export async function withoutDeclaredSecrets(
   command: OperatorCommand,
-  { clock, given }: { readonly clock: Clock; readonly given: Readonly<Record<string, string>> },
+  { describe, given }: Options,
 ): Promise<OperatorCommand> {
   if (command.protocol !== 'batch') return command;
   const [, , script, ...args] = command.argv;
@@ -33,7 +37,7 @@ export async function withoutDeclaredSecrets(
   const suspected = usualSecretVariables(text).filter(isInherited);
   if (suspected.length === 0) return without([]);
   try {
-    const { sources, sinks } = await describeAhead(without(suspected), clock);
+    const { sources, sinks } = await describe(without(suspected));
     return without(usualSecretVariables([...sources, ...sinks].map(({ path }) => path).join('\n')));
   } catch (error) {
     if (!isFault(error, 'OPERATOR_START_FAILED')) throw error;

@@ -14,7 +14,7 @@ import {
 import {
   type BundledOperators,
   describeAhead,
-  endAllAhead,
+  endAhead,
   endWaiting,
   findPython,
   type HostEnvironment,
@@ -24,6 +24,7 @@ import {
   PythonEnvironments,
   type Requirements,
   resolveOperator,
+  type StreamDescription,
   startAhead,
   startSpares,
 } from '../../operator/index.ts';
@@ -52,6 +53,8 @@ export class OperatorCommands implements JobOperators {
   readonly #made = new Map<string, Promise<OperatorCommand>>();
   /** of jobs that other processes have submitted */
   readonly #hosts = new Map<string, HostEnvironment>();
+  /** Whose processes this node has started ahead. Another node in the same process keeps its own. */
+  readonly #ahead: OperatorCommand[] = [];
   #isClosed = false;
 
   constructor(bundled: BundledOperators, environments: PythonEnvironments, clock: Clock) {
@@ -85,6 +88,7 @@ export class OperatorCommands implements JobOperators {
       this.make(spec, stage + 1)
         .then((command) => {
           if (command.protocol === 'batch' && !this.#isClosed) {
+            this.#ahead.push(command);
             startAhead(command, clock, groupsFile);
           }
         })
@@ -116,7 +120,7 @@ export class OperatorCommands implements JobOperators {
     for (const stage of sourceReaders(spec.stages)) {
       const command = await this.make(spec, stage, host);
       if (command.protocol !== 'batch') return true;
-      const stream = await describeAhead(command, clock);
+      const stream = await this.#describeAhead(command, clock);
       if (pathlessSource(spec, stream) !== undefined) return true;
     }
     return false;
@@ -125,7 +129,7 @@ export class OperatorCommands implements JobOperators {
   /** Ends what was started for a job that has not come. */
   close(): void {
     this.#isClosed = true;
-    endAllAhead();
+    for (const command of this.#ahead.splice(0)) endAhead(command);
     for (const command of this.#made.values()) command.then(endWaiting, () => undefined);
   }
 
@@ -178,7 +182,13 @@ export class OperatorCommands implements JobOperators {
       hostEnv,
       isOwn: true,
     });
-    return withoutDeclaredSecrets(command, { clock: this.#clock, given: env });
+    const describe = (each: OperatorCommand) => this.#describeAhead(each, this.#clock);
+    return withoutDeclaredSecrets(command, { describe, given: env });
+  }
+
+  #describeAhead(command: OperatorCommand, clock: Clock): Promise<StreamDescription> {
+    this.#ahead.push(command);
+    return describeAhead(command, clock);
   }
 }
 

@@ -124,7 +124,7 @@ export function startAhead(command: OperatorCommand, clock: Clock, groupsFile?: 
   const started = start(command, clock, groupsFile);
   ahead.set(key, started);
   const end = (): void => {
-    if (ahead.get(key) === started) endAhead(key);
+    if (ahead.get(key) === started) endAhead(command);
   };
   started.description.then(() => {
     if (ahead.get(key) === started) started.timer = clock.timer(WAITING_MS, end);
@@ -144,12 +144,9 @@ export function describeAhead(
   return present(ahead.get(keyOf(command)), 'a process that was started ahead').description;
 }
 
-/** Ends the processes that were started ahead and that no job has taken. */
-export function endAllAhead(): void {
-  for (const key of [...ahead.keys()]) endAhead(key);
-}
-
-function endAhead(key: string): void {
+/** Ends the process that was started ahead for `command`, unless a job has taken it. */
+export function endAhead(command: OperatorCommand): void {
+  const key = keyOf(command);
   const started = ahead.get(key);
   ahead.delete(key);
   started?.timer.cancel();
