@@ -100,6 +100,7 @@ class Pieces(unittest.TestCase):
             self.assertEqual(whole[3], [place for place in range(len(lines)) if not lines[place]])
             self.assertEqual(self.answer(lines, dice.randrange(1, 20)), whole)
 
+    @mock.patch('rainstorm.hosts.worker.PART_SECONDS', 1e9)
     def test_a_record_that_fails_behind_a_generator_counts_as_input(self):
         stream = rainstorm.lines()
         stream.transform(lambda line: (yield from line.split()))
