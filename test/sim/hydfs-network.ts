@@ -136,6 +136,10 @@ export class SimNetwork {
     if (pairs.length > 0) this.breaks(pairs[between(this.#random, 0, pairs.length)]);
   }
 
+  breakAll(): void {
+    for (const pair of [...this.#pairs]) this.breaks(pair);
+  }
+
   /** Everything that `process` was connected with hears of its end, or falls silent and then does. */
   ended(process: SimProcess, silently: boolean): void {
     for (const pair of [...this.#pairs]) {

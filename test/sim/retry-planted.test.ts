@@ -8,52 +8,42 @@ import { type Patch, Workshop } from '../crash/program.ts';
 import { chaos } from './worker-chaos.ts';
 import { mended } from './worker-jobs.ts';
 
-const SEEDS_PER_BUG = 400;
+/** With `retry-faults.ts`, about one seed in eight exposes each bug. */
+const SEEDS_PER_BUG = 60;
 /** Much longer than the jobs of these seeds take. */
 const CONVERGE_MS = 90_000;
 const workshop = new Workshop();
 test.after.always(() => workshop.close());
 
-interface Plant {
-  readonly patch: Patch;
-  /** Where to begin to look: seeds before it have been found to show nothing. */
-  readonly from: number;
-}
-
-const plants: Readonly<Record<string, Plant>> = {
+const plants: Readonly<Record<string, Patch>> = {
   'an attempt from before a retry goes on after it': {
-    from: 356,
-    patch: {
-      file: 'control/state.ts',
-      from: '{ ...task, done: null, epoch: task.epoch + 1 }',
-      to: '{ ...task, done: null }',
-    },
+    file: 'control/state.ts',
+    from: '{ ...task, done: null, epoch: task.epoch + 1 }',
+    to: '{ ...task, done: null }',
   },
   'the log of a task does not say that it takes inputs in again': {
-    from: 1114,
-    patch: {
-      file: 'worker/commits/log-commit.ts',
-      from: '...(recovered.retry === 0 ? {} : { retry: recovered.retry }),',
-      to: '',
-    },
+    file: 'worker/commits/log-commit.ts',
+    from: '...(recovered.retry === 0 ? {} : { retry: recovered.retry }),',
+    to: '',
   },
   'a retry that was written down is forgotten when its leader dies': {
-    from: 723,
-    patch: {
-      file: 'node/jobs/letter-retry.ts',
-      from: 'if (entries.length === retries) return false;',
-      to: 'if (entries.length >= retries) return false;',
-    },
+    file: 'node/jobs/letter-retry.ts',
+    from: 'if (entries.length === retries) return false;',
+    to: 'if (entries.length >= retries) return false;',
   },
 };
 
-for (const [name, { patch, from }] of Object.entries(plants)) {
+for (const [name, patch] of Object.entries(plants)) {
   test.serial(`the simulator of jobs notices when ${name}`, async (t) => {
     t.timeout(600_000);
     const entry = 'test/sim/worker-chaos.ts';
     const planted = await workshop.load<{ chaos: typeof chaos }>(entry, [patch]);
-    for (let seed = from; seed < from + SEEDS_PER_BUG; seed++) {
-      const options = { wish: mended[seed % mended.length], convergeMs: CONVERGE_MS };
+    for (let seed = 1; seed <= SEEDS_PER_BUG; seed++) {
+      const options = {
+        wish: mended[seed % mended.length],
+        hasRetryFaults: true,
+        convergeMs: CONVERGE_MS,
+      };
       const problem = await planted.chaos(seed, options).then(
         () => null,
         (error: unknown) => String(error).split('\n')[0],

@@ -13,6 +13,7 @@ import { isResting } from '../../src/leader/index.ts';
 import { fair } from './hydfs-network.ts';
 import type { SimTime } from './hydfs-time.ts';
 import { Broken } from './raft-checks.ts';
+import { RetryFaults } from './retry-faults.ts';
 import { judge } from './worker-checks.ts';
 import { DESTINATION, JOB, jobOf, programOf, type Wish } from './worker-jobs.ts';
 import { type Plant, Site } from './worker-site.ts';
@@ -28,6 +29,8 @@ export interface ChaosOptions {
   readonly wish?: Wish;
   /** Kernel calls take time, as in a thread pool. */
   readonly hasSlowKernels?: boolean;
+  /** Faults are also aimed at the critical moments of dead-letter retries. */
+  readonly hasRetryFaults?: boolean;
   readonly log?: (process: string, time: SimTime) => Logger;
   /** Of simulated time, after which a job that nothing disturbs counts as stuck. */
   readonly convergeMs?: number;
@@ -38,7 +41,7 @@ const CONVERGE_MS = 60_000;
 
 /** Lives through `seed`: every third one in a storm, the others with a single fault. @throws Broken */
 export async function chaos(seed: number, options: ChaosOptions = {}): Promise<Outcome> {
-  const { plant, hasSlowKernels = false, log = () => silentLog } = options;
+  const { plant, hasSlowKernels = false, hasRetryFaults = false, log = () => silentLog } = options;
   const random = seededRandom(seed);
   const nodes = [0, 2, 0, 3][seed % 4];
   const job = jobOf(random, options.wish);
@@ -49,7 +52,8 @@ export async function chaos(seed: number, options: ChaosOptions = {}): Promise<O
     ...(job.graph === undefined ? {} : { outputBytesMax: between(random, 50, 2000) }),
   });
   site.operators.deaths = options.wish?.deaths ?? 0;
-  const user: SimUser = new SimUser(site, job, random);
+  const faults = hasRetryFaults ? new RetryFaults(site, random) : null;
+  const user: SimUser = new SimUser(site, job, random, faults);
   user.run().catch((error: unknown) => site.time.broken(error));
   const hasEnded = (): boolean => user.done && stateOf(site) !== 'live';
   if (unit(random) < 0.4) breakSoon(site, random);

@@ -27,7 +27,7 @@ import { SlowKernels } from './slow-kernels.ts';
 import { RemoteFiles } from './worker-files.ts';
 import { type OpenProgram, type OperatorPace, SimOperator } from './worker-operators.ts';
 
-const SERVER = 'server:1';
+export const SERVER = 'server:1';
 /** Small, so that logs of a dozen records are trimmed. */
 const SEGMENT_BYTES = [700, 1500, 4000];
 const CHECKPOINT_RECORDS = [3, 6, 9];

@@ -5,6 +5,7 @@ import { isElastic } from '../../src/job/index.ts';
 import type { Leader } from '../../src/leader/index.ts';
 import { LetterRetry } from '../../src/node/jobs/letter-retry.ts';
 import { SimProcess } from './hydfs-time.ts';
+import type { RetryFaults } from './retry-faults.ts';
 import { JOB, type SimJob } from './worker-jobs.ts';
 import type { Server, Site } from './worker-site.ts';
 
@@ -17,11 +18,13 @@ export class SimUser {
   readonly #job: SimJob;
   readonly #random: Random;
   readonly #process: SimProcess;
+  readonly #faults: RetryFaults | null;
   done = false;
   /** Processes that start from now on run the mended script. */
   hasMended = false;
 
-  constructor(site: Site, job: SimJob, random: Random) {
+  constructor(site: Site, job: SimJob, random: Random, faults: RetryFaults | null = null) {
+    this.#faults = faults;
     this.#site = site;
     this.#job = job;
     this.#random = random;
@@ -67,7 +70,11 @@ export class SimUser {
     let kind = '';
     await this.#ask(async ({ control, files, leadership: { leader } }) => {
       if (leader === null) throw new Error('nobody leads');
-      const letters = new LetterRetry({ control, leader, fs: files });
+      const letters = new LetterRetry({
+        control: this.#faults?.wrap(control) ?? control,
+        leader,
+        fs: files,
+      });
       ({ kind } = await letters.take({ job: JOB, letters: null }));
     });
     return kind;
