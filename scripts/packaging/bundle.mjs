@@ -129,7 +129,7 @@ const stubbing = {
 
 /**
  * The Kafka connector uses the library's connections and requests. Its clients, and the validators of their options,
- * would be compiled at every start for nothing.
+ * would be compiled at every start for nothing, and so would the requests that it does not send.
  */
 const kafkaProtocolOnly = {
   name: 'kafka-protocol-only',
@@ -137,6 +137,15 @@ const kafkaProtocolOnly = {
     const filter = /^(?:\.\/(?:clients|registries)\/index|ajv\/dist\/2020)\.js$/;
     build.onResolve({ filter }, ({ path, importer }) =>
       importer.includes('@platformatic/kafka') ? { path, namespace: 'kafka-client' } : undefined,
+    );
+    build.onLoad(
+      { filter: /@platformatic[\\/]kafka[\\/]dist[\\/]apis[\\/].*-v\d+\.js$/ },
+      ({ path }) => ({
+        contents: readFileSync(path, 'utf8').replaceAll(
+          '= createAPI(',
+          '= /* @__PURE__ */ createAPI(',
+        ),
+      }),
     );
     const validator = `export class Ajv2020 {
       addKeyword() {}

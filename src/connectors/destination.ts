@@ -8,6 +8,7 @@
  *    them as dead letters and appends the same range again without them.
  * 3. A destination is not used again after a call has thrown, except to close it.
  */
+import type { ResultBlock } from './result-block.ts';
 
 export interface Destination {
   /**
@@ -29,6 +30,8 @@ export interface DeliveryBatch {
   readonly to: number;
   /** Results in the sink's `format`, without line feeds. Empty if all were rejected. */
   readonly records: readonly Buffer[];
+  /** The same results, if none was rejected or changed. `records` is then built only when it is read. */
+  readonly block?: ResultBlock;
 }
 
 export interface Rejection {
@@ -43,6 +46,8 @@ export interface BatchLimits {
   readonly records: number;
   /** How long a batch that is not full waits for more. The last batch of a job does not wait. */
   readonly waitMs: number;
+  /** Replaces `waitMs` in a job whose input is complete, where throughput matters more than latency. */
+  readonly boundedWaitMs?: number;
 }
 
 export const DEFAULT_BATCH: BatchLimits = { bytes: 4 * 1024 * 1024, records: 50_000, waitMs: 0 };

@@ -13,6 +13,7 @@
 export {
   type BatchLimits,
   DEFAULT_BATCH,
+  type DeliveryBatch,
   type Destination,
   type Rejection,
 } from './destination.ts';
@@ -59,6 +60,7 @@ export { isParquetInput } from './parquet/parquet-text.ts';
 export { decimalColumns } from './parquet/read-parquet.ts';
 export { forgetPiped, makePipedFiles, PipedInput } from './pipes/piped-input.ts';
 export { type RelocateOptions, relocateLogs, restoredPosition } from './relocate.ts';
+export { ResultBlock } from './result-block.ts';
 export { currentEarlier, readCsvHeader, widenRows } from './results/earlier-csv.ts';
 export {
   claimDestination,

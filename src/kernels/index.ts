@@ -25,7 +25,7 @@ export { csvCells } from './csv-field.ts';
 export { CsvRows } from './csv-rows.ts';
 export { dedup, type SequencedBlock } from './dedup.ts';
 export { type FormatSinkArgs, formatSink, type SinkLines } from './format-sink.ts';
-export { ByteSink, type Bytes, bytesOf } from './growable.ts';
+export { ByteSink, type Bytes, bytesOf, copyBytes } from './growable.ts';
 export { type IngestArgs, type IngestResult, ingest } from './ingest.ts';
 export { findMember, member, skipSpace, skipString, skipValue } from './json-member.ts';
 export { appendJsonString } from './json-string.ts';

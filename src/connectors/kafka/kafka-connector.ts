@@ -1,6 +1,7 @@
 /** Apache Kafka as a source and as a transactional sink: `kafka://HOST[:PORT][,HOST]/TOPIC`. */
 import type { SinkSpec } from '../../job/index.ts';
 import type { Connector, ConnectorContext, SinkConnector, SourceConnector } from '../connector.ts';
+import { type BatchLimits, DEFAULT_BATCH } from '../destination.ts';
 import { failed, invalid } from '../external/errors.ts';
 import { type Cluster, withCluster } from './cluster.ts';
 import { translating } from './failures.ts';
@@ -20,6 +21,9 @@ import { Producer } from './producer.ts';
 import { checkProgressTopic, DEFAULT_PROGRESS_TOPIC } from './progress-topic.ts';
 import { SchemaRegistry } from './schema-registry.ts';
 import { type CheckedTopic, checkTopic, parseStart } from './start-offsets.ts';
+
+/** Each transaction costs several requests and markers. Kafka Streams also commits every 100 ms. */
+const BATCH: BatchLimits = { ...DEFAULT_BATCH, boundedWaitMs: 100 };
 
 export const kafkaSource: SourceConnector<KafkaSourceOptions, CheckedTopic> = {
   options: sourceOptions,
@@ -43,6 +47,7 @@ export const kafkaSource: SourceConnector<KafkaSourceOptions, CheckedTopic> = {
 
 export const kafkaSink: SinkConnector<KafkaSinkOptions, CheckedSink> = {
   options: sinkOptions,
+  batch: () => BATCH,
   guarantee(endpoint) {
     checkOptions(endpoint);
     const { url, options, spec } = endpoint;

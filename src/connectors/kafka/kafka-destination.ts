@@ -22,7 +22,7 @@ import { Cluster, type KnownCluster, type Topic } from './cluster.ts';
 import { translating } from './failures.ts';
 import { MessageEncoder, type Part, type Schemas } from './message-encoder.ts';
 import { type KafkaSinkOptions, parseUrl } from './options.ts';
-import { partitionOf } from './partitioner.ts';
+import { partitionMessages, partitionValues } from './partitioner.ts';
 import { type Outgoing, Producer } from './producer.ts';
 import {
   DEFAULT_PROGRESS_TOPIC,
@@ -42,8 +42,6 @@ type Context = CheckedContext<KafkaSinkOptions, SinkSpec, CheckedSink>;
 
 /** How old the number of partitions may be. */
 const METADATA_MS = 5000;
-/** Messages without a key go to one partition for so many bytes, as with Java's producer. */
-const STICKY_BYTES = 16 * 1024;
 
 export function transactionalId({ id }: { readonly id: string }): string {
   return `rainstorm-${id}`;
@@ -136,16 +134,22 @@ export class KafkaDestination implements Destination {
    * Begins a transaction with the records and the progress. If the broker rejects some, the transaction stays open for the next
    * append: aborting it would show the others twice to `read_uncommitted` consumers.
    */
-  async #write({ from, to, records }: DeliveryBatch): Promise<readonly Rejection[]> {
+  async #write(batch: DeliveryBatch): Promise<readonly Rejection[]> {
+    const { from, to, block } = batch;
     const { clock, options } = this.#context;
     const { cluster, producer, progress } = this.#opened;
-    const { messages, unreadable } = this.#encode(records);
+    const now = Math.floor(clock.wall());
+    const isPlain = block !== undefined && this.#encoder.isPlain(block);
+    const { messages, unreadable } = this.#encode(isPlain ? [] : batch.records, now);
     if (unreadable.length > 0) return unreadable;
     if (clock.now() - this.#describedAt > METADATA_MS) {
       this.#topic = await cluster.topic(this.#topic.name);
       this.#describedAt = clock.now();
     }
-    const partitions = assignPartitions(messages, this.#topic.partitions.length, from);
+    const layout = { count: this.#topic.partitions.length, position: from };
+    const partitions = isPlain
+      ? partitionValues(block, now, layout)
+      : partitionMessages(messages, layout);
     const topics = [
       { name: progress.name, partitions: [0] },
       { name: this.#topic.name, partitions: [...partitions.keys()] },
@@ -155,12 +159,15 @@ export class KafkaDestination implements Destination {
       producer.send(this.#topic, partitions, options.compression ?? 'none'),
       this.#setProgress('delivered', to),
     ]);
-    if (rejections.length > 0) this.#pending = { to, count: records.length - rejections.length };
+    if (rejections.length > 0)
+      this.#pending = { to, count: batch.records.length - rejections.length };
     return rejections;
   }
 
-  #encode(records: readonly Buffer[]): { messages: Outgoing[]; unreadable: Rejection[] } {
-    const now = Math.floor(this.#context.clock.wall());
+  #encode(
+    records: readonly Buffer[],
+    now: number,
+  ): { messages: Outgoing[]; unreadable: Rejection[] } {
     const messages: Outgoing[] = [];
     const unreadable: Rejection[] = [];
     records.forEach((record, index) => {
@@ -190,19 +197,6 @@ export class KafkaDestination implements Destination {
     const problem = `cannot write to ${progress.name}: ${rejections[0].reason}`;
     throw failed(this.#context, `${problem}; check that topic's settings and this machine's clock`);
   }
-}
-
-/** @param position where the messages begin in the job's output */
-function assignPartitions(
-  messages: readonly Outgoing[],
-  count: number,
-  position: number,
-): Map<number, Outgoing[]> {
-  let bytes = position;
-  return Map.groupBy(messages, ({ key, value }) => {
-    bytes += value?.length ?? 0;
-    return key === null ? Math.floor(bytes / STICKY_BYTES) % count : partitionOf(key, count);
-  });
 }
 
 async function loadSchemas(context: Context): Promise<Schemas> {

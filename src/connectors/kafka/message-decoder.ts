@@ -7,7 +7,7 @@ import type { ConnectorContext } from '../connector.ts';
 import type { RejectedRecord } from '../source.ts';
 import type { AvroSchema } from './avro-schema.ts';
 import { BadData, within } from './bad-data.ts';
-import { isJson, isJsonContainer } from './json-bytes.ts';
+import { isFlatObject, isJson, isJsonContainer } from './json-bytes.ts';
 import type { DataFormat, KafkaSourceOptions } from './options.ts';
 import type { StoredMessage } from './record-batch.ts';
 import { SchemaRegistry, schemaIdOf, WIRE_HEADER_BYTES } from './schema-registry.ts';
@@ -85,15 +85,19 @@ export class MessageDecoder {
     if (options.envelope || !(isJsonRead || isTextRead)) return false;
     const { text } = decoded;
     const start = text.length;
+    let areFlat = isJsonRead;
     const isCopied = messages.every(({ records, valueAt: at, valueLength: length }) => {
       if (length < 0 || length > LINE_BYTES_MAX) return false;
-      if (isJsonRead && !isJsonContainer(records.bytes, at, at + length)) return false;
+      areFlat &&= isFlatObject(records.bytes, at, at + length);
+      if (isJsonRead && !areFlat && !isJsonContainer(records.bytes, at, at + length)) return false;
       appendLine(text, records, at, length);
       return true;
     });
     const lines = text.bytes.subarray(start, text.length);
-    const isPlain = isCopied && (isTextRead || (isUtf8(lines) && !lines.includes(CR)));
-    if (isPlain && countOf(LF, lines) === messages.length) {
+    const areLines = (): boolean =>
+      (isTextRead || (isUtf8(lines) && !lines.includes(CR))) &&
+      countOf(LF, lines) === messages.length;
+    if (isCopied && (areFlat || areLines())) {
       decoded.count += messages.length;
       return true;
     }

@@ -7,6 +7,7 @@ import { present } from '../../core/index.ts';
 import { NO_FIELD, type SinkSpec } from '../../job/index.ts';
 import { bytesOf, bytesOfText, KeyFields } from '../../kernels/index.ts';
 import type { ConnectorContext } from '../connector.ts';
+import type { ResultBlock } from '../result-block.ts';
 import type { AvroSchema } from './avro-schema.ts';
 import { BadData, fromBase64, within } from './bad-data.ts';
 import { isJson, memberOf } from './json-bytes.ts';
@@ -40,6 +41,14 @@ export class MessageEncoder {
     this.#formats = formatsOf(options);
     this.#schemas = schemas;
     this.#keyFields = spec.keyBy.length === 0 ? null : new KeyFields(spec.keyBy);
+  }
+
+  /** True if `encode` would make each of these results the value of a message without a key. */
+  isPlain({ text, starts, count }: ResultBlock): boolean {
+    if (this.#isEnvelope || this.#keyFields !== null || this.#formats.value !== 'text')
+      return false;
+    for (let i = 0; i < count; i++) if (text.bytes[starts[i] + 2] === DOLLAR) return false;
+    return true;
   }
 
   /** @param now the time of a message that has none @throws BadData */

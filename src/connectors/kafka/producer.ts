@@ -16,6 +16,7 @@ import {
   type Compression,
   encodeBatch,
   type Message,
+  PlainValues,
   type ProducerIdentity,
   sizeOf,
 } from './record-batch.ts';
@@ -32,6 +33,9 @@ const INVALID = ['INVALID_RECORD', 'INVALID_TIMESTAMP'];
 export interface Outgoing extends Message {
   readonly index: number;
 }
+
+/** The messages for one partition. */
+export type Messages = readonly Outgoing[] | PlainValues;
 
 export interface Sent {
   readonly rejections: Rejection[];
@@ -96,7 +100,7 @@ export class Producer {
   /** Writes the messages of each partition in order, except those that the broker rejects. */
   async send(
     topic: Topic,
-    messages: ReadonlyMap<number, readonly Outgoing[]>,
+    messages: ReadonlyMap<number, Messages>,
     compression: Compression,
   ): Promise<Sent> {
     const sent: Sent = { rejections: [], endOffsets: new Map() };
@@ -117,16 +121,17 @@ export class Producer {
   }
 
   /** Records the answer to `batch`, and returns what must be sent again. A refused batch was not written at all. */
-  #remainder(topic: Topic, batch: Outgoing[], answer: Answer, sent: Sent): Outgoing[][] {
+  #remainder(topic: Topic, messages: Messages, answer: Answer, sent: Sent): Messages[] {
     if (answer.errorCode === 0) {
-      const next = (this.#sequence(topic, answer.index) + batch.length) % 2 ** 31;
+      const next = (this.#sequence(topic, answer.index) + messages.length) % 2 ** 31;
       this.#sequences.set(`${topic.name}/${answer.index}`, next);
-      sent.endOffsets.set(answer.index, Number(answer.baseOffset) + batch.length);
+      sent.endOffsets.set(answer.index, Number(answer.baseOffset) + messages.length);
       return [];
     }
     const error = new (kafka().ProtocolError)(answer.errorCode, answer.errorMessage);
     const isTooLarge = TOO_LARGE.includes(error.apiId);
     if (!isTooLarge && !INVALID.includes(error.apiId)) throw error;
+    const batch = messages instanceof PlainValues ? messages.messages() : messages;
     const reasons = new Map(
       answer.recordErrors.map((e) => [e.batchIndex, e.batchIndexErrorMessage]),
     );
@@ -153,7 +158,7 @@ export class Producer {
   /** Sends one batch for each of some partitions that share a leader. */
   async #produce(
     topic: Topic,
-    batches: ReadonlyMap<number, readonly Message[]>,
+    batches: ReadonlyMap<number, Messages>,
     compression: Compression,
   ): Promise<Map<number, Answer>> {
     const { createAPI, produceV8, Writer } = kafka();
@@ -184,17 +189,16 @@ export class Producer {
   }
 }
 
-function cut(messages: readonly Outgoing[]): Outgoing[][] {
-  const batches: Outgoing[][] = [];
+function cut(messages: Messages): Messages[] {
+  const starts: number[] = [];
   let room = 0;
-  for (const message of messages) {
-    const size = sizeOf(message);
+  for (let i = 0; i < messages.length; i++) {
+    const size = messages instanceof PlainValues ? messages.sizeAt(i) : sizeOf(messages[i]);
     if (size > room) {
-      batches.push([]);
+      starts.push(i);
       room = BATCH_BYTES;
     }
-    batches[batches.length - 1].push(message);
     room -= size;
   }
-  return batches;
+  return starts.map((start, i) => messages.slice(start, starts[i + 1] ?? messages.length));
 }

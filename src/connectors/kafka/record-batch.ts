@@ -4,7 +4,8 @@
  * The client library has a codec too, but it checks no CRC, decompresses a whole response at once, cannot
  * repeat a header name, and encodes seven times more slowly.
  */
-import type { Bytes } from '../../kernels/index.ts';
+import { type Bytes, copyBytes } from '../../kernels/index.ts';
+import type { ResultBlock } from '../result-block.ts';
 import { kafka } from './load-kafka.ts';
 
 export type Compression = 'none' | 'gzip' | 'snappy' | 'lz4' | 'zstd';
@@ -17,6 +18,48 @@ export interface Message {
   readonly headers: readonly Header[];
   /** Milliseconds since 1970; -1 if the producer set none. */
   readonly time: number;
+}
+
+/**
+ * Messages whose values are results as they are, without keys or headers. They are copied from the block of results
+ * straight into a record batch: an object and a Buffer for each would cost more than all the rest of the sink.
+ */
+export class PlainValues {
+  readonly block: ResultBlock;
+  /** Which results of the block, in order. */
+  readonly indexes: readonly number[];
+  readonly time: number;
+
+  constructor(block: ResultBlock, indexes: readonly number[], time: number) {
+    this.block = block;
+    this.indexes = indexes;
+    this.time = time;
+  }
+
+  get length(): number {
+    return this.indexes.length;
+  }
+
+  /** `sizeOf` for the message at `place`. */
+  sizeAt(place: number): number {
+    return MESSAGE_OVERHEAD_BYTES + this.block.lengthAt(this.indexes[place]);
+  }
+
+  slice(start: number, end: number): PlainValues {
+    return new PlainValues(this.block, this.indexes.slice(start, end), this.time);
+  }
+
+  /** The same messages as objects, each with its index in the block. */
+  messages(): (Message & { readonly index: number })[] {
+    const { block, time } = this;
+    return this.indexes.map((index) => ({
+      key: null,
+      value: block.at(index),
+      headers: [],
+      time,
+      index,
+    }));
+  }
 }
 
 /** A fetched message. Its key and value are only located, because a Buffer for each costs more than decoding. */
@@ -95,6 +138,7 @@ const CODEC_BITS = 0x07;
 const LOG_APPEND_TIME = 0x08;
 const TRANSACTIONAL = 0x10;
 const CONTROL = 0x20;
+const MESSAGE_OVERHEAD_BYTES = 36;
 const NO_HEADERS: readonly Header[] = [];
 
 /**
@@ -172,27 +216,18 @@ export class BatchReader {
 
 /** The most bytes that `message` takes in an uncompressed batch. */
 export function sizeOf({ key, value, headers }: Message): number {
-  let size = 36 + (key?.length ?? 0) + (value?.length ?? 0);
+  let size = MESSAGE_OVERHEAD_BYTES + (key?.length ?? 0) + (value?.length ?? 0);
   for (const [name, bytes] of headers) size += 10 + Buffer.byteLength(name) + (bytes?.length ?? 0);
   return size;
 }
 
 /** Encodes at least one message as a transactional batch whose first sequence number is `sequence`. */
 export function encodeBatch(
-  messages: readonly Message[],
+  messages: readonly Message[] | PlainValues,
   options: ProducerIdentity & { readonly sequence: number; readonly compression: Compression },
 ): Buffer {
-  const firstTime = messages[0].time;
-  let size: number = AT.records;
-  for (const message of messages) size += sizeOf(message);
-  const cursor = new Cursor(Buffer.allocUnsafe(size).fill(0, 0, AT.records));
-  cursor.at = AT.records;
-  let maxTime = firstTime;
-  for (let i = 0; i < messages.length; i++) {
-    const { time } = messages[i];
-    maxTime = Math.max(maxTime, time);
-    cursor.putMessage(messages[i], time - firstTime, i);
-  }
+  const { cursor, firstTime, maxTime } =
+    messages instanceof PlainValues ? putValues(messages) : putMessages(messages);
   const codec = kafka().compressionsAlgorithms[options.compression];
   let batch = cursor.bytes.subarray(0, cursor.at);
   if (options.compression !== 'none') {
@@ -212,6 +247,44 @@ export function encodeBatch(
   batch.writeInt32BE(messages.length, AT.count);
   batch.writeUInt32BE(kafka().crc32c(batch.subarray(AT.attributes)), AT.crc);
   return batch;
+}
+
+/** The records of a batch, after the room for its header. */
+interface Records {
+  readonly cursor: Cursor;
+  readonly firstTime: number;
+  readonly maxTime: number;
+}
+
+function cursorFor(recordBytes: number): Cursor {
+  const cursor = new Cursor(Buffer.allocUnsafe(AT.records + recordBytes).fill(0, 0, AT.records));
+  cursor.at = AT.records;
+  return cursor;
+}
+
+function putMessages(messages: readonly Message[]): Records {
+  const firstTime = messages[0].time;
+  let size = 0;
+  for (const message of messages) size += sizeOf(message);
+  const cursor = cursorFor(size);
+  let maxTime = firstTime;
+  for (let i = 0; i < messages.length; i++) {
+    const { time } = messages[i];
+    maxTime = Math.max(maxTime, time);
+    cursor.putMessage(messages[i], time - firstTime, i);
+  }
+  return { cursor, firstTime, maxTime };
+}
+
+function putValues(values: PlainValues): Records {
+  const { block, indexes, time } = values;
+  let size = 0;
+  for (let i = 0; i < indexes.length; i++) size += values.sizeAt(i);
+  const cursor = cursorFor(size);
+  for (let i = 0; i < indexes.length; i++) {
+    cursor.putValue(block.text, block.starts[indexes[i]], block.lengthAt(indexes[i]), i);
+  }
+  return { cursor, firstTime: time, maxTime: time };
 }
 
 /** Reads and writes zigzag varints. It uses arithmetic, because time differences exceed 32 bits. */
@@ -269,6 +342,20 @@ class Cursor implements Bytes {
     this.#putField(value);
     this.#putVarint(headers.length);
     for (const field of fields) this.#putField(field);
+  }
+
+  /** A message that has only a value, and the first time of its batch. */
+  putValue(from: Bytes, at: number, length: number, offsetDelta: number): void {
+    const { bytes } = this;
+    this.#putVarint(4 + varintSize(offsetDelta) + varintSize(length) + length);
+    bytes[this.at++] = 0; // attributes
+    bytes[this.at++] = 0; // time delta
+    this.#putVarint(offsetDelta);
+    bytes[this.at++] = 1; // a key length of -1
+    this.#putVarint(length);
+    copyBytes(from, at, this, this.at, length);
+    this.at += length;
+    bytes[this.at++] = 0; // headers
   }
 
   #putField(field: Buffer | null): void {

@@ -16,12 +16,14 @@ import {
   type Connection,
   type ConnectorHost,
   connect,
+  type DeliveryBatch,
   type Destination,
   failed,
   Outage,
   REASON_CHARS_MAX,
   RejectedRecords,
   type Rejection,
+  type ResultBlock,
 } from '../../connectors/index.ts';
 import { assert, type Fault, failpoint, orAborted, sleep, truncate } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
@@ -188,23 +190,48 @@ export class Delivery {
   }
 
   async #append(destination: Destination, to: number): Promise<void> {
-    const { delivered: from, results } = this.#log.state;
+    const from = this.#log.state.delivered;
     const lines = await this.#undelivered.before(to);
-    const skipped = new Set(this.#log.state.skipped);
-    const all = lines.map((_, i) => results + i);
-    const numbers = skipped.size === 0 ? all : all.filter((number) => !skipped.has(number));
-    const records = numbers.map((number) => this.#recordOf(lines[number - results]));
+    const batch = this.#batchOf(lines, from, to);
     this.#options.signal.throwIfAborted();
     failpoint('delivery.before-append');
-    const rejections = await destination.append({ from, to, records });
+    const rejections = await destination.append(batch);
     failpoint('delivery.appended-not-logged');
     if (rejections.length === 0) return this.#arrived(to);
-    assert(records.length > 0, 'a destination accepts an empty batch');
-    const known = records.length === 1 ? rejections : rejections.filter((r) => r.index !== null);
+    const numbers = this.#numbersIn(lines);
+    assert(numbers.length > 0, 'a destination accepts an empty batch');
+    const known = numbers.length === 1 ? rejections : rejections.filter((r) => r.index !== null);
     if (known.length > 0) return this.#reject(known, numbers);
-    this.#records = Math.ceil(lines.length / 2);
+    this.#records = Math.ceil(lines.count / 2);
     const pending = this.#undelivered.cut({ bytes: to - from, records: this.#records });
     await this.#log.write({ pending }); // D3
+  }
+
+  #batchOf(lines: ResultBlock, from: number, to: number): DeliveryBatch {
+    const { skipped, results } = this.#log.state;
+    if (skipped.length > 0 || this.#options.output.sink.keep === 'last') {
+      const records = this.#numbersIn(lines).map((number) =>
+        this.#recordOf(lines.at(number - results)),
+      );
+      return { from, to, records };
+    }
+    let records: Buffer[] | null = null;
+    return {
+      from,
+      to,
+      block: lines,
+      get records() {
+        records ??= lines.records();
+        return records;
+      },
+    };
+  }
+
+  /** The numbers of the results in the pending batch that were not rejected. */
+  #numbersIn({ count }: ResultBlock): number[] {
+    const { results } = this.#log.state;
+    const skipped = new Set(this.#log.state.skipped);
+    return Array.from({ length: count }, (_, i) => results + i).filter((n) => !skipped.has(n));
   }
 
   /** With `keep: last`, a line of the output log starts with its key and a tab. */
@@ -235,7 +262,7 @@ export class Delivery {
     const lines = await this.#undelivered.before(pending);
     const { url } = this.#options.bound.endpoint;
     const records = letters.map(({ result, reason }) => {
-      const value = textOfBytes(this.#recordOf(lines[result - results]));
+      const value = textOfBytes(this.#recordOf(lines.at(result - results)));
       return { id: `${url}:${result}`, value, reason };
     });
     await this.#letters.write(records, rejected);
@@ -244,7 +271,7 @@ export class Delivery {
 
   async #arrived(to: number): Promise<void> {
     const { fs, output, limits } = this.#options;
-    const { length: count } = await this.#undelivered.before(to);
+    const count = await this.#undelivered.countBefore(to);
     const results = this.#log.state.results + count;
     const skipped = this.#log.state.skipped.filter((number) => number >= results);
     await this.#log.write({ delivered: to, results, pending: null, skipped });

@@ -15,6 +15,7 @@ import { isFault, processEnvironment, sleep } from '../../core/index.ts';
 import { lengthOf } from '../../hydfs/index.ts';
 import {
   isLastStage,
+  isPipe,
   type JobSink,
   outputFileName,
   readRetries,
@@ -65,7 +66,9 @@ export class ExternalSink {
     const { plan, attempt } = context;
     const bound = isLastStage(plan, attempt.stage) ? boundSink(sinkAt(plan, attempt.stage)) : null;
     if (bound === null) return null;
-    const limits = bound.side.batch?.(bound.endpoint) ?? DEFAULT_BATCH;
+    const batch = bound.side.batch?.(bound.endpoint) ?? DEFAULT_BATCH;
+    const isBounded = plan.spec.sources.every(({ follow, file }) => !follow && !isPipe(file));
+    const limits = isBounded ? { ...batch, waitMs: batch.boundedWaitMs ?? batch.waitMs } : batch;
     const sink = new ExternalSink(context, events, limits);
     if (attempt.index === 0) await sink.#startDelivery(bound);
     sink.#own(sink.#watchBacklog());

@@ -2,7 +2,7 @@
  * The results at the head of a sink's output log that have not been delivered, read ahead in memory.
  * One reader follows the log throughout: a new one would scan a segment from its start for each batch.
  */
-import type { BatchLimits } from '../../connectors/index.ts';
+import { type BatchLimits, ResultBlock } from '../../connectors/index.ts';
 import { assert, fault } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
 
@@ -16,13 +16,11 @@ export class Undelivered {
   readonly #stop = new AbortController();
   readonly #pieces: AsyncIterator<Uint8Array>;
   #reading: Promise<void> | null = null;
-  /** Without their line feeds. */
-  #lines: Buffer[] = [];
-  /** The start of a line whose end has not been read. */
-  #partial: Buffer[] = [];
-  /** Offsets of the first line, of the end of the last one, and of what was read. */
+  /** The log between `#from` and `#readTo`. The last line may be incomplete. */
+  readonly #read: Buffer[] = [];
+  /** The offset after each line feed in it. */
+  #ends: number[] = [];
   #from: number;
-  #to: number;
   #readTo: number;
 
   constructor(fs: FileSystem, name: string, from: number, attempt: AbortSignal) {
@@ -31,7 +29,6 @@ export class Undelivered {
     this.#fs = fs;
     this.#name = name;
     this.#from = from;
-    this.#to = from;
     this.#readTo = from;
   }
 
@@ -40,7 +37,8 @@ export class Undelivered {
   }
 
   isFull({ bytes, records }: Limits): boolean {
-    return this.#lines.length >= records || this.#to - this.#from >= bytes;
+    const to = this.#ends.at(-1) ?? this.#from;
+    return this.#ends.length >= records || to - this.#from >= bytes;
   }
 
   /** Reads until the limits are reached or the log has no more. */
@@ -67,40 +65,57 @@ export class Undelivered {
 
   /** The end of the largest batch within the limits; null if there is no result. */
   cut({ bytes, records }: Limits): number | null {
-    let [count, size] = [0, 0];
-    for (const { length } of this.#lines) {
-      if (count === records || (count > 0 && size + length + 1 > bytes)) break;
-      count += 1;
-      size += length + 1;
-    }
-    return count === 0 ? null : this.#from + size;
+    const count = Math.min(records, Math.max(1, this.#countUpTo(this.#from + bytes)));
+    return this.#ends[count - 1] ?? null;
+  }
+
+  /** How many lines are before the offset `to`. */
+  async countBefore(to: number): Promise<number> {
+    await this.fill({ bytes: to - this.#from, records: Number.POSITIVE_INFINITY });
+    const count = this.#countUpTo(to);
+    assert(
+      (this.#ends[count - 1] ?? this.#from) === to,
+      'a batch ends with a line of the output log',
+    );
+    return count;
   }
 
   /** The lines before the offset `to`. */
-  async before(to: number): Promise<Buffer[]> {
-    await this.fill({ bytes: to - this.#from, records: Number.POSITIVE_INFINITY });
-    let [count, at] = [0, this.#from];
-    while (at < to && count < this.#lines.length) at += this.#lines[count++].length + 1;
-    assert(at === to, 'a batch ends with a line of the output log');
-    return this.#lines.slice(0, count);
+  async before(to: number): Promise<ResultBlock> {
+    const count = await this.countBefore(to);
+    const [ends, from] = [this.#ends, this.#from];
+    const starts = new Int32Array(count + 1);
+    for (let i = 0; i < count; i++) starts[i + 1] = ends[i] - from;
+    return new ResultBlock(Buffer.concat(this.#read, to - from), starts);
   }
 
   /** Forgets the `count` lines before the offset `to`. */
   drop(count: number, to: number): void {
-    this.#lines = this.#lines.slice(count);
+    this.#ends = this.#ends.slice(count);
+    let [left, whole] = [to - this.#from, 0];
+    while (left > 0 && this.#read[whole].length <= left) left -= this.#read[whole++].length;
+    this.#read.splice(0, whole);
+    if (left > 0) this.#read[0] = this.#read[0].subarray(left);
     this.#from = to;
   }
 
-  #add(piece: Buffer): void {
-    let start = 0;
-    for (let end = piece.indexOf(LINE_FEED); end >= 0; end = piece.indexOf(LINE_FEED, start)) {
-      const line = piece.subarray(start, end);
-      const isWhole = this.#partial.length === 0;
-      this.#lines.push(isWhole ? line : Buffer.concat([...this.#partial.splice(0), line]));
-      start = end + 1;
-      this.#to = this.#readTo + start;
+  /** The number of lines that end at or before `offset`. */
+  #countUpTo(offset: number): number {
+    let [low, high] = [0, this.#ends.length];
+    while (low < high) {
+      const middle = (low + high) >> 1;
+      if (this.#ends[middle] <= offset) low = middle + 1;
+      else high = middle;
     }
-    if (start < piece.length) this.#partial.push(piece.subarray(start));
+    return low;
+  }
+
+  #add(piece: Buffer): void {
+    const [ends, offset] = [this.#ends, this.#readTo];
+    for (let at = piece.indexOf(LINE_FEED); at >= 0; at = piece.indexOf(LINE_FEED, at + 1)) {
+      ends.push(offset + at + 1);
+    }
+    this.#read.push(piece);
     this.#readTo += piece.length;
   }
 }

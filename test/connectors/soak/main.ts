@@ -18,8 +18,8 @@ function count(what: string, by = 1): void {
 
 /** Bugs in delivery, and what the comparison must then find. */
 const PLANTS = {
-  lost: 'records: records.slice(1)',
-  surplus: 'records: [...records, records[0]]',
+  lost: 'records: batch.records.slice(1)',
+  surplus: 'records: [...batch.records, batch.records[0]]',
 } as const;
 
 async function differences({ target, name }: Scenario, sent: number) {
@@ -32,7 +32,7 @@ async function differences({ target, name }: Scenario, sent: number) {
 async function detectPlants(target: SoakTarget, workshop: Workshop, dir: string): Promise<void> {
   for (const kind of ['lost', 'surplus'] as const) {
     const to = `destination.append({ from, to, ${PLANTS[kind]} })`;
-    const from = 'destination.append({ from, to, records })';
+    const from = 'destination.append(batch)';
     const program = await workshop.build([{ file: 'worker/delivery/delivery.ts', from, to }]);
     const scenario = { target, count: () => {}, random: seededRandom(1), name: `planted_${kind}` };
     const found = await differences(scenario, await killedRuns(scenario, program, dir));
