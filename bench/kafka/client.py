@@ -85,6 +85,10 @@ def check(topic: str, count: str) -> int:
     return len(checked(read(topic, len(ids)), ids))
 
 
+def distinct(topic: str, count: str) -> int:
+    return len({value for value, _ in read(topic, int(count))})
+
+
 def send_steadily(topic: str, count: int, rate: int) -> None:
     producer = Producer({**CONFIG, 'enable.idempotence': True})
     producer.list_topics(topic)
@@ -111,5 +115,7 @@ def latency(source: str, sink: str, count: str, rate: str, warm_up: str) -> list
 
 
 if __name__ == '__main__':
-    commands: dict[str, Callable[..., object]] = {'create': create, 'fill': fill, 'check': check, 'latency': latency}
+    commands: dict[str, Callable[..., object]] = {
+        command.__name__: command for command in (create, fill, check, distinct, latency)
+    }
     print(json.dumps(commands[sys.argv[2]](*sys.argv[3:])))

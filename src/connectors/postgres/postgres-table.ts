@@ -2,7 +2,7 @@
 import { present } from '../../core/index.ts';
 import { NULL, type Row, RowRejected } from '../sql/row.ts';
 import { conflictClause, groupRows, nameList, type RowGroup } from '../sql/statements.ts';
-import { PROGRESS_COLUMNS, type SqlTable } from '../sql/table-destination.ts';
+import { PROGRESS_COLUMNS, type SqlTable, TABLE_BATCH } from '../sql/table-destination.ts';
 import { PROGRESS_TABLE } from '../sql/table-settings.ts';
 import { quoteTable, type TableName } from './address.ts';
 import { describeTable, type TableColumn, type TableDefinition } from './catalog.ts';
@@ -29,6 +29,7 @@ export interface Target extends TableName {
 
 export class PostgresTable implements SqlTable {
   readonly progress: string;
+  readonly chunkRows = TABLE_BATCH.records;
   readonly #connection: Connection;
   readonly #target: Target;
   #definition: TableDefinition | null = null;

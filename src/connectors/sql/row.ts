@@ -1,5 +1,5 @@
 /** Splits a JSON object into its fields without converting numbers, so that no digit is lost. */
-import { isUtf8 } from 'node:buffer';
+import { isAscii, isUtf8 } from 'node:buffer';
 import { skipSpace, skipString, skipValue } from '../../kernels/index.ts';
 
 export interface Field {
@@ -31,20 +31,25 @@ const KINDS: Readonly<Record<string, Field['kind']>> = {
 
 /** @throws RowRejected unless `json` is an object whose strings are valid Unicode */
 export function parseRow(json: Uint8Array): Row {
-  const bytes = Buffer.from(json.buffer, json.byteOffset, json.length);
+  const bytes = Buffer.isBuffer(json)
+    ? json
+    : Buffer.from(json.buffer, json.byteOffset, json.length);
   const end = bytes.length;
   const start = skipSpace(bytes, 0, end);
   const closed = bytes[start] === OPEN_OBJECT ? skipValue(bytes, start, end, 0) : -1;
   if (closed < 0 || skipSpace(bytes, closed, end) !== end) {
     throw new RowRejected('a table row must be a JSON object; return a dictionary');
   }
-  if (!isUtf8(bytes)) throw new RowRejected('the record is not valid UTF-8');
+  // Decoding a record once and slicing it is several times faster than decoding each field.
+  const ascii = isAscii(bytes) ? bytes.toString('latin1') : null;
+  if (ascii === null && !isUtf8(bytes)) throw new RowRejected('the record is not valid UTF-8');
   const row = new Map<string, Field>();
   for (let at = skipSpace(bytes, start + 1, end); bytes[at] === QUOTE; ) {
     const nameEnd = skipString(bytes, at, end);
     const valueAt = skipSpace(bytes, skipSpace(bytes, nameEnd, end) + 1, end);
     const valueEnd = skipValue(bytes, valueAt, end, 1);
-    row.set(stringAt(bytes, at, nameEnd), fieldAt(bytes, valueAt, valueEnd));
+    const name = unescaped(textAt(bytes, ascii, at + 1, nameEnd - 1));
+    row.set(name, fieldAt(bytes, ascii, valueAt, valueEnd));
     at = skipSpace(bytes, skipSpace(bytes, valueEnd, end) + 1, end);
   }
   return row;
@@ -75,20 +80,25 @@ export function elementsOf(array: Field): Field[] {
   const elements: Field[] = [];
   for (let at = skipSpace(bytes, 1, end); at < end - 1; ) {
     const valueEnd = skipValue(bytes, at, end, 1);
-    elements.push(fieldAt(bytes, at, valueEnd));
+    elements.push(fieldAt(bytes, null, at, valueEnd));
     at = skipSpace(bytes, skipSpace(bytes, valueEnd, end) + 1, end);
   }
   return elements;
 }
 
-function fieldAt(bytes: Buffer, at: number, end: number): Field {
-  if (bytes[at] === QUOTE) return { kind: 'string', text: stringAt(bytes, at, end) };
-  const text = bytes.toString('utf8', at, end);
+/** @param ascii all of `bytes` as a string, if they are ASCII */
+function textAt(bytes: Buffer, ascii: string | null, at: number, end: number): string {
+  return ascii === null ? bytes.toString('utf8', at, end) : ascii.slice(at, end);
+}
+
+function fieldAt(bytes: Buffer, ascii: string | null, at: number, end: number): Field {
+  if (bytes[at] === QUOTE)
+    return { kind: 'string', text: unescaped(textAt(bytes, ascii, at + 1, end - 1)) };
+  const text = textAt(bytes, ascii, at, end);
   return { kind: KINDS[text[0]] ?? 'number', text };
 }
 
-function stringAt(bytes: Buffer, at: number, end: number): string {
-  const raw = bytes.toString('utf8', at + 1, end - 1);
+function unescaped(raw: string): string {
   if (!raw.includes('\\')) return raw;
   const text: string = JSON.parse(`"${raw}"`);
   if (!LONE_SURROGATE.test(text)) return text;

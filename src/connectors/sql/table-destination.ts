@@ -6,6 +6,7 @@
  *    previous offset, and then writes the results. So neither a zombie nor a repeat can commit.
  * 3. The row is never deleted: without it, a zombie that opens late would start again from offset 0.
  * 4. Rejected rows are found by bisection under savepoints, and the transaction is rolled back.
+ * 5. A batch is written in chunks, and the next chunk is parsed while the database writes one.
  */
 import type { SinkSpec } from '../../job/index.ts';
 import type { ConnectorContext } from '../connector.ts';
@@ -30,6 +31,8 @@ export const PROGRESS_COLUMNS =
 export interface SqlTable {
   /** The quoted name of the progress table, which exists. */
   readonly progress: string;
+  /** The most rows for one `write` (5). Small chunks are garbage before a collection, but each costs round trips. */
+  readonly chunkRows: number;
   /** Parameters are written `$1`, `$2`, and so on. */
   query(sql: string, values?: readonly (string | number)[]): Promise<Record<string, unknown>[]>;
   /** Starts a transaction that commits durably. */
@@ -110,22 +113,21 @@ class TableDestination implements Destination {
     this.#keys = keyColumns(context);
   }
 
-  async append({ from, to, records }: DeliveryBatch): Promise<readonly Rejection[]> {
+  async append(batch: DeliveryBatch): Promise<readonly Rejection[]> {
     const table = this.#table;
     await table.begin();
-    await this.#advance(from, to);
+    await this.#advance(batch.from, batch.to);
     await table.describe();
     const rejections: Rejection[] = [];
-    const rows: IndexedRow[] = [];
-    for (const [index, record] of records.entries()) {
-      try {
-        rows.push({ index, row: this.#rowOf(record) });
-      } catch (error) {
-        if (!(error instanceof RowRejected)) throw error;
-        rejections.push({ index, reason: error.message });
-      }
+    let rows = this.#parseChunk(batch, 0, rejections);
+    for (let next = table.chunkRows; rows !== null; next += table.chunkRows) {
+      await table.query('SAVEPOINT rows');
+      const parseNext = async (): Promise<IndexedRow[] | null> => {
+        await Promise.resolve(); // lets the write reach the database first
+        return this.#parseChunk(batch, next, rejections);
+      };
+      [, rows] = await Promise.all([this.#write(rows, rejections), parseNext()]);
     }
-    if (rows.length > 0) await this.#write(rows, rejections);
     await table.query(rejections.length === 0 ? 'COMMIT' : 'ROLLBACK');
     return rejections.sort((a, b) => Number(a.index) - Number(b.index));
   }
@@ -150,6 +152,23 @@ class TableDestination implements Destination {
     throw unavailable(context, `the job's row in ${PROGRESS_TABLE} has changed`);
   }
 
+  /** The rows of the chunk that begins with record `first`; null after the last chunk. */
+  #parseChunk(batch: DeliveryBatch, first: number, rejections: Rejection[]): IndexedRow[] | null {
+    const { block } = batch;
+    const end = Math.min(block?.count ?? batch.records.length, first + this.#table.chunkRows);
+    if (first >= end) return null;
+    const rows: IndexedRow[] = [];
+    for (let index = first; index < end; index++) {
+      try {
+        rows.push({ index, row: this.#rowOf(block?.at(index) ?? batch.records[index]) });
+      } catch (error) {
+        if (!(error instanceof RowRejected)) throw error;
+        rejections.push({ index, reason: error.message });
+      }
+    }
+    return rows;
+  }
+
   /** @throws RowRejected */
   #rowOf(record: Buffer): Row {
     const { columns } = this.#context.spec;
@@ -168,11 +187,11 @@ class TableDestination implements Destination {
     return row;
   }
 
-  /** Writes the rows that the table accepts, and adds the others to `rejections` (4). */
+  /** Writes the rows that the table accepts, and adds the others to `rejections` (4). Releases the savepoint `rows`. */
   async #write(rows: readonly IndexedRow[], rejections: Rejection[]): Promise<void> {
     const table = this.#table;
-    await table.query('SAVEPOINT rows');
-    const reason = await table.write(rows.map(({ row }) => row)).then(
+    const writing = rows.length === 0 ? Promise.resolve() : table.write(rows.map(({ row }) => row));
+    const reason = await writing.then(
       () => null,
       async (error: unknown) => {
         if (!(error instanceof RowRejected)) throw error;
@@ -188,7 +207,9 @@ class TableDestination implements Destination {
       return;
     }
     const middle = rows.length >> 1;
-    await this.#write(rows.slice(0, middle), rejections);
-    await this.#write(rows.slice(middle), rejections);
+    for (const half of [rows.slice(0, middle), rows.slice(middle)]) {
+      await table.query('SAVEPOINT rows');
+      await this.#write(half, rejections);
+    }
   }
 }

@@ -33,6 +33,7 @@ interface Column {
 
 export class SqliteTable implements SqlTable {
   readonly progress = PROGRESS_TABLE;
+  readonly chunkRows = 1000;
   readonly #context: Context;
   readonly #thread: SqliteThread;
   readonly #name: string;
@@ -149,7 +150,9 @@ export class SqliteTable implements SqlTable {
 
   /** The row with each field named exactly like its column. */
   #byColumn(row: Row): Row {
-    if ([...row.keys()].every((name) => this.#columns.get(name)?.name === name)) return row;
+    let isExact = true;
+    for (const name of row.keys()) isExact &&= this.#columns.get(name)?.name === name;
+    if (isExact) return row;
     const renamed = new Map<string, Field>();
     for (const [name, field] of row) {
       const column = this.#columns.get(folded(name))?.name ?? name;

@@ -25,7 +25,12 @@ parentPort.on('message', (request) => {
       database.exec('PRAGMA busy_timeout = ${BUSY_TIMEOUT_MS}');
     }
     const statement = database.prepare(request.sql);
-    parentPort.postMessage({ rows: request.runs.flatMap((values) => statement.all(...values)) });
+    const { values, count } = request;
+    const [rows, width] = [[], values.length / count];
+    for (let i = 0; i < count; i++) {
+      for (const row of statement.all(...values.slice(i * width, (i + 1) * width))) rows.push(row);
+    }
+    parentPort.postMessage({ rows });
   } catch ({ message, errcode }) {
     parentPort.postMessage({ error: { message, errcode } });
   }
@@ -67,11 +72,15 @@ export class SqliteThread {
   }
 
   /**
-   * Runs `sql` once for each list of values, up to the first error. Only one call may be pending.
+   * Runs `sql` once for each list of values, up to the first error. The lists have the same length. Only one call
+   * may be pending.
    * @throws SqliteError
    */
   async run(sql: string, runs: readonly (readonly SqliteValue[])[] = [[]]): Promise<SqliteRow[]> {
-    this.#worker.postMessage({ sql, runs });
+    // One long array is copied to the thread much faster than many short ones.
+    const values: SqliteValue[] = [];
+    for (const run of runs) for (const value of run) values.push(value);
+    this.#worker.postMessage({ sql, values, count: runs.length });
     const reply: Reply = (await once(this.#worker, 'message', { signal: this.#ended.signal }))[0];
     if ('error' in reply) throw new SqliteError(reply.error);
     return reply.rows;

@@ -9,6 +9,7 @@ import type { SinkSpec } from '../../../src/job/index.ts';
 import { range } from '../../e2e/helpers/place.ts';
 import { until } from '../../helpers/poll.ts';
 import { readAll, untilRead } from './jobs.ts';
+import { blockOf } from '../result-blocks.ts';
 import { kafkaTest } from './shared-broker.ts';
 
 /** Checks a sink as submission does, and returns what opens it with an epoch. */
@@ -46,7 +47,7 @@ async function submit(
 
 function append(destination: Destination, to: number, lines: readonly string[]) {
   const records = lines.map((line) => Buffer.from(line));
-  return destination.append({ from: destination.delivered ?? 0, to, records });
+  return destination.append({ from: destination.delivered ?? 0, to, records, block: blockOf(records) });
 }
 
 const TOO_LARGE = 'x'.repeat(3000);
@@ -167,6 +168,14 @@ kafkaTest('messages that a broker rejects cost only themselves', async (t, { cli
     .map((i) => `${i}`.repeat(30));
   t.deepEqual(await untilRead(() => client.values('strict'), 97), expected);
   t.deepEqual(await client.values('strict', 'read_uncommitted'), expected);
+
+  await client.create('plain', 1, SMALL_TOPIC);
+  const plain = await (await submit(t, url('plain')))(1);
+  const from = plain.delivered ?? 0;
+  const [large, ...others] = await append(plain, from + 10, ['a', 'b', TOO_LARGE, 'c']);
+  t.deepEqual([large.index, others], [2, []]);
+  t.deepEqual(await append(plain, from + 10, ['a', 'b', 'c']), []);
+  t.deepEqual(await untilRead(() => client.values('plain'), 3), ['a', 'b', 'c']);
 });
 
 kafkaTest(

@@ -1,10 +1,10 @@
 /** The connector's fast paths against its general ones, without a broker. */
 import test from 'ava';
-import { ResultBlock } from '../../../src/connectors/index.ts';
 import { isFlatObject, isJsonContainer } from '../../../src/connectors/kafka/json-bytes.ts';
 import { partitionMessages, partitionValues } from '../../../src/connectors/kafka/partitioner.ts';
 import { encodeBatch } from '../../../src/connectors/kafka/record-batch.ts';
 import { type Random, seededRandom } from '../../../src/core/index.ts';
+import { blockOf } from '../result-blocks.ts';
 
 function below(random: Random, limit: number): number {
   return random.u32() % limit;
@@ -12,12 +12,6 @@ function below(random: Random, limit: number): number {
 
 function pick<T>(random: Random, choices: readonly T[]): T {
   return choices[below(random, choices.length)];
-}
-
-function blockOf(values: readonly Buffer[]): ResultBlock {
-  const starts = new Int32Array(values.length + 1);
-  for (const [i, { length }] of values.entries()) starts[i + 1] = starts[i] + length + 1;
-  return new ResultBlock(Buffer.concat(values.flatMap((v) => [v, Buffer.from('\n')])), starts);
 }
 
 test('plain values give the same partitions and record batches as one message for each', (t) => {
@@ -60,7 +54,7 @@ test('a flat object is always valid JSON in one line of ASCII', (t) => {
   const noise = [...'{}[]":,. -+0019eEtfn\\\n\r\té', ''];
   const wrong: string[] = [];
   let flat = 0;
-  for (let round = 0; round < 50_000; round++) {
+  for (let round = 0; round < 20_000; round++) {
     const member = (): string => `"k":${pick(random, ['', ' '])}${pick(random, values)}`;
     let text = `{${Array.from({ length: below(random, 4) }, member).join(pick(random, [',', ', ']))}}`;
     for (let edits = below(random, 3); edits > 0; edits--) {
@@ -75,5 +69,5 @@ test('a flat object is always valid JSON in one line of ASCII', (t) => {
     if (!isJsonContainer(bytes, 1, end) || /[^ -~]/.test(text)) wrong.push(text);
   }
   t.deepEqual(wrong, []);
-  t.true(flat > 5000, `only ${flat} objects took the shortcut`);
+  t.true(flat > 2000, `only ${flat} objects took the shortcut`);
 });

@@ -50,6 +50,21 @@ test('SQLite matches columns regardless of case, and rejects a record with both 
   t.deepEqual(await db.sql('SELECT * FROM cased'), ['a', 'd']);
 });
 
+test('SQLite keeps the order of a batch of several chunks, and names the rejected records of each', async (t) => {
+  const db = database(t);
+  await db.sql('CREATE TABLE long (n INTEGER CHECK (n NOT IN (999, 2400)), name TEXT)');
+  const writer = await (await db.submit('long'))();
+  const rows = Array.from({ length: 2500 }, (_, n) => ({ n, name: n % 2 === 0 ? 'a"b' : 'é' }));
+  const lines = rows.map((row) => (row.n === 1000 ? '[]' : JSON.stringify(row)));
+  const rejected = [999, 1000, 2400];
+  const rejections = await writer.append(...lines);
+  t.deepEqual(rejections.map(({ index }) => index), rejected);
+  t.deepEqual(await db.sql('SELECT count(*) FROM long'), ['0']);
+  t.deepEqual(await writer.append(...lines.filter((_, n) => !rejected.includes(n))), []);
+  const kept = rows.filter(({ n }) => !rejected.includes(n));
+  t.deepEqual(await db.sql('SELECT * FROM long'), kept.map(({ n, name }) => `${n}|${name}`));
+});
+
 test('a locked SQLite database is an outage, and waiting for it does not block the event loop', async (t) => {
   const db = database(t);
   const open = await db.submit('locked');
