@@ -79,7 +79,10 @@ async function costs(stages: readonly string[], sink: string): Promise<string[]>
     ];
     writeFileSync(join(dir, 'job.yaml'), lines.join('\n'));
     const cost = await engineCost(program, dir, ['run', 'job.yaml', '--quiet', '--transport=tcp']);
-    const found = topic === null ? distinctResults(dir, sink) : Number(kafkaClient('distinct', topic, `${count}`));
+    const found =
+      topic === null
+        ? distinctResults(dir, sink)
+        : Number(kafkaClient('distinct', topic, `${count}`));
     assert(found === count, 'every record is in the sink');
     rmSync(dir, { recursive: true });
     return cost;
@@ -90,7 +93,9 @@ async function costs(stages: readonly string[], sink: string): Promise<string[]>
 }
 
 function kafkaClient(...words: readonly string[]): string {
-  const [python, client] = ['../dist/quix/bin/python', 'kafka/client.py'].map((path) => join(import.meta.dirname, path));
+  const [python, client] = ['../dist/quix/bin/python', 'kafka/client.py'].map((path) =>
+    join(import.meta.dirname, path),
+  );
   return execFileSync(python, ['-B', client, address, ...words], { encoding: 'utf8' });
 }
 

@@ -21,6 +21,7 @@ import {
   fileLog,
   isFault,
   type Logger,
+  processEnvironment,
   type Random,
   randomId,
   reasonOf,
@@ -155,7 +156,7 @@ async function openParts(
   const environments = pythonEnvironments({ dir, clock, log, vm: 'this machine' });
   const bundled = cachedOperators(dir.operators, {
     texts: embedded,
-    host: process.env,
+    host: processEnvironment(),
     clock,
     log,
   });

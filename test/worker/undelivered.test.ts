@@ -9,7 +9,7 @@ test('batches hold each line of the output log once, however appends and limits 
     const below = (limit: number): number => random.u32() % limit;
     const lines = Array.from({ length: 60 }, (_, i) => `${i}`.repeat(below(12)));
     const log = Buffer.from(`skipped\n${lines.join('\n')}\n`);
-    const fs = await openFiles(simDisk(seed));
+    const fs = await openFiles(simDisk(seed).mount());
     await fs.create('output');
     for (let at = 0, end = 0; at < log.length; at = end) {
       end = at + 1 + below(50);

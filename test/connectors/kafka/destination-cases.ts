@@ -8,8 +8,8 @@ import { silentLog, systemClock } from '../../../src/core/index.ts';
 import type { SinkSpec } from '../../../src/job/index.ts';
 import { range } from '../../e2e/helpers/place.ts';
 import { until } from '../../helpers/poll.ts';
-import { readAll, untilRead } from './jobs.ts';
 import { blockOf } from '../result-blocks.ts';
+import { readAll, untilRead } from './jobs.ts';
 import { kafkaTest } from './shared-broker.ts';
 
 /** Checks a sink as submission does, and returns what opens it with an epoch. */
@@ -47,7 +47,12 @@ async function submit(
 
 function append(destination: Destination, to: number, lines: readonly string[]) {
   const records = lines.map((line) => Buffer.from(line));
-  return destination.append({ from: destination.delivered ?? 0, to, records, block: blockOf(records) });
+  return destination.append({
+    from: destination.delivered ?? 0,
+    to,
+    records,
+    block: blockOf(records),
+  });
 }
 
 const TOO_LARGE = 'x'.repeat(3000);

@@ -58,11 +58,17 @@ test('SQLite keeps the order of a batch of several chunks, and names the rejecte
   const lines = rows.map((row) => (row.n === 1000 ? '[]' : JSON.stringify(row)));
   const rejected = [999, 1000, 2400];
   const rejections = await writer.append(...lines);
-  t.deepEqual(rejections.map(({ index }) => index), rejected);
+  t.deepEqual(
+    rejections.map(({ index }) => index),
+    rejected,
+  );
   t.deepEqual(await db.sql('SELECT count(*) FROM long'), ['0']);
   t.deepEqual(await writer.append(...lines.filter((_, n) => !rejected.includes(n))), []);
   const kept = rows.filter(({ n }) => !rejected.includes(n));
-  t.deepEqual(await db.sql('SELECT * FROM long'), kept.map(({ n, name }) => `${n}|${name}`));
+  t.deepEqual(
+    await db.sql('SELECT * FROM long'),
+    kept.map(({ n, name }) => `${n}|${name}`),
+  );
 });
 
 test('a locked SQLite database is an outage, and waiting for it does not block the event loop', async (t) => {
