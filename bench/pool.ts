@@ -24,8 +24,8 @@ import { benchOptions, machineLine, median, print, printTable, ResultHash } from
 const { small } = benchOptions();
 const ROWS = small ? 100_000 : 300_000;
 const ROUNDS = small ? 1 : 2;
-/** With the default, the two warm-up jobs start the pool. */
-const SETTINGS = { '--threads 0': ['--threads', '0'], default: small ? ['--threads', '1'] : [] };
+/** By default, the pool would start only after more work than the warm-up jobs are. */
+const SETTINGS = { '--threads 0': ['--threads', '0'], '--threads 1': ['--threads', '1'] };
 const JOBS = 3;
 const PROBE_MS = 5;
 

@@ -7,10 +7,14 @@ const SIZE = 16;
 /** The next piece begins with the last bytes of this one. */
 const STEP = SIZE - 3;
 
-/** A text that gives less than it is asked for. */
+/** A text that gives less than it is asked for, and only in order: anything else is slow on a real one. */
 function textOf(bytes: Buffer): SourceText {
-  const read = async (into: Uint8Array, at: number): Promise<number> =>
-    bytes.copy(into, 0, at, at + Math.min(into.length, 50));
+  let next = 0;
+  const read = async (into: Uint8Array, at: number): Promise<number> => {
+    if (at !== next) throw new Error(`read at ${at} instead of ${next}`);
+    next += bytes.copy(into, 0, at, at + Math.min(into.length, 50));
+    return next - at;
+  };
   return { read } as SourceText;
 }
 

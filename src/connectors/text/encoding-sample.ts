@@ -61,12 +61,16 @@ export async function encodingSample(
   const step = size - CUT_BYTES;
   const last = Math.max(0, Math.ceil((most - size) / step));
   let memory = unsetBytes(size);
+  // Carried over, not read again: after a step back, a HyDFS file or an archive is read from far before.
+  let overlap = new Uint8Array(0);
   for (let first = 0; ; ) {
     // One piece at first, which tells of most texts; then as many as one read brings without waiting for each.
     const count = first === 0 ? 1 : Math.min(PIECES_A_READ, last + 1 - first);
     const length = count * step + CUT_BYTES;
     if (memory.length < length) memory = unsetBytes(length);
-    const got = await fillFrom(text, memory.subarray(0, length), first * step);
+    memory.set(overlap);
+    const rest = memory.subarray(overlap.length, length);
+    const got = overlap.length + (await fillFrom(text, rest, first * step + overlap.length));
     const found = memory.subarray(0, got);
     const isPlain = got === length && first + count <= last && isPlainText(found);
     for (let i = 0; i < count && !isPlain; i++) {
@@ -74,6 +78,7 @@ export async function encodingSample(
       const isLast = piece.length < size || first + i === last;
       if (isLast || !isPlainAscii(piece.subarray(0, -CUT_BYTES))) return piece;
     }
+    overlap = found.slice(-CUT_BYTES);
     first += count;
   }
 }
