@@ -1,7 +1,7 @@
 /** Cuts a piece of a source into records, whatever its format. */
 import { assert } from '../core/index.ts';
 import type { SourceSpec } from '../job/index.ts';
-import { withDoubledQuotes, withDoubledRows } from '../tuples/index.ts';
+import { BLOCK_BYTES, withDoubledQuotes, withDoubledRows } from '../tuples/index.ts';
 import { splitJson } from './split-json.ts';
 import { splitRows } from './split-rows.ts';
 import { type SplitSourceArgs, type SplitSourceResult, splitSource } from './split-source.ts';
@@ -53,7 +53,7 @@ function placeOf(column: number | string, names: readonly string[]): number {
 export function splitRecords({ format, ...given }: SplitRecordsArgs): SplitSourceResult {
   const args = { ...given, chunk: asMeant(given, format) };
   if (format?.kind === 'text') return splitForOperator(args, format.delimiter);
-  if (format?.kind === 'lines' && format.asText) return splitForOperator(args, null);
+  if (format?.kind === 'lines' && format.asText) return splitForOperator(args, null, BLOCK_BYTES);
   if (format?.kind === 'table') return splitTable({ ...args, ...format });
   return format?.kind === 'json' ? splitJson(args) : splitSource(args);
 }
@@ -69,9 +69,13 @@ function asMeant(
   return escapes ? withDoubledQuotes(chunk) : withDoubledRows(chunk, delimiter, final);
 }
 
-function splitForOperator(args: SplitSourceArgs, delimiter: string | null): SplitSourceResult {
+function splitForOperator(
+  args: SplitSourceArgs,
+  delimiter: string | null,
+  blockBytes?: number,
+): SplitSourceResult {
   const consumer = soleConsumer(args);
-  const text = consumer === null ? null : splitText(args, delimiter !== null);
+  const text = consumer === null ? null : splitText(args, delimiter !== null, blockBytes);
   if (consumer !== null && text !== null) {
     return { ...text, blocks: text.blocks.map((block) => ({ ...block, consumer })) };
   }

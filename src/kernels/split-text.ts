@@ -20,14 +20,18 @@ import type { RoutedBlock } from './block-writer.ts';
 import { bytesOf } from './growable.ts';
 import type { SplitSourceArgs, SplitSourceResult } from './split-source.ts';
 
-/** Text at which a block closes. Each block is a commit: a quarter of this took a quarter more processor time. */
-const TEXT_BYTES = 2 * 1024 * 1024;
+/** Text at which a block closes. */
+const TEXT_BYTES = 4 * 1024 * 1024;
 const LF = 10;
 const CR = 13;
 const QUOTE = 34;
 
 /** Null when the piece has to be read record by record (3). */
-export function splitText(args: SplitSourceArgs, isTable: boolean): SplitSourceResult | null {
+export function splitText(
+  args: SplitSourceArgs,
+  isTable: boolean,
+  blockBytes = TEXT_BYTES,
+): SplitSourceResult | null {
   const { chunk, final, firstLine, maxTuples, keyPrefix } = args;
   const idHi = args.file === undefined ? null : idHiOfFile(args.sourceIndex, args.file);
   const source = idHi === null ? args.sourceIndex : sourceOf(idHi);
@@ -39,9 +43,9 @@ export function splitText(args: SplitSourceArgs, isTable: boolean): SplitSourceR
   let [lines, from] = [0, 0];
   while (lines < maxTuples && from < size) {
     const most = Math.min(maxTuples - lines, TEXT_TUPLES);
-    let { count, end } = skipLines(bytes, from, Math.min(size, from + TEXT_BYTES), most);
+    let { count, end } = skipLines(bytes, from, Math.min(size, from + blockBytes), most);
     if (count < most) {
-      // One more line: it crosses TEXT_BYTES, or ends the source without a LF.
+      // One more line: it crosses `blockBytes`, or ends the source without a LF.
       const newline = bytes.indexOf(LF, end);
       if ((newline < 0 ? size : newline) - end > LINE_BYTES_MAX) return null;
       const isWhole = newline >= 0 || (final && end < size);

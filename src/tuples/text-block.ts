@@ -20,7 +20,7 @@ const FIELDS = 6;
 export const TEXT_BLOCK_HEAD = 0x80 | FIELDS;
 
 /** Records at which a block of text closes. Only small ones are joined, so it may have more than a block of columns. */
-export const TEXT_TUPLES = 32 * 1024;
+export const TEXT_TUPLES = 64 * 1024;
 
 const BSTR = 2 << 5;
 const WIDTH_8 = 27;

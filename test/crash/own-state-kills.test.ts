@@ -76,7 +76,7 @@ function runningTotals(): string[] {
 const smallBatches: readonly Patch[] = [
   {
     file: 'kernels/split-text.ts',
-    from: 'TEXT_BYTES = 2 * 1024 * 1024;',
+    from: 'TEXT_BYTES = 4 * 1024 * 1024;',
     to: 'TEXT_BYTES = 8 * 1024;',
   },
   {

@@ -57,7 +57,7 @@ const patch = (from: string, to: string): readonly Patch[] => [
 /** The input is more than one batch, so that a program can be killed between two. */
 const smallBlocks: Patch = {
   file: 'kernels/split-text.ts',
-  from: 'TEXT_BYTES = 2 * 1024 * 1024;',
+  from: 'TEXT_BYTES = 4 * 1024 * 1024;',
   to: 'TEXT_BYTES = 16 * 1024;',
 };
 /** Many batches, few at a time, and a snapshot as soon as the last one is done. */

@@ -167,14 +167,14 @@ test('text blocks give an operator the same pairs, and its outputs the same ids,
 });
 
 test('a large chunk becomes several text blocks, with every line once', (t) => {
-  const sizes = [...new Array(70_000).fill(1), 3 * 2 ** 20, ...new Array(3000).fill(1000), 5];
+  const sizes = [...new Array(70_000).fill(1), 5 * 2 ** 20, ...new Array(5000).fill(1000), 5];
   const chunk = Buffer.from(sizes.map((size) => 'x'.repeat(size)).join('\n'));
   const { blocks, consumedBytes } = lines({ ...args, chunk, maxTuples: sizes.length });
   const texts = blocks.map(({ bytes }) => ingest({ block: bytes, skip: 0, form: 'records' }));
   t.is(consumedBytes, chunk.length);
   t.deepEqual(
     texts.map(({ count }) => count),
-    [32_768, 32_768, 4465, 2096, 905],
+    [65_536, 4465, 4191, 810],
   );
   t.true(Buffer.concat(texts.map(({ text }) => text)).equals(Buffer.from(`${chunk}\n`)));
 });

@@ -8,7 +8,7 @@
  *       line is only half there: the stream ends in front of it.
  */
 import { crc32, fault, isFault, type Timer, unsetBytes } from '../../core/index.ts';
-import type { FileLocation, SourceSpec } from '../../job/index.ts';
+import { type FileLocation, type SourceSpec, sourceReaders } from '../../job/index.ts';
 import { type RecordFormat, sourceFormat } from '../../kernels/index.ts';
 import { BLOCK_BYTES } from '../../tuples/index.ts';
 import { fileLocation, sourceLocation } from '../locations.ts';
@@ -37,6 +37,11 @@ const SMALL_READ_BYTES = 64 * 1024;
 /** Read at a time for a stream, which gets as much in one batch; less of each where there are many sources. */
 const TEXT_READ_BYTES = 2 * 1024 * 1024;
 const TEXT_READ_BYTES_ALL = 4 * TEXT_READ_BYTES;
+/**
+ * The same for a single process. Each batch costs a commit and a call of every batch step. A channel's credit holds two
+ * of these, which is too few to keep several processes busy.
+ */
+const SOLE_READ_BYTES = 3.5 * 1024 * 1024;
 /** Tasks of one stage that `READ_BYTES` are enough for. */
 const TASKS_PER_READ = 8;
 /** Jobs that end earlier need no checksum of their file, and would take a tenth longer with it. */
@@ -139,7 +144,7 @@ export class TextSource implements Source {
         fileNumber: file?.number,
         readBytes:
           content === null
-            ? readBytesFor(format, plan.spec.sources.length, scale)
+            ? readBytesFor(format, options)
             : Math.min(SMALL_READ_BYTES, identity.size + 1),
         sourceIndex: index,
         routes,
@@ -323,9 +328,15 @@ function readScale({ spec }: SourceOptions['plan']): number {
   return Math.ceil(Math.max(1, ...spec.stages.map(({ tasks }) => tasks)) / TASKS_PER_READ);
 }
 
-function readBytesFor({ kind }: RecordFormat, sources: number, scale: number): number {
-  const wanted = kind === 'text' ? TEXT_READ_BYTES : Math.max(BLOCK_BYTES, scale * READ_BYTES);
-  return Math.max(READ_BYTES, Math.min(wanted, TEXT_READ_BYTES_ALL / sources));
+function readBytesFor({ kind }: RecordFormat, { plan, index }: SourceOptions): number {
+  const { sources, stages } = plan.spec;
+  const readers = sourceReaders(stages, index).map((stage) => stages[stage - 1]);
+  const isSole = readers.every(
+    ({ tasks, tasksMax, processes }) => Math.max(tasks, tasksMax, processes) === 1,
+  );
+  const text = isSole ? SOLE_READ_BYTES : TEXT_READ_BYTES;
+  const wanted = kind === 'text' ? text : Math.max(BLOCK_BYTES, readScale(plan) * READ_BYTES);
+  return Math.max(READ_BYTES, Math.min(wanted, TEXT_READ_BYTES_ALL / sources.length));
 }
 
 function locationOf({ spec }: SourceOptions['plan'], { name, path }: SetFile): FileLocation {
