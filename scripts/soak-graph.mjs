@@ -1,6 +1,6 @@
 /**
  * `npm run soak:graph [-- RUNS [FIRST_SEED]]`: random graphs against the model, 100 per run through a
- * fake engine and one per run through the real one. Then RUNS (30) runs of a join with timers and two
+ * fake engine, 100 through savepoints, and one per run through the real one. Then RUNS (30) runs of a join with timers and two
  * sinks, each under random kills and rescaling.
  */
 import { join } from 'node:path';
@@ -9,6 +9,7 @@ import { environment, root, setUp, withComplaints } from './lib/setup.mjs';
 
 const COMMANDS = [
   ['python3', ['-B', join('test', 'sdk', 'test_graph_property.py')]],
+  ['python3', ['-B', join('test', 'sdk', 'test_savepoints.py')]],
   ['ava', ['--timeout=900s', join('test', 'e2e', 'random-graphs.test.ts')]],
   ['ava', ['--timeout=900s', join('test', 'crash', 'join-kills.test.ts')]],
 ];

@@ -10,7 +10,8 @@
  * 3. Ctrl-C ends everything that was started.
  * 4. The ten test files that took longest are listed before the numbers, and what all took of the processors.
  * 5. A run of all tests reads `src` as one script, which starts sooner, and whose lines a stack trace
- *    then has, and test files of a folder share processes (lib/test-groups.mjs); a run of some does neither.
+ *    then has, and test files of a folder share processes (lib/test-groups.mjs) and may keep their files in
+ *    memory (lib/memory-folder.mjs); a run of some does none of this.
  * 6. Skipped tests are listed with their reasons. With RAINSTORM_TEST_NO_SKIPS=1, which .ci/run sets,
  *    each of them counts as failed.
  */

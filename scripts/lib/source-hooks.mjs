@@ -9,6 +9,7 @@ import { createRequire, registerHooks } from 'node:module';
 import { dirname, join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { setFlagsFromString } from 'node:v8';
+import { mayUseMemory, memoryFolder } from './memory-folder.mjs';
 
 const root = dirname(dirname(import.meta.dirname));
 const [src, test] = ['src', 'test'].map((name) => `${pathToFileURL(join(root, name)).href}/`);
@@ -49,9 +50,17 @@ registerHooks({
 });
 
 function testModule(url) {
+  if (url.endsWith('.test.ts') && !isGroup) chooseTemporaryFolder(fileURLToPath(url));
   const stripped = readFileSync(`${sources}.test/${url.slice(test.length)}`, 'utf8');
   const added = url.endsWith('.test.ts') ? [importOf(late), ...others(fileURLToPath(url))] : [];
   return { format: 'module', source: [stripped, ...added].join('\n'), shortCircuit: true };
+}
+
+/** For the process whose first test file is `path`. */
+function chooseTemporaryFolder(path) {
+  const files = [path, ...(groups[path] ?? [])];
+  const folder = files.every((file) => mayUseMemory(join(root, 'test'), file)) && memoryFolder();
+  if (folder) process.env.TMPDIR = folder;
 }
 
 function importOf(url) {

@@ -9,17 +9,12 @@ import { dirname, join } from 'node:path';
 import { PROGRAM_FLAGS } from '../../scripts/lib/node-flags.mjs';
 import { bundle } from '../../scripts/packaging/bundle.mjs';
 import { textsInside, writeProgram } from '../../scripts/packaging/test-program.mjs';
-import { projectRoot, rainstormCommand } from '../helpers/processes.ts';
+import { largePages, projectRoot, rainstormCommand } from '../helpers/processes.ts';
 import { type Patch, patchesPlugin, variantsPlugin } from './variants.ts';
 
 export type { Patch };
 
 const NODE_MAJOR = 24;
-/**
- * A start reads 20 MB, three times over. With large pages where the machine has them, that takes a tenth less of a
- * short run.
- */
-const largePages = { GLIBC_TUNABLES: 'glibc.malloc.hugetlb=1' } as const;
 
 /** A way to start the program. */
 export interface Program {

@@ -28,6 +28,12 @@ const RUN_MS = 180_000;
 
 export const projectRoot = join(import.meta.dirname, '..', '..');
 
+/**
+ * A start reads 20 MB, three times over. With large pages where the machine has them, that takes a tenth less of a
+ * short run.
+ */
+export const largePages = { GLIBC_TUNABLES: 'glibc.malloc.hugetlb=1' } as const;
+
 export interface Ended {
   readonly code: number | null;
   readonly signal: NodeJS.Signals | null;
@@ -129,7 +135,7 @@ export function startAtTerminal(
 function spawnOptions({ cwd, env = {}, deadlineMs = RUN_MS }: RunOptions) {
   return {
     cwd,
-    env: { ...process.env, ...env },
+    env: { ...process.env, ...largePages, ...env },
     timeout: deadlineMs,
     killSignal: 'SIGKILL',
   } as const;

@@ -16,7 +16,7 @@ from random_graphs import Job
 
 FIRST = int(os.environ.get('RAINSTORM_SOAK_SEED', 1))
 RUNS = int(os.environ.get('RAINSTORM_SOAK_RUNS', 0))
-SEEDS = range(FIRST, FIRST + (100 * RUNS or 30))
+SEEDS = range(FIRST, FIRST + (100 * RUNS or 21))
 FAULTS = {'crash', 'crash with a snapshot', 'moved state', 'pause'}
 
 

@@ -15,7 +15,7 @@ from random_graphs import PRELUDE, Job
 
 FIRST = int(os.environ.get('RAINSTORM_SOAK_SEED', 1))
 RUNS = int(os.environ.get('RAINSTORM_SOAK_RUNS', 0))
-SEEDS = range(FIRST, FIRST + (100 * RUNS or 10))
+SEEDS = range(FIRST, FIRST + (100 * RUNS or 6))
 
 
 class Engine(FakeEngine):

@@ -1,0 +1,33 @@
+/**
+ * In a whole `npm test`, tests of jobs and commands keep their temporary files in memory: creating, syncing and
+ * removing them on a disk takes a tenth of their processor time. Tests of storage, crashes, clusters and connectors
+ * stay on the disk, and so does every test that depends on how a file system behaves.
+ */
+import { readFileSync, statfsSync } from 'node:fs';
+import { relative, sep } from 'node:path';
+
+const FOLDER = '/dev/shm';
+const FREE_BYTES_MIN = 4 * 2 ** 30;
+const IN_MEMORY = ['cli', 'e2e', 'manual', 'page', 'verify'];
+/** A disk reuses inode numbers, fills up, and is not charged to the memory of a control group. */
+const NEEDS_A_DISK = /rotat|inode|disk|memory-?group|container|unshare/i;
+
+/** The temporary folder in memory, or null if it is small or forbids running programs, as in most containers. */
+export function memoryFolder() {
+  const mounts = readFileSync('/proc/self/mounts', 'utf8').split('\n');
+  const mount = mounts.map((line) => line.split(' ')).findLast(([, path]) => path === FOLDER);
+  if (mount === undefined) return null;
+  const options = mount[3].split(',');
+  if (!options.includes('rw') || options.includes('noexec')) return null;
+  const { bavail, bsize } = statfsSync(FOLDER);
+  return bavail * bsize >= FREE_BYTES_MIN ? FOLDER : null;
+}
+
+/** Whether the test file `path` under the folder `tests` may use it. */
+export function mayUseMemory(tests, path) {
+  const name = relative(tests, path);
+  return (
+    IN_MEMORY.includes(name.split(sep)[0]) &&
+    !NEEDS_A_DISK.test(`${name}\n${readFileSync(path, 'utf8')}`)
+  );
+}
