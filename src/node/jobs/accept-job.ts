@@ -61,10 +61,11 @@ export async function acceptJob(
   if (request.savepoint === undefined)
     refuseRedelivery(spec, await deliveredUrls(fs, known.newest(spec.name)));
   const accept = request.savepoint === undefined ? acceptNew : acceptRestored;
+  const written = writtenOf(job); // it may throw, so it precedes the steps that must be awaited
   const steps = [
     accept(options, { id, request, job }),
     storeScripts(fs, id, { ...request, spec }),
-    storeWritten(fs, id, writtenOf(job)),
+    storeWritten(fs, id, written),
   ] as const;
   await Promise.allSettled(steps); // the files of a refused job are removed, so none may be written later
   const [accepted] = await Promise.all(steps);
