@@ -3,7 +3,7 @@
  *
  *   node bench/kernels.ts [--small]
  */
-import { silentLog } from '../src/core/index.ts';
+import { present, silentLog } from '../src/core/index.ts';
 import {
   type CommitArgs,
   commit,
@@ -91,7 +91,10 @@ function exchangeOf({ bytes: block, count }: RoutedBlock, n: number): Exchange {
       ? 'filter\n'
       : `forward\nkey: Street ${(n + i) % 977}\nvalue: ${i},warning sign,"north side",post ${i % 13}\n`,
   );
-  return { answers: Buffer.from(answers.join('')), count, block, skip: 0, consumers, slots, text };
+  const scanner = new AnswerScanner();
+  scanner.push(Buffer.from(answers.join('')));
+  const scanned = present(scanner.takeUpTo(count), 'every record has its reply');
+  return { ...scanned, count, block, skip: 0, consumers, slots, text };
 }
 
 interface Case {
@@ -112,7 +115,7 @@ function committed(x: Exchange): Uint8Array[] {
 }
 
 function formatted(x: Exchange, format: 'kv' | 'csv' | 'json'): Uint8Array {
-  const result = formatSink({ answers: x.answers, count: x.count, skip: 0, format });
+  const result = formatSink({ ...x, format });
   if (result.kind !== 'ok') throw new Error(result.line);
   return result.bytes;
 }
