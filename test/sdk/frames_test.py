@@ -67,6 +67,16 @@ class Frames(unittest.TestCase):
                 stream = with_step(rainstorm.jsonl(), library)
                 self.assertEqual(answer(stream, {'format': 'lines'}, list(map(json.dumps, ROWS))), (ROWS, []))
 
+    def test_blank_rows_and_repeated_headers_are_skipped_whatever_the_types(self):
+        form = {'format': 'csv', 'delimiter': ';', 'names': ['n', 'text'], 'repeated': ['n', 'text']}
+        for library in LIBRARIES:
+            for line in ('', ';', ' ; ', ' ', 'n;text'):
+                for kind in (int, float, str):
+                    with self.subTest(library=library, line=line, kind=kind):
+                        stream = with_step(rainstorm.csv(), library, types={'n': kind})
+                        rows = [{'n': kind('1'), 'text': 'a'}, {'n': kind('2'), 'text': 'b'}]
+                        self.assertEqual(answer(stream, form, ['1;a', line, '2;b']), (rows, []))
+
     def test_a_bad_record_costs_only_itself(self):
         def inverse(frame):
             return [12 // n for n in column(frame, 'n')]

@@ -44,6 +44,10 @@ class Frames:
     def _matches(self, column: Any, pattern: str) -> bool:
         raise NotImplementedError
 
+    def has_number_in_each_row(self, frame: Any) -> bool:
+        """Whether some numeric column has no missing value."""
+        raise NotImplementedError
+
     def of_json(self, data: bytes) -> Any:
         raise NotImplementedError
 
@@ -114,6 +118,9 @@ class PandasFrames(Frames):
     def _matches(self, column: Any, pattern: str) -> bool:
         return bool(column.str.contains(pattern).any())
 
+    def has_number_in_each_row(self, frame: Any) -> bool:
+        return any(column.dtype.kind in 'iuf' and not column.hasnans for _, column in frame.items())
+
     def of_json(self, data: bytes) -> Any:
         import pandas
 
@@ -151,6 +158,9 @@ class PolarsFrames(Frames):
 
     def _matches(self, column: Any, pattern: str) -> bool:
         return bool(column.str.contains(pattern).any())
+
+    def has_number_in_each_row(self, frame: Any) -> bool:
+        return any(column.dtype.is_numeric() and not column.null_count() for column in frame)
 
     def of_json(self, data: bytes) -> Any:
         import polars
@@ -190,6 +200,9 @@ class ArrowFrames(Frames):
         import pyarrow.compute
 
         return bool(pyarrow.compute.any(pyarrow.compute.match_substring_regex(column, pattern)).as_py())
+
+    def has_number_in_each_row(self, frame: Any) -> bool:
+        return any(str(column.type) in ('int64', 'double') and not column.null_count for column in frame.columns)
 
     def of_json(self, data: bytes) -> Any:
         import pyarrow.json

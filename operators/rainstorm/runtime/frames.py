@@ -62,9 +62,7 @@ class FrameBatches(Batches):
         is_csv = form['format'] == 'csv'
         if is_csv:
             delimiter, header = form['delimiter'], form.get('repeated')
-            has_blank_row = re.search(b'\n[ %s]*\r?\n' % re.escape(delimiter.encode()), b'\n' + data)
-            may_repeat_header = header and all(name.partition('"')[0].encode() in data for name in reversed(header))
-            if len(delimiter.encode()) > 1 or form.get('decimals') or has_blank_row or may_repeat_header:
+            if len(delimiter.encode()) > 1 or form.get('decimals') or header and _may_contain(data, header):
                 return None
         try:
             if not data.isascii():
@@ -73,6 +71,9 @@ class FrameBatches(Batches):
                 self._frames.of_csv(data, form['names'], form['delimiter']) if is_csv else self._frames.of_json(data)
             )
         except Exception:  # the package's own reader then reports the record that is to blame
+            return None
+        # A blank row would leave a gap in every column. Searching the text takes as long as parsing it.
+        if is_csv and not self._frames.has_number_in_each_row(frame) and _has_blank_row(data, delimiter):
             return None
         return frame if len(frame) == count else None
 
@@ -102,3 +103,15 @@ class FrameBatches(Batches):
         text = io.StringIO()
         csv.writer(text, lineterminator='\n').writerows(records)
         return self._frames.of_csv(text.getvalue().encode(), records[0].keys(), ',')
+
+
+def _has_blank_row(data: bytes, delimiter: str) -> bool:
+    return re.search(b'\n[ %s]*\r?\n' % re.escape(delimiter.encode()), b'\n' + data) is not None
+
+
+def _may_contain(data: bytes, header: Sequence[str]) -> bool:
+    """Single letters come first, because the search for one is many times faster than that for a name."""
+    names = [name.partition('"')[0].encode() for name in header]
+    return all(letter in data for letter in set(b''.join(names))) and all(
+        name in data for name in sorted(names, key=len, reverse=True)
+    )
