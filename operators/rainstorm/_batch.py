@@ -9,8 +9,8 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-# What is made into lines at once: their memory is used again for the next ones.
-PIECE_BYTES = 512 * 1024
+# What is split into lines at once. It should hold a whole batch, because waiting records are stored after each piece.
+PIECE_BYTES = 2 * 1024 * 1024
 
 
 def lines_in(text: str) -> Piece:

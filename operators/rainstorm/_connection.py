@@ -11,7 +11,7 @@ import os
 import struct
 import sys
 from _queue import SimpleQueue
-from _socket import MSG_WAITALL, socket
+from _socket import MSG_WAITALL, SO_SNDBUF, SOL_SOCKET, socket
 from _thread import allocate_lock, start_new_thread
 from functools import partial
 from time import monotonic
@@ -34,6 +34,8 @@ VERSION = 2
 DESCRIPTOR = 'RAINSTORM_FD'
 CRASH_TEST = 'RAINSTORM_CRASH_TEST'
 SIZES = struct.Struct('<II')
+# A whole answer should fit into the socket, so that the next batch need not wait for the engine.
+SEND_BYTES = 2 * 1024 * 1024
 # How long the thread that reads may have to wait for its turn: much less than a batch takes.
 SWITCH_SECONDS = 0.0005
 # What Python does where only functions follow, and at the end of a file.
@@ -72,6 +74,7 @@ class Connection:
     def __init__(self, fd: int) -> None:
         self.fd = fd
         self.socket = socket(fileno=fd)
+        self.socket.setsockopt(SOL_SOCKET, SO_SNDBUF, SEND_BYTES)
         self.frames: SimpleQueue[tuple[bytes, bytes] | None] = SimpleQueue()
         self.lock = allocate_lock()
         self.wrote = monotonic()

@@ -26,6 +26,7 @@ class Piece:
         self.records = made(self.cursor)
         self.names = names  # those of the columns, when all records are rows that have just these
         self.line_of: Callable[[int], int] = line_of
+        self.delimiter = ''  # set if `origins` are lines that have just these columns, and no quotes
         self.blanks = blanks  # places of rows without any text, which are no records
 
     def line(self) -> int:

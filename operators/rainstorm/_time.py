@@ -8,7 +8,8 @@ import re
 from datetime import date, datetime, timedelta
 from functools import lru_cache
 
-from .formats.timestamps import DAY, EPOCH, EPOCH_DAY, SECOND, SECOND_LENGTH, TimeFormat, ending_of, of_datetime, parse_compact, parse_number, parse_text
+from .formats.timestamps import DAY, EPOCH, EPOCH_DAY, SECOND, TimeFormat, of_datetime, parse_compact, parse_number, parse_text
+from .formats.time_parts import TimeParts
 from ._warnings import warn
 
 TYPE_CHECKING = False
@@ -28,7 +29,6 @@ JANUARY = 31 * DAY
 UNIX_SECONDS = '%s'
 OFFSET = re.compile(r'(?::\d\d|T\d{4,6})(?:[.,]\d+)? ?(?:Z|UTC|GMT|[+-](\d\d(?::?\d\d)?))$', re.ASCII | re.IGNORECASE)
 CHECKED_TIMES = 100
-CACHED_PARTS = 4096
 
 
 def duration(value: Duration) -> int:
@@ -48,8 +48,6 @@ class TimeReader:
     `read` raises for a time outside `earliest` to `latest`, so that it fails its record before the watermark moves.
     `cached` does the same for strings and integers only: True equals 1.0, and the two datetimes of a repeated hour
     are equal too (PEP 495), so a cache would confuse them.
-
-    Times with a fraction rarely repeat, but their two parts do: a time is the sum of its `seconds` and `endings` entries.
     """
 
     def __init__(self, name: str, time_format: str | None = None, earliest: int = EARLIEST,
@@ -59,8 +57,7 @@ class TimeReader:
         self.is_seconds = time_format == UNIX_SECONDS
         self.format = None if time_format is None or self.is_seconds else self.checked(time_format)
         self.cached = lru_cache(maxsize=65536)(self.read)
-        self.seconds: dict[str, int] = {}
-        self.endings: dict[str, int] = {}
+        self.parts = TimeParts()
         self.daily: list[tuple[str, str, bool]] = []
         self.unchecked = 0
 
@@ -105,8 +102,12 @@ class TimeReader:
 
     def read(self, value: Any) -> int:
         if isinstance(value, str):
-            ending = None if self.format or self.is_seconds or self.unchecked else ending_of(value)
-            at = self.of_text(value.strip()) if ending is None else self.of_parts(value, ending)
+            if (at := self.parts.find(value)) is not None:
+                return at
+            at = self.of_text(value.strip())
+            is_safe = self.earliest + 3 * DAY < at < self.latest - 3 * DAY  # no other parts can take it out of range
+            if is_safe and not (self.format or self.is_seconds or self.unchecked):
+                self.parts.add(value, at)
         elif isinstance(value, (int, float)) and not isinstance(value, bool):
             at = self.of_number(value)
         else:
@@ -123,15 +124,6 @@ class TimeReader:
             return self.read(value)
         except ValueError:
             return TimeReader(self.name).read(value)
-
-    def of_parts(self, text: str, ending: int) -> int:
-        second = self.seconds.get(text[:SECOND_LENGTH])
-        if second is None:
-            second = self.of_text(text) - ending
-            if self.earliest + 2 * DAY < second < self.latest - 2 * DAY:  # no ending can take it out of range
-                remember(self.seconds, text[:SECOND_LENGTH], second)
-        remember(self.endings, text[SECOND_LENGTH:], ending)
-        return second + ending
 
     def of_text(self, text: str) -> int:
         if self.format is not None:
@@ -193,12 +185,6 @@ class TimeReader:
             number = float(value)  # Decimal, Fraction and NumPy numbers
             return self.of_number(int(value) if number.is_integer() else number)
         raise TypeError(f'invalid time {value!r}: expected a string, a number, a date or a datetime')
-
-
-def remember(cache: dict[str, int], text: str, value: int) -> None:
-    if len(cache) >= CACHED_PARTS:
-        cache.clear()
-    cache[text] = value
 
 
 def out_of_range(value: Any) -> ValueError:

@@ -34,7 +34,7 @@ export interface DeadLetterLine {
 export interface Resend {
   /** The producer that the input came from. */
   readonly input: number;
-  /** The input, if it is an opaque line from another part. */
+  /** The input in base64, if it is an opaque line from another part. */
   readonly line?: string | undefined;
   /** An opaque line that retries only what failed. */
   readonly payload?: string | undefined;

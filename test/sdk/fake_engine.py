@@ -115,7 +115,7 @@ class Task:
         while data:
             header, data = data.split(b'\n', 1)
             output, task, count, size = map(int, header.split())
-            lines, data = data[:size].splitlines(), data[size:]
+            lines, data = data[:size].split(b'\n')[:-1], data[size:]
             assert len(lines) == count
             if outputs[output]['kind'] == 'sink':
                 self.engine.sinks[self.engine.paths[outputs[output]['name']]] += map(json.loads, lines)

@@ -8,7 +8,7 @@ from rainstorm.graph.description import describe
 from rainstorm.graph.graph import Graph
 from rainstorm.graph.nodes import Sink
 from rainstorm.hosts import worker
-from rainstorm.runtime import aggregation, chunk, exchange, results, session_timers, sessions
+from rainstorm.runtime import aggregation, chunk, clock, context, exchange, results, session_timers, sessions
 from rainstorm.state import disk, memory, spill, store
 from rainstorm.variables import watch
 
@@ -31,6 +31,9 @@ def small_limits(random):
         (worker, {'monotonic': monotonic, 'WAITING_RECORDS': random.choice((2, 20)), 'LAST_PART_BYTES': 200}),
         (exchange, {'GROWTH': random.choice((1, 1, 32)), 'GROUP_BYTES': random.choice((400, 1 << 18))}),
         (session_timers, {'GROUP_SESSIONS': size}),
+        (exchange, {'CACHED_KEYS': size}),
+        (context, {'CACHED_RECORDS': random.choice((1, 3, 1000))}),
+        (clock, {'HELD_RECORDS': 3 * size, 'HELD_CHUNKS': 2 * size}),
         (disk, {'BUCKETS': 4, 'BLOCK_ENTRIES': min(size, 5), 'FILE_BYTES': 300}),
         (memory, {'monotonic': lambda: 0}),
         (spill, {'PART_BYTES': 50 * size, 'CHAIN_FACTOR': 20}),

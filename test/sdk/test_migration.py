@@ -7,7 +7,7 @@ import unittest
 from unittest import mock
 
 from local_process import LocalProcess
-from rainstorm.runtime.exchange import Records, decode_lines
+from rainstorm.runtime.groups import Records, decode_line
 from rainstorm.state.store import IncompatibleStateError
 
 SOURCE = {'source': 's', 'name': 'in', 'records': {'format': 'lines'}, 'bounded': False, 'splits': True}
@@ -173,7 +173,7 @@ class MigrationTest(unittest.TestCase):
         keyed.send(sent(reader, {'k': 'a', 't': 1}))
         keyed.load(steps('end'))
         keyed.send(sent(reader, {'k': 'b', 't': 2}))
-        groups = [one for one in decode_lines(filter(None, keyed.send(b'').splitlines()[1:])) if len(one) > 2]
+        groups = [one for one in map(decode_line, filter(None, keyed.send(b'').split(b'\n')[1:])) if len(one) > 2]
         self.assertEqual(len(sorted(Records(groups, 0).ranks())), 2)
 
     def test_a_new_window_does_not_wait_for_a_split_that_ended_between_two_snapshots(self):

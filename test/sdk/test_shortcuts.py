@@ -2,37 +2,44 @@
 
 import random
 import unittest
+from itertools import product
 from unittest import mock
 
 import rainstorm
 from harness import Pipeline, form_of
+from rainstorm import agg
 from rainstorm._table import Dialect, TableReader
 from rainstorm._time import TimeReader, iso
+from rainstorm.formats.time_parts import TimeParts
+from rainstorm.runtime.chunk import SourceChunk
+from rainstorm.runtime.groups import decode_line, encode_line
 from rainstorm.state.slots import slot_of, slots_of
 
 SECONDS = ['2026-03-01T10:00:00', '2026-03-01 23:59:60', '2026-02-30T10:00:00', '2026-03-01t24:00:00',
            '0001-01-01T00:00:00', '9999-12-31T23:59:59', '2026-03-01T10:00+01', '2026-03-01T10:61:00',
-           '01/Mar/2026:10:00:0']
-ENDINGS = ['', 'Z', '.5Z', ',25', '.1234567+02:00', '-23:00', '+23:00', ' UTC', 'Z[UTC]', ' ', '0 +0000', '.', ':30']
+           '2026-03-01T10:00:07', '2026-03-01T10:00:61', '2026-03-01T10:00:0x', '2026-03-01t24:00:01', '',
+           '01/Mar/2026:10:00:0', '01/Mar/2026:10:00:5', '01/Mar/2026:10:00:6', '01/Mar/2026:10:01:0']
+ENDINGS = ['', 'Z', '.5Z', ',25', '.1234567+02:00', '-23:00', '+23:00', ' UTC', 'Z[UTC]', ' ', '0 +0000', '.', ':30',
+           '1 +0000', '1 -0130']
 
 
 class Shortcuts(unittest.TestCase):
     def test_a_time_is_the_sum_of_its_cached_parts(self):
         def expected(text):
             try:
-                with mock.patch('rainstorm._time.ending_of', return_value=None):
+                with mock.patch.object(TimeParts, 'find', return_value=None):
                     return iso(TimeReader('start').read(text))
             except ValueError:
                 return None
 
         texts = [second + ending for second in SECONDS for ending in ENDINGS]
-        random.Random(1).shuffle(texts)
+        texts += random.Random(1).sample(texts, len(texts))
         stream = rainstorm.lines()
         stream.aggregate(lambda line, n=0: n, name='n', key=lambda line: line, time=lambda line: line, gap='1ms')
         pipeline = Pipeline(stream, lambda failure: None, is_short=True)
         pipeline.take(form_of(stream).reader('test').take(''.join(f'{text}\n' for text in texts), False))
-        found = {result['key']: result['start'] for result in pipeline.finish()}
-        self.assertEqual(found, {text: time for text in texts if (time := expected(text))})
+        found = sorted((result['key'], result['start']) for result in pipeline.finish())
+        self.assertEqual(found, sorted((text, time) for text in set(texts) if (time := expected(text))))
         self.assertGreater(len(found), 40)
 
     def test_regular_rows_are_those_of_the_general_reader(self):
@@ -50,6 +57,34 @@ class Shortcuts(unittest.TestCase):
             with mock.patch('rainstorm._table.regular_lines', return_value=None):
                 general = rows(text)
             self.assertEqual(rows(text), general, repr(text))
+
+    def test_totals_of_columns_are_those_of_rows(self):
+        def run(lines, key, emit):
+            stream, failures = rainstorm.csv(), []
+            totals = {'n': agg.count(), 'given': agg.count('b'), 'sum': agg.sum('b'), 'last': agg.last('c d')}
+            stream.aggregate(totals, key=key, emit=emit)
+            pipeline = Pipeline(stream, lambda one: failures.append((one.line, dict(one.record), str(one.error))))
+            reader = form_of(stream).reader('test')
+            reader.take('a,b,c d\nx,1,y\n', False)
+            return pipeline.take(reader.take(''.join(lines), True)) + pipeline.finish(), failures
+
+        dice, split = random.Random(3), SourceChunk.split_columns
+        for key, emit in product((None, 'a', ['c d', 'a']), ('end', 'each')):
+            values = 'xy', ('1', '2.5', '', 'many'), 'pq'
+            lines = [f"{','.join(map(dice.choice, values))}\n" for _ in range(60)]
+            with mock.patch.object(SourceChunk, 'split_columns', return_value=None):
+                general = run(lines, key, emit)
+            with mock.patch('rainstorm.runtime.context.CACHED_RECORDS', 7):
+                with mock.patch.object(SourceChunk, 'split_columns', autospec=True, side_effect=split) as spy:
+                    self.assertEqual(run(lines, key, emit), general)
+            self.assertTrue(general[0] and general[1] and spy.call_args.args[0]._reads_lines)
+
+    def test_a_line_between_parts_has_no_line_break_and_gives_its_value_back(self):
+        dice = random.Random(4)
+        for _ in range(500):
+            value = bytes(dice.choices(b'\n\r\xfd\xfe01', k=dice.randrange(12)))
+            line, end = encode_line(value).split(b'\n')
+            self.assertEqual((decode_line(line), end), (value, b''))
 
     def test_keys_have_the_same_slots_together_as_alone(self):
         for keys in ['a', 'é', ''], ['a', '\udc80'], ['a', 1, (1, 'b')]:

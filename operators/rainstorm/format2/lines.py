@@ -21,7 +21,8 @@ from ..formats.json_text import FLAT
 from ..graph.aggregate import Aggregate
 from ..runtime.builder import Builder
 from ..runtime.chunk import END, FOREVER, NEVER
-from ..runtime.exchange import Inlet, Outlet, Port, Records
+from ..runtime.exchange import Inlet, Outlet, Port
+from ..runtime.groups import Records
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -46,7 +47,7 @@ class ChainBuilder(Builder):
     marks: Sequence[str] = ()  # a number for each task of the next stage
 
     def build(self) -> None:
-        self.has_sections = self.has_hints = False
+        self.has_sections = self.has_hints = self.has_groups = False
         super().build()
 
     def route(self, head: dict[str, Any]) -> None:
@@ -80,7 +81,7 @@ class ChainBuilder(Builder):
             rows = (loads(b64decode(one)) if isinstance(one, str) else _fields(*one) for one in found)
             keys, events, newest, records = zip(*rows)
             times = [time - late for time in newest]
-            yield 'back', Records([('back', 0, range(len(times)), times, None, keys, events, records)], last_line)
+            yield 'back', Records([('back', 0, 0, range(len(times)), times, None, keys, events, records)], last_line)
 
 
 class TimesInlet(Inlet):
@@ -101,10 +102,9 @@ class TimesOutlet(Outlet):
         self._newest, self._reached = NEVER, NEVER
 
     def push(self, side: int, chunk: Chunk) -> None:
-        lines = self.port.lines.setdefault(0, [])
         for key, time, now, record in zip(chunk.keys or (), chunk.events or (), chunk.times or (), chunk.values):
             self._newest = now + self._late
-            lines.append(_line(key, time, self._newest, record).encode() + b'\n')
+            self.port.add(0, _line(key, time, self._newest, record).encode() + b'\n')
 
     def advance(self, side: int, watermark: int) -> None:
         if watermark < FOREVER:
@@ -116,7 +116,8 @@ class TimesOutlet(Outlet):
         reached = newest if node.gap else (newest - self._late - node.last - node.origin) // node.every
         if newest > NEVER and reached != self._reached and self._builder.marks:
             self._reached = reached
-            self.port.lines.setdefault(0, []).extend(f'{number},{newest}\n'.encode() for number in self._builder.marks)
+            for number in self._builder.marks:
+                self.port.add(0, f'{number},{newest}\n'.encode())
 
 
 def _line(key: Any, time: int, newest: int, record: Any) -> str:

@@ -8,6 +8,7 @@
 from __future__ import annotations
 
 from functools import cache
+from gc import get_referents
 from itertools import chain
 
 from .json_text import FLAT
@@ -35,11 +36,11 @@ def _orjson() -> Any:
     return orjson if tuple(map(int, orjson.__version__.split('.')[:3])) >= _OLDEST_VERSION else None
 
 
-def parser_for(lines: Sequence[str]) -> Callable[[str], Any] | None:
+def parser_for(lines: Sequence[str], has_short_numbers: bool = False) -> Callable[[str], Any] | None:
     """A faster `json.loads` for these lines, which raises ValueError for those that it cannot parse."""
     orjson = _orjson()
-    if orjson is None:
-        return None
+    if orjson is None or has_short_numbers:
+        return None if orjson is None else orjson.loads
     text = '\n'.join(lines).encode('utf-8', 'replace').translate(_DIGITS_TO_ZERO)
     may_overflow = _LONG_NUMBER in text and (b'0' + _LONG_NUMBER in text or b'-' + _LONG_NUMBER in text)
     return None if may_overflow else orjson.loads
@@ -47,20 +48,41 @@ def parser_for(lines: Sequence[str]) -> Callable[[str], Any] | None:
 
 def flat_lines(records: Sequence[Any]) -> bytes | None:
     """A line for each of one or more dictionaries; None if the standard library has to write them."""
-    orjson = _orjson()
-    if orjson is None or not _DICTIONARIES.issuperset(map(type, records)) or not all(records):
-        return None
-    values = list(chain.from_iterable(map(dict.values, records)))
-    kinds = set(map(type, values))
-    if not kinds <= FLAT:
-        return None
-    sizes = [abs(value) for value in values if type(value) is float and value] if float in kinds else None
-    if sizes and not (min(sizes) >= _SMALLEST and sum(sizes) < _LARGEST):  # the sum of any NaN is NaN
-        return None
-    try:
-        indented: bytes = orjson.dumps(records, option=orjson.OPT_INDENT_2)
-    except TypeError:  # a key that is no string, a large integer or a surrogate
+    indented = _dumped(records, True)
+    if indented is None or not all(records):
         return None
     # Only indented output has a space after each colon. Strings never contain a raw line break.
     fields = indented[len(b'[\n  {\n    ') : -len(b'\n  }\n]')].replace(b',\n    ', b', ')
     return b'{%s}\n' % fields.replace(b'\n  },\n  {\n    ', b'}\n{')
+
+
+def flat_array(records: Sequence[Any]) -> bytes | None:
+    """The same dictionaries as one array without spaces, which the engine turns into those lines."""
+    return _dumped(records, False)
+
+
+def _dumped(records: Sequence[Any], is_indented: bool) -> bytes | None:
+    orjson = _orjson()
+    if orjson is None or not (containers := set(map(type, records))) <= _DICTIONARIES:
+        return None
+    values = get_referents(*records) if containers == {dict} else []  # the fastest way to most dictionaries' values
+    if len(values) != sum(map(len, records)):
+        values = list(chain.from_iterable(map(dict.values, records)))
+    floats = _floats_among(values, len(values) // len(records))
+    sizes = floats and list(map(abs, filter(None, floats)))
+    if floats is None or sizes and not (min(sizes) >= _SMALLEST and sum(sizes) < _LARGEST):  # NaN makes the sum NaN
+        return None
+    try:
+        data: bytes = orjson.dumps(records, option=orjson.OPT_INDENT_2 if is_indented else None)
+    except TypeError:  # a key that is no string, a large integer or a surrogate
+        return None
+    return data
+
+
+def _floats_among(values: list[Any], width: int) -> list[float] | None:
+    """None unless all values are flat. It is fastest if their types repeat after every `width` values."""
+    kinds = list(map(type, values))
+    if not width or kinds != kinds[:width] * (len(kinds) // width):
+        return [value for value in values if type(value) is float] if FLAT.issuperset(kinds) else None
+    columns = (values[place::width] for place in range(width) if kinds[place] is float)
+    return list(chain.from_iterable(columns)) if FLAT.issuperset(kinds[:width]) else None

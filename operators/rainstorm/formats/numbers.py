@@ -4,23 +4,36 @@ from __future__ import annotations
 
 import re
 from decimal import Context, Decimal
-from functools import lru_cache
 from math import isfinite
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
+    from collections.abc import Callable
     from typing import Any
 
 # Far more digits than any sum needs, and independent of the user's decimal context.
 CONTEXT = Context(prec=100)
 # From here on, a float no longer holds four decimal places.
 LARGE = 10**11
+CACHED_TEXTS = 65536
 _PLAIN_NUMBER = re.compile(r'-?(?:0|[1-9]\d*)(?:\.\d+)?', re.ASCII)
 _ISO_DATE = re.compile(r'\d{4}-\d\d(?:-\d\d|$)', re.ASCII)
 
 
-@lru_cache(maxsize=65536)
-def exact_of_text(text: str | None) -> int | Decimal | None:
+class _Cache(dict):  # type: ignore[type-arg]
+    """Twice as fast as `lru_cache`, which reorders its entries on every hit."""
+
+    def __init__(self, compute: Callable[[Any], Any]) -> None:
+        self._compute = compute
+
+    def __missing__(self, text: str | None) -> Any:
+        if len(self) >= CACHED_TEXTS:
+            self.clear()
+        value = self[text] = self._compute(text)
+        return value
+
+
+def _exact_of_text(text: str | None) -> int | Decimal | None:
     if text is None or not text.strip():
         return None
     text = text.strip()
@@ -29,6 +42,9 @@ def exact_of_text(text: str | None) -> int | Decimal | None:
     if not isfinite(float(text)):  # other text raises the error by which decimal commas are recognized
         raise ValueError(f'cannot aggregate {text!r}, which is not a finite number')
     return Decimal(text)
+
+
+exact_of_text: Callable[[str | None], int | Decimal | None] = _Cache(_exact_of_text).__getitem__
 
 
 def exact(value: Any) -> int | Decimal | None:
@@ -61,7 +77,7 @@ def ordered(value: Any) -> Any:
     return exact(value) if isinstance(value, float) else value
 
 
-ordered_of_text = lru_cache(maxsize=65536)(ordered)
+ordered_of_text = _Cache(ordered).__getitem__
 
 
 def ordered_or_text(value: Any) -> Any:

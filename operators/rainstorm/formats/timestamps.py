@@ -28,8 +28,7 @@ OFFSET = r'[+\u2212-](?:[01]\d|2[0-3])(?::?[0-5]\d){0,2}'
 ZONE = rf'(?: ?(Z|UTC|GMT|{OFFSET})(?:\[[^]]+\])*)?'
 
 RFC_3339 = rf'(\d{{4}})-(\d\d)-(\d\d)(?:[T ]{HOUR}:{MINUTE}(?::{SECONDS}(?:[.,](\d+))?)?{ZONE})?'
-# The same with seconds: the first SECOND_LENGTH characters name a second, and the rest is added to it.
-SECOND_LENGTH = 19
+# The same with seconds, to which the fraction and the zone are added.
 WITH_SECONDS = rf'\d{{4}}-\d\d-\d\d[T ]\d\d:\d\d:\d\d(?:[.,](\d+))?{ZONE}'
 ISO_8601 = (rf'(\d{{4}})(?:(?!-\d{{4}})-?(\d\d)-?(\d\d)|-(0[1-9]|1[0-2])$|-?W(\d\d)(?:-?(\d))?|-?(\d{{3}}))'
             rf'(?:([T ]){HOUR}(?::?{MINUTE}(?::?{SECONDS})?)?(?:[.,](\d+))?{ZONE})?')
@@ -72,6 +71,10 @@ def ending_of(text: str) -> int | None:
     """What the fraction and the zone of an RFC 3339 time add to its second; None for other text."""
     found = _compiled(WITH_SECONDS).fullmatch(text)
     return None if found is None else _instant(EPOCH, None, None, None, *found.groups())
+
+
+def is_access_log(text: str) -> bool:
+    return text[2:3] == '/' and _compiled(ACCESS_LOG).fullmatch(text) is not None
 
 
 def parse_compact(text: str) -> int | None:

@@ -232,6 +232,9 @@ class BuiltinReducer(Reducer):
             raise ValueError(f"{label}: name at least one aggregation, as in {{'orders': agg.count()}}")
         self.label, self.names, self.parts = label, tuple(aggregations), list(aggregations.values())
         self.deltas = Deltas() if any(isinstance(part, Collect) for part in self.parts) else None
+        self.reads_only_columns = not self.functions() and all(
+            isinstance(part, Count) or part.field is not None and not isinstance(part, Top) for part in self.parts
+        )
         self._fold: Callable[[Any, Any], None] | None = None
 
     def new(self) -> list[Any]:
@@ -247,7 +250,7 @@ class BuiltinReducer(Reducer):
         return state
 
     def write(self, loop: Loop, is_row: bool) -> None:
-        if any(not isinstance(part.field, str) and not isinstance(part, Count) or part.where for part in self.parts):
+        if not self.reads_only_columns:
             loop.form = loop.record  # it may be needed as a whole, and must not be created inside a condition
         values = [self._write_value(loop, place, part, is_row) for place, part in enumerate(self.parts)]
         for place, (part, value) in enumerate(zip(self.parts, values)):
@@ -258,7 +261,7 @@ class BuiltinReducer(Reducer):
         if isinstance(part, Count) and part.field is None and part.where is None:
             return 'True'
         value, role, depth = f'u{place}', f'{self.names[place]} in {self.label}', loop.depth
-        if isinstance(loop.form, dict) and (isinstance(part, Top) or part.field not in loop.form):
+        if isinstance(loop.form, dict) and part.field not in loop.form:
             loop.form = loop.record
         if part.where is not None:
             loop.add(f'{value} = None')

@@ -22,6 +22,7 @@ class Reducer:
     steps: tuple[Step, ...] = ()
     keeps_failures = False  # a record that fails may already have changed the state
     changes_records = False
+    reads_only_columns = False  # it needs nothing of a record but the fields that `columns` names
 
     def new(self) -> Any:
         raise NotImplementedError

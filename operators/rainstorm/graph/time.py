@@ -50,6 +50,7 @@ class Timed(Node):
     aggregate counts a record as long as its window is open.
     """
 
+    PROLOGUE = "g = ''"
     kind = 'timed'
     is_stateful = True
 
@@ -93,8 +94,8 @@ class Timed(Node):
         return (self.time,) if isinstance(self.time, str) else ()
 
     def write(self, loop: Loop, is_row: bool) -> None:
-        """Add the lines that assign the event time to `t`."""
-        from ..formats.timestamps import SECOND_LENGTH
+        """Add the lines that assign the event time to `t`. The loop must begin with `PROLOGUE`."""
+        from ..formats.time_parts import ENDING, HEAD
 
         role = f'the time of {self.step}'
         if isinstance(self.time, Arrival):
@@ -105,12 +106,17 @@ class Timed(Node):
         else:
             loop.add(f't = {loop.call(self.time)}', role)
         reader, kind = self.reader, loop.bind(type)
-        cached, seconds = loop.bind(reader.cached), loop.bind(reader.seconds)
+        cached, heads, endings = loop.bind(reader.cached), loop.bind(reader.parts.heads), reader.parts.endings
         loop.add(f'if {kind}(t) is not {loop.bind(str)}:')
         loop.add(f'    t = {cached}(t) if {kind}(t) is {loop.bind(int)} else {loop.bind(reader.read)}(t)', role)
-        loop.add(f'elif {seconds} and (h := {seconds}.get(t[:{SECOND_LENGTH}])) is not None and (')
-        loop.add(f'        x := {loop.bind(reader.endings)}.get(t[{SECOND_LENGTH}:])) is not None:')
+        loop.add(f'elif not {heads}:')
+        loop.add(f'    t = {cached}(t)', role)
+        # `g` and `h` are the head of an earlier time and its value. Most times have that of the previous one.
+        loop.add(f'elif (x := t.removeprefix(g)) != t and (x := {loop.bind(endings.get)}(x)) is not None:')
         loop.add('    t = h + x')
+        loop.add(f'elif (y := {heads}.get(f := t[{loop.bind(HEAD)}])) is not None and (')
+        loop.add(f'        x := {loop.bind(endings.get)}(t[{loop.bind(ENDING)}])) is not None:')
+        loop.add('    g, h, t = f, y, y + x')
         loop.add('else:')
         loop.add(f'    t = {cached}(t)', role)
 

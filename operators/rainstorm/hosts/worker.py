@@ -10,6 +10,7 @@ from __future__ import annotations
 
 from _thread import start_new_thread
 from _weakref import ref
+from itertools import accumulate
 from time import monotonic, sleep
 
 from .._batch import Batch
@@ -28,6 +29,7 @@ from ..variables.watch import CHEAP_CHECK_REFERENCES, Watch
 from .letters import Letters
 from .migration import Migration
 from .opening import open_part, reader_of
+from .recycling import Recycler
 from .state_guard import StateGuard
 
 TYPE_CHECKING = False
@@ -77,6 +79,7 @@ class Worker:
         self.done: Callable[[], int] | None = None  # how many records of the batch are through
         self._lines: dict[Node, list[bytes]] = {}  # by sink, the results that have not been sent
         self._results: dict[Node, int] = {}
+        self._arrays: list[int] | None = None  # which items of the sole sink's lines are JSON arrays, if they may be
         self._is_ending = False
         self._is_restoring = False
         self._stored: StoredState | None = None
@@ -89,6 +92,7 @@ class Worker:
         self._overhead = 0.0  # seconds of the watch that have been reported
         self._watermark: Head | None = None
         self._keys: int | None = None  # as last reported
+        self._recycler = Recycler()
         self._sampler: Sampler | None = None
         self._snapshot: Iterator[tuple[bytes, Head]] | None = None
         self._leaving: Iterator[tuple[int, Changes]] | None = None
@@ -118,6 +122,7 @@ class Worker:
     def on_open(self, head: Head, _: bytes) -> None:
         graph, self.codec = self.graph, Codec()
         is_current = 'part' in head
+        self._arrays = [] if head.get('arrays') else None
         if is_current:
             builder = open_part(graph, head, self._failed, self._sink)
         else:
@@ -214,7 +219,7 @@ class Worker:
             self._sample(head.get('sample'))
         index = -1 if head.get('retry') or head.get('retried') else head.get('input', 0)
         notice, records = head.get('notice'), head['records']
-        self.done = self.runner.done
+        self.done, self.runner.has_short_numbers = self.runner.done, head.get('shortNumbers', False)
         self._locate(head)
         self.runner.notify(index, notice or {}, False)
         if head.get('retry'):
@@ -222,7 +227,7 @@ class Worker:
         elif head.get('marker'):
             self._marks += records
         elif index < 0 or not self.runner.take_text(index, data, records, self._formats[index], self._readers[index]):
-            self._work(head, Batch(data, records, self._readers[head.get('input', 0)]))
+            self._work(head, self._batch(head.get('input', 0), data, records))
         if notice is not None:
             self.runner.notify(index, notice, True)
         if head.get('ended'):
@@ -260,11 +265,19 @@ class Worker:
         offset = len(self.runner.ended) if head.get('ended') else ENDS_PER_POSITION - 1
         self.context.position = (head.get('position', 0) + done) * ENDS_PER_POSITION + offset
 
+    def _batch(self, index: int, data: bytes, records: int) -> Batch:
+        if self.built.has_groups and self.context.inputs[index].source is None:
+            from ..runtime.groups import GroupBatch
+
+            return GroupBatch(data, records, self._readers[index])
+        return Batch(data, records, self._readers[index])
+
     def _work(self, head: Head, batch: Batch) -> None:
         """Process a batch. If that takes long, all but the last part of it are answered on the way."""
         records, index = head['records'], head.get('input', 0)
         self._is_opaque = self.context.inputs[index].source is None
         self._blanks = batch.piece.blanks  # a CSV batch is one piece
+        self._recycler.keep(batch.piece.origins)
         self.context.detach = lambda at: _origin(index, head.get('line'), batch.piece, at)
         self.done = lambda: batch.done(self.runner.done)
         part = begin = self._busy_time()
@@ -285,10 +298,12 @@ class Worker:
                 part = now
 
     def _retry(self, head: Head, data: bytes) -> None:
-        from ..runtime.exchange import decode_lines
+        from binascii import a2b_base64
+
+        from ..runtime.groups import unpickled
 
         self._is_opaque = True
-        for index, saved in enumerate(decode_lines(data.decode().splitlines())):
+        for index, saved in enumerate(map(unpickled, map(a2b_base64, data.splitlines()))):
             self._locate(head, index)
             if not self.runner.retry(saved):
                 error = LookupError(f'cannot retry the record: the step {saved[0][0]} has been changed or removed')
@@ -313,7 +328,14 @@ class Worker:
                 data, members = self._output()
                 self.connection.write('results', b''.join(data), records=0, **members)
 
-        return LineSink(context, node, write)
+        def write_array(number: int, array: bytes) -> None:
+            assert self._arrays is not None
+            self._arrays.append(len(self._lines.get(node, ())))
+            write(number, array)
+
+        sink = LineSink(context, node, write)
+        sink.write_array = None if self._arrays is None else write_array
+        return sink
 
     def _failed(self, failure: Failure) -> None:
         blanks = 0 if failure.line is None else self._blanks_before(failure.line)
@@ -333,7 +355,7 @@ class Worker:
         for index, output in enumerate(outputs):
             if isinstance(output, Part):
                 port = self.built.ports[output.name]
-                sections += [(index, task, len(lines), lines) for task, lines in port.lines.items() if lines]
+                sections += [(index, task, port.counts.pop(task), lines) for task, lines in port.lines.items()]
                 sent_marks += port.marks
                 port.lines, port.marks = {}, 0
             elif output in self._lines:
@@ -344,6 +366,9 @@ class Worker:
                 data.append(b'%d %d %d %d\n' % (index, task, number, sum(map(len, lines))))
             data += lines
         members: Head = {'results': sum(section[2] for section in sections)}
+        if self._arrays:
+            starts = [0, *accumulate(map(len, data))]
+            members['arrays'], self._arrays = [starts[at : at + 2] for at in self._arrays], []
         return data, {**members, 'sentMarks': sent_marks} if sent_marks else members
 
     def _answer(self, records: int) -> None:

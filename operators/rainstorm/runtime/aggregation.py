@@ -13,7 +13,7 @@ from itertools import islice
 from .._loop import PLAIN, Loop
 from ..state.copies import copier
 from ..state.table import ARRIVAL
-from .chunk import CHUNK_RECORDS, END, FOREVER, Chunk
+from .chunk import CHUNK_RECORDS, END, FOREVER, NEVER, Chunk
 from .fused import FusedLoop, count_steps, plain_steps
 from .windowed import FINAL, Windowed, result_fields
 
@@ -48,6 +48,10 @@ class Aggregation(Windowed):
         self.before, self.after = before, after
         self.has_lines = first.inputs[0].kind == 'source' and not graph.has_rows(first.inputs[0])
         self.has_rows = graph.has_rows(node.inputs[0])
+        # For totals of CSV columns, the loop gets a variable for each column instead of rows.
+        is_columnar = node.reducer.reads_only_columns and node.key.function is None and not (before or node.uses_time)
+        names = dict.fromkeys((*(node.key.fields or ()), *node.reducer.columns())) if is_columnar else {}
+        self._variables = {name: f'c{place}' for place, name in enumerate(names)}
         self.starts: list[int] = []  # a heap of the open windows
         self.is_open: set[int] = set()
         self.loop = FusedLoop(self, self._write)
@@ -72,12 +76,14 @@ class Aggregation(Windowed):
         columns = {
             'k': chunk.keys,
             'n': chunk.times if node.every or is_stamped else None,
-            't': chunk.events if node.every else None,
+            't': chunk.events if node.every and chunk.events is not chunk.times else None,
             'q': chunk.ranks if is_stamped else None,
         }
         results: list[Any] = []
         left: list[int] = []
         given = {name: column for name, column in columns.items() if column is not None}
+        if self._variables:
+            given.update(zip(self._variables.values(), chunk.split_columns(list(self._variables)) or ()))
         reached, failed = self.loop.run(chunk, given, results.append, left)
         count_steps(self, [*self.before, self.node, *self.after], [*reached, len(results)])
         if failed:
@@ -179,13 +185,15 @@ class Aggregation(Windowed):
         for step in plain_steps(self.context, self.before):
             step.write(loop)
             loop.count()
+        if 'c0' in given:
+            loop.form = self._variables
         if 'k' not in given:
             self.node.key.write(loop, self.has_rows)
         if self.node.calendar is not None:
             prologue = ['low = high = z = 0']
             self._write_calendar_windows(loop, 't' if 't' in given else 'n')
         elif self.node.every:
-            prologue = ['low = high = a = z = 0']
+            prologue = [f'low = high = a = z = {2 * NEVER}']
             self._write_windows(loop, 't' in given)
         else:
             prologue = ['a = None', f'state, get, logged = {loop.bind(self._window)}(a)']
@@ -200,7 +208,7 @@ class Aggregation(Windowed):
         loop.is_sure = False
         late = f'{loop.bind(self.drop_late)}({loop.record}, {t}, n)'
         if every == last:
-            loop.enter(f'if not a <= {t} < z{" > n" if may_be_late else ""}:')  # mostly the previous record's window
+            loop.enter('if not a <= t < z > n:' if may_be_late else 'if n >= z:')  # mostly the previous record's window
             loop.add(f'a = z = {newest_start}')
             loop.enter(f'if a + {last} <= n:')
             loop.add(late)

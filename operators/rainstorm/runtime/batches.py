@@ -35,6 +35,7 @@ class Batches(Operator):
     def __init__(self, context: Context, node: Map, step: Batch, watch: Watch) -> None:
         super().__init__(context, node)
         self.step = step
+        context.chunk_records = None
         self._watch = watch
         self._state: list[Variable] = []  # the variables that the function changes
         self._others: dict[Variable, Snapshot] = {}  # those that only other steps have changed, before this run

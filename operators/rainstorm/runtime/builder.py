@@ -29,8 +29,9 @@ if TYPE_CHECKING:
     from .chunk import Chunk
     from .clock import Clock
     from .context import Context
-    from .exchange import Inlet, Outlet, Port, Records
+    from .exchange import Inlet, Outlet, Port
     from .frames import FrameBatches
+    from .groups import Records
 
 
 class Builder:
@@ -48,6 +49,7 @@ class Builder:
         self.ports: dict[str, Port] = {}
         self.has_sections = len(part.outputs) > 1 or isinstance(part.outputs[0], Part)
         self.has_hints = True  # the engine understands pausing and watermark reports
+        self.has_groups = True  # other parts send the lines of `groups.py`
         self._made: dict[Node, Operator] = {}
         self._aggregations: dict[Node, Aggregation] = {}
 
@@ -232,6 +234,11 @@ class Builder:
     def _is_ranked(self, node: Node) -> bool:
         return self.part.mode == 'keyed' and self._leaves(node)
 
+    def _needs_ranks(self, node: Node) -> bool:
+        """Whether the first step of this part needs to know the order of its input across all tasks."""
+        is_total = isinstance(node, Aggregate) and not (node.size or node.inputs[0].is_timed)
+        return self.part.mode == 'keyed' and (not is_total or self._is_ranked(node))
+
     def _needs_times(self, node: Node) -> bool:
         if self._is_ranked(node):
             return True
@@ -252,7 +259,7 @@ class Builder:
     def route(self, head: dict[str, Any]) -> None:
         """Take the slot tables of a frame."""
         for name, slots in head.get('slots', {}).items():
-            self.ports[name].tasks, self.ports[name].table = slots['tasks'], slots['table']
+            self.ports[name].reroute(slots['tasks'], slots['table'])
 
     def inject(self, node: Node, side: int, chunk: Chunk) -> None:
         """Give `node` records that have already passed the steps before it, as if another part had sent them."""
@@ -271,9 +278,9 @@ class Builder:
         feeder.emit(chunk)
 
     def read_lines(self, piece: Piece, limit: int) -> Iterator[tuple[str, Records | int]]:
-        from .exchange import read_lines
+        from .groups import read_lines
 
-        return read_lines(piece, limit)
+        return read_lines(piece, limit, self.context.chunk_records)
 
     def check_key(self) -> Callable[[object], object]:
         from ..state.slots import slot_of
@@ -290,6 +297,7 @@ class Builder:
         progress = 'all' if merges or forwards else 'owners' if upstream.is_timed else 'none'
         outlet = Outlet(self.context, upstream, self._edge(node, side), port, self.part.mode == 'keyed', progress)
         outlet.has_times = self._needs_times(upstream)
+        outlet.key = node.keys[side] if node.is_keyed else None
         if revision := self._dropped_in(node):
             outlet.edge += f'#{revision}'
         self.outlets.append(outlet)
@@ -300,7 +308,7 @@ class Builder:
 
         name, edge = self._part_of[upstream].name, self._edge(node, side)
         producers = [index for index, one in enumerate(self.context.inputs) if one.part == name]
-        inlet = self.inlets[edge] = Inlet(self.context, upstream, edge, producers, self.part.mode == 'keyed')
+        inlet = self.inlets[edge] = Inlet(self.context, upstream, edge, producers, self._needs_ranks(node))
         inlet.has_keys = node.is_keyed
         if node.is_keyed:
             inlet.key, inlet.dropped_in = node.keys[side], self._dropped_in(node)

@@ -88,6 +88,7 @@ class CallsOperator(Operator):
         self.step = step
         self._threads = _Threads()
         self._next_start = 0.0
+        context.chunk_records = None
         calls = ROUNDS * step.concurrency if step.concurrency > 1 else 1
         context.least_records = max(context.least_records, min(calls, int(step.rate or calls) + 1) * step.size)
 

@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+from itertools import islice
 from operator import itemgetter, length_hint
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
     from typing import Any, Union
+
+    from .._pieces import Piece
 
     Origins = Union[None, Sequence[Any], Callable[[], Union[None, Sequence[Any]]]]
 
@@ -17,6 +20,8 @@ FOREVER = 1 << 80
 END = 1 << 70
 # Records per chunk where an operator can emit any number at once.
 CHUNK_RECORDS = 4096
+# Records that pass through all steps together. They stay in the processor's cache, which saves a tenth of the time.
+CACHED_RECORDS = 768
 
 # Where the other values made from the same source record are: there are none, in this chunk, or anywhere.
 ALONE, TOGETHER, SCATTERED = 2, 1, 0
@@ -54,6 +59,14 @@ class Chunk:
         self.cursor = iter(self.values)
         return self.cursor
 
+    def split_columns(self, names: Sequence[str]) -> list[list[str]] | None:
+        """These fields of all records, if that is faster than creating rows. `read` then gives only stand-ins."""
+        return None
+
+    def record_of(self, item: Any) -> Any:
+        """The record for which `read` has given `item`."""
+        return item
+
     def left(self) -> int:
         return length_hint(self.cursor)
 
@@ -70,6 +83,11 @@ class Chunk:
 
     def trace(self, origins: Origins) -> None:
         self._origins = origins
+
+    def tracer(self) -> Callable[[], Sequence[Any] | None]:
+        """Computes the origins, without keeping the records alive."""
+        origins = self._origins
+        return origins if callable(origins) else lambda: origins
 
     def derive(self, values: Sequence[Any], picks: Callable[[], Sequence[int]], siblings: int = ALONE) -> Chunk:
         """A chunk of `values`, each of which inherits the attributes of the record at its index in `picks()`."""
@@ -95,15 +113,27 @@ class Chunk:
 
 
 class SourceChunk(Chunk):
-    """The next records of a piece of the input. Rows are created as they are read."""
+    """The next `size` records of a piece of the input. Rows are created as they are read."""
 
-    def __init__(self, values: Sequence[Any], records: Iterator[Any], cursor: Iterator[Any]) -> None:
-        super().__init__(values, None, None, range(len(values)), ALONE)
-        self._records = records
-        self.cursor = cursor
+    def __init__(self, piece: Piece, size: int) -> None:
+        super().__init__(piece.origins, None, None, range(piece.size), ALONE)
+        self.cursor, self._piece, self._size = piece.cursor, piece, size
+        self._reads_lines = False
 
     def read(self) -> Iterator[Any]:
-        return self._records
+        records = self.cursor if self._reads_lines else self._piece.records
+        return records if self._size == self.left() else islice(records, self._size)
+
+    def split_columns(self, names: Sequence[str]) -> list[list[str]] | None:
+        piece = self._piece
+        if not (piece.delimiter and piece.names and set(names).issubset(piece.names)):
+            return None
+        self._reads_lines, start = True, piece.size - self.left()
+        fields = piece.delimiter.join(piece.origins[start : start + self._size]).split(piece.delimiter)
+        return [fields[piece.names.index(name) :: len(piece.names)] for name in names]
+
+    def record_of(self, item: Any) -> Any:
+        return next(self._piece.made(iter((item,)))) if self._reads_lines else item
 
 
 def gather(column: Sequence[Any] | None, picks: Sequence[int]) -> list[Any] | None:
@@ -112,6 +142,13 @@ def gather(column: Sequence[Any] | None, picks: Sequence[int]) -> list[Any] | No
     if type(picks) is range and picks.step == 1:
         return list(column[picks.start : picks.stop])
     return list(itemgetter(*picks)(column)) if len(picks) > 1 else [column[index] for index in picks]
+
+
+def picker(picks: Sequence[Any]) -> Callable[[Any], Sequence[Any]]:
+    """Like `gather`, for several columns."""
+    if type(picks) is range and picks.step == 1:
+        return itemgetter(slice(picks.start, picks.stop))
+    return itemgetter(*picks) if len(picks) > 1 else lambda column: [column[index] for index in picks]
 
 
 def chunks_of(entries: Sequence[tuple[Any, ...]], siblings: int = SCATTERED) -> Iterator[tuple[Chunk, Sequence[int]]]:

@@ -6,6 +6,8 @@
 3. The clock of an aggregate with `time=` rejects nothing. It passes such a record on at the watermark's time, and the
    aggregate counts it if its window is still open.
 4. That clock does not wait for splits that have been read to their end either, unless `idle` is set.
+5. Between the chunks of one piece, waiting records are held in columns, because most of them leave with the next chunk.
+   `park` moves them to the buffer, which is part of the state, before anything else happens.
 """
 
 from __future__ import annotations
@@ -13,19 +15,18 @@ from __future__ import annotations
 from bisect import bisect_left, bisect_right
 from heapq import heappop, heappush
 from itertools import repeat
-from operator import sub
 from time import time_ns
 
 from .._time import iso
 from .._warnings import warn
 from ..graph.time import ARRIVAL
 from ..state.buffer import SortBuffer
-from .chunk import ALONE, END, FOREVER, NEVER, SCATTERED, Chunk, chunks_of, gather
+from .chunk import ALONE, END, FOREVER, NEVER, SCATTERED, Chunk, chunks_of, gather, picker
 from .operator import Operator, StatefulOperator
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Callable, Sequence
     from typing import Any, Optional
 
     from ..graph.time import Timed
@@ -38,6 +39,9 @@ WHOLE_STREAM = (-1, None)
 # A split is stored as a list of these.
 NEWEST, ORDER, IS_DRAINED, ACTIVE_AT = range(4)
 _SPLITS_PER_INPUT = 1 << 32
+# Held records are sorted again with each chunk, and their origins are traced through all chunks since.
+HELD_RECORDS = 1024
+HELD_CHUNKS = 64
 
 
 class Clock(StatefulOperator):
@@ -58,6 +62,8 @@ class Clock(StatefulOperator):
         self.held_by: SplitId | None = None
         self.changed: dict[SplitId, int] = {}  # the newest times that the host has not reported yet
         self._siblings = ALONE
+        self._held: Chunk | None = None
+        self._held_order = self._held_chunks = 0
         self.rebuild()
 
     def rebuild(self) -> None:
@@ -78,57 +84,73 @@ class Clock(StatefulOperator):
             events = [max(context.now or time_ns() // 1000, split[NEWEST], self.watermark)] * len(events)
         chunk.events = events
         self.count(self.node, len(events), 0)
-        newest = split[NEWEST]
-        split[NEWEST] = self.changed[split_id] = max(newest, max(events))
+        newest = max(split[NEWEST], self.watermark + self.late)
+        peak = _peak_if_punctual(events, newest, self.late)
+        split[NEWEST] = self.changed[split_id] = peak if peak and peak > newest else max(split[NEWEST], max(events))
         split[ACTIVE_AT] = context.now
         is_retried = split_id == WHOLE_STREAM and bool(self.tracked)
-        chunk = self._stamp(chunk, max(newest, self.watermark + self.late), is_retried)
+        chunk = self._stamp(chunk, newest, peak is not None, is_retried)
         if is_retried:  # it belongs to no split
             self.splits.delete(split_id)
         is_alone = len(self.tracked) <= 1 and len(self.splits.data) == 1
-        if is_alone and not self.buffer.size and not (self.sorts and self.late):
+        if is_alone and not (self.buffer.size or self._held) and not (self.sorts and self.late):
             self._give(chunk)
             self._release()
             return
-        self._siblings = ALONE if chunk.siblings == ALONE else SCATTERED
+        if split[ORDER] != self._held_order:
+            self.park()
         self._sort(chunk, split[ORDER])
+        self._held_chunks += 1
+        if not context.may_hold or self._held_chunks > HELD_CHUNKS or len((self._held or chunk).values) > HELD_RECORDS:
+            self.park()
 
     def _sort(self, chunk: Chunk, split_order: int) -> None:
-        """Records that are later than all buffered ones, and earlier than the watermark, bypass the buffer."""
+        """Records that are later than all buffered ones, and not later than the watermark, bypass the buffer."""
         watermark, order = self._output_mark()
-        times = chunk.times or []
-        picks = sorted(range(len(times)), key=times.__getitem__)
-        ascending = sorted(times)
-        start = bisect_right(ascending, self.buffer.latest) if self.buffer.size else 0
-        end = max(start, bisect_left(ascending, watermark))
-        chunk.ranks = None
-        ranks, buffered = self.ranks_of(chunk), picks[:start] + picks[end:]
-        rest = chunk.select(buffered)
-        origins, events = rest.origins or repeat(None), rest.events or repeat(None)
-        columns = rest.times or (), repeat(split_order), gather(ranks, buffered) or (), repeat(None), rest.values
-        entries = list(zip(*columns, origins, events))
-        if start < end:
-            self._give_ready(entries[:start], watermark, order)
-            direct = chunk.select(picks[start:end])
-            direct.siblings = self._siblings
-            self._give(direct)
-            del entries[:start]
-        self._flush(entries, watermark, order)
+        parts = [chunk] if self._held is None else [self._held, chunk]
+        self._siblings = ALONE if all(part.siblings == ALONE for part in parts) else SCATTERED
+        merged = chunk if self._held is None else _joined(self._held, chunk)
+        unsorted = merged.times or []
+        picks = sorted(range(len(unsorted)), key=unsorted.__getitem__)
+        pick = picker(picks)
+        values, times = pick(merged.values), pick(unsorted)
+        events = merged.events and merged.events is not unsorted and pick(merged.events)
 
-    def _stamp(self, chunk: Chunk, newest: int, is_retried: bool) -> Chunk:
+        def between(start: int, end: int) -> Chunk:
+            part = Chunk(values[start:end], list(times[start:end]), None, _traced(parts, picks[start:end]))
+            part.events, part.siblings = events[start:end] if events else merged.events and part.times, self._siblings
+            return part
+
+        end = (bisect_right if split_order <= order else bisect_left)(times, watermark)
+        start = min(end, bisect_right(times, self.buffer.latest)) if self.buffer.size else 0
+        self._held, self._held_order = between(end, len(times)) if end < len(times) else None, split_order
+        self._give_ready(self._entries(between(0, start)) if start else [], watermark, order)
+        if start < end:
+            self._give(between(start, end))
+        self._flush([], watermark, order)
+
+    def _entries(self, chunk: Chunk) -> list[tuple[Any, ...]]:
+        columns = chunk.times or (), repeat(self._held_order), self.ranks_of(chunk), repeat(None), chunk.values
+        return list(zip(*columns, chunk.origins or repeat(None), chunk.events or repeat(None)))
+
+    def park(self) -> None:
+        if self._held is not None:
+            self.buffer.exchange(self._entries(self._held), (), self.context.detach)
+        self._held, self._held_chunks = None, 0
+
+    def _stamp(self, chunk: Chunk, newest: int, is_punctual: bool, is_retried: bool) -> Chunk:
         """Set the times at which the records leave, and remove those that are rejected. A retried record never is."""
-        events, late = chunk.events or (), self.late
+        events, late = list(chunk.events or ()), self.late
+        keeps_all = not self.is_strict or is_retried
+        chunk.times, chunk.ranks, chunk.events = events, None, events if keeps_all else None
+        if is_punctual and (not keeps_all or self.sorts or not late):
+            return chunk
         highest = [newest := t if t > newest else newest for t in events]
-        is_punctual = max(map(sub, highest, events)) <= late
-        chunk.ranks = None
-        if not self.is_strict or is_retried:
+        if keeps_all:
             if self.sorts and late:
-                chunk.times = list(events) if is_punctual else [max(t, n - late) for t, n in zip(events, highest)]
+                chunk.times = [max(t, n - late) for t, n in zip(events, highest)]
             else:
                 chunk.times = [n - late for n in highest] if late else highest
-            return chunk
-        chunk.times, chunk.events = list(events), None
-        if is_punctual:
             return chunk
         rejected = [index for index, (t, n) in enumerate(zip(events, highest)) if t < n - late]
         self.context.late[self.node] += len(rejected)
@@ -217,6 +239,7 @@ class Clock(StatefulOperator):
 
     def release_until(self, watermark: int) -> None:
         self.held_by = None
+        self.park()
         self._flush([], watermark, 0)
 
     def _mark(self, split_id: SplitId) -> Mark | None:
@@ -248,6 +271,7 @@ class Clock(StatefulOperator):
         return marks[0] if marks else None
 
     def _release(self) -> None:
+        self.park()
         self._flush([], *self._output_mark())
 
     def _output_mark(self) -> tuple[int, int]:
@@ -279,6 +303,41 @@ class Clock(StatefulOperator):
         if len(self.tracked) < 2 or self.buffer.size <= limit or self.held_by is None:
             return set()
         return set(self.tracked) - {self.held_by[0]}
+
+
+def _peak_if_punctual(events: Sequence[int], newest: int, late: int) -> int | None:
+    """The highest of `newest` and the times; None if a time is more than `late` behind an earlier one."""
+    oldest = newest - late
+    for time in events:
+        if time > newest:
+            newest, oldest = time, time - late
+        elif time < oldest:
+            return None
+    return newest
+
+
+def _joined(first: Chunk, second: Chunk) -> Chunk:
+    """Two stamped chunks of one clock as one, without origins."""
+    chunk = Chunk([*first.values, *second.values], [*(first.times or ()), *(second.times or ())])
+    if first.events is first.times and second.events is second.times:
+        chunk.events = chunk.times
+    elif first.events is not None:
+        chunk.events = [*first.events, *(second.events or ())]
+    return chunk
+
+
+def _traced(parts: Sequence[Chunk], picks: Sequence[int]) -> Callable[[], list[Any] | None]:
+    """The origins of some records of consecutive chunks. It does not refer to a chunk that has none of them."""
+    skipped = len(parts[0].values) if len(parts) > 1 and min(picks) >= len(parts[0].values) else 0
+    tracers = [(part.tracer(), len(part.values)) for part in parts[bool(skipped) :]]
+
+    def origins() -> list[Any] | None:
+        joined = [None] * skipped
+        for trace, size in tracers:
+            joined += trace() or [None] * size
+        return gather(joined, picks)
+
+    return origins
 
 
 def warn_of_late(step: str, time: int, newest: int) -> None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter
 
 from ..state.store import Store
-from .chunk import NEVER, Chunk
+from .chunk import CACHED_RECORDS, NEVER, Chunk
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -82,12 +82,14 @@ class Context:
         self.watch: Watch | None = None
         self.tap: Tap | None = None
         self.least_records = 1  # a smaller slice would leave concurrent calls idle
+        self.chunk_records: int | None = CACHED_RECORDS  # None if a step works better on long lists
         self.returns_results = False  # the caller reads them as objects
         # The records that are being processed.
         self.input = 0
         self.split: str | None = None
         self.now: int | None = None  # the logged wall clock in microseconds
         self.position = NEVER
+        self.may_hold = False  # more chunks of the same piece follow, and `Clock.park` is called after them
         self.parse_json: Callable[[str], Any] | None = None  # a faster parser that suits the current lines
         self.detach: Callable[[int], Any] = lambda index: None
         self.active = Chunk(())

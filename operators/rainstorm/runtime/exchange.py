@@ -1,8 +1,4 @@
-"""Carries streams from one part of a graph to another, as one line for each record or watermark.
-
-A line is empty, or a pickled tuple in base64: `(edge, watermark)`, or `(edge, position, *columns)` for a group of
-records. Pickling records one by one would take longer than most steps. A group of n records is written as n - 1 empty
-lines and then the tuple, so the engine still counts records, and may cut a batch between any two lines.
+"""Carries streams from one part of a graph to another, as the lines of `groups.py`.
 
 Results must not depend on the number of tasks, so a consumer merges the tasks of a keyed part by time and rank, which
 restores the order of a single process. A part with one task ranks its records by their position in its input, which
@@ -14,100 +10,41 @@ routed by another key. They cannot reach their task any more, so they are discar
 
 from __future__ import annotations
 
-import pickle
-from binascii import a2b_base64, b2a_base64
-from itertools import chain, compress, count, groupby, islice, repeat
-from operator import length_hint
+from collections import Counter, deque
+from itertools import compress, count, repeat
 
 from .._loop import Loop
-from .._pickled import dumps
 from .._warnings import warn
-from ..state.errors import UnreadableStateError
 from ..state.nan_keys import canonical
 from ..state.slots import slots_of
-from .chunk import FOREVER, NEVER, SCATTERED, Chunk, gather
+from .chunk import FOREVER, NEVER, SCATTERED, Chunk, picker
+from .groups import compact, encode_line
 from .merge import Merge
 from .operator import Operator
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator, Sequence
+    from collections.abc import Iterable, Sequence
     from typing import Any
 
-    from .._pieces import Piece
     from ..graph.keys import Key
     from ..graph.nodes import Node
     from .context import Context
+    from .groups import Records
     from .operator import Failed
 
 # A group commits as a whole, so groups only grow once many records have been sent: by one for each GROWTH records.
 GROUP_RECORDS = 128
 GROWTH = 32
 GROUP_BYTES = 256 * 1024
+# With more keys than this, hashing them again is faster than remembering their tasks.
+CACHED_KEYS = 20_000
 INLET_SIGNATURE = 'records from another stage'
 
 
 def inlet_name(edge: str) -> str:
     """The name under which the inlet of an edge keeps its state."""
     return f'input of {edge}'
-
-
-def encode_line(value: Any) -> bytes:
-    return b2a_base64(dumps(value))
-
-
-def decode_lines(lines: Iterable[str]) -> list[Any]:
-    try:
-        return list(map(pickle.loads, map(a2b_base64, lines)))
-    except Exception as error:  # logged by other code, in which a class had another name
-        raise UnreadableStateError('the records between two steps', error) from error
-
-
-class Records:
-    """Consecutive groups of one edge. `origins` has the line of each record, unless some were in an earlier batch."""
-
-    def __init__(self, groups: Sequence[tuple[Any, ...]], last_line: int) -> None:
-        _, self._positions, self._numbers, times, causes, keys, events, values = zip(*groups)
-        self.values = list(chain.from_iterable(values))
-        self._times, self._causes = times, causes
-        self.keys = None if keys[0] is None else list(chain.from_iterable(keys))
-        self.events = None if events[0] is None else list(chain.from_iterable(events))
-        first_line = last_line + 1 - len(self.values)
-        self.origins = range(first_line, last_line + 1) if first_line >= 0 else None
-
-    def times(self) -> list[int]:
-        return list(self._or_positions(self._times))
-
-    def ranks(self) -> list[Any]:
-        return list(zip(self._or_positions(self._causes), chain.from_iterable(self._numbers)))
-
-    def _or_positions(self, columns: Sequence[Sequence[Any] | None]) -> Iterator[Any]:
-        groups = zip(columns, self._positions, self._numbers)
-        return chain.from_iterable(column or repeat(position, len(numbers)) for column, position, numbers in groups)
-
-
-def read_lines(piece: Piece, limit: int) -> Iterator[tuple[str, Records | int]]:
-    """The records and watermarks in the next `limit` lines, and in the rest of the last group, with their edges."""
-    first = piece.size - length_hint(piece.cursor)
-    lines = list(islice(piece.cursor, limit))
-    if not lines[-1]:
-        for line in piece.cursor:
-            lines.append(line)
-            if line:
-                break
-    rows = zip(decode_lines(filter(None, lines)), compress(count(first), lines))
-    for (edge, *columns), run in groupby(rows, _shape_of):
-        found, places = zip(*run)
-        if columns:
-            yield edge, Records(found, places[-1])
-        else:
-            yield from found
-
-
-def _shape_of(row: tuple[tuple[Any, ...], int]) -> tuple[Any, ...]:
-    """The edge, and which columns a group lacks."""
-    edge, _, *columns = row[0]
-    return edge, *(column is None for column in columns)
 
 
 def have_keys(present: Key, keys: Iterable[Any], records: Iterable[Any]) -> list[bool]:
@@ -131,7 +68,39 @@ class Port:
         self.tasks = 1
         self.table: Sequence[int] | None = None
         self.lines: dict[int, list[bytes]] = {}
+        self.counts: Counter[int] = Counter()  # of those lines; an item of `lines` can have several
         self.marks = 0  # how many of the lines are watermarks
+        self._task_of: dict[Any, int] = {}
+        self._owners = 1
+        self._has_few_keys = True
+
+    def reroute(self, tasks: int, table: Sequence[int]) -> None:
+        if (tasks, table) != (self.tasks, self.table):
+            self.tasks, self.table, self._owners, self._task_of = tasks, table, max(table) + 1, {}
+
+    def add(self, task: int, text: bytes, lines: int = 1) -> None:
+        self.lines.setdefault(task, []).append(text)
+        self.counts[task] += lines
+
+    def route(self, keys: Sequence[Any]) -> list[list[int]]:
+        """The indexes of the keys of each task."""
+        picks: list[list[int]] = [[] for _ in range(self._owners)]
+        deque(map(list.append, map(picks.__getitem__, self._tasks_of(keys)), count()), 0)
+        return picks
+
+    def _tasks_of(self, keys: Sequence[Any]) -> Iterable[int]:
+        assert self.table is not None
+        if not self._has_few_keys:
+            return map(self.table.__getitem__, slots_of(keys))
+        known = self._task_of
+        try:
+            return picker(keys)(known)
+        except KeyError:
+            new = list(set(keys).difference(known))
+            known.update(zip(new, map(self.table.__getitem__, slots_of(new))))
+            if len(known) > CACHED_KEYS:
+                self._has_few_keys, self._task_of = False, {}
+            return picker(keys)(known)
 
 
 class Outlet(Operator):
@@ -145,6 +114,7 @@ class Outlet(Operator):
         self.name = f'to {edge}'
         self.is_ranked = is_ranked
         self.has_times = is_ranked or node.is_timed
+        self.key: Key | None = None
         self._position, self._count = NEVER, 0
         self._finite, self._has_ended = NEVER, False
         self._sent: dict[int, int] = {}
@@ -154,51 +124,45 @@ class Outlet(Operator):
         size, position = len(chunk.values), self.context.position
         if position != self._position:
             self._position, self._count = position, 0
-        columns = (
-            range(self._count, self._count + size),
-            chunk.times if self.has_times else None,
-            chunk.ranks,
-            chunk.keys,
-            chunk.events,
-            chunk.values,
-        )
+        head = self.edge, position, self._count
+        times = chunk.times if self.has_times else None
+        getter = self.key and self.key.getter(chunk.values)  # pickling the keys would take longer
+        columns = times, chunk.ranks, getter or chunk.keys, chunk.events, chunk.values
         self._count += size
         self._records_sent += size
         most = min(GROUP_RECORDS, 1 + self._records_sent // GROWTH)
         failed: list[Failed] = []
-        for task, picks in self._route(chunk).items():
-            lines = self.port.lines.setdefault(task, [])
-            for start in range(0, len(picks), most):
-                self._encode(columns, picks[start : start + most], lines, failed)
+        routes = [range(size)] if self.port.table is None or chunk.keys is None else self.port.route(chunk.keys)
+        for task, picks in enumerate(routes):
+            groups = -(-len(picks) // most)
+            for part in range(groups):
+                own = picks[len(picks) * part // groups : len(picks) * (part + 1) // groups]
+                self._encode(task, head, columns, own, failed)
         if failed:
             self.report(chunk, sorted(failed, key=lambda one: one[0]), {0: self.node.label})
 
-    def _route(self, chunk: Chunk) -> dict[int, Sequence[int]]:
-        """The indexes of the records for each task."""
-        table = self.port.table
-        if table is None or chunk.keys is None:
-            return {0: range(len(chunk.values))}
-        picks: list[list[int]] = [[] for _ in range(max(table) + 1)]
-        for index, slot in enumerate(slots_of(chunk.keys)):
-            picks[table[slot]].append(index)
-        return dict(enumerate(picks))
-
-    def _encode(self, columns: Sequence[Any], picks: Sequence[int], lines: list[bytes], failed: list[Failed]) -> None:
+    def _encode(
+        self, task: int, head: tuple[Any, ...], columns: Sequence[Any], picks: Sequence[int], failed: list[Failed]
+    ) -> None:
         """A group that is too large, or has a record that cannot be pickled, is halved."""
+        pick = picker(picks)
+        all_times, ranks, keys, events, values = columns
+        times, ranks, values = all_times and pick(all_times), ranks and pick(ranks), pick(values)
+        keys = keys if keys is None or callable(keys) else pick(keys)
+        events = times if events is all_times else events and pick(events)
         try:
-            line = encode_line((self.edge, self._position, *(gather(column, picks) for column in columns)))
+            line = encode_line((*head, picks, times, ranks, keys, events, compact(values)))
         except Exception as error:
             if len(picks) == 1:
                 reason = f'the record cannot be sent to another task: {error}; use plain data, or run with one task'
-                failed.append((picks[0], TypeError(reason), columns[-1][picks[0]]))
+                failed.append((picks[0], TypeError(reason), values[0]))
                 return
         else:
             if len(line) <= GROUP_BYTES or len(picks) == 1:
-                lines += [b'\n'] * (len(picks) - 1)
-                lines.append(line)
+                self.port.add(task, b'\n' * (len(picks) - 1) + line, len(picks))
                 return
         for half in (picks[: len(picks) // 2], picks[len(picks) // 2 :]):
-            self._encode(columns, half, lines, failed)
+            self._encode(task, head, columns, half, failed)
 
     def advance(self, side: int, watermark: int) -> None:
         if watermark == FOREVER:
@@ -216,7 +180,7 @@ class Outlet(Operator):
             for watermark in (finite, FOREVER) if self._has_ended else (finite,):
                 if watermark > self._sent.get(task, NEVER):
                     self._sent[task] = watermark
-                    port.lines.setdefault(task, []).append(encode_line((self.edge, watermark)))
+                    port.add(task, encode_line((self.edge, watermark)))
                     port.marks += 1
 
 

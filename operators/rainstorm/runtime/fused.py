@@ -27,19 +27,23 @@ class FusedLoop:
     def __init__(self, operator: Operator, write: Callable[[Inliner | None, str], tuple[Any, Loop]]) -> None:
         self._operator = operator
         self._write = write
-        self._compiled_for: tuple[Inliner | None, str, object, object] | None = None
+        self._compiled: dict[tuple[Inliner | None, str, object], tuple[Any, dict[int, str]]] = {}
+        self._tap: object = None
         self.function: Any = None
         self.roles: dict[int, str] = {}
 
     def run(self, chunk: Chunk, columns: dict[str, Any], *arguments: Any) -> tuple[list[int], list[Failed]]:
         """Run over `chunk`, with a loop variable for each of `columns`. Return the counts and the failed records."""
         context = self._operator.context
-        wanted = context.inliner, ', '.join(('r', *columns)), context.tap, context.parse_json
-        if wanted != self._compiled_for:
-            self.function, loop = self._write(*wanted[:2])
-            if self.function is None:
-                self.function, loop = self._write(None, wanted[1])
-            self._compiled_for, self.roles = wanted, loop.roles
+        wanted = context.inliner, ', '.join(('r', *columns)), context.parse_json
+        if context.tap is not self._tap:
+            self._tap, self._compiled = context.tap, {}
+        if wanted not in self._compiled:
+            function, loop = self._write(*wanted[:2])
+            if function is None:
+                function, loop = self._write(None, wanted[1])
+            self._compiled[wanted] = function, loop.roles
+        self.function, self.roles = self._compiled[wanted]
         failed: list[Failed] = []
 
         def fail(error: Exception, record: Any, is_result: bool = False) -> None:
@@ -47,7 +51,7 @@ class FusedLoop:
             if is_result:
                 context.failed(Failure(error, record, self.roles))
             else:
-                failed.append((chunk.index(), error, record))
+                failed.append((chunk.index(), error, chunk.record_of(record)))
 
         records = chunk.read()
         context.active, left = chunk, chunk.left()
@@ -122,11 +126,12 @@ class Mapping(Operator):
             loop.add('extend(found)')
             loop.add('left += [remaining()] * len(found)')
             return loop.function('remaining, put, extend, left, note', ['r = None']), loop
+        prologue = ['r = None']
         if self.key is not None:
             role = f'the key of {self.key.step}'
             self.key.write(loop, self.has_rows)
             skipped, known = loop.bind(self.key.clashes.skipped), loop.bind(self.key.clashes.known)
-            loop.enter(f'if {loop.bind(type)}(k) not in {skipped} and k not in {known}:', role)
+            loop.enter(f'if k not in {known} and {loop.bind(type)}(k) not in {skipped}:', role)
             loop.add(f'{loop.bind(self.check_key)}(k)', role)
             loop.add(f'k = {loop.bind(self.key.clashes.add)}(k)', role)
             loop.leave()
@@ -134,10 +139,11 @@ class Mapping(Operator):
         elif self.timed is not None:
             self.timed.write(loop, self.has_rows)
             loop.add('note(t)')
+            prologue.append(self.timed.PROLOGUE)
         loop.add(f'put({loop.record})')
         if self.is_traced:
             loop.add('left.append(remaining())')
-        return loop.function('remaining, put, extend, left, note', ['r = None']), loop
+        return loop.function('remaining, put, extend, left, note', prologue), loop
 
     def push(self, side: int, chunk: Chunk) -> None:
         results: list[Any] = []

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import sys
-from itertools import islice
 from operator import length_hint
 
 from .._bytecode import kept_bytecode
@@ -39,6 +38,7 @@ class Runner:
         self._parsed: tuple[Piece | None, Callable[[str], Any] | None] = None, None
         self._checks: dict[Source, DecimalCheck | None] = {}
         self._decimals: DecimalCheck | None = None
+        self.has_short_numbers = False  # the engine has found no number in the batch that orjson would round
         self.ended: frozenset[int] = frozenset()
         is_stateful = bool(context.store.steps)
         self._state = context.store.step(' inputs', 'inputs').task if is_stateful else None
@@ -97,15 +97,24 @@ class Runner:
         self._watch_decimals([source], piece)
         if source.form.kind == 'jsonl' and self.context.inliner is not None:
             self.context.parse_json = self._json_parser(piece)
-        records = piece.records if size == left else islice(piece.records, size)
-        self.built.entries[source].emit(SourceChunk(piece.origins, records, piece.cursor))
+        self.context.may_hold, rest = True, left - size
+        while left > rest:
+            size = min(left - rest, self.context.chunk_records or left)
+            self.built.entries[source].emit(SourceChunk(piece, size))
+            left = length_hint(piece.cursor)
+        self._park()
+
+    def _park(self) -> None:
+        self.context.may_hold = False
+        for clock in self.built.clocks:
+            clock.park()
 
     def _json_parser(self, piece: Piece) -> Callable[[str], Any] | None:
         if piece is not self._parsed[0]:
             with kept_bytecode():
                 from ..formats.fast_json import parser_for
 
-            self._parsed = piece, parser_for(piece.origins)
+            self._parsed = piece, parser_for(piece.origins, self.has_short_numbers)
         return self._parsed[1]
 
     def take_text(
@@ -133,9 +142,9 @@ class Runner:
 
     def receive(self, index: int, piece: Piece, limit: int) -> int:
         """Process about `limit` lines from another part. Return how many of them were watermarks."""
-        from .exchange import Records
+        from .groups import Records
 
-        marks = 0
+        marks, self.context.may_hold = 0, True
         for edge, found in self.built.read_lines(piece, limit):
             if isinstance(found, Records):
                 self._prepare(index, len(found.values))
@@ -147,6 +156,7 @@ class Runner:
             name, _, revision = (edge, '', '') if edge in self.built.inlets else edge.rpartition('#')
             inlet = self.built.inlets[name]
             inlet.receive(index, found, int(revision or 0) < inlet.dropped_in)
+        self._park()
         return marks
 
     def retry(self, saved: Sequence[tuple[str, int, Any]]) -> bool:

@@ -38,15 +38,16 @@ class LineSink(Operator):
         super().__init__(context, node)
         self.name = f'sink {self.name}'
         self.write = write
+        self.write_array: Callable[[int, bytes], None] | None = None  # takes a JSON array instead of lines
         self.has_rows = any(source.form.dialect is not None for source in context.graph.sources)
 
     def push(self, side: int, chunk: Chunk) -> None:
         results = chunk.values
         if self.context.inliner is not None:
-            from ..formats.fast_json import flat_lines
+            from ..formats.fast_json import flat_array, flat_lines
 
-            if lines := flat_lines(results):
-                self.write(len(results), lines)
+            if data := (flat_array if self.write_array else flat_lines)(results):
+                (self.write_array or self.write)(len(results), data)
                 return
         errors: dict[int, Exception] = {}
         written = lines_of(results, self.has_rows, lambda error, result: errors.update({id(result): error}))

@@ -24,11 +24,13 @@ class KeyClashes:
         self.name = name
         self.skipped: set[type] = set()
         self.known: set[Any] = set()
+        self.has_seen_nan = False
         self._by_text: dict[Any, Any] = {}
 
     def add(self, key: Any) -> Any:
         """Return the canonical form of `key`."""
-        key = canonical(key)
+        given, key = key, canonical(key)
+        self.has_seen_nan |= key is not given
         if self.skipped or key in self.known:
             return key
         self.known.add(key)

@@ -10,7 +10,7 @@
  *   B4  Where the engine keeps the state, each part says what it has changed, and a process that replaces another one
  *       is given that back. After the end of the input nothing of it is needed: the last batch is one commit.
  */
-import { assert, reasonOf } from '../../core/index.ts';
+import { assert, reasonOf, spareBytes } from '../../core/index.ts';
 import { type BatchTags, type InputFeedback, mergeFeedback } from '../batch-tags.ts';
 import type { Exit } from '../operator-process.ts';
 import type {
@@ -35,6 +35,7 @@ import { CrashBlame } from './crash-blame.ts';
 import { startStream } from './describe-stream.ts';
 import { failuresIn, lastFailure } from './failures.ts';
 import { FrameReader, frameHead } from './frames.ts';
+import { expandArrays, hasShortNumbers } from './json-work.ts';
 import {
   type ProcessMessage,
   type ReportedCounts,
@@ -57,13 +58,14 @@ export function batchProtocol(options: OperatorPoolOptions): Protocol {
   const { command, opening, times, refusesOwnState } = options;
   const records = options.records ?? { format: 'lines' };
   const blame = opening && new CrashBlame(opening);
+  const isSectioned = opening !== undefined && hasSections(opening.part);
   const open = {
     ...(opening ?? { records, times }),
     anyOrder: options.anyOrder || undefined,
     state: options.restore !== undefined || undefined,
     spill: options.spill,
+    arrays: (opening !== undefined && !isSectioned) || undefined,
   };
-  const isSectioned = opening !== undefined && hasSections(opening.part);
   const shown = (record: Buffer, tags: BatchTags = {}): string | null =>
     opening && isOpaque(opening, tags)
       ? null
@@ -123,6 +125,7 @@ class BatchSession implements ProtocolSession {
   readonly #lastCounted: NamedCount[] = [];
   /** Their names; those that occur again have a number. */
   #steps: readonly string[] = [];
+  #readsJson = false;
   #alive = 0;
   #isEnding = false;
   #hasLast = false;
@@ -143,7 +146,9 @@ class BatchSession implements ProtocolSession {
   }
 
   send(text: Buffer, inputs: number, tags?: BatchTags): void {
-    this.#process.write(frameHead({ kind: 'batch', records: inputs, ...tags }, text.length), text);
+    const shortNumbers = (this.#readsJson && hasShortNumbers(text)) || undefined;
+    const head = { kind: 'batch', records: inputs, shortNumbers, ...tags };
+    this.#process.write(frameHead(head, text.length), text);
   }
 
   restore(state: Buffer): void {
@@ -234,6 +239,7 @@ class BatchSession implements ProtocolSession {
         this.#options.blame?.described(message);
         this.hasBegun = true;
         this.#steps = stepNames(message);
+        this.#readsJson = message.sources.some(({ options }) => options.format.startsWith('json'));
         return;
       case 'alive':
         if (message.records !== this.#alive) this.progress += 1; // B3
@@ -284,15 +290,17 @@ class BatchSession implements ProtocolSession {
     }
     this.progress += 1;
     const counted = this.#countsIn(message);
-    const lines = data.subarray(0, data.length - state);
+    const sent = data.subarray(0, data.length - state);
+    // a copy: the memory of the results may be given back and reused
+    const changes = new Uint8Array(data.subarray(sent.length));
+    const lines = message.arrays === undefined ? sent : expandArrays(sent, message.arrays);
+    if (lines !== sent) spareBytes.give(data);
     if (records === 0 && this.#isEnding) {
       if (lines.length > 0) this.#last.push({ answers: lines, count: message.results });
       this.#lastCounted.push(...counted);
       for (const failure of failed) this.#lastFailed.push(lastFailure(failure));
       return;
     }
-    // a copy: the memory of the results may be given back and reused
-    const changes = new Uint8Array(data.subarray(lines.length));
     if (watermark !== undefined) blame?.advanced(watermark);
     this.#parts.push({
       records,

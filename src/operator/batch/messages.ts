@@ -61,6 +61,8 @@ const results = z.object({
   samples: z.record(text, z.array(text)).optional(),
   /** New warnings for the user, by topic. */
   warnings: z.record(text, text).default({}),
+  /** The ranges of the data that hold JSON arrays instead of lines. */
+  arrays: z.array(z.tuple([count, count])).optional(),
   /** How many bytes at the end of the data say what has changed in the state. */
   state: count.default(0),
 });

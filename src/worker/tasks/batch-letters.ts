@@ -4,7 +4,7 @@
  * 1. A letter has the id and the text of the source record that failed, if that is known.
  * 2. Otherwise its id is made from the task and its position in the input, which no other letter of the job has,
  *    and it names the step that failed.
- * 3. An opaque line is never a letter's value. It is kept in `resend`, which users do not see.
+ * 3. An opaque line is never a letter's value. It is kept in `resend`, in base64, which users do not see.
  */
 import type { InputNames } from '../../connectors/index.ts';
 import type { Clock } from '../../core/index.ts';
@@ -94,9 +94,10 @@ export class BatchLetters {
       const id = await names.idOf(block, index);
       return { id, key, value, ...about, ...(opening && { resend: resendOf(input, retry) }) };
     }
-    const line = Buffer.from(value).toString();
-    const payload = retry ?? (tags.retry === true ? line : undefined);
-    const resend = payload === undefined ? { input, line } : { input, payload };
+    const line = Buffer.from(value);
+    const payload = retry ?? (tags.retry === true ? line.toString() : undefined);
+    const resend =
+      payload === undefined ? { input, line: line.toString('base64') } : { input, payload };
     const id = taskLetterId(stageName, this.#options.index, [position + index]);
     return {
       id,

@@ -225,7 +225,10 @@ class LetterBlock {
 
   async add(letter: DeadLetterLine, names: InputNames): Promise<void> {
     const { id, key, resend } = letter;
-    const value = resend?.payload ?? resend?.line ?? letter.value;
+    const value =
+      resend?.line === undefined
+        ? bytesOfText(resend?.payload ?? letter.value)
+        : Buffer.from(resend.line, 'base64');
     this.#retried = retriedFrom(letter);
     const { hi, lo, path } = await names.wordsOf(id);
     const fan = new Uint8Array(path.length * FAN_STEP_BYTES_MAX);
@@ -234,7 +237,7 @@ class LetterBlock {
     this.#los.push(lo);
     this.#fans.push(fan.subarray(0, length));
     this.#keys.push(bytesOfText(key));
-    this.#values.push(bytesOfText(value));
+    this.#values.push(value);
     this.#bytes += key.length + value.length;
   }
 
