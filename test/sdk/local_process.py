@@ -28,7 +28,7 @@ def small_limits(random):
 
     size = random.choice((2, 10, 1000))
     patches = [
-        (worker, {'monotonic': monotonic, 'WAITING_RECORDS': random.choice((2, 20)), 'LAST_PART_BYTES': 200}),
+        (worker, {'monotonic': monotonic, 'WAITING_RECORDS': random.choice((0, 2, 20)), 'LAST_PART_BYTES': 200}),
         (exchange, {'GROWTH': random.choice((1, 1, 32)), 'GROUP_BYTES': random.choice((400, 1 << 18))}),
         (session_timers, {'GROUP_SESSIONS': size}),
         (exchange, {'CACHED_KEYS': size}),

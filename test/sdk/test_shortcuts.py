@@ -1,11 +1,13 @@
-"""The faster ways to read times and CSV rows, and to route keys, give the results of the general ones."""
+"""The faster ways to read, sort and exchange records give the results of the general ones."""
 
+import json
 import random
 import unittest
-from itertools import product
+from itertools import accumulate, product
 from unittest import mock
 
 import rainstorm
+from fake_engine import run_job
 from harness import Pipeline, form_of
 from rainstorm import agg
 from rainstorm._table import Dialect, TableReader
@@ -78,6 +80,57 @@ class Shortcuts(unittest.TestCase):
                 with mock.patch.object(SourceChunk, 'split_columns', autospec=True, side_effect=split) as spy:
                     self.assertEqual(run(lines, key, emit), general)
             self.assertTrue(general[0] and general[1] and spy.call_args.args[0]._reads_lines)
+
+    def test_records_that_are_held_between_chunks_leave_in_order_and_keep_their_lines(self):
+        def collect(record, seen=()):
+            if record['line'] % 7 == 0:
+                raise ValueError(record['line'])
+            return (*seen, record['line'])
+
+        def run(records):
+            stream, failures = rainstorm.jsonl(), []
+            stream.filter(lambda record: record['line'] % 5)
+            stream.aggregate(collect, time='at', time_format='%s', every='1d', late='3s')
+            pipeline = Pipeline(stream, lambda one: failures.append((one.record['line'], one.line or one.origin[0])))
+            reader = form_of(stream).reader('test')
+            for start in range(0, len(records), 40):
+                piece = reader.take(''.join(f'{json.dumps(one)}\n' for one in records[start : start + 40]), False)
+                pipeline.context.detach = lambda at, piece=piece: (piece.line_of(at),)
+                self.assertEqual(pipeline.take(piece), [])
+            return pipeline.finish()[0]['collect'], failures
+
+        dice = random.Random(5)
+        for size, held in product((1, 3, 16), (2, 100)):
+            records = [{'line': line, 'at': 10 + line // 4 - dice.choice((0, 0, 1, 3, 5))} for line in range(1, 121)]
+            kept = [one for one in records if one['line'] % 5]
+            newest = accumulate((one['at'] for one in kept), max)
+            order = [line for _, line in sorted((max(one['at'], n - 3), one['line']) for one, n in zip(kept, newest))]
+            with mock.patch('rainstorm.runtime.context.CACHED_RECORDS', size):
+                with mock.patch('rainstorm.runtime.clock.HELD_RECORDS', held):
+                    seen, failures = run(records)
+            self.assertEqual(list(seen), [line for line in order if line % 7])
+            self.assertEqual(failures, [(line, line) for line in order if line % 7 == 0])
+
+    def test_a_record_at_the_watermark_waits_for_an_earlier_file(self):
+        script = "import rainstorm\nrainstorm.jsonl('in*').timed('at', time_format='%s').to('out')"
+        records = {name: [{'at': 1 + n // 4, 'file': name, 'n': n} for n in range(12)] for name in ('in1', 'in2')}
+        files = {name: ''.join(f'{json.dumps(one)}\n' for one in own) for name, own in records.items()}
+        expected = sorted(records['in1'] + records['in2'], key=lambda one: one['at'])
+        for seed in range(8):
+            self.assertEqual(run_job(script, files, 1, random.Random(seed)).sinks['out'], expected)
+
+    def test_compound_keys_arrive_as_they_were_sent(self):
+        script = '''
+import rainstorm
+s = rainstorm.jsonl('in')
+s.transform(lambda r: {**r, 'b': float(r['b'])})
+s.unique(['a', 'b'])
+s.transform(lambda r: r['id'])
+s.to('out')
+'''
+        lines = [{'id': n, 'a': n % 2, 'b': 'nan' if n > 40 else n % 3} for n in range(80)]
+        engine = run_job(script, {'in': ''.join(f'{json.dumps(one)}\n' for one in lines)}, 2, random.Random(6))
+        self.assertEqual(sorted(engine.sinks['out']), [0, 1, 2, 3, 4, 5, 41, 42])
 
     def test_a_line_between_parts_has_no_line_break_and_gives_its_value_back(self):
         dice = random.Random(4)
