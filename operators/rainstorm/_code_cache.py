@@ -1,6 +1,6 @@
 """Caches the bytecode of this package once per user.
 
-The engine extracts the package into each data directory, and compiling it there takes as long as the rest of a short
+The engine may extract the package into each data directory, and compiling it there takes as long as the rest of a short
 job. A cache file is the marshalled code followed by a hash of both the source and that code, so a stale or damaged
 file is never run. The cache may be deleted at any time.
 """
