@@ -1,7 +1,7 @@
 /**
  * Memory, speed and recovery of keyed state, in memory and spilled to disk.
  *
- *   node bench/spill.ts [--keys 10000000] [--memory 64MB] [memory] [disk] [killed] [sessions] [--small]
+ *   node bench/spill.ts [--keys 10000000] [--memory 32MB] [memory] [disk] [killed] [sessions] [--small]
  *
  * `memory` and `disk` sum two records for each key. The second ones come in scattered order after all first ones, so
  * nearly each of them finds its key on disk. A checksum of all totals, in order, is compared with an independent one.
@@ -32,7 +32,7 @@ const { values, positionals } = parseArgs({
   options: { small: { type: 'boolean' }, keys: { type: 'string' }, memory: { type: 'string' } },
 });
 const keys = Number(values.keys ?? (values.small ? 20_000 : 10_000_000));
-const memory = values.memory ?? `${Math.ceil((keys * 64 * 1024) / 10_000_000)}KB`;
+const memory = values.memory ?? `${Math.ceil((keys * 32 * 1024) / 10_000_000)}KB`;
 const program = process.env.RAINSTORM_BIN
   ? [resolve(process.env.RAINSTORM_BIN)]
   : [process.execPath, join(import.meta.dirname, '..', 'src', 'main.ts')];
