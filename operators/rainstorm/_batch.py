@@ -10,7 +10,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
 # What is split into lines at once. It should hold a whole batch, because waiting records are stored after each piece.
-PIECE_BYTES = 2 * 1024 * 1024
+PIECE_BYTES = 4 * 1024 * 1024
 
 
 def lines_in(text: str) -> Piece:

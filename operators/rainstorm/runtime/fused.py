@@ -105,6 +105,8 @@ class Mapping(Operator):
         self.spread = nodes[-1].step if nodes and isinstance(nodes[-1].step, Spread) else None
         self.has_lines = upstream.kind == 'source' and not context.graph.has_rows(upstream)
         self.has_rows = context.graph.has_rows(nodes[-1] if nodes else upstream)
+        may_skip = upstream.kind == 'source' and not self.has_lines
+        self._keeps_most = not may_skip and all(isinstance(node.step, Transform) for node in nodes)
         self.is_traced = True
         self.discards = True  # the other values of a failed source record are dropped
         self.target: Node | None = None
@@ -112,6 +114,11 @@ class Mapping(Operator):
         self.check_key: Callable[[Any], object] = hash
         self.timed: Timed | None = None
         self.loop = FusedLoop(self, self._write)
+
+    @property
+    def _notes_drops(self) -> bool:
+        """Without a filter, few records have no result. The loop never sees blank CSV rows, so it cannot note those."""
+        return self.is_traced and self._keeps_most
 
     def _write(self, inliner: Inliner | None, variables: str) -> tuple[Any, Loop]:
         loop = Loop(self.context.is_counted, inliner, has_lines=self.has_lines)
@@ -141,17 +148,24 @@ class Mapping(Operator):
             loop.add('note(t)')
             prologue.append(self.timed.PROLOGUE)
         loop.add(f'put({loop.record})')
+        if self._notes_drops:
+            loop.add('continue')
+            loop.depth = 0
         if self.is_traced:
             loop.add('left.append(remaining())')
         return loop.function('remaining, put, extend, left, note', prologue), loop
 
     def push(self, side: int, chunk: Chunk) -> None:
         results: list[Any] = []
-        left: list[int] = []  # for each result, how many records were left when it was made
+        left: list[int] = []  # how many records were left after each result, or after each record without one
         notes: list[Any] = []
         reached, failed = self.loop.run(chunk, {}, results.append, results.extend, left, notes.append)
         last = len(chunk.values) - 1
-        if self.is_traced:
+        if self._notes_drops:
+            end = last + 1 - chunk.left()
+            taken, missing = range(end - reached[0], end), {*(last - one for one in left), *(one[0] for one in failed)}
+            output = chunk.derive(results, lambda: [at for at in taken if at not in missing] if missing else taken)
+        elif self.is_traced:
             output = chunk.derive(results, lambda: [last - one for one in left], TOGETHER if self.spread else ALONE)
         else:
             output = Chunk(results)
