@@ -95,11 +95,7 @@ export function writtenOperators(
   texts: Readonly<Record<string, string>>,
   directory: string,
 ): BundledOperators {
-  // By name: texts that are not asked for need not be read.
-  const names = Object.keys(texts)
-    .filter((name) => name.startsWith(PREFIX) && name.endsWith('.py') && !name.startsWith(WHEEL))
-    .map((name) => name.slice(PREFIX.length));
-  const files = names.map((name): OperatorFile => [name, texts[PREFIX + name]]);
+  const files = operatorFiles(texts).map((name): OperatorFile => [name, texts[PREFIX + name]]);
   try {
     if (existsSync(directory) || !writeAll(files, directory)) {
       for (const [name, text] of files) replace(join(directory, name), text);
@@ -109,6 +105,13 @@ export function writtenOperators(
     throw fault('DISK_FULL', { path: directory }, error);
   }
   return operatorsIn(directory, join(directory, PACKAGES));
+}
+
+/** The paths that `writtenOperators` writes. It reads none of the texts. */
+export function operatorFiles(texts: Readonly<Record<string, string>>): string[] {
+  return Object.keys(texts)
+    .filter((name) => name.startsWith(PREFIX) && name.endsWith('.py') && !name.startsWith(WHEEL))
+    .map((name) => name.slice(PREFIX.length));
 }
 
 /** A path in the folder of the operators, and the text of that file. */

@@ -3,7 +3,8 @@
  * comparing it with the files there, takes a tenth of a short run.
  *
  *   C1  The cache holds one copy for each digest of the package, in a folder that only the user can write to.
- *   C2  Its files are not synced, so the first run after each boot compares and repairs them.
+ *   C2  Its files are not synced, so the first run after each boot compares and repairs them. So does a run
+ *       that finds one missing, because cache cleaners delete single files.
  *   C3  The cache may be deleted at any time. Python reaches the package through a link in the data directory, and
  *       a run that outlasts `BORROWED_MS` points that link at a copy of its own.
  */
@@ -14,6 +15,7 @@ import { bootId } from '../process-groups.ts';
 import {
   type BundledOperators,
   bundledOperators,
+  operatorFiles,
   operatorsIn,
   PACKAGES,
   writtenOperators,
@@ -79,7 +81,8 @@ function cachedCopy(
     if (cache === null) return null;
     const copy = join(cache, `operators-${texts[DIGEST]}`);
     const marker = join(copy, VERIFIED + bootId());
-    if (existsSync(marker)) return copy;
+    const exists = (name: string): boolean => existsSync(`${copy}/${name}`);
+    if (existsSync(marker) && operatorFiles(texts).every(exists)) return copy;
     writtenOperators(texts, copy);
     for (const name of readdirSync(copy)) {
       if (name.startsWith(VERIFIED)) rmSync(join(copy, name), { force: true });

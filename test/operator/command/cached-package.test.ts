@@ -63,6 +63,13 @@ test('a cached file that a power failure has emptied is repaired after the boot'
   t.deepEqual(readdirSync(copy).sort(), ['identity.py', 'rainstorm', marker]);
 });
 
+test('a cached file that a cleaner has deleted is restored by the next run', (t) => {
+  const { cache, run } = machine(t);
+  run();
+  rmSync(join(cache, 'operators-a', 'rainstorm', '__init__.py'));
+  t.is(imported(run().packages()), 'package a');
+});
+
 test('a cache that other users can write to is not used', (t) => {
   const { cache, run } = machine(t);
   mkdirSync(cache, { recursive: true });
