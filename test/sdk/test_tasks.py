@@ -197,12 +197,12 @@ class Tasks(unittest.TestCase):
         self.compare()
 
     def test_planted_bugs_are_found(self):
-        line_of = format2._line
+        line_of, window = format2._line, rainstorm.runtime.aggregation.Aggregation._window
         for name, bug in {
             'state.store.Table.delete': lambda table, key: (table.data.pop(key), table.fresh.pop(key, None)),
             'state.store.Table.clear': lambda table: {**table.data, **table.fresh},
             'format2.lines._line': lambda key, at, newest, record: line_of(key, at, at, record),
-            'runtime.aggregation.Aggregation._recall': lambda operator, start, key: operator.node.initial.new(),
+            'runtime.aggregation.Aggregation._window': lambda operator, start: (*window(operator, start)[:2], {}, None),
             'format2.lines.TimesOutlet.flush': lambda outlet: None,
             'format2.state.slot_of_number': lambda key: random.randrange(SLOTS),
         }.items():

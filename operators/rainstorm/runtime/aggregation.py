@@ -27,8 +27,8 @@ if TYPE_CHECKING:
     from ..graph.nodes import Map
     from .context import Context
 
-    # The states of a window, their `get`, and those that have changed since the last changelog entry.
-    States = tuple[dict[Any, Any], Callable[..., Any], dict[Any, Any]]
+    # The states of a window, their `get`, those changed since the last changelog entry, and what loads a spilled one.
+    States = tuple[dict[Any, Any], Callable[..., Any], dict[Any, Any], Callable[..., Any] | None]
 
 MISSING = object()
 OPENED = 'opened'  # with a window's start: the table of the time and rank at which each key entered it
@@ -146,17 +146,10 @@ class Aggregation(Windowed):
         if start is not None and start not in self.is_open:
             self.is_open.add(start)
             heappush(self.starts, start)
-        return table.data, table.data.get, table.fresh
+        return table.data, table.data.get, table.fresh, None if table.cold is None else table.cold.load
 
     def _windows(self, starts: Sequence[int]) -> list[tuple[int, States]]:
         return list(zip(starts, map(self._window, starts)))
-
-    def _recall(self, start: int | None, key: Any) -> Any:
-        """The state of a key that is not in memory."""
-        cold = self.state.tables[start].cold
-        if cold is None or (state := cold.load(key, MISSING)) is MISSING:
-            return self.node.reducer.new()
-        return state
 
     def _note_opened(self, start: int | None, key: Any, time: int, rank: Any) -> None:
         table = self.state.temporary((OPENED, start))
@@ -196,7 +189,7 @@ class Aggregation(Windowed):
             prologue = [f'low = high = a = z = {2 * NEVER}']
             self._write_windows(loop, 't' in given)
         else:
-            prologue = ['a = None', f'state, get, logged = {loop.bind(self._window)}(a)']
+            prologue = ['a = None', f'state, get, logged, load = {loop.bind(self._window)}(a)']
             self._write_take(loop)
         around = PLAIN.replace('for r in', f'for {variables} in')
         return loop.function('remaining, put, left', ['r = None', *prologue], '()', around), loop
@@ -215,7 +208,7 @@ class Aggregation(Windowed):
             loop.add('continue')
             loop.leave()
             loop.add(f'z = a + {last}')
-            loop.add(f'state, get, logged = {loop.bind(self._window)}(a)')
+            loop.add(f'state, get, logged, load = {loop.bind(self._window)}(a)')
             loop.leave()
             self._write_take(loop)
             return
@@ -241,7 +234,7 @@ class Aggregation(Windowed):
         """The function may keep or change the record, so each window gets a copy. Rows and lines are immutable."""
         needs_copies = is_overlapping and self.node.reducer.changes_records and not (self.has_rows or loop.is_text)
         copy = loop.keep(f'{loop.bind(copier)}({loop.record})') if needs_copies else None
-        loop.enter('for a, (state, get, logged) in windows:')
+        loop.enter('for a, (state, get, logged, load) in windows:')
         if copy:
             loop.form = loop.keep(f'{copy}()', self.node.label)
         self._write_take(loop)
@@ -278,11 +271,11 @@ class Aggregation(Windowed):
         """Assign the state of `k` to `s`. A key with NaN in it is never found, so only then is it made canonical."""
         key, reducer, is_logged = self.node.key, self.node.reducer, self.state.is_logged
         has_string_keys = key.is_global or self.has_rows and key.fields is not None
-        constant = loop.bind(reducer.constant[0]) if not is_logged and reducer.constant else None
-        if constant and has_string_keys:
+        constant = loop.bind(reducer.constant[0]) if reducer.constant else None
+        if constant and has_string_keys and not is_logged:
             loop.add(f's = get(k, {constant})')
             return
-        new = f'{loop.bind(self._recall)}(a, k)' if is_logged else constant or f'{loop.bind(reducer.new)}()'
+        new = constant or f'{loop.bind(reducer.new)}()'
         missing = loop.bind(MISSING)
         loop.add(f's = get(k, {missing})')
         loop.enter(f'if s is {missing}:')
@@ -291,6 +284,7 @@ class Aggregation(Windowed):
             loop.add(f'k = {loop.bind(key.clashes.add)}(k)', f'the key of {key.step}')
             loop.add(f's = get(k, {missing})')
             loop.leave()
-            new = f'{new} if s is {missing} else s'
-        loop.add(f's = {new}')
+        if is_logged:
+            loop.add(f'if load and s is {missing}: s = load(k, s)')
+        loop.add(f'if s is {missing}: s = {new}')
         loop.leave()

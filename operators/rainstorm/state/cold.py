@@ -44,7 +44,7 @@ HASHING = hash((sys.version_info[:2], 'text', b'bytes', 0.1))
 HASHED_BY_VALUE = {'builtins': ('str', 'int', 'float', 'bool', 'bytes'), 'datetime': ('date', 'datetime', 'timedelta'),
                    'decimal': ('Decimal',), 'uuid': ('UUID',)}  # fmt: skip
 order_in, key_in = itemgetter(0), itemgetter(1)
-pack_hash, split_hash, read_index_entry = Struct('<q').pack, Struct('<H2s4x').unpack, INDEX_ENTRY.unpack_from
+pack_hash, read_index_entry, TAG = Struct('<q').pack, INDEX_ENTRY.unpack_from, slice(2, 4)
 
 
 class ColdTable:
@@ -64,8 +64,8 @@ class ColdTable:
         disk = self.disk
         if disk.unindexed:
             disk.index()
-        place, tag = split_hash(pack_hash(hash((key, self._salt))))
-        bucket = disk.buckets[place & disk.mask]
+        bits = hash((key, self._salt))
+        bucket, tag = disk.buckets[bits & disk.mask], pack_hash(bits)[TAG]
         at = bucket.find(tag)
         while at >= 0:
             if not at % 6:

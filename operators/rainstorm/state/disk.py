@@ -28,8 +28,8 @@ BLOCK_BYTES = 1 << 20
 FILE_BYTES = 8 << 20
 # Files grow with the state, so that there are about this many at most.
 FILES = 256
-# The low 16 bits of a hash choose a bucket. It holds the next 16 bits, and the block's number with the position in it.
-BUCKETS = 1 << 16
+# The low bits of a hash choose a bucket. It holds bits 16 to 31, and the block's number with the position in it.
+BUCKETS = 1 << 17
 INDEX_ENTRY = Struct('<HI')
 
 
@@ -132,10 +132,10 @@ class Disk:
         for block in self.unindexed:
             block.number, entries = len(self.numbered), len(block.alive)
             self.numbered.append(block)
-            halves = array('H', block.file.read(block.start + block.offsets[-1], 4 * entries))
+            hashes = block.file.read(block.start + block.offsets[-1], 4 * entries)
             first = block.number << POSITION_BITS
-            places = halves[::2] if mask == 0xFFFF else [half & mask for half in halves[::2]]
-            columns: Any = places, halves[1::2], range(first, first + entries)
+            places = [bits & mask for bits in array('I', hashes)]
+            columns: Any = places, array('H', hashes)[1::2], range(first, first + entries)
             if block.count < entries:
                 columns = [compress(column, block.alive) for column in columns]
             deque(map(bytearray.extend, map(bucket_at, columns[0]), map(pack, *columns[1:])), 0)
