@@ -13,6 +13,7 @@ import rainstorm
 from rainstorm.format2 import lines as format2
 from rainstorm._slots import SLOTS, number_of_key, slot_of_record
 from rainstorm.hosts.worker import Worker
+from rainstorm.runtime.aggregation import Aggregation
 
 ROUNDS = 40
 TASKS = 3
@@ -197,7 +198,7 @@ class Tasks(unittest.TestCase):
         self.compare()
 
     def test_planted_bugs_are_found(self):
-        line_of, window = format2._line, rainstorm.runtime.aggregation.Aggregation._window
+        line_of, window = format2._line, Aggregation._window
         for name, bug in {
             'state.store.Table.delete': lambda table, key: (table.data.pop(key), table.fresh.pop(key, None)),
             'state.store.Table.clear': lambda table: {**table.data, **table.fresh},

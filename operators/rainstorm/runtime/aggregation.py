@@ -20,7 +20,7 @@ from .windowed import FINAL, Windowed, result_fields
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
-    from typing import Any
+    from typing import Any, Optional
 
     from .._inlined import Inliner
     from ..graph.aggregate import Aggregate
@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from .context import Context
 
     # The states of a window, their `get`, those changed since the last changelog entry, and what loads a spilled one.
-    States = tuple[dict[Any, Any], Callable[..., Any], dict[Any, Any], Callable[..., Any] | None]
+    States = tuple[dict[Any, Any], Callable[..., Any], dict[Any, Any], Optional[Callable[..., Any]]]
 
 MISSING = object()
 OPENED = 'opened'  # with a window's start: the table of the time and rank at which each key entered it
