@@ -220,6 +220,19 @@ class MigrationTest(unittest.TestCase):
         [letter] = [one for answer, _ in keyed.process.answers for one in answer.get('failed', ())]
         self.assertEqual((letter['record'], letter.get('retry')), (None, None))
 
+    def test_a_retried_record_of_a_closed_window_is_late_even_if_it_shares_a_batch_with_newer_ones(self):
+        twice = "@s.transform\ndef twice(r):\n    yield r\n    yield {**r, 'x': 1}\n"
+        steps = TIMED + twice + "s.filter(lambda r: 1 / r['x'])\n" + fold("every='1h'")
+        reader, keyed = Task(steps, 0, True), Task(steps, 1, True)
+        keyed.send(sent(reader, {'k': 'old', 't': 1, 'x': 0}))
+        [letter] = [one for answer, _ in reader.process.answers for one in answer.get('failed', ())]
+        keyed.send(sent(reader, {'k': 'a', 't': 7200, 'x': 1}))
+        newer = sent(reader, {'k': 'a', 't': 7200, 'x': 1})  # the watermark stands still, so no line reports it
+        reader.load(steps.replace('1 / ', '1 + '))
+        retried = reader.send(f"{letter['retry']}\n".encode(), retry=True).split(b'\n', 1)[1]
+        keyed.send(newer + retried)
+        self.assertEqual([(one['k'], one['start'][11:16], one['n']) for one in keyed.feed()], [('a', '02:00', 4)])
+
     def test_a_step_cannot_start_empty_after_its_input_has_ended(self):
         task = Task(fold(''))
         task.feed({'k': 'a'})

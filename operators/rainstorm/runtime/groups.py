@@ -135,7 +135,7 @@ def read_lines(piece: Piece, limit: int, most: int | None) -> Iterator[tuple[str
     last = start = first
     for place in compress(count(first), lines):
         row = decode_line(lines[place - first])
-        if groups and _shape_of(row) != _shape_of(groups[0]):
+        if groups and not _continues(row, groups[-1]):
             yield groups[0][0], Records(groups, last)
             groups, start = [], last
         last = place
@@ -148,6 +148,11 @@ def read_lines(piece: Piece, limit: int, most: int | None) -> Iterator[tuple[str
             groups, start = [], last
     if groups:
         yield groups[0][0], Records(groups, last)
+
+
+def _continues(row: tuple[Any, ...], before: tuple[Any, ...]) -> bool:
+    """Whether two groups fit into one chunk, whose times must ascend. A retried record has its old time."""
+    return _shape_of(row) == _shape_of(before) and not (row[4] and row[4][0] < before[4][-1])
 
 
 def _shape_of(row: tuple[Any, ...]) -> tuple[Any, ...]:
