@@ -1,6 +1,6 @@
 /**
- * Text kernel: a piece of a source -> blocks of its text, for operators that cut records themselves. Only the
- * line ends are counted; four copies of each record, its key and its slot are saved.
+ * Text kernel: a piece of a source -> blocks of its text, for records that all go to one task. Only the line
+ * ends are counted; four copies of each record, its key and its slot are saved.
  *
  * 1. Records have the same numbers as those of `split-source.ts` and `split-rows.ts`.
  * 2. The memory of a block may be given to `spareBytes` when nobody reads it any more.

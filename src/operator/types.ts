@@ -227,7 +227,7 @@ export interface OperatorPoolOptions {
   readonly deadlineMs?: number;
   /** Longest time from start to the first read, where the process reports it. Default 120 s. */
   readonly startDeadlineMs?: number;
-  /** Bytes of unanswered input that one process is given. Default 1 MiB. */
+  /** Bytes of unanswered input that one process is given. Default 8 MiB. */
   readonly maxInFlightBytes?: number;
   /** A file path, or a sink. Without it stderr is only kept as the tail in memory. */
   readonly log?: string | TaskLogSink;
