@@ -108,7 +108,8 @@ testUnless(
   whyNotMounted(),
   'a disk without room for the Python package is called full',
   async (t) => {
-    const ended = await onSmallDisk(t, '256k', [`${rainstorm} fs create a --data small/data`]);
+    const withoutCache = `XDG_CACHE_HOME=/dev/null ${rainstorm}`;
+    const ended = await onSmallDisk(t, '256k', [`${withoutCache} fs create a --data small/data`]);
     t.regex(ended.stderr, /^rainstorm: no space left while writing [^\n]*\n$/);
   },
 );

@@ -33,7 +33,8 @@ async function detectPlants(target: SoakTarget, workshop: Workshop, dir: string)
   for (const kind of ['lost', 'surplus'] as const) {
     const to = `destination.append({ from, to, ${PLANTS[kind]} })`;
     const from = 'destination.append(batch)';
-    const program = await workshop.build([{ file: 'worker/delivery/delivery.ts', from, to }]);
+    const patch = { file: 'worker/delivery/delivery.ts', from, to };
+    const { program } = await workshop.buildAll({ program: [patch] });
     const scenario = { target, count: () => {}, random: seededRandom(1), name: `planted_${kind}` };
     const found = await differences(scenario, await killedRuns(scenario, program, dir));
     const result = `${scenario.name}: ${found.lost} lost, ${found.surplus} duplicated or foreign`;
