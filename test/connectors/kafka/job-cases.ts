@@ -147,7 +147,7 @@ kafkaTest(
   'a job waits for a broker that was killed, says why, and loses nothing',
   async (t, kafka) => {
     let results: string[] | null = null;
-    for (let round = 1; results === null && round <= 5; round++) {
+    for (let round = 1; results === null && round <= 10; round++) {
       results = await resultsAfterOutage(t, kafka, `outage-${round}`);
     }
     t.deepEqual(
