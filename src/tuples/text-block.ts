@@ -5,7 +5,7 @@
  *
  * 1. `text` has `count` lines, each with a LF behind it. The records are numbered on from the id of the first;
  *    their keys are the prefix and that number. So the block says the same as one with columns.
- * 2. The columns are made when somebody reads them: for example for a dead letter.
+ * 2. The columns are built on first access, for example for a dead letter.
  * 3. A part of a block is a block of text again, and so are consecutive blocks that are joined.
  */
 import { assert, bytesIn, fault, unsetBytes } from '../core/index.ts';

@@ -2,12 +2,12 @@
 import { TaskRetries } from '../../src/job/index.ts';
 import { patched } from './patched.ts';
 import type { Bug } from './worker-bugs.ts';
-import { mended } from './worker-jobs.ts';
+import { withRetries } from './worker-jobs.ts';
 
 export const retryBugs = {
   'a task that takes letters in counts as ended': {
     from: 2,
     patch: () => patched(TaskRetries, 'reopens', () => () => false),
-    wish: mended[1],
+    wish: withRetries[1],
   },
 } as const satisfies Record<string, Bug>;

@@ -6,7 +6,7 @@
 import test from 'ava';
 import { type Patch, Workshop } from '../crash/program.ts';
 import { chaos } from './worker-chaos.ts';
-import { mended } from './worker-jobs.ts';
+import { withRetries } from './worker-jobs.ts';
 
 /** With `retry-faults.ts`, about one seed in eight exposes each bug. */
 const SEEDS_PER_BUG = 60;
@@ -40,7 +40,7 @@ for (const [name, patch] of Object.entries(plants)) {
     const planted = await workshop.load<{ chaos: typeof chaos }>(entry, [patch]);
     for (let seed = 1; seed <= SEEDS_PER_BUG; seed++) {
       const options = {
-        wish: mended[seed % mended.length],
+        wish: withRetries[seed % withRetries.length],
         hasRetryFaults: true,
         convergeMs: CONVERGE_MS,
       };

@@ -204,7 +204,7 @@ export interface Wish {
 }
 
 /** Jobs whose dead letters are taken in again. */
-export const mended: readonly Wish[] = [
+export const withRetries: readonly Wish[] = [
   ['fussy'],
   ['fussy', 'spread'],
   ['spread', 'fussy', 'count'],
@@ -256,7 +256,7 @@ export const parts: readonly Wish[] = [
 export function wishOf(seed: number): Wish {
   const turn = seed >> 2;
   if (seed % 4 === 1) {
-    if (turn % 2 === 1) return mended[(turn >> 1) % mended.length];
+    if (turn % 2 === 1) return withRetries[(turn >> 1) % withRetries.length];
     return { stages: graphs[(turn >> 1) % graphs.length] };
   }
   if (seed % 4 === 2) return [...withChangelog, ...moving, windows][turn % 6];

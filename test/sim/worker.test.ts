@@ -10,7 +10,15 @@ import { slotBugs } from './slot-bugs.ts';
 import { stateBugs } from './state-bugs.ts';
 import { type Bug, bugs } from './worker-bugs.ts';
 import { type ChaosOptions, chaos, type Outcome } from './worker-chaos.ts';
-import { elastic, graphs, mended, moving, parts, windows, withChangelog } from './worker-jobs.ts';
+import {
+  elastic,
+  graphs,
+  moving,
+  parts,
+  windows,
+  withChangelog,
+  withRetries,
+} from './worker-jobs.ts';
 
 /** One or two of each kind of job; from this one on they meet all kinds of faults. */
 const SEED_FIRST = 17;
@@ -121,9 +129,11 @@ test.serial('it does so when what died is taken in again by a mended script', as
   t.timeout(TEST_MS);
   let retries = 0;
   for (let seed = 1; seed <= MENDED_SEEDS; seed++) {
-    const { counted } = await chaos(seed, { wish: mended[seed % mended.length] }).catch((error) => {
-      throw new Error(`seed ${seed}: ${error}`, { cause: error });
-    });
+    const { counted } = await chaos(seed, { wish: withRetries[seed % withRetries.length] }).catch(
+      (error) => {
+        throw new Error(`seed ${seed}: ${error}`, { cause: error });
+      },
+    );
     retries += counted.retries;
   }
   t.true(retries >= MENDED_SEEDS / 2, `letters were taken in ${retries} times`);
