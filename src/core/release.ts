@@ -7,7 +7,7 @@ import { embedded } from './embedded.ts';
  * The format of the data that this program writes; it reads all earlier ones. Higher by one when an older
  * program would misread what a newer one wrote. Format 1 does not say its number.
  */
-export const DATA_FORMAT = 3;
+export const DATA_FORMAT = 4;
 
 const DESCRIPTION = new URL('../../package.json', import.meta.url);
 

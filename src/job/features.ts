@@ -25,6 +25,9 @@ export const CONTROL_LOG_FEATURE = 'control-log-format-2';
 /** Every node must decode the command that gives a job new code. */
 export const UPDATE_FEATURE = 'job-update';
 
+/** Tasks and clients must read binary blocks, and results with an operation and types. */
+export const FORMAT_4_FEATURE = 'dataFormat=4';
+
 /** Features that may be used only when every node of the cluster supports them (F3). */
 const CLUSTER_FEATURES = [CONTROL_LOG_FEATURE, UPDATE_FEATURE, 'savepoints'] as const;
 

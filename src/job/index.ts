@@ -47,6 +47,7 @@ export {
 export {
   type ClusterFeature,
   CONTROL_LOG_FEATURE,
+  FORMAT_4_FEATURE,
   missingFeatures,
   PYTHON_API,
   supportedFeatures,

@@ -297,6 +297,8 @@ export interface JobSpec {
   readonly strict?: boolean | undefined;
   /** The version of the Python package that its streams need, set on submission; absent: any. */
   readonly pythonApi?: 2 | 3 | 4 | undefined;
+  /** The format of the job's logs and channels, set on submission; absent: format 3 or earlier. */
+  readonly dataFormat?: 4 | undefined;
   /** Set by the first update. */
   readonly code?: JobCode | undefined;
   /** Rises when the job must read its lookup tables again before it joins another record; absent means 0. */

@@ -59,7 +59,7 @@ export async function acceptJob(
       append: 'rainstorm fs append NAME',
     });
   }
-  if (spec !== request.spec) await checkSources(spec, fs);
+  if (spec.sources !== request.spec.sources) await checkSources(spec, fs);
   if (request.savepoint === undefined)
     refuseRedelivery(spec, await deliveredUrls(fs, known.newest(spec.name)));
   const accept = request.savepoint === undefined ? acceptNew : acceptRestored;

@@ -5,12 +5,15 @@
 import { fault, releaseName } from '../../core/index.ts';
 import {
   FIRST_RELEASE_FEATURES,
+  FORMAT_4_FEATURE,
   type JobSpec,
   missingFeatures,
   SECOND_RELEASE_FEATURES,
   supportedFeatures,
+  supportsAll,
   TASK_LOG_FEATURE,
   usedFeatures,
+  type VersionedNode,
   withoutParts,
   writtenStage,
 } from '../../job/index.ts';
@@ -33,6 +36,21 @@ export function clientOf({ client, spec }: SubmitRequest): SubmitClient {
   const isFirst = missingFeatures(sent, FIRST_RELEASE_FEATURES).length === 0;
   const features = isFirst ? FIRST_RELEASE_FEATURES : SECOND_RELEASE_FEATURES;
   return { features: [...new Set([...features, ...sent])], hasStream: false };
+}
+
+/**
+ * A new job uses the current data format, unless its client or a node that could run it cannot read
+ * that format. A Python stream runs only on upgraded nodes anyway.
+ */
+export function withDataFormat(
+  spec: JobSpec,
+  nodes: readonly VersionedNode[],
+  client: SubmitClient | undefined,
+): JobSpec {
+  if (client !== undefined && !client.features.includes(FORMAT_4_FEATURE)) return spec;
+  const hasStream = spec.stages.some(({ protocol }) => protocol === 'batch');
+  const isSupported = hasStream || nodes.every((node) => supportsAll(node, [FORMAT_4_FEATURE]));
+  return isSupported ? { ...spec, dataFormat: 4 } : spec;
 }
 
 /** @throws CLIENT_TOO_OLD when `client` could not follow the job `spec` */

@@ -57,7 +57,7 @@ import { type AcceptedJob, acceptJob } from './accept-job.ts';
 import { prepareSinks } from './accept-sinks.ts';
 import { checkMended, checkOperators } from './check-operators.ts';
 import { checkSources } from './checks.ts';
-import { checkClient, checkRetryClient } from './client-versions.ts';
+import { checkClient, checkRetryClient, withDataFormat } from './client-versions.ts';
 import { checkEarlierRun } from './earlier-run.ts';
 import { connectorHost, inheritDelivered, releaseJob } from './external-systems.ts';
 import { JobDisk, readablePlan, removeFile, removeFiles } from './job-disk.ts';
@@ -441,7 +441,9 @@ export class JobManager implements JobService {
     await checkSources(request.spec, this.#options.fs);
     return this.#unlessRefused(id, async () => {
       await adoptBrought(this.#options, id, request);
-      const job = await openJob(id, request.spec, this.#options);
+      const opened = await openJob(id, request.spec, this.#options);
+      const spec = withDataFormat(opened.spec, this.#options.leader.nodes(), request.client);
+      const job = { ...opened, spec };
       const rivals = this.#rivals(job.spec, request.overwrite);
       const accepted = await acceptJob(
         { ...this.#options, known: this.#known },

@@ -72,7 +72,8 @@ export async function planStreams(
     );
     return { ...stage, anyOrder: facts.anyOrder && stage.part !== undefined && isStateful };
   });
-  const spec = { ...expanded, stages, sources: facts.sources };
+  const { dataFormat } = described.spec;
+  const spec = { ...expanded, stages, sources: facts.sources, ...(dataFormat && { dataFormat }) };
   const reading = spec.sources.map((_, i) => readingSources(spec, job.streams, i));
   const sources = spec.sources.map((source, i) => {
     if (reading[i].length === 0) return source;
