@@ -3,7 +3,6 @@
 import { relative } from 'node:path';
 import { locateSink, type OutputWarning } from '../connectors/index.ts';
 import { fault } from '../core/index.ts';
-import { withoutTimes } from '../format-2/index.ts';
 import {
   causeLines,
   causeOf,
@@ -23,6 +22,7 @@ import {
   sumCounts,
 } from '../leader/index.ts';
 import { firstDeadLetter, type Service } from '../node/index.ts';
+import { withoutTimes } from '../old-formats/index.ts';
 import {
   FIRST_LINES_MAX,
   type JobSummary,

@@ -20,7 +20,6 @@
  */
 
 import { type Counts, taskKey } from '../control/index.ts';
-import { withoutTimes } from '../format-2/index.ts';
 import {
   causeOf,
   consumersOf,
@@ -38,6 +37,7 @@ import {
   traceLines,
   upstreamOf,
 } from '../job/index.ts';
+import { withoutTimes } from '../old-formats/index.ts';
 import { taskCounts } from './counts.ts';
 import type { JobTurn } from './job-turn.ts';
 

@@ -1,5 +1,5 @@
 /** The dead letters of a job: the newest of the file, those with the same end of their trace together. */
-import { withoutTimes } from '../format-2/index.ts';
+
 import {
   causeOf,
   type DeadLetterLine,
@@ -13,6 +13,7 @@ import {
   retriesFileName,
 } from '../job/index.ts';
 import type { Service } from '../node/index.ts';
+import { withoutTimes } from '../old-formats/index.ts';
 import type { LetterGroup, Letters } from './view.ts';
 
 /** So much of the end of the file is read. */

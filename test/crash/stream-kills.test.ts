@@ -44,7 +44,7 @@ function expected(): string {
 
 /** Only jobs of data format 2 rebuild their state from the source. These patches make a new job do so. */
 const sourceReplay: readonly Patch[] = [
-  { file: 'format-2/replay-source.ts', from: ' && part === undefined', to: '' },
+  { file: 'old-formats/replay-source.ts', from: ' && part === undefined', to: '' },
   {
     file: 'worker/state/rebuilding-from.ts',
     from: 'stageSpecOf(plan, stage).logsState',
@@ -52,7 +52,7 @@ const sourceReplay: readonly Patch[] = [
   },
 ];
 const patch = (from: string, to: string): readonly Patch[] => [
-  { file: 'format-2/replay-source.ts', from, to },
+  { file: 'old-formats/replay-source.ts', from, to },
 ];
 /** The input is more than one batch, so that a program can be killed between two. */
 const smallBlocks: Patch = {

@@ -8,7 +8,7 @@ from pathlib import Path
 
 PACKAGE = Path(__file__).resolve().parent.parent.parent / 'operators/rainstorm'
 # A subpackage imports only those before it.
-LAYERS = ['formats', 'state', 'variables', 'graph', 'runtime', 'format2', 'hosts', 'spark', 'api']
+LAYERS = ['formats', 'state', 'variables', 'graph', 'runtime', 'old_formats', 'hosts', 'spark', 'api']
 
 
 def imports_of(node):

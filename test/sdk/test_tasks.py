@@ -10,7 +10,7 @@ from test_windows import as_tuples, expected_sessions, expected_windows
 
 from harness import graph_of, opens_many_workers
 import rainstorm
-from rainstorm.format2 import lines as format2
+from rainstorm.old_formats.format2 import lines as format2
 from rainstorm._slots import SLOTS, number_of_key, slot_of_record
 from rainstorm.hosts.worker import Worker
 from rainstorm.runtime.aggregation import Aggregation
@@ -202,10 +202,10 @@ class Tasks(unittest.TestCase):
         for name, bug in {
             'state.store.Table.delete': lambda table, key: (table.data.pop(key), table.fresh.pop(key, None)),
             'state.store.Table.clear': lambda table: {**table.data, **table.fresh},
-            'format2.lines._line': lambda key, at, newest, record: line_of(key, at, at, record),
+            'old_formats.format2.lines._line': lambda key, at, newest, record: line_of(key, at, at, record),
             'runtime.aggregation.Aggregation._window': lambda operator, start: (*window(operator, start)[:2], {}, None),
-            'format2.lines.TimesOutlet.flush': lambda outlet: None,
-            'format2.state.slot_of_number': lambda key: random.randrange(SLOTS),
+            'old_formats.format2.lines.TimesOutlet.flush': lambda outlet: None,
+            'old_formats.format2.state.slot_of_number': lambda key: random.randrange(SLOTS),
         }.items():
             with self.subTest(name), mock.patch(f'rainstorm.{name}', bug), self.assertRaises(AssertionError):
                 self.compare()

@@ -133,7 +133,7 @@ class Worker:
             builder = open_part(graph, head, self._failed, self._sink)
         else:
             with kept_bytecode():
-                from ..format2 import open_chain
+                from ..old_formats.format2 import open_chain
 
             builder, self.codec = open_chain(graph, head, self._failed, self._sink)
         self.built, self.context = builder, builder.context

@@ -1,7 +1,6 @@
 /** `rainstorm dlq`: inputs that operators could not process (dead letters). */
 
 import { fault } from '../../core/index.ts';
-import { withoutTimes } from '../../format-2/index.ts';
 import {
   causeOf,
   type DeadLetterLine,
@@ -16,6 +15,7 @@ import {
   retriesFileName,
 } from '../../job/index.ts';
 import type { Service } from '../../node/index.ts';
+import { withoutTimes } from '../../old-formats/index.ts';
 import type { Command, ExitCode } from '../command.ts';
 import type { CommandLine } from '../command-line.ts';
 import { visible, visibleLines } from '../format/index.ts';

@@ -3,9 +3,8 @@
  * once more; and whether that is still possible.
  */
 
-import { destinationFileName, readEarlier } from '../../connectors/index.ts';
+import { destinationFileName, isFollowedLog, readEarlier } from '../../connectors/index.ts';
 import { fault } from '../../core/index.ts';
-import { replaysSource } from '../../format-2/index.ts';
 import { type FileSystem, lengthOf } from '../../hydfs/index.ts';
 import {
   type DeadLetterLine,
@@ -33,6 +32,7 @@ import {
 } from '../../job/index.ts';
 import { decodeRecord } from '../../kernels/index.ts';
 import type { JobView } from '../../leader/index.ts';
+import { replaysSource } from '../../old-formats/index.ts';
 import { sourceLines } from '../../verify/index.ts';
 import { decodeSinkMeta, recordState } from '../../worker/index.ts';
 import { type AcceptedDestination, acceptDestination } from '../results/accept-destination.ts';
@@ -67,7 +67,9 @@ export async function reasonToRerun(
   );
   if (late !== undefined) return needsInput(late.letter.stage);
   for (const stage of stages) {
-    const hasNoState = replaysSource(plan, stage) || (isOver && stageSpecOf(plan, stage).logsState);
+    const hasNoState =
+      replaysSource(plan, stage, isFollowedLog(plan, 0)) ||
+      (isOver && stageSpecOf(plan, stage).logsState);
     // a letter belongs to the task at which it died, the state of its key may be elsewhere
     const hasMoved = stageSpecOf(plan, stage).movesState && rescaled.has(stage);
     const needsAll = hasNoState || hasMoved || (await hasAnsweredEnd(fs, plan, stage));

@@ -19,7 +19,6 @@
  *       One that was told too early would take for all what a successor adds to.
  */
 import { present } from '../../core/index.ts';
-import { takesTimes } from '../../format-2/index.ts';
 import {
   canMoveState,
   consumersOf,
@@ -30,6 +29,7 @@ import {
   tasksOf,
 } from '../../job/index.ts';
 import type { TupleRoutes } from '../../kernels/index.ts';
+import { takesTimes } from '../../old-formats/index.ts';
 import { decodeSlots, encodeSlots } from '../../tuples/index.ts';
 import type { SlotVersions } from '../counts.ts';
 import type { ChannelPort } from './output-port.ts';

@@ -1,10 +1,11 @@
 /** Chooses what a new operator process is given to rebuild the state of the process before it. */
 
+import { openSource, type Source } from '../../connectors/index.ts';
 import { processEnvironment } from '../../core/index.ts';
-import { replaySource } from '../../format-2/index.ts';
 import { isStateful, type JobPlan, stageOf, stageSpecOf } from '../../job/index.ts';
+import { replaySource } from '../../old-formats/index.ts';
 import type { InputBatch, KeptState, OperatorPoolOptions } from '../../operator/index.ts';
-import type { TextForm } from '../../tuples/index.ts';
+import { evenSlots, type TextForm } from '../../tuples/index.ts';
 import { beginningOf } from '../sources/source-state.ts';
 import type { TaskContext } from '../tasks/task-context.ts';
 import type { TaskOutputs } from '../tasks/task-outputs.ts';
@@ -67,6 +68,23 @@ export function spillOf(
   return folder === undefined ? {} : { spill: { memory, folder } };
 }
 
+/** The job's first source as its only consumer has received it. */
+async function openFromBeginning({ plan, services, log }: TaskContext): Promise<Source> {
+  const { fs, kernels, clock } = services;
+  return openSource({
+    plan,
+    index: 0,
+    fs,
+    kernels,
+    clock,
+    log,
+    routes: { consumers: 1, slots: evenSlots(1, 1).tasks, keyBy: [] },
+    from: await beginningOf(fs, { job: plan.id, stage: 0, index: 0 }),
+    until: null,
+    arrived: () => undefined,
+  });
+}
+
 export function operatorRecovery(context: TaskContext, sources: RecoverySources): OperatorRecovery {
   const { outputs, inputLog, committed } = sources;
   const { rebuildsFrom, states } = outputs;
@@ -100,13 +118,16 @@ export function operatorRecovery(context: TaskContext, sources: RecoverySources)
     await outputs.lettersFlushed();
     return sources.committedSeq() - (inputLog?.length ?? 0);
   };
-  const beginning = () =>
-    beginningOf(context.services.fs, { job: context.plan.id, stage: 0, index: 0 });
   const earlier = (): AsyncIterable<InputBatch> | Iterable<InputBatch> => {
     if (rebuildsFrom === null) return [];
     return rebuildsFrom === 'log'
       ? replayInputs(context, { form: sources.form(), whenDurable: committed })
-      : replaySource({ ...context, form: sources.form(), taken, beginning });
+      : replaySource({
+          ...context,
+          form: sources.form(),
+          taken,
+          open: () => openFromBeginning(context),
+        });
   };
   return { ...refusal, rebuild: () => thenLoggedInput(earlier) };
 }

@@ -1,7 +1,8 @@
 /** Makes the tags of the batches of a Python stage, and of its `end` frame. */
-import { formerMarks } from '../../format-2/index.ts';
+
 import type { StageSpec } from '../../job/index.ts';
 import type { TupleRoutes } from '../../kernels/index.ts';
+import { formerMarks } from '../../old-formats/index.ts';
 import type { BatchTags } from '../../operator/index.ts';
 import { decodeBlock, isMarker, noticeOf } from '../../tuples/index.ts';
 import type { InputBatch } from '../channels/input-queue.ts';

@@ -1,7 +1,7 @@
 /** Makes the operator of a stage task: its processes start with `start`. */
 
-import { formerOpening } from '../../format-2/index.ts';
 import { producersOf, stageOf, stageSpecOf } from '../../job/index.ts';
+import { formerOpening } from '../../old-formats/index.ts';
 import { type Operator, type OperatorCommand, openOperator } from '../../operator/index.ts';
 import type { OperatorRecovery } from '../state/operator-recovery.ts';
 import { LateOperator } from './late-operator.ts';

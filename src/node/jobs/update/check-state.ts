@@ -1,7 +1,7 @@
 /** Whether new code can take over a job's state. The job may be running meanwhile. */
 import { type Clock, closingAfter, Fault, fault, isFault } from '../../../core/index.ts';
-import { formerOpening } from '../../../format-2/index.ts';
 import { type JobPlan, type JobSpec, stageSpecOf, type TaskRef } from '../../../job/index.ts';
+import { formerOpening } from '../../../old-formats/index.ts';
 import { StateCheck } from '../../../operator/index.ts';
 import { partOpening, recordsFormat, spillOf } from '../../../worker/index.ts';
 import type { JobOperators } from '../operators.ts';

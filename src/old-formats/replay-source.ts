@@ -6,8 +6,7 @@
  *       A log that may be rotated away is no such source.
  *   S2  Dead letters are left out, except for records that had reached the state before something failed.
  */
-import { isFollowedLog, openSource, type SourceOptions } from '../connectors/index.ts';
-import { type Clock, fault, isFault, type Logger } from '../core/index.ts';
+import { fault, isFault } from '../core/index.ts';
 import type { FileSystem } from '../hydfs/index.ts';
 import {
   deadLettersFileName,
@@ -22,11 +21,11 @@ import {
 } from '../job/index.ts';
 import type { KernelPool } from '../kernels/index.ts';
 import type { InputBatch } from '../operator/index.ts';
-import { evenSlots, type TextForm } from '../tuples/index.ts';
+import type { TextForm } from '../tuples/index.ts';
 
 /** Whether the state of `stage` is rebuilt from the source of the job (S1), and not from its log. */
-export function replaysSource(plan: JobPlan, stage: number): boolean {
-  if (stage !== 1 || !isStateful(plan, stage) || isFollowedLog(plan, 0)) return false;
+export function replaysSource(plan: JobPlan, stage: number, isFollowedLog: boolean): boolean {
+  if (stage !== 1 || !isStateful(plan, stage) || isFollowedLog) return false;
   if (!isReadAlone(plan.spec.stages) || plan.spec.sources[0].connector) return false;
   if (plan.spec.sources[0].pattern === true) return false; // numbers of records begin anew in each file
   const { protocol, part } = stageSpecOf(plan, stage);
@@ -34,45 +33,48 @@ export function replaysSource(plan: JobPlan, stage: number): boolean {
   return isStream && plan.spec.sources.length === 1 && stageOf(plan, stage).tasks === 1;
 }
 
+/** The part of a connector's `Source` that a replay uses. */
+interface ReplayedSource {
+  readonly name: string;
+  take(
+    first: number,
+    most: number,
+  ): Promise<{ readonly kind: string; readonly blocks?: readonly ReplayedBlock[] }>;
+  confirm(): Promise<void>;
+  close(): Promise<void>;
+}
+
+interface ReplayedBlock {
+  readonly bytes: Uint8Array;
+  readonly count: number;
+}
+
 export interface ReplaySourceOptions {
   readonly plan: JobPlan;
   readonly services: {
     readonly fs: FileSystem;
     readonly kernels: KernelPool;
-    readonly clock: Clock;
   };
-  readonly log: Logger;
   readonly form: TextForm;
-  /** Resolves with the position at which the source task started. */
-  readonly beginning: () => Promise<SourceOptions['from']>;
+  /** Opens the source for one consumer, at the position at which the source task started. */
+  readonly open: () => Promise<ReplayedSource>;
   /** Resolves, with the number of records that were taken, when all that is durable. */
   readonly taken: () => Promise<number>;
 }
 
 /** The text of all records whose answers have been handed over. @throws SOURCE_CHANGED */
 export async function* replaySource(options: ReplaySourceOptions): AsyncGenerator<InputBatch> {
-  const { plan, services, log, form, taken, beginning } = options;
+  const { services, form, taken, open } = options;
   const { kernels } = services;
   const records = await taken();
   if (records === 0) return;
   const { dead, raising, hasPartialFailure } = await deadRecords(options);
-  const source = await openSource({
-    plan,
-    index: 0,
-    fs: services.fs,
-    kernels,
-    clock: services.clock,
-    log,
-    routes: { consumers: 1, slots: evenSlots(1, 1).tasks, keyBy: [] },
-    from: await beginning(),
-    until: null,
-    arrived: () => undefined,
-  });
+  const source = await open();
   try {
     for (let first = 0; first < records; ) {
       const step = await source.take(first, records - first);
       if (step.kind === 'unfinished') continue;
-      if (step.kind !== 'records') {
+      if (step.blocks === undefined) {
         throw fault('SOURCE_CHANGED', { source: source.name, how: `record ${first} is missing` });
       }
       for (const { bytes: block, count } of step.blocks) {

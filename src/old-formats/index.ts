@@ -1,11 +1,11 @@
 /**
- * format-2: what only jobs stored in data format 2 need. No new job uses anything here.
+ * old-formats: reads and converts what earlier releases stored. No new job uses anything here.
  *
- *   if (replaysSource(plan, stage)) for await (const batch of replaySource(reading)) send(batch);
+ *   if (replaysSource(plan, stage, false)) for await (const batch of replaySource(reading)) send(batch);
  *   const tags = formerMarks(stageSpecOf(plan, stage), routes);
  *   const shown = withoutTimes(letter, spec.stages);
  *
- * A Python stage of such a job has no `part`. It may rebuild its state by reading its source again
+ * A Python stage of a format-2 job has no `part`. It may rebuild its state by reading its source again
  * (`replay-source.ts`), or be one of a pair of stages that share the windows of a file (`times.ts`).
  */
 export { replaySource, replaysSource } from './replay-source.ts';

@@ -9,15 +9,15 @@ from __future__ import annotations
 
 from itertools import count
 
-from .._pickled import loads
-from .._slots import slot_of_number, slot_of_record
-from ..runtime.chunk import NEVER
-from ..runtime.clock import NEWEST, WHOLE_STREAM
-from ..state.codec import Codec, pickled
-from ..state.errors import UnreadableStateError
-from ..state.sessions import flatten, sessions_in
-from ..state.store import IncompatibleJobError
-from ..state.table import TASK
+from ..._pickled import loads
+from ..._slots import slot_of_number, slot_of_record
+from ...runtime.chunk import NEVER
+from ...runtime.clock import NEWEST, WHOLE_STREAM
+from ...state.codec import Codec, pickled
+from ...state.errors import UnreadableStateError
+from ...state.sessions import flatten, sessions_in
+from ...state.store import IncompatibleJobError
+from ...state.table import TASK
 from .lines import lateness
 
 TYPE_CHECKING = False
@@ -25,10 +25,10 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
     from typing import Any
 
-    from ..graph.aggregate import Aggregate
-    from ..graph.nodes import Node
-    from ..runtime.context import Context
-    from ..state.store import Changes, StepState, TableChanges
+    from ...graph.aggregate import Aggregate
+    from ...graph.nodes import Node
+    from ...runtime.context import Context
+    from ...state.store import Changes, StepState, TableChanges
 
 
 class ChainCodec(Codec):

@@ -7,10 +7,10 @@ the lines between its stages are converted in both directions. Records are folde
 
 from __future__ import annotations
 
-from ..graph.aggregate import Aggregate
-from ..graph.planner import Part, connect
-from ..runtime.context import Context, Input
-from ..state.store import IncompatibleJobError
+from ...graph.aggregate import Aggregate
+from ...graph.planner import Part, connect
+from ...runtime.context import Context, Input
+from ...state.store import IncompatibleJobError
 from .lines import ChainBuilder
 from .state import ChainCodec
 
@@ -19,10 +19,10 @@ if TYPE_CHECKING:
     from collections.abc import Callable
     from typing import Any
 
-    from ..graph.graph import Graph
-    from ..graph.nodes import Sink
-    from ..runtime.context import Failure
-    from ..runtime.operator import Operator
+    from ...graph.graph import Graph
+    from ...graph.nodes import Sink
+    from ...runtime.context import Failure
+    from ...runtime.operator import Operator
 
 
 def open_chain(

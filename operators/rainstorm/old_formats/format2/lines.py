@@ -14,26 +14,26 @@ from base64 import b64decode, b64encode
 from itertools import groupby, islice
 from operator import length_hint
 
-from .._pickled import dumps, loads
-from .._rows import Row, row_of
-from .._slots import number_of_key
-from ..formats.json_text import FLAT
-from ..graph.aggregate import Aggregate
-from ..runtime.builder import Builder
-from ..runtime.chunk import END, FOREVER, NEVER
-from ..runtime.exchange import Inlet, Outlet, Port
-from ..runtime.groups import Records
+from ..._pickled import dumps, loads
+from ..._rows import Row, row_of
+from ..._slots import number_of_key
+from ...formats.json_text import FLAT
+from ...graph.aggregate import Aggregate
+from ...runtime.builder import Builder
+from ...runtime.chunk import END, FOREVER, NEVER
+from ...runtime.exchange import Inlet, Outlet, Port
+from ...runtime.groups import Records
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
     from typing import Any
 
-    from .._pieces import Piece
-    from ..graph.nodes import Node
-    from ..runtime.chunk import Chunk
-    from ..runtime.context import Context
-    from ..runtime.operator import Operator
+    from ..._pieces import Piece
+    from ...graph.nodes import Node
+    from ...runtime.chunk import Chunk
+    from ...runtime.context import Context
+    from ...runtime.operator import Operator
 
 
 def lateness(context: Context, node: Aggregate) -> int:
