@@ -112,7 +112,13 @@ function formatOf(options: StreamJobOptions): 'json' | 'csv' | 'parquet' {
 
 /** @throws USAGE */
 function parseTypes(list: string): Record<string, string> {
-  const types = list.split(/,(?! ?\d+\))/).map((item) => {
+  const items: string[] = [];
+  for (const part of list.split(',')) {
+    // Only a comma inside a type is followed by no equals sign.
+    const isInType = !part.includes('=') && /=.*[(<]/s.test(items.at(-1) ?? '');
+    items.push(isInType ? `${items.pop()},${part}` : part);
+  }
+  const types = items.map((item) => {
     const [, name = '', type = ''] = /^(.+)=(.*)$/s.exec(item)?.map((part) => part.trim()) ?? [];
     if (name !== '' && isColumnType(type)) return [name, type];
     const problem = `--types must list NAME=TYPE, not '${item}'; a type is ${COLUMN_TYPES_RULE}`;

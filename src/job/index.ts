@@ -8,11 +8,13 @@
 export { clusterName, clusterSpec } from './cluster-spec.ts';
 export {
   COLUMN_TYPES_RULE,
-  type ColumnTypeName,
+  type DataType,
   DECIMAL_DIGITS_MAX,
-  DECIMAL_TYPE,
+  type FieldTypes,
+  formatType,
   isColumnType,
-} from './column-types.ts';
+  parseType,
+} from './data-types.ts';
 export {
   causeLines,
   causeOf,

@@ -9,7 +9,7 @@
  * S4. Rules between fields are in `job-rules.ts`; a schema sees one field at a time.
  */
 import { z } from 'zod';
-import { COLUMN_TYPES_RULE, isColumnType } from './column-types.ts';
+import { COLUMN_TYPES_RULE, isColumnType } from './data-types.ts';
 import { DURATION_FORM, parseDuration } from './duration.ts';
 import { AUTOSCALE_TASKS_MAX, type STORED, WRITTEN } from './job-spec.ts';
 import { locationProblem } from './location.ts';

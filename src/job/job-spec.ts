@@ -217,7 +217,7 @@ export interface SinkSpec {
   readonly again: SinkAgain;
   /** With `csv`: cells that a spreadsheet would run as formulas are written as text. */
   readonly spreadsheet?: boolean | undefined;
-  /** With `parquet`: the declared types of columns, by name (`column-types.ts`). */
+  /** With `parquet`: the declared types of columns, by name (`data-types.ts`). */
   readonly types?: Readonly<Record<string, string>> | undefined;
   /** With `parquet`: the types of the decimal columns of Parquet sources. Set when the job is accepted. */
   readonly sourceTypes?: Readonly<Record<string, string>> | undefined;

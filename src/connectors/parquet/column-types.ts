@@ -1,7 +1,6 @@
 /** The types of the Parquet columns that RainStorm writes, and which JSON values each can hold exactly. */
 import type { ParquetWriter } from 'hyparquet-writer';
 import { present } from '../../core/index.ts';
-import { type ColumnTypeName, DECIMAL_TYPE } from '../../job/index.ts';
 import { parseDate, parseTime, parseTimestamp } from './calendar.ts';
 
 export type SchemaElement = ParquetWriter['schema'][number];
@@ -23,6 +22,7 @@ export interface ExactNumber {
 }
 
 const NUMBER = /^"?(?:\+|(-))?(\d+)(?:\.(\d+))?(?:[eE]([+-]?\d{1,4}))?"?$/;
+const DECIMAL_TYPE = /^decimal\((\d+), ?(\d+)\)$/;
 const SHORT_INTEGER = /^-?\d{1,15}$/;
 /** Every decimal number of at most 15 digits survives the trip through a double. */
 const SHORT_NUMBER = /^-?[\d.]{1,15}$/;
@@ -32,7 +32,7 @@ const LOCAL_OR_UTC = /^"[\d-]{10}T[\d:.]+(?:Z|\+00:00)?"$/;
 const isString = (json: string): boolean => json[0] === '"';
 const isBare = (json: string): boolean => json[0] !== '"';
 
-const TYPES: Readonly<Record<ColumnTypeName | 'null', Omit<ColumnType, 'name'>>> = {
+const TYPES: Readonly<Record<string, Omit<ColumnType, 'name'>>> = {
   null: {
     element: { type: 'INT32', logical_type: { type: 'NULL' } },
     isNatural: isBare,
@@ -104,7 +104,7 @@ const TYPES: Readonly<Record<ColumnTypeName | 'null', Omit<ColumnType, 'name'>>>
 
 /** @param name for which `isColumnType` holds, or `null` for a column without values */
 export function columnType(name: string): ColumnType {
-  if (Object.hasOwn(TYPES, name)) return { name, ...TYPES[name as ColumnTypeName] };
+  if (Object.hasOwn(TYPES, name)) return { name, ...TYPES[name] };
   const [, precision, scale] = present(DECIMAL_TYPE.exec(name), `${name} is a type`).map(Number);
   const physical =
     precision <= 18
