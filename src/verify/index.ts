@@ -6,7 +6,7 @@
  *
  * The rules are stated over the entries of files, apart from the code that wrote them: numbers and
  * epochs of writers (`writers.ts`), what a task consumed, placed and counted (`task-rules.ts`), both
- * ends of each channel (`channels.ts`), the destination (`destination.ts`), dead letters
+ * ends of each channel (`channels.ts`), the output log (`output-check.ts`), dead letters
  * (`dead-letter-check.ts`), the sources read once more (`source-log.ts`, `source-lines.ts`), the local copy.
  * They work for a job in any state: of one that is not complete, what it did so far is looked at.
  *

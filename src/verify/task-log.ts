@@ -4,8 +4,8 @@ import { decodeRecord, type WalOutput, type WalRecord } from '../kernels/index.t
 import { decodeBlock } from '../tuples/index.ts';
 import { recordState } from '../worker/index.ts';
 import { type CutFile, eachEntry } from './cut.ts';
-import { countLines } from './destination.ts';
 import type { Findings } from './findings.ts';
+import { countLines } from './output-check.ts';
 import type { Batch, PlacedOutput, TaskRules } from './task-rules.ts';
 import { type Standing, WriterRules } from './writers.ts';
 

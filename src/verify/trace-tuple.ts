@@ -32,7 +32,7 @@ import {
 } from '../job/index.ts';
 import { type DeadLetter, decodeRecord, type WalRecord } from '../kernels/index.ts';
 import { decodeSinkMeta, recordState } from '../worker/index.ts';
-import { countLines } from './destination.ts';
+import { countLines } from './output-check.ts';
 import {
   type Arrival,
   arrivalsIn,

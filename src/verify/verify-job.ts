@@ -40,10 +40,10 @@ import {
 import { checkChannel } from './channels.ts';
 import { type CutFile, cutFile } from './cut.ts';
 import { DeadLetterCheck } from './dead-letter-check.ts';
-import { Destination, type LastCommit } from './destination.ts';
 import { Findings } from './findings.ts';
 import { Groups } from './groups.ts';
 import { checkLocalCopies } from './local-copy.ts';
+import { type LastCommit, OutputCheck } from './output-check.ts';
 import { PartitionCheck } from './partition-check.ts';
 import { sourceLines } from './source-lines.ts';
 import { SourceLog } from './source-log.ts';
@@ -97,7 +97,7 @@ class Verification {
   /** By stage, of aggregates with several tasks. */
   readonly #groups = new Map<number, Groups>();
   /** By the stage that writes the sink. */
-  readonly #destinations = new Map<number, Destination>();
+  readonly #outputChecks = new Map<number, OutputCheck>();
   #retries: readonly RetryEntry[] = [];
 
   constructor({ record, fs }: VerifyOptions) {
@@ -124,9 +124,9 @@ class Verification {
     for (const [i, sink] of sinks.entries()) {
       const file = files[i];
       const isTrimmed = sink.sink.connector !== undefined && (file?.trimmedTo ?? 0) > 0;
-      const destination = this.#destination(sink, deadLetters, isTrimmed);
-      this.#destinations.set(sink.stage, destination);
-      if (file === null) this.#noDestination(sink);
+      const destination = this.#outputCheck(sink, deadLetters, isTrimmed);
+      this.#outputChecks.set(sink.stage, destination);
+      if (file === null) this.#missingOutput(sink);
       else await destination.read(this.#fs, file);
     }
     const unseen = await this.#readLogs(logs, deadLetters);
@@ -159,9 +159,9 @@ class Verification {
     return isStateful(this.#plan, stage) ? 'log' : 'append';
   }
 
-  #destination(sink: JobSink, deadLetters: DeadLetterCheck, isTrimmed: boolean): Destination {
+  #outputCheck(sink: JobSink, deadLetters: DeadLetterCheck, isTrimmed: boolean): OutputCheck {
     const tasks = tasksOf(this.#plan, sink.stage);
-    return new Destination({
+    return new OutputCheck({
       findings: this.#findings,
       name: destinationFileName(sink),
       commit: this.#lastCommit(sink.stage),
@@ -253,7 +253,7 @@ class Verification {
     if (!this.#complete) this.#findings.note('intact', `${name} has not been created yet`);
   }
 
-  #noDestination(sink: JobSink): void {
+  #missingOutput(sink: JobSink): void {
     const name = destinationFileName(sink);
     this.#findings.expect('intact', !this.#complete, () => `the sink ${name} is missing`);
   }
@@ -273,7 +273,7 @@ class Verification {
 
   async #readTask(task: TaskRef, file: CutFile, deadLetters: DeadLetterCheck): Promise<boolean> {
     const writer = taskWriterName(task);
-    const destination = this.#destinations.get(task.stage);
+    const destination = this.#outputChecks.get(task.stage);
     const toFile = destination !== undefined;
     const partitioning = toFile ? null : new PartitionCheck(this.#findings, this.#plan, task);
     const log = new TaskLog({
@@ -346,7 +346,7 @@ class Verification {
   /** What only shows when several logs are seen together. */
   #compare(deadLetters: DeadLetterCheck, unseen: Set<string>): void {
     const lost = new Set<number>();
-    for (const [stage, destination] of this.#destinations) {
+    for (const [stage, destination] of this.#outputChecks) {
       if (destination.isTrimmed)
         this.#findings.note('sink', 'delivered results are not kept, so they were not compared');
       if (destination.isTrimmed && this.#lastCommit(stage) === 'append') lost.add(stage);
@@ -360,7 +360,7 @@ class Verification {
       this.#channelsInto(task, rules);
       this.#lettersInto(task, rules);
       this.#final(task, rules, deadLetters);
-      const destination = this.#destinations.get(task.stage);
+      const destination = this.#outputChecks.get(task.stage);
       if (destination?.isTrimmed === false) this.#delivered(task, rules, destination);
     }
   }
@@ -421,7 +421,7 @@ class Verification {
   }
 
   /** The destination has what a task of the last stage counted. */
-  #delivered(task: TaskRef, rules: TaskRules, destination: Destination): void {
+  #delivered(task: TaskRef, rules: TaskRules, destination: OutputCheck): void {
     const writer = taskWriterName(task);
     const lines = destination.lines(writer);
     const { counts } = rules;

@@ -1,5 +1,5 @@
 /**
- * The destination: which lines each task of the last stage appended.
+ * Checks an output log: which lines each task of the last stage appended.
  *
  * What its appends are compared with depends on how the last stage commits: by the append itself,
  * whose meta says what it consumed (no second log); by its log, which has the same bytes; or, with
@@ -17,7 +17,7 @@ import { type Standing, WriterRules } from './writers.ts';
 /** How the last stage of a job makes its outputs durable. */
 export type LastCommit = 'append' | 'log' | 'relay';
 
-export interface DestinationOptions {
+export interface OutputCheckOptions {
   readonly findings: Findings;
   readonly name: string;
   readonly commit: LastCommit;
@@ -34,15 +34,15 @@ interface Appended {
   readonly length: number;
 }
 
-export class Destination {
-  readonly #options: DestinationOptions;
+export class OutputCheck {
+  readonly #options: OutputCheckOptions;
   readonly #rules: WriterRules;
   /** Per writer and number what was appended; whoever claims one takes it away. */
   readonly #unclaimed = new Map<string, Map<number, Appended>>();
   readonly #holes = new Set<string>();
   readonly #lines = new Map<string, number>();
 
-  constructor(options: DestinationOptions) {
+  constructor(options: OutputCheckOptions) {
     this.#options = options;
     this.#rules = new WriterRules({
       findings: options.findings,
