@@ -36,9 +36,9 @@ export interface DeliveryBatch {
   /** The `to` of the previous append, or 0. */
   readonly from: number;
   readonly to: number;
-  /** Results in the sink's `format`, without line feeds. Empty if all were rejected. */
+  /** Results in the sink's `format`, without line feeds. May be empty. Built only when it is read. */
   readonly records: readonly Buffer[];
-  /** The same results, if none was rejected or changed. `records` is then built only when it is read. */
+  /** The same results with their operations, keys and types. Without it, all are puts without types. */
   readonly block?: ResultBlock;
 }
 

@@ -65,6 +65,7 @@ export { decimalColumns } from './parquet/read-parquet.ts';
 export { forgetPiped, makePipedFiles, PipedInput } from './pipes/piped-input.ts';
 export { type RelocateOptions, relocateLogs, restoredPosition } from './relocate.ts';
 export { ResultBlock } from './result-block.ts';
+export { type LogPosition, ResultReader, resultBlocks } from './result-reader.ts';
 export { currentEarlier, readCsvHeader, widenRows } from './results/earlier-csv.ts';
 export {
   claimDestination,

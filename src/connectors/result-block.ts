@@ -1,28 +1,127 @@
-import { type Bytes, bytesOf } from '../kernels/index.ts';
+import { assert } from '../core/index.ts';
+import type { LogFormat } from '../job/index.ts';
+import {
+  ByteSink,
+  type Bytes,
+  bytesOf,
+  CONTROL,
+  controlAt,
+  isResult,
+  KEYED_MARK,
+  MARK,
+  PUT,
+} from '../kernels/index.ts';
 
-/** Consecutive results as they are in the output log, so that a destination needs no object for each. */
-export class ResultBlock {
-  /** Each result is followed by a line feed. */
+const TAB = 9;
+
+export type ResultOperation = 'put' | 'delete' | 'truncate';
+
+/** The results from index `from` up to `to` have these field types; '' if they are plain JSON or text. */
+export interface TypeRun {
+  readonly from: number;
+  readonly to: number;
+  readonly types: string;
+}
+
+interface Columns {
   readonly text: Bytes;
-  /** Where each result starts in `text`, and then the length of `text`. */
   readonly starts: Int32Array;
+  readonly ends: Int32Array;
+  /** Null without keys. A key ends one byte before its value. */
+  readonly keyStarts: Int32Array | null;
+  /** `PUT` or a `CONTROL` code for each result; null if all are puts. */
+  readonly codes: Uint8Array | null;
+  readonly typeRuns: readonly TypeRun[];
+}
 
-  constructor(text: Buffer, starts: Int32Array) {
-    this.text = bytesOf(text);
-    this.starts = starts;
+/**
+ * Consecutive results as they are in the output log, so that a destination needs no object for each. The value of a
+ * deletion is a JSON object of the key fields, and that of a truncation is empty.
+ */
+export class ResultBlock {
+  /** A range of the log, with its keys and control lines. */
+  readonly text: Bytes;
+  /** Where each value starts in `text`, and where its line feed is. */
+  readonly starts: Int32Array;
+  readonly ends: Int32Array;
+  /** They cover all results, and none is empty. */
+  readonly typeRuns: readonly TypeRun[];
+  readonly #keyStarts: Int32Array | null;
+  readonly #codes: Uint8Array | null;
+
+  private constructor(columns: Columns) {
+    this.text = columns.text;
+    this.starts = columns.starts;
+    this.ends = columns.ends;
+    this.typeRuns = columns.typeRuns;
+    this.#keyStarts = columns.keyStarts;
+    this.#codes = columns.codes;
+  }
+
+  /**
+   * @param lineFeeds the index of each line feed in `bytes`; the block takes this array over
+   * @param types those in force before the first line
+   */
+  static of(bytes: Buffer, lineFeeds: Int32Array, format: LogFormat, types = ''): ResultBlock {
+    const isPlain = format === 'plain' || (format === 'controlled' && !bytes.includes(MARK));
+    if (!isPlain) return new ResultBlock(parse(bytes, lineFeeds, format === 'keyed', types));
+    const count = lineFeeds.length;
+    const starts = new Int32Array(count);
+    for (let i = 1; i < count; i++) starts[i] = lineFeeds[i - 1] + 1;
+    const typeRuns = count === 0 ? [] : [{ from: 0, to: count, types }];
+    const text = bytesOf(bytes);
+    return new ResultBlock({
+      text,
+      starts,
+      ends: lineFeeds,
+      keyStarts: null,
+      codes: null,
+      typeRuns,
+    });
   }
 
   get count(): number {
-    return this.starts.length - 1;
+    return this.starts.length;
   }
 
-  /** The bytes of a result, without its line feed. */
+  get hasOnlyPuts(): boolean {
+    return this.#codes === null;
+  }
+
+  operationAt(index: number): ResultOperation {
+    const code = this.#codes?.[index] ?? PUT;
+    if (code === PUT) return 'put';
+    return code === CONTROL.truncate ? 'truncate' : 'delete';
+  }
+
+  /** Whether this deletes a row whose key has changed, so that the next put is the same row. */
+  isMoveAt(index: number): boolean {
+    return this.#codes?.[index] === CONTROL.move;
+  }
+
+  /** The key as the log has it. Two results have the same key if these bytes are equal. */
+  keyAt(index: number): Buffer {
+    assert(this.#keyStarts !== null, 'only the results of an upsert sink have keys');
+    return this.text.bytes.subarray(this.#keyStarts[index], this.starts[index] - 1);
+  }
+
+  typesAt(index: number): string {
+    let [low, high] = [0, this.typeRuns.length - 1];
+    while (low < high) {
+      const middle = (low + high) >> 1;
+      if (this.typeRuns[middle].to <= index) low = middle + 1;
+      else high = middle;
+    }
+    return this.typeRuns[low].types;
+  }
+
+  /** The bytes of a value, without its line feed. */
   lengthAt(index: number): number {
-    return this.starts[index + 1] - this.starts[index] - 1;
+    return this.ends[index] - this.starts[index];
   }
 
   at(index: number): Buffer {
-    return this.text.bytes.subarray(this.starts[index], this.starts[index + 1] - 1);
+    return this.text.bytes.subarray(this.starts[index], this.ends[index]);
   }
 
   records(): Buffer[] {
@@ -30,4 +129,87 @@ export class ResultBlock {
     for (let index = 0; index < this.count; index++) records.push(this.at(index));
     return records;
   }
+
+  /** The values from index `from` up to `to`, each with its line feed. Adjacent values are not copied. */
+  lines(from = 0, to = this.count): Uint8Array {
+    const { text, starts, ends } = this;
+    if (from === to) return new Uint8Array(0);
+    let next = from + 1;
+    while (next < to && starts[next] === ends[next - 1] + 1) next++;
+    if (next === to) return text.bytes.subarray(starts[from], ends[to - 1] + 1);
+    const out = new ByteSink(ends[to - 1] - starts[from] + 16);
+    for (let i = from; i < to; i++) out.append(text, starts[i], ends[i] + 1 - starts[i]);
+    return out.bytes.subarray(0, out.length);
+  }
+
+  /** The results at other indexes. A move whose put is left out becomes a plain deletion. */
+  without(indexes: ReadonlySet<number>): ResultBlock {
+    if (indexes.size === 0) return this;
+    const isKept = (_: number, index: number): boolean => !indexes.has(index);
+    const typeRuns: TypeRun[] = [];
+    for (const { from, to, types } of this.typeRuns) {
+      let end = typeRuns.at(-1)?.to ?? 0;
+      for (let index = from; index < to; index++) if (!indexes.has(index)) end++;
+      addRun(typeRuns, end, types);
+    }
+    const codes = this.#codes?.map((code, index) =>
+      code === CONTROL.move && indexes.has(index + 1) ? CONTROL.delete : code,
+    );
+    return new ResultBlock({
+      text: this.text,
+      starts: this.starts.filter(isKept),
+      ends: this.ends.filter(isKept),
+      keyStarts: this.#keyStarts?.filter(isKept) ?? null,
+      codes: codes?.filter(isKept) ?? null,
+      typeRuns,
+    });
+  }
+}
+
+function parse(bytes: Buffer, ends: Int32Array, isKeyed: boolean, initial: string): Columns {
+  const mark = isKeyed ? KEYED_MARK : MARK;
+  const starts = new Int32Array(ends.length);
+  const keyStarts = isKeyed ? new Int32Array(ends.length) : null;
+  const typeRuns: TypeRun[] = [];
+  let codes: Uint8Array | null = null;
+  let [count, types] = [0, initial];
+  for (let line = 0, next = 0; line < ends.length; line++) {
+    const end = ends[line];
+    let at = next;
+    next = end + 1;
+    const code = controlAt(bytes, at, mark);
+    if (code !== PUT) {
+      at += 2;
+      if (code === CONTROL.types) {
+        addRun(typeRuns, count, types);
+        types = bytes.toString('utf8', at, end);
+      }
+      if (!isResult(code)) continue;
+      codes ??= new Uint8Array(ends.length);
+      codes[count] = code;
+    } else if (!isKeyed && bytes[at] === MARK) at += 1;
+    if (keyStarts !== null) {
+      keyStarts[count] = at;
+      while (at < end && bytes[at++] !== TAB);
+    }
+    starts[count] = at;
+    ends[count++] = end;
+  }
+  addRun(typeRuns, count, types);
+  return {
+    text: bytesOf(bytes),
+    starts: starts.subarray(0, count),
+    ends: ends.subarray(0, count),
+    keyStarts: keyStarts?.subarray(0, count) ?? null,
+    codes: codes?.subarray(0, count) ?? null,
+    typeRuns,
+  };
+}
+
+/** Extends `runs` up to the index `to`. */
+function addRun(runs: TypeRun[], to: number, types: string): void {
+  const last = runs.at(-1);
+  if (to === (last?.to ?? 0)) return;
+  if (last?.types === types) runs[runs.length - 1] = { ...last, to };
+  else runs.push({ from: last?.to ?? 0, to, types });
 }

@@ -145,7 +145,10 @@ export {
   TASKS_MAX,
 } from './job-schema.ts';
 export {
+  isUpsert,
   type JobSink,
+  type LogFormat,
+  logFormat,
   readsNewFiles,
   type SinkRef,
   sinkAt,

@@ -55,6 +55,24 @@ export function withSinks(spec: JobSpec, sinks: readonly SinkSpec[]): JobSpec {
   };
 }
 
+/** Whether a result replaces or deletes the earlier one with its key. Any other sink only appends. */
+export function isUpsert({ keep }: Pick<SinkSpec, 'keep'>): boolean {
+  return keep === 'last';
+}
+
+/** What the lines of an output log hold besides results; `kernels/control-lines.ts` has the grammar. */
+export type LogFormat = 'plain' | 'controlled' | 'keyed';
+
+/**
+ * The log of an appending text file is plain, because it may be that file. Before data format 4, no log had control
+ * lines, and a result in a log without keys could start with any byte.
+ */
+export function logFormat({ spec, sink }: Pick<JobSink, 'spec' | 'sink'>): LogFormat {
+  if (isUpsert(sink)) return 'keyed';
+  const isText = sink.connector === undefined && sink.format !== 'parquet';
+  return isText || spec.dataFormat === undefined ? 'plain' : 'controlled';
+}
+
 /** True when a run reads only the files that no earlier run has read; all sinks agree on that. */
 export function readsNewFiles(spec: Pick<JobSpec, 'sink' | 'sinks'>): boolean {
   return sinkSpecs(spec).some(({ again }) => again === 'new-files');

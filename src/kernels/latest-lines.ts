@@ -1,6 +1,5 @@
 /**
- * The newest line of each key, from a log of changes: lines that each stand behind their key and a TAB
- * (`formatSink` with `keyed`).
+ * The newest line of each key, from the log of an upsert sink (`control-lines.ts`): its puts, deletions and truncations.
  *
  * Invariants
  *   T1  The result depends only on the bytes that were added, not on how they were cut into pieces.
@@ -10,9 +9,11 @@
  *
  * Everything is in a few large buffers that the garbage collector does not look into: a hash table of
  * entry numbers (linear probing), columns of numbers for the entries, and their bytes. A line takes the
- * place of the one before it when it is not longer; otherwise it gets a new place with room to grow.
+ * place of the one before it when it is not longer; otherwise it gets a new place with room to grow. A
+ * deleted key keeps its entry until the deleted ones are the majority; the table is then rebuilt.
  */
 import { assert } from '../core/index.ts';
+import { CONTROL, controlAt, KEYED_MARK, PUT } from './control-lines.ts';
 import { ByteSink, type Bytes, bytesOf, copyBytes } from './growable.ts';
 
 const NEWLINE = 10;
@@ -34,11 +35,13 @@ interface Columns {
   /** Where its key begins; a TAB and the line follow. */
   readonly place: Float64Array;
   readonly keyLength: Uint32Array;
-  /** Of key, TAB and line. */
+  /** Of key, TAB and line; 0 if the key is deleted. */
   readonly length: Uint32Array;
   readonly room: Uint32Array;
   /** The first bytes of the key as one number. */
   readonly head: Float64Array;
+  /** An index into `#types`. */
+  readonly types: Uint32Array;
 }
 
 export class LatestLines {
@@ -46,7 +49,11 @@ export class LatestLines {
   #slots = new Uint32Array(2 * FIRST_ENTRIES);
   #columns = columnsFor(FIRST_ENTRIES);
   #count = 0;
-  readonly #kept = new ByteSink(64 * 1024);
+  #deleted = 0;
+  /** The distinct field types, each with its index, and the index of those in force. */
+  readonly #types = new Map([['', 0]]);
+  #currentTypes = 0;
+  #kept = new ByteSink(64 * 1024);
   /** Numbers of entries in the order of their keys: those that were there at the last `pieces`. */
   #sorted = new Uint32Array(0);
   /** The beginning of a line whose end has not come. */
@@ -54,7 +61,7 @@ export class LatestLines {
 
   /** How many keys there are. */
   get size(): number {
-    return this.#count;
+    return this.#count - this.#deleted;
   }
 
   /** Takes the next bytes of the log. */
@@ -63,6 +70,15 @@ export class LatestLines {
     const { bytes } = from;
     const whole = bytes.lastIndexOf(NEWLINE) + 1;
     for (let at = 0; at < whole; ) {
+      const code = controlAt(bytes, at, KEYED_MARK);
+      if (code !== PUT) at += 2;
+      if (code !== PUT && code !== CONTROL.delete && code !== CONTROL.move) {
+        const end = bytes.indexOf(NEWLINE, at);
+        if (code === CONTROL.truncate) this.#clear();
+        else if (code === CONTROL.types) this.#useTypes(bytes.toString('utf8', at, end));
+        at = end + 1;
+        continue;
+      }
       let hash = HASH_BASIS;
       let tab = at;
       while (tab < whole && bytes[tab] !== TAB) {
@@ -72,7 +88,9 @@ export class LatestLines {
       assert(tab < whole, 'each line of a log of changes begins with its key');
       let end = tab;
       while (bytes[end] !== NEWLINE) end++;
-      this.#set(from, at, tab - at, end + 1 - at, hash >>> 0);
+      const slot = this.#slotOf(from, at, tab - at, hash >>> 0);
+      if (code === PUT) this.#put(slot, from, at, tab - at, end + 1 - at, hash >>> 0);
+      else this.#delete(slot);
       at = end + 1;
     }
     this.#rest = Uint8Array.from(bytes.subarray(whole));
@@ -83,35 +101,91 @@ export class LatestLines {
     for (const _ of this.#sorting()) await pause();
   }
 
-  /** The table, in pieces of moderate size (T2). `keyed`: as a log of changes, which `add` takes. */
+  /** The table, in pieces of moderate size (T2). `keyed`: as a log with keys and types, which `add` takes. */
   *pieces({ keyed = false } = {}): Generator<Uint8Array> {
     for (const _ of this.#sorting());
-    const { place, keyLength, length } = this.#columns;
+    const { place, keyLength, length, types } = this.#columns;
     const out = new ByteSink(PIECE_BYTES);
+    const typeLines = [...this.#types.keys()].map((text) => bytesOf(Buffer.from(`\\T${text}\n`)));
+    let written = 0;
+    const declare = (index: number): void => {
+      if (index !== written) out.append(typeLines[index], 0, typeLines[index].bytes.length);
+      written = index;
+    };
     for (const entry of this.#sorted) {
+      if (length[entry] === 0) continue;
+      if (keyed) declare(types[entry]);
       const before = keyed ? 0 : keyLength[entry] + 1;
       out.append(this.#kept, place[entry] + before, length[entry] - before);
       if (out.length < PIECE_BYTES) continue;
       yield out.take();
       out.length = 0;
     }
+    declare(0);
     if (out.length > 0) yield out.take();
   }
 
-  #set(from: Bytes, at: number, keyLength: number, length: number, hash: number): void {
+  #useTypes(text: string): void {
+    this.#currentTypes = this.#types.get(text) ?? this.#types.size;
+    this.#types.set(text, this.#currentTypes);
+  }
+
+  /** The slot that has this key, or else the free one for it. */
+  #slotOf(from: Bytes, at: number, keyLength: number, hash: number): number {
     const mask = this.#slots.length - 1;
     let slot = hash & mask;
     for (; this.#slots[slot] !== 0; slot = (slot + 1) & mask) {
       const entry = this.#slots[slot] - 1;
-      if (this.#columns.hash[entry] === hash && this.#hasKey(entry, from, at, keyLength)) {
-        return this.#replace(entry, from, at, length);
-      }
+      if (this.#columns.hash[entry] === hash && this.#hasKey(entry, from, at, keyLength)) break;
     }
+    return slot;
+  }
+
+  #delete(slot: number): void {
+    const entry = this.#slots[slot] - 1;
+    if (entry < 0 || this.#columns.length[entry] === 0) return;
+    this.#columns.length[entry] = 0;
+    this.#deleted += 1;
+    if (this.#deleted >= FIRST_ENTRIES && this.#deleted > this.size) this.#rebuild();
+  }
+
+  #clear(): void {
+    this.#slots = new Uint32Array(2 * FIRST_ENTRIES);
+    this.#columns = columnsFor(FIRST_ENTRIES);
+    this.#kept = new ByteSink(64 * 1024);
+    this.#sorted = new Uint32Array(0);
+    this.#count = this.#deleted = 0;
+  }
+
+  /** Frees the memory of the deleted keys. */
+  #rebuild(): void {
+    const { hash, place, keyLength, length, types } = this.#columns;
+    const [kept, count, currentTypes] = [this.#kept, this.#count, this.#currentTypes];
+    this.#clear();
+    for (let i = 0; i < count; i++) {
+      if (length[i] === 0) continue;
+      this.#currentTypes = types[i];
+      const slot = this.#slotOf(kept, place[i], keyLength[i], hash[i]);
+      this.#put(slot, kept, place[i], keyLength[i], length[i], hash[i]);
+    }
+    this.#currentTypes = currentTypes;
+  }
+
+  #put(
+    slot: number,
+    from: Bytes,
+    at: number,
+    keyLength: number,
+    length: number,
+    hash: number,
+  ): void {
+    if (this.#slots[slot] !== 0) return this.#replace(this.#slots[slot] - 1, from, at, length);
     const entry = this.#count;
     this.#count += 1;
     this.#slots[slot] = entry + 1;
     const columns = this.#columns;
     columns.hash[entry] = hash;
+    columns.types[entry] = this.#currentTypes;
     columns.keyLength[entry] = keyLength;
     columns.head[entry] = headOf(from.bytes, at, keyLength);
     this.#place(entry, from, at, length, length);
@@ -127,7 +201,9 @@ export class LatestLines {
   }
 
   #replace(entry: number, from: Bytes, at: number, length: number): void {
-    const { room, place } = this.#columns;
+    const { room, place, types } = this.#columns;
+    if (this.#columns.length[entry] === 0) this.#deleted -= 1;
+    types[entry] = this.#currentTypes;
     if (length > room[entry]) {
       return this.#place(entry, from, at, length, length + (length >> 2) + 1);
     }
@@ -217,6 +293,7 @@ function columnsFor(entries: number): Columns {
     length: new Uint32Array(entries),
     room: new Uint32Array(entries),
     head: new Float64Array(entries),
+    types: new Uint32Array(entries),
   };
 }
 

@@ -1,8 +1,14 @@
-import { ResultBlock } from '../../src/connectors/index.ts';
+import { type ResultBlock, ResultReader } from '../../src/connectors/index.ts';
+import type { LogFormat } from '../../src/job/index.ts';
 
 /** The block that delivery would pass with these records. */
 export function blockOf(records: readonly Buffer[]): ResultBlock {
-  const starts = new Int32Array(records.length + 1);
-  for (const [i, { length }] of records.entries()) starts[i + 1] = starts[i] + length + 1;
-  return new ResultBlock(Buffer.concat(records.flatMap((one) => [one, Buffer.from('\n')])), starts);
+  return parseLog(Buffer.concat(records.flatMap((one) => [one, Buffer.from('\n')])), 'plain');
+}
+
+/** The results of a whole output log, such as `a\t{"id": "a"}\n\\Da\t{"id": "a"}\n\\X\n` with keys. */
+export function parseLog(log: Buffer | string, format: LogFormat): ResultBlock {
+  const reader = new ResultReader(format, { offset: 0 });
+  reader.add(Buffer.from(log));
+  return reader.before(reader.readTo);
 }

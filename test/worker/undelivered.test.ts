@@ -16,7 +16,12 @@ test('batches hold each line of the output log once, however appends and limits 
       await fs.append('output', log.subarray(at, end));
     }
     let from = 'skipped\n'.length;
-    const undelivered = new Undelivered(fs, 'output', from, new AbortController().signal);
+    const undelivered = new Undelivered(
+      fs,
+      { name: 'output', format: 'plain' },
+      { offset: from },
+      new AbortController().signal,
+    );
     while (lines.length > 0) {
       const limits = { bytes: 1 + below(80), records: 1 + below(8) };
       const bytesOf = (count: number): number => lines.slice(0, count).join('').length + count;
@@ -25,8 +30,8 @@ test('batches hold each line of the output log once, however appends and limits 
       const to = from + bytesOf(count);
       await undelivered.fill(limits);
       t.is(undelivered.cut(limits), to);
-      t.deepEqual((await undelivered.before(to)).records().map(String), lines.splice(0, count));
-      undelivered.drop(count, to);
+      t.deepEqual(undelivered.before(to).records().map(String), lines.splice(0, count));
+      undelivered.drop(to);
       from = to;
     }
     t.is(undelivered.cut({ bytes: 100, records: 100 }), null);

@@ -9,6 +9,9 @@ export interface DeliveryState {
   /** The output log has arrived up to this offset, which is after so many results. */
   readonly delivered: number;
   readonly results: number;
+  /** What the control lines before `delivered` have said (`LogPosition`). */
+  readonly types?: string | undefined;
+  readonly inTransaction?: boolean | undefined;
   /** The end of the batch that may or may not have arrived; null if there is none. */
   readonly pending: number | null;
   /** The numbers of the undelivered results that the destination has rejected. */

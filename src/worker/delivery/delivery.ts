@@ -29,7 +29,7 @@ import {
 } from '../../connectors/index.ts';
 import { assert, failpoint, orAborted, sleep, truncate } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
-import { type JobSink, outputFileName } from '../../job/index.ts';
+import { type JobSink, logFormat, outputFileName } from '../../job/index.ts';
 import { textOfBytes } from '../../kernels/index.ts';
 import { BatchSize } from './batch-size.ts';
 import type { DeliveryLog } from './delivery-log.ts';
@@ -40,7 +40,6 @@ const REJECTIONS_MAX = 2000;
 /** A batch that may have arrived is first repeated as it is, so that a receiver can recognize it. */
 const TIMEOUTS_BEFORE_DUPLICATES = 3;
 const TRIM_BYTES = 4 * 1024 * 1024;
-const TAB = 9;
 
 export interface DeliveryOptions {
   readonly output: JobSink;
@@ -75,8 +74,8 @@ export class Delivery {
     this.#log = deliveryLog;
     this.#undelivered = new Undelivered(
       fs,
-      outputFileName(output),
-      deliveryLog.state.delivered,
+      { name: outputFileName(output), format: logFormat(output) },
+      { ...deliveryLog.state, offset: deliveryLog.state.delivered },
       signal,
     );
     const writer = { job: output.id, id: bound.id, epoch };
@@ -101,6 +100,7 @@ export class Delivery {
   /** Delivers until it is flushed, through any outage. @throws FENCED, CONNECTOR_FAILED, CONNECTOR_STALLED */
   async run(): Promise<void> {
     try {
+      await this.#undelivered.reach(this.#log.state.pending ?? 0);
       await this.#writeLetters();
       await this.#deliverThroughOutages();
     } finally {
@@ -167,13 +167,13 @@ export class Delivery {
 
   /** Replaces the pending batch, which ends at `to`, with its first half. A single record stays. */
   async #split(to: number, why: 'rejection' | 'timeout'): Promise<void> {
-    const count = await this.#undelivered.countBefore(to);
+    const count = this.#undelivered.countBefore(to);
     this.#timeouts = 0;
     if (count === 1) return;
     this.#size.halve(count, why);
     const bytes = to - this.#log.state.delivered;
     await this.#log.write({
-      pending: this.#undelivered.cut({ bytes, records: this.#size.records }),
+      pending: this.#undelivered.cutAnywhere({ bytes, records: this.#size.records }),
     });
   }
 
@@ -188,12 +188,12 @@ export class Delivery {
       const wanted = { bytes: limits.bytes, records: this.#size.records };
       await this.#undelivered.fill(wanted);
       const isFull = this.#undelivered.isFull(wanted);
-      const isEmpty = this.#undelivered.readTo === this.#log.state.delivered;
+      const isEmpty = this.#undelivered.cut(wanted) === null;
       if (!isEmpty) deadline ??= host.clock.now() + limits.waitMs;
       const left = deadline === null ? null : deadline - host.clock.now();
       const isDue = left !== null && (left <= 0 || mode === 'hurrying');
       if (isFull || isDue || mode === 'flushing') {
-        const pending = this.#undelivered.cut(wanted);
+        const pending = this.#undelivered.cut(wanted) ?? this.#undelivered.cutAnywhere(wanted);
         if (pending !== null) await this.#log.write({ pending });
         return pending;
       }
@@ -216,7 +216,7 @@ export class Delivery {
 
   async #append(destination: Destination, to: number): Promise<void> {
     const from = this.#log.state.delivered;
-    const lines = await this.#undelivered.before(to);
+    const lines = this.#undelivered.before(to);
     const batch = this.#batchOf(lines, from, to);
     this.#options.signal.throwIfAborted();
     failpoint('delivery.before-append');
@@ -236,19 +236,14 @@ export class Delivery {
 
   #batchOf(lines: ResultBlock, from: number, to: number): DeliveryBatch {
     const { skipped, results } = this.#log.state;
-    if (skipped.length > 0 || this.#options.output.sink.keep === 'last') {
-      const records = this.#numbersIn(lines).map((number) =>
-        this.#recordOf(lines.at(number - results)),
-      );
-      return { from, to, records };
-    }
+    const block = lines.without(new Set(skipped.map((number) => number - results)));
     let records: Buffer[] | null = null;
     return {
       from,
       to,
-      block: lines,
+      block,
       get records() {
-        records ??= lines.records();
+        records ??= block.records();
         return records;
       },
     };
@@ -259,11 +254,6 @@ export class Delivery {
     const { results } = this.#log.state;
     const skipped = new Set(this.#log.state.skipped);
     return Array.from({ length: count }, (_, i) => results + i).filter((n) => !skipped.has(n));
-  }
-
-  /** With `keep: last`, a line of the output log starts with its key and a tab. */
-  #recordOf(line: Buffer): Buffer {
-    return this.#options.output.sink.keep === 'last' ? line.subarray(line.indexOf(TAB) + 1) : line;
   }
 
   /** D4. */
@@ -289,10 +279,10 @@ export class Delivery {
   async #writeLetters(): Promise<void> {
     const { letters, rejected, pending, results } = this.#log.state;
     if (letters.length === 0 || pending === null) return;
-    const lines = await this.#undelivered.before(pending);
+    const lines = this.#undelivered.before(pending);
     const { url } = this.#options.bound.endpoint;
     const records = letters.map(({ result, reason }) => {
-      const value = textOfBytes(this.#recordOf(lines.at(result - results)));
+      const value = textOfBytes(lines.at(result - results));
       return { id: `${url}:${result}`, value, reason };
     });
     await this.#letters.write(records, rejected);
@@ -301,11 +291,11 @@ export class Delivery {
 
   async #arrived(to: number): Promise<void> {
     const { fs, output } = this.#options;
-    const count = await this.#undelivered.countBefore(to);
+    const count = this.#undelivered.countBefore(to);
     const results = this.#log.state.results + count;
     const skipped = this.#log.state.skipped.filter((number) => number >= results);
-    await this.#log.write({ delivered: to, results, pending: null, skipped });
-    this.#undelivered.drop(count, to);
+    const { types, inTransaction } = this.#undelivered.drop(to);
+    await this.#log.write({ delivered: to, results, types, inTransaction, pending: null, skipped });
     this.#size.arrived();
     this.#timeouts = 0;
     if (to - this.#trimmedTo < TRIM_BYTES) return;

@@ -1,0 +1,219 @@
+/**
+ * Turns the bytes of an output log into blocks of results.
+ *
+ *   const reader = new ResultReader(logFormat(output), stored);
+ *   reader.add(piece);
+ *   const to = reader.cut(limits);
+ *   if (to !== null) { await write(reader.before(to)); stored = reader.drop(to); }
+ *
+ * 1. The blocks depend on the offsets at which they are cut, not on the pieces in which the log was added.
+ * 2. `cut` never returns an offset inside a transaction. A transaction that exceeds the limits is a batch of its own.
+ * 3. A reader that starts at the position that `drop` returned gives the same results as the one that continues.
+ */
+import { assert } from '../core/index.ts';
+import type { LogFormat } from '../job/index.ts';
+import { CONTROL, controlAt, isResult, KEYED_MARK, MARK } from '../kernels/index.ts';
+import type { BatchLimits } from './destination.ts';
+import { ResultBlock } from './result-block.ts';
+
+const LINE_FEED = 10;
+const UNLIMITED = { bytes: Number.POSITIVE_INFINITY, records: Number.POSITIVE_INFINITY };
+
+type Limits = Pick<BatchLimits, 'bytes' | 'records'>;
+
+/** The end of a line, and what the control lines before it have said. */
+export interface LogPosition {
+  readonly offset: number;
+  readonly types?: string | undefined;
+  /** Only after `cutAnywhere`. */
+  readonly inTransaction?: boolean | undefined;
+}
+
+/** The offsets before a transaction's first line and after its last one. */
+interface Transaction {
+  readonly start: number;
+  end: number | null;
+}
+
+/** What is in force from `offset` on. */
+interface State {
+  readonly offset: number;
+  readonly types: string;
+  readonly transaction: Transaction | null;
+}
+
+export class ResultReader {
+  readonly #format: LogFormat;
+  /** The log between `#from` and `#readTo`. The last line may be incomplete. */
+  readonly #pieces: Buffer[] = [];
+  /** The offset after each line feed in it. */
+  #ends: number[] = [];
+  /** The state at `#from`, and then after each line that is no result. */
+  #states: State[];
+  /** The start of an incomplete line that may be a control line. */
+  #partial: Buffer[] = [];
+  #from: number;
+  #readTo: number;
+
+  constructor(format: LogFormat, { offset, types = '', inTransaction }: LogPosition) {
+    const transaction = inTransaction === true ? { start: offset, end: null } : null;
+    this.#format = format;
+    this.#states = [{ offset, types, transaction }];
+    this.#from = this.#readTo = offset;
+  }
+
+  get readTo(): number {
+    return this.#readTo;
+  }
+
+  /** The bytes that have been read of a transaction whose end has not; 0 if there is none. */
+  get openBytes(): number {
+    const { transaction } = this.#stateAt(this.#readTo);
+    return transaction === null ? 0 : this.#readTo - Math.max(this.#from, transaction.start);
+  }
+
+  /** Takes the next bytes of the log, and keeps a reference to them. */
+  add(piece: Buffer): void {
+    const [ends, offset] = [this.#ends, this.#readTo];
+    const mark = this.#format === 'keyed' ? KEYED_MARK : this.#format === 'plain' ? -1 : MARK;
+    const startsLine = offset === (ends.at(-1) ?? this.#from);
+    let isMarked = startsLine ? piece[0] === mark : this.#partial.length > 0;
+    let start = 0;
+    for (let at = piece.indexOf(LINE_FEED); at >= 0; at = piece.indexOf(LINE_FEED, start)) {
+      ends.push(offset + at + 1);
+      if (isMarked) this.#control(piece.subarray(start, at), mark, offset + at + 1);
+      start = at + 1;
+      isMarked = start < piece.length && piece[start] === mark;
+    }
+    if (isMarked) this.#partial.push(piece.subarray(start));
+    this.#pieces.push(piece);
+    this.#readTo += piece.length;
+  }
+
+  /** Whether reading more could not make the next batch larger. */
+  isFull(limits: Limits): boolean {
+    const to = this.#ends.at(-1) ?? this.#from;
+    const isEnough = this.#resultsUpTo(to) >= limits.records || to - this.#from >= limits.bytes;
+    return isEnough && this.cut(limits) !== null;
+  }
+
+  /** The end of the largest batch within the limits (2); null if there is none yet. It may have no result. */
+  cut(limits: Limits = UNLIMITED): number | null {
+    const to = this.cutAnywhere(limits);
+    if (to === null) return null;
+    const { transaction } = this.#stateAt(to);
+    if (transaction === null) return to;
+    return this.#resultsUpTo(transaction.start) > 0 ? transaction.start : transaction.end;
+  }
+
+  /** Like `cut`, but also inside a transaction. */
+  cutAnywhere({ bytes, records }: Limits = UNLIMITED): number | null {
+    const ends = this.#ends;
+    const lines = countWhile(ends.length, (line) => {
+      const results = this.#resultsUpTo(ends[line]);
+      return results <= 1 || (results <= records && ends[line] - this.#from <= bytes);
+    });
+    return lines === 0 ? null : ends[lines - 1];
+  }
+
+  /** How many results are before `to`, the end of a line that has been read. */
+  countBefore(to: number): number {
+    this.#linesBefore(to);
+    return this.#resultsUpTo(to);
+  }
+
+  /** The results before `to`. */
+  before(to: number): ResultBlock {
+    const [ends, from] = [this.#ends, this.#from];
+    const lineFeeds = new Int32Array(this.#linesBefore(to));
+    for (let i = 0; i < lineFeeds.length; i++) lineFeeds[i] = ends[i] - from - 1;
+    const bytes = Buffer.concat(this.#pieces, to - from);
+    return ResultBlock.of(bytes, lineFeeds, this.#format, this.#states[0].types);
+  }
+
+  /** Forgets the lines before `to`, and returns the position from which another reader can continue (3). */
+  drop(to: number): LogPosition {
+    const { types, transaction } = this.#stateAt(to);
+    this.#ends = this.#ends.slice(this.#linesBefore(to));
+    this.#states = [
+      { offset: to, types, transaction },
+      ...this.#states.slice(this.#statesUpTo(to)),
+    ];
+    let [left, whole] = [to - this.#from, 0];
+    while (left > 0 && this.#pieces[whole].length <= left) left -= this.#pieces[whole++].length;
+    this.#pieces.splice(0, whole);
+    if (left > 0) this.#pieces[0] = this.#pieces[0].subarray(left);
+    this.#from = to;
+    return {
+      offset: to,
+      ...(types !== '' && { types }),
+      ...(transaction && { inTransaction: true }),
+    };
+  }
+
+  /** Notes a line that starts with the mark, and that ends with `tail` before `offset`. */
+  #control(tail: Buffer, mark: number, offset: number): void {
+    const line = this.#partial.length === 0 ? tail : Buffer.concat([...this.#partial, tail]);
+    this.#partial = [];
+    const code = controlAt(line, 0, mark);
+    if (isResult(code)) return;
+    let { types, transaction } = this.#states[this.#states.length - 1];
+    if (code === CONTROL.types) types = line.toString('utf8', 2);
+    else if (code === CONTROL.begin) transaction ??= { start: offset - line.length - 1, end: null };
+    else if (transaction !== null) [transaction.end, transaction] = [offset, null];
+    this.#states.push({ offset, types, transaction });
+  }
+
+  #linesBefore(to: number): number {
+    const lines = this.#linesUpTo(to);
+    assert((this.#ends[lines - 1] ?? this.#from) === to, 'a batch ends with a line of the log');
+    return lines;
+  }
+
+  #resultsUpTo(offset: number): number {
+    return this.#linesUpTo(offset) - Math.max(0, this.#statesUpTo(offset) - 1);
+  }
+
+  #linesUpTo(offset: number): number {
+    return countWhile(this.#ends.length, (line) => this.#ends[line] <= offset);
+  }
+
+  #statesUpTo(offset: number): number {
+    return countWhile(this.#states.length, (index) => this.#states[index].offset <= offset);
+  }
+
+  #stateAt(offset: number): State {
+    return this.#states[this.#statesUpTo(offset) - 1];
+  }
+}
+
+/**
+ * The results in `chunks`, which start at the beginning of a log or table. Only the last block can end inside a
+ * transaction, if the chunks do.
+ */
+export async function* resultBlocks(
+  chunks: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
+  format: LogFormat,
+): AsyncGenerator<ResultBlock> {
+  const reader = new ResultReader(format, { offset: 0 });
+  for await (const chunk of chunks) {
+    reader.add(Buffer.from(chunk)); // a copy, because the chunk may be a view of the file's cache
+    const to = reader.cut();
+    if (to === null) continue;
+    yield reader.before(to);
+    reader.drop(to);
+  }
+  const rest = reader.cutAnywhere();
+  if (rest !== null) yield reader.before(rest);
+}
+
+/** How many indexes from 0 satisfy `holds`, which is true for a prefix of them. */
+function countWhile(length: number, holds: (index: number) => boolean): number {
+  let [low, high] = [0, length];
+  while (low < high) {
+    const middle = (low + high) >> 1;
+    if (holds(middle)) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}

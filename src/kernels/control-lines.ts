@@ -1,0 +1,45 @@
+/**
+ * The lines of an output log that are not plain results.
+ *
+ *   log     = *( ( put / control ) LF )
+ *   put     = [ key TAB ] line
+ *   control = mark ( ( "D" / "M" ) key TAB object    ; delete; the object has the key fields
+ *                  / "X"                             ; truncate
+ *                  / "T" types                       ; of the following results; empty: none
+ *                  / "B" / "E" )                     ; begin and end of a transaction
+ *
+ * 1. The log of an upsert sink has keys, which are escaped as for tsv. Its mark is a backslash, because no escaped key
+ *    starts with one of these pairs. A stored table has the same form.
+ * 2. In other logs, and in the answers of a Python process, the mark is 0xFF, which UTF-8 never uses. A put that
+ *    starts with this byte gets a second one.
+ * 3. "M" deletes a row whose key has changed: the next put is the same row.
+ * 4. A transaction may span appends, and "B" and "E" may be repeated. Each append ends without types in force, so
+ *    several tasks can share a log.
+ */
+
+export const MARK = 0xff;
+export const KEYED_MARK = 0x5c;
+
+export const CONTROL = {
+  delete: 0x44,
+  move: 0x4d,
+  truncate: 0x58,
+  types: 0x54,
+  begin: 0x42,
+  end: 0x45,
+} as const;
+
+/** What `controlAt` returns for a put. */
+export const PUT = 0;
+
+const CODES: ReadonlySet<number> = new Set(Object.values(CONTROL));
+
+/** The `CONTROL` code of the line that starts at `at`, or `PUT`. */
+export function controlAt(bytes: Uint8Array, at: number, mark: number): number {
+  return bytes[at] === mark && CODES.has(bytes[at + 1]) ? bytes[at + 1] : PUT;
+}
+
+/** Whether a line with this code is a result, rather than a statement about other lines. */
+export function isResult(code: number): boolean {
+  return code !== CONTROL.types && code !== CONTROL.begin && code !== CONTROL.end;
+}

@@ -1,0 +1,68 @@
+import test from 'ava';
+import { ResultReader, resultBlocks } from '../../src/connectors/index.ts';
+import { LatestLines } from '../../src/kernels/index.ts';
+import { parseLog } from './result-blocks.ts';
+
+const bytes = (text: string): Buffer => Buffer.from(text, 'latin1');
+
+test('a block gives the operation, key, types and value of each result', (t) => {
+  const log = '\\B\n\\\\D\tone\n\\Tdate\nb\ttwo\n\\Mb\t{"id": "b"}\nc\tthree\n\\T\n\\X\n\\E\n';
+  const block = parseLog(log, 'keyed');
+  const rows = block
+    .records()
+    .map((value, i) => [block.operationAt(i), `${block.keyAt(i)}`, block.typesAt(i), `${value}`]);
+  t.deepEqual(rows, [
+    ['put', '\\\\D', '', 'one'],
+    ['put', 'b', 'date', 'two'],
+    ['delete', 'b', 'date', '{"id": "b"}'],
+    ['put', 'c', 'date', 'three'],
+    ['truncate', '', '', ''],
+  ]);
+  t.is(Buffer.from(block.lines(0, 2)).toString(), 'one\ntwo\n');
+  t.true(block.isMoveAt(2));
+  const rest = block.without(new Set([0, 3]));
+  t.deepEqual(rest.typeRuns, [
+    { from: 0, to: 2, types: 'date' },
+    { from: 2, to: 3, types: '' },
+  ]);
+  t.deepEqual([rest.operationAt(1), rest.isMoveAt(1)], ['delete', false]);
+});
+
+test('a result that starts with the mark is escaped, except in a plain log', (t) => {
+  const log = bytes('\xff\xffB\n\xffB\nb\n');
+  t.deepEqual(parseLog(log, 'controlled').records(), [bytes('\xffB'), bytes('b')]);
+  t.deepEqual(Buffer.from(parseLog(log, 'plain').lines()), log);
+});
+
+test('a transaction is one batch, and is withheld until it ends', (t) => {
+  const reader = new ResultReader('controlled', { offset: 0 });
+  const limits = { bytes: 1000, records: 2 };
+  reader.add(bytes('a\n\xffB\nb\nc\n\xffB\nd\n'));
+  t.is(reader.cut(limits), 2);
+  reader.drop(2);
+  t.deepEqual([reader.cut(limits), reader.isFull(limits), reader.openBytes], [null, false, 12]);
+  reader.add(bytes('\xff'));
+  reader.add(bytes('E\ne\n'));
+  t.deepEqual(
+    reader
+      .before(reader.cut(limits) ?? 0)
+      .records()
+      .map(String),
+    ['b', 'c', 'd'],
+  );
+  t.deepEqual(reader.drop(reader.cutAnywhere(limits) ?? 0), { offset: 12, inTransaction: true });
+});
+
+test('a table forgets deleted keys, and keeps the types of the others', async (t) => {
+  const table = new LatestLines();
+  const keys = Array.from({ length: 3000 }, (_, i) => `k${i}`);
+  table.add(bytes(`gone\t0\n\\X\n\\Tdate\nb\t1\n\\T\n${keys.map((k) => `${k}\t2\n`).join('')}`));
+  table.add(bytes(`${keys.map((k) => `\\D${k}\t{}\n`).join('')}\\Dnone\t{}\nk2999\t3\na\t4\n`));
+  t.is(table.size, 3);
+  t.is(Buffer.concat([...table.pieces()]).toString(), '4\n1\n3\n');
+  const [block] = await Array.fromAsync(resultBlocks(table.pieces({ keyed: true }), 'keyed'));
+  t.deepEqual(
+    block.typeRuns.map(({ types }) => types),
+    ['', 'date', ''],
+  );
+});
