@@ -10,7 +10,7 @@
  */
 import type { z } from 'zod';
 import type { Clock, Fault, Logger } from '../core/index.ts';
-import type { SinkSpec, SourceSpec } from '../job/index.ts';
+import type { MirroredColumns, SinkSpec, SourceSpec } from '../job/index.ts';
 import type { FunctionProcess } from '../operator/index.ts';
 import type { BatchLimits, Destination, DestinationOptions } from './destination.ts';
 import type { Source, SourceOptions, SourcePosition } from './source.ts';
@@ -104,6 +104,16 @@ export interface SavepointTerms {
   readonly handsOver?: { readonly what: string; readonly note: string };
 }
 
+/** What decides whether a table can be mirrored, and how. */
+export interface MirrorFacts extends MirroredColumns {
+  /** The columns that its changes lack. */
+  readonly omitted: readonly string[];
+  /** The columns whose old values come with an update or a deletion; null: all. */
+  readonly identity: readonly string[] | null;
+  /** Two rows may have the same primary key in the middle of a transaction. */
+  readonly isKeyDeferrable: boolean;
+}
+
 export interface Download {
   readonly chunks: AsyncIterable<Uint8Array>;
   /** After the last chunk: the encoding that the server declared, or null to keep the source's setting. */
@@ -133,6 +143,8 @@ export interface SourceConnector<Options = unknown, Checked = unknown>
   ): Promise<number | null>;
   /** True for a database table. Its rows have no order, so they never keep the input from being short. */
   readonly isTable?: boolean;
+  /** For a source of changes: what its check has found out for mirrors. */
+  mirrorFacts?(checked: Checked): MirrorFacts | undefined;
   /** True for a source that never ends by itself; it is followed without being told to. */
   isEndless?(options: Options): boolean;
   /** True for a source that is one file. Submission stores its `download`, and `open` is not used. */
@@ -145,6 +157,8 @@ export interface SinkConnector<Options = unknown, Checked = unknown>
   extends Side<Options, SinkSpec, Checked> {
   /** True if it encodes files itself, and so can take `format: parquet`. */
   readonly writesFiles?: boolean;
+  /** Only for a sink that can be a mirror (`apply`): whether its check found rows that the snapshot would delete. */
+  hasRows?(checked: Checked): boolean;
   /** Default: `DEFAULT_BATCH`. */
   batch?(endpoint: Endpoint<Options, SinkSpec>): BatchLimits;
   /** Fences every lower epoch, then reads the progress. @throws FENCED if a higher epoch has opened */

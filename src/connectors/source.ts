@@ -15,7 +15,7 @@
  */
 import type { Clock, Fault, Logger } from '../core/index.ts';
 import type { FileSystem } from '../hydfs/index.ts';
-import type { JobPlan, JobWarning } from '../job/index.ts';
+import type { FieldTypes, JobPlan, JobWarning } from '../job/index.ts';
 import type { KernelPool, RoutedBlock, TupleRoutes } from '../kernels/index.ts';
 import type { FunctionProcess } from '../operator/index.ts';
 import type { TableVersion } from '../tuples/index.ts';
@@ -35,6 +35,15 @@ export interface RejectedRecord {
   readonly reason: string;
 }
 
+export interface TransactionState {
+  /** No transaction is open after the step. */
+  readonly hasEnded: boolean;
+  /** The step begins the first snapshot of a table that is mirrored. */
+  readonly beginsSnapshot?: boolean;
+  /** For a mirror: the present types of the table's columns. */
+  readonly types?: FieldTypes | undefined;
+}
+
 /** Records, as blocks for the tasks that consume them. */
 export interface SourceRecords {
   readonly kind: 'records';
@@ -52,6 +61,8 @@ export interface SourceRecords {
   readonly isUnordered?: boolean;
   /** With the last of those rows: the size of the whole snapshot. */
   readonly snapshotBytes?: number;
+  /** Present if the records belong to transactions. Only the last of these may continue in the next step. */
+  readonly transaction?: TransactionState | undefined;
   /** Of a connector: what it has read but cannot turn into records. They become dead letters. */
   readonly rejected?: readonly RejectedRecord[];
 }
@@ -94,6 +105,8 @@ export interface Source {
   readonly isReachable?: boolean;
   /** False while the stream must not be ended, because its reader needs more. */
   readonly canEnd?: boolean;
+  /** True if `position` is inside a transaction that the source has committed. The rest follows without delay. */
+  readonly isInTransaction?: boolean;
   /** How many warnings it has raised in this attempt. */
   readonly warnings?: number;
   /** Behind the last record that was given. */

@@ -163,6 +163,7 @@ export {
   type FieldRef,
   type FoundSetting,
   type JobSpec,
+  type MirroredColumns,
   type NamedSink,
   NO_FIELD,
   type OperatorCandidate,
@@ -201,6 +202,7 @@ export {
   urlScheme,
   validateFileName,
 } from './location.ts';
+export { transactionalOutputs } from './mirrors.ts';
 export {
   checkControlLog,
   type NodeVersion,

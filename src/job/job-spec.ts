@@ -215,6 +215,10 @@ export interface SinkSpec {
   /** Fields of the result that `keep: last` tells results by; none: the key of the tuple. */
   readonly keyBy: readonly FieldRef[];
   readonly again: SinkAgain;
+  /** Its results apply the changes of a table. It has `keep: last`; without `keyBy`, it gets the table's key. */
+  readonly apply?: boolean | undefined;
+  /** With `apply` and no step in between: the source's own definitions of its columns. Set when the job is accepted. */
+  readonly mirrored?: MirroredColumns | undefined;
   /** With `csv`: cells that a spreadsheet would run as formulas are written as text. */
   readonly spreadsheet?: boolean | undefined;
   /** With `parquet`: the declared types of columns, by name (`data-types.ts`). */
@@ -225,6 +229,11 @@ export interface SinkSpec {
   readonly header?: SinkHeader | undefined;
   /** The earlier job whose HyDFS file this one continues after a savepoint. */
   readonly createdBy?: string | undefined;
+}
+
+export interface MirroredColumns {
+  /** In order, each with a built-in type of PostgreSQL such as `character varying(20)`. */
+  readonly columns: readonly (readonly [name: string, type: string])[];
 }
 
 /** One of several sinks. */

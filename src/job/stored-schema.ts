@@ -51,6 +51,8 @@ const connector = z
 const storedSink = sink.extend({
   sourceTypes: sink.shape.types,
   createdBy: z.string().optional(),
+  apply: z.boolean().optional(),
+  mirrored: z.strictObject({ columns: z.array(z.tuple([z.string(), z.string()])) }).optional(),
   connector,
   header: z
     .strictObject({

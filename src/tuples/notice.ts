@@ -40,6 +40,13 @@ export interface SplitNotice {
   readonly now?: number;
   /** The version that the rows belong to. */
   readonly table?: TableVersion;
+  /**
+   * `open`: the records belong to a transaction of the source. Only on markers: `end`, no transaction is open any more, and
+   * `snapshot`, one begins that holds the first snapshot of the table.
+   */
+  readonly transaction?: 'snapshot' | 'open' | 'end';
+  /** With `open`, for a mirror: the present types of the table's columns. */
+  readonly types?: Readonly<Record<string, string>> | undefined;
 }
 
 const VERSION = 3;

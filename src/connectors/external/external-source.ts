@@ -107,6 +107,10 @@ export class ExternalSource implements Source {
     return !isBroken && this.#connection?.opened.isReachable !== false;
   }
 
+  get isInTransaction(): boolean {
+    return this.#connection?.opened.isInTransaction === true;
+  }
+
   get bytesRead(): number {
     return this.position.offset;
   }

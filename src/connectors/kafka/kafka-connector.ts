@@ -5,10 +5,12 @@ import { type BatchLimits, DEFAULT_BATCH } from '../destination.ts';
 import { invalid } from '../external/errors.ts';
 import { type Cluster, withCluster } from './cluster.ts';
 import { translating } from './failures.ts';
+import { checkRead } from './fetch.ts';
 import { type CheckedSink, KafkaDestination, transactionalId } from './kafka-destination.ts';
 import { KafkaSource } from './kafka-source.ts';
 import { kafka } from './load-kafka.ts';
 import { warningWithoutRead } from './markers.ts';
+import { EARLIEST, LATEST, listOffsets } from './offsets.ts';
 import {
   checkOptions,
   formatsOf,
@@ -51,6 +53,7 @@ export const kafkaSource: SourceConnector<KafkaSourceOptions, CheckedSource> = {
 export const kafkaSink: SinkConnector<KafkaSinkOptions, CheckedSink> = {
   options: sinkOptions,
   batch: () => BATCH,
+  hasRows: ({ hasKeys }) => hasKeys === true,
   guarantee(endpoint) {
     checkOptions(endpoint);
     const { url, options, spec } = endpoint;
@@ -62,6 +65,9 @@ export const kafkaSink: SinkConnector<KafkaSinkOptions, CheckedSink> = {
         endpoint,
         'this topic holds the progress of jobs; write results to another one',
       );
+    }
+    if (spec.apply && options.envelope) {
+      throw invalid(endpoint, 'a mirror writes each row as a message; remove the option envelope');
     }
     if (spec.header !== undefined) {
       throw invalid(
@@ -109,5 +115,11 @@ async function checkSink(
   await producer.checkAccess(topic);
   const warning = await warningWithoutRead(cluster, topic);
   if (warning !== null) context.note(`warning: ${warning}`);
-  return { cluster: cluster.known, schemaIds };
+  const checked = { cluster: cluster.known, schemaIds };
+  if (!context.spec.apply) return checked;
+  // A truncation reads the topic. Reading all of it here could take too long, so any message counts as a key.
+  const starts = await listOffsets(cluster, topic, EARLIEST);
+  const ends = await listOffsets(cluster, topic, LATEST, 'uncommitted');
+  await checkRead(cluster, topic, starts[0]);
+  return { ...checked, hasKeys: ends.some((end, partition) => end > starts[partition]) };
 }

@@ -18,13 +18,15 @@ import type { SinkSpec } from '../../job/index.ts';
 import type { CheckedContext } from '../connector.ts';
 import type { DeliveryBatch, Destination, DestinationOptions, Rejection } from '../destination.ts';
 import { asRetryable, failed, fenced, temporary, timedOut } from '../external/errors.ts';
+import { changeRejected } from '../external/mirror-errors.ts';
 import { BadData } from './bad-data.ts';
 import { Cluster, type KnownCluster, REQUEST_TIMEOUT_MS, type Topic } from './cluster.ts';
 import { translating } from './failures.ts';
+import { LiveKeys } from './live-keys.ts';
 import type { Spans } from './markers.ts';
 import { MessageEncoder } from './message-encoder.ts';
 import { type KafkaSinkOptions, parseUrl } from './options.ts';
-import { partitionMessages, partitionValues } from './partitioner.ts';
+import { partitionMessages, partitionOf, partitionValues } from './partitioner.ts';
 import { type Messages, type Outgoing, Producer } from './producer.ts';
 import { batchMessage, claimMessage, type Manifest, ProgressReader } from './progress-reader.ts';
 import { DEFAULT_PROGRESS_TOPIC, openProgressTopic } from './progress-topic.ts';
@@ -34,6 +36,7 @@ import { loadSchemas, type SchemaIds, type Schemas } from './sink-schemas.ts';
 export interface CheckedSink {
   readonly cluster: KnownCluster;
   readonly schemaIds: SchemaIds;
+  readonly hasKeys?: boolean;
 }
 
 type Context = CheckedContext<KafkaSinkOptions, SinkSpec, CheckedSink>;
@@ -55,6 +58,13 @@ interface Written {
   readonly manifest: Manifest;
   readonly rejections: readonly Rejection[];
 }
+
+interface Encoded {
+  readonly messages: readonly (Outgoing & { readonly partition?: number })[];
+  readonly unreadable: readonly Rejection[];
+}
+
+const NO_MESSAGES: Encoded = { messages: [], unreadable: [] };
 
 export class KafkaDestination implements Destination {
   delivered = 0;
@@ -113,6 +123,11 @@ export class KafkaDestination implements Destination {
     this.#pending = null;
     if (pending === null) this.#begunAt = this.#context.clock.now();
     const written = pending ?? (await this.#timed(() => this.#write(batch)));
+    const rejected = 'manifest' in written ? written.rejections : written;
+    if (rejected.length > 0 && this.#context.spec.apply) {
+      if ('manifest' in written) await this.#timed(() => this.#opened.producer.end('abort'));
+      throw changeRejected(this.#context, batch, rejected);
+    }
     if (!('manifest' in written)) return written;
     const { to, manifest, rejections } = written;
     if (pending !== null) {
@@ -181,15 +196,17 @@ export class KafkaDestination implements Destination {
     const { clock, options } = this.#context;
     const { cluster, producer, progress } = this.#opened;
     const now = Math.floor(clock.wall());
-    const isPlain = block !== undefined && this.#encoder.isPlain(block);
-    const { messages, unreadable } = this.#encode(isPlain ? [] : batch.records, now);
-    if (unreadable.length > 0) return unreadable;
+    const isPlain = block?.hasOnlyPuts === true && this.#encoder.isPlain(block);
     if (clock.now() - this.#describedAt > METADATA_MS) {
       this.#topic = await cluster.topic(this.#topic.name);
       this.#describedAt = clock.now();
     }
-    const records = isPlain ? block.count : messages.length;
     const { partitions = this.#topic.partitions.length, kept = [] } = this.#partial ?? {};
+    const { messages, unreadable } = isPlain
+      ? NO_MESSAGES
+      : await this.#encode(batch, now, partitions);
+    if (unreadable.length > 0) return unreadable;
+    const records = isPlain ? block.count : batch.records.length;
     const layout = { count: partitions, position: from };
     const shares: Map<number, Messages> = isPlain
       ? partitionValues(block, now, layout)
@@ -221,16 +238,31 @@ export class KafkaDestination implements Destination {
     );
   }
 
-  #encode(
-    records: readonly Buffer[],
+  /** A deletion is a tombstone. A truncation is one for each key that the topic or the batch so far has. */
+  async #encode(
+    { records, block }: DeliveryBatch,
     now: number,
-  ): { messages: Outgoing[]; unreadable: Rejection[] } {
-    const messages: Outgoing[] = [];
+    partitions: number,
+  ): Promise<Encoded> {
+    const messages: Encoded['messages'][number][] = [];
     const unreadable: Rejection[] = [];
+    const truncates =
+      block?.hasOnlyPuts === false && records.some((_, i) => block.operationAt(i) === 'truncate');
+    const live = truncates ? await LiveKeys.of(this.#opened.cluster, this.#topic) : null;
     records.forEach((record, index) => {
+      const operation = block?.operationAt(index) ?? 'put';
+      if (operation === 'truncate') {
+        for (const { partition, key } of present(live, 'the topic was read').take())
+          messages.push({ key, value: null, headers: [], time: now, index, partition });
+        return;
+      }
       try {
-        const { key, value, headers, time } = this.#encoder.encode(record, now);
+        const { key, value, headers, time } =
+          operation === 'put'
+            ? this.#encoder.encode(record, now)
+            : this.#encoder.tombstone(record, now);
         messages.push({ key, value, headers, time, index });
+        if (key !== null) live?.apply(partitionOf(key, partitions), { key, value });
       } catch (error) {
         if (!(error instanceof BadData)) throw error;
         unreadable.push({ index, reason: error.message });

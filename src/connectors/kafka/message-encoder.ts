@@ -57,6 +57,11 @@ export class MessageEncoder {
     return { key: this.#keyOf(result), value, headers: NO_HEADERS, time: now };
   }
 
+  /** @param key a JSON object of the key fields @throws BadData */
+  tombstone(key: Buffer, now: number): Message {
+    return { key: this.#keyOf(key), value: null, headers: NO_HEADERS, time: now };
+  }
+
   #plainValue(line: Buffer): Buffer {
     const format = this.#formats.value;
     if (format === 'schema') return this.#framed('value', line);

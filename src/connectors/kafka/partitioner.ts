@@ -14,12 +14,14 @@ interface Layout {
   readonly position: number;
 }
 
-export function partitionMessages<T extends Message>(
+/** A message that names its `partition` goes there. */
+export function partitionMessages<T extends Message & { readonly partition?: number }>(
   messages: readonly T[],
   { count, position }: Layout,
 ): Map<number, T[]> {
   let bytes = position;
-  return Map.groupBy(messages, ({ key, value }) => {
+  return Map.groupBy(messages, ({ key, value, partition }) => {
+    if (partition !== undefined) return partition;
     bytes += value?.length ?? 0;
     return key === null ? Math.floor(bytes / STICKY_BYTES) % count : partitionOf(key, count);
   });

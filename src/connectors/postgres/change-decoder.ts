@@ -28,6 +28,11 @@ export class ChangeDecoder {
     return { kind: 'changes', lsn: formatLsn(this.#lsn), partial };
   }
 
+  /** True if some changes of a transaction have been decoded, and its commit has not. */
+  get isInTransaction(): boolean {
+    return this.#partial !== null;
+  }
+
   /** The record for `message`, if it has one. */
   async decode(message: WalMessage): Promise<ChangeRecord | null> {
     const { oid } = this.#context.checked;

@@ -117,10 +117,12 @@ export class ChangeRecords {
     return before.map((value, i) => (keys.includes(columns[i].name) ? value : UNCHANGED));
   }
 
-  /** A mirror would store null for the missing values, and a later change supersedes this one. */
+  /** A later change supersedes this one. Until then a mirror keeps the missing values, and an upsert would store null. */
   async #incomplete(line: string, missing: readonly string[]): Promise<ChangeRecord> {
+    const { mirrors, onlyUpserts } = this.#audience;
+    if (mirrors === 'all') return { line };
     const problem = `${LOST_VALUES}, so its record lacks ${missing.join(', ')}; ${KEEP_VALUES}`;
-    if (this.#audience.isMirror) return { line, rejection: problem };
+    if (onlyUpserts && mirrors === 'none') return { line, rejection: problem };
     await this.#audience.warn({ topic: 'large values', message: problem });
     return { line };
   }

@@ -4,6 +4,8 @@
  * 1. The slot advances only to positions that the job has made durable.
  * 2. The slot and the table are checked at the start and then periodically. A server that shuts down
  *    waits for its replication clients; the failing check makes a backpressured job let go.
+ * 3. A step that begins inside a transaction ends with its commit, so a busy table still has steps after which
+ *    no transaction is open.
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { Timer } from '../../core/index.ts';
@@ -97,16 +99,20 @@ export class ChangeStream {
   async take(most: number): Promise<{ records: ChangeRecord[]; position: ChangePosition } | null> {
     const records: ChangeRecord[] = [];
     const frames = this.#frames;
+    const continues = this.#taken.partial !== null;
     let length = 0;
+    let hasCommitted = false;
     while (records.length < most && length < STEP_LENGTH_MAX && this.#next < frames.length) {
       const record = await this.#decoder.decode(parseWalMessage(frames[this.#next]));
       this.#next += 1;
+      hasCommitted = continues && !this.#decoder.isInTransaction;
+      if (hasCommitted) break; // (3)
       if (record === null) continue;
       records.push(record);
       length += record.line.length;
     }
     if (frames.length > 0 && this.#next === frames.length) this.#receive();
-    if (records.length === 0 && !(this.#mayAdvance && this.#hasMoved)) return null;
+    if (records.length === 0 && !hasCommitted && !(this.#mayAdvance && this.#hasMoved)) return null;
     this.#mayAdvance = false;
     this.#taken = { ...this.#decoder.position, marks: this.#marks };
     return { records, position: this.#taken };

@@ -8,7 +8,9 @@ export interface Downstream {
   /** The name of the first stateful step that the records reach. */
   readonly statefulStep: string | null;
   /** They reach no stateful step, and only sinks that keep the last result of each key. */
-  readonly isMirror: boolean;
+  readonly onlyUpserts: boolean;
+  /** How many of the sinks that they reach mirror the table, with `apply`. */
+  readonly mirrors: 'none' | 'some' | 'all';
 }
 
 export function downstreamOf(job: Pick<JobPlan, 'id' | 'spec'>, source: number): Downstream {
@@ -16,8 +18,10 @@ export function downstreamOf(job: Pick<JobPlan, 'id' | 'spec'>, source: number):
   const sinks = sinksOf(job).filter(({ stage }) =>
     sourcesReaching(job.spec, stage).includes(source),
   );
-  const isMirror = statefulStep === null && sinks.every(({ sink }) => sink.keep === 'last');
-  return { statefulStep, isMirror };
+  const onlyUpserts = statefulStep === null && sinks.every(({ sink }) => sink.keep === 'last');
+  const applying = sinks.filter(({ sink }) => sink.apply === true).length;
+  const mirrors = applying === 0 ? 'none' : applying < sinks.length ? 'some' : 'all';
+  return { statefulStep, onlyUpserts, mirrors };
 }
 
 function firstStatefulStep(spec: JobSpec, source: number): string | null {

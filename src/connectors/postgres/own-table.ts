@@ -17,7 +17,7 @@ export function isOwnTable(table: TableDefinition | null): boolean {
 }
 
 /** Makes jobs that create or alter the same table take turns, until the transaction ends. */
-async function lockDefinition(connection: Connection, name: TableName): Promise<void> {
+export async function lockDefinition(connection: Connection, name: TableName): Promise<void> {
   await connection.query('SELECT pg_advisory_xact_lock(hashtext($1))', [quoteTable(name)]);
 }
 

@@ -5,6 +5,7 @@ import { parseAddress, quoteTable } from './address.ts';
 import { describeTable } from './catalog.ts';
 import { checkFollowing } from './check-following.ts';
 import { Connection } from './connection.ts';
+import { mirrorFacts } from './mirror-table.ts';
 import { postgresSink } from './postgres-sink.ts';
 import { handedOverSlot, releaseSlot, slotNote } from './replication-slot.ts';
 import { type PostgresSourceOptions, sourceOptions, type TablePosition } from './source-options.ts';
@@ -30,11 +31,16 @@ const source: SourceConnector<PostgresSourceOptions, FoundTable> = {
       }
       await connection.query(`EXPLAIN SELECT * FROM ${quoteTable(table)}`);
       if (context.spec.follow) await checkFollowing(context, connection, table);
-      return { schema: table.schema, table: table.table, oid: table.oid };
+      const mirror = context.options.envelope && {
+        mirror: await mirrorFacts(connection, table, context.spec.follow),
+      };
+      return { schema: table.schema, table: table.table, oid: table.oid, ...mirror };
     } finally {
       connection.close();
     }
   },
+
+  mirrorFacts: ({ mirror }) => mirror,
 
   open: (context, task) => TableSource.open(context, task),
 

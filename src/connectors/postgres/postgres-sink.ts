@@ -16,10 +16,16 @@ import { PostgresTable } from './postgres-table.ts';
 
 type Context = CheckContext<ConnectionOptions, SinkSpec>;
 
+interface CheckedTarget {
+  readonly schema: string;
+  readonly hasRows?: boolean;
+}
+
 /** The schema is fixed at submission, so that a changed search path cannot move the table. */
-export const postgresSink: SinkConnector<ConnectionOptions, { readonly schema: string }> = {
+export const postgresSink: SinkConnector<ConnectionOptions, CheckedTarget> = {
   options: connectionOptions,
   batch: () => TABLE_BATCH,
+  hasRows: ({ hasRows }) => hasRows === true,
 
   guarantee(endpoint) {
     checkTableSink(endpoint, parseAddress(endpoint).table);
@@ -30,7 +36,7 @@ export const postgresSink: SinkConnector<ConnectionOptions, { readonly schema: s
     keyColumns(context);
     const connection = await Connection.open(context);
     try {
-      return { schema: await checkTarget(context, connection) };
+      return await checkTarget(context, connection);
     } finally {
       connection.close();
     }
@@ -38,7 +44,8 @@ export const postgresSink: SinkConnector<ConnectionOptions, { readonly schema: s
 
   async open(context, writer) {
     const { table } = parseAddress(context);
-    const target = { schema: context.checked.schema, table, keys: keyColumns(context) };
+    const [keys, isMirror] = [keyColumns(context), context.spec.apply === true];
+    const target = { schema: context.checked.schema, table, keys, isMirror };
     const reconnect = () => Connection.open(context, { epoch: writer.epoch });
     const connection = await reconnect();
     try {
@@ -56,8 +63,8 @@ export const postgresSink: SinkConnector<ConnectionOptions, { readonly schema: s
   },
 };
 
-/** Returns the schema that has the table, or will get it. */
-async function checkTarget(context: Context, connection: Connection): Promise<string> {
+/** Finds the schema that has the table, or will get it. */
+async function checkTarget(context: Context, connection: Connection): Promise<CheckedTarget> {
   if (await holds(connection, "current_setting('transaction_read_only')::boolean")) {
     throw failed(context, 'the server is read-only; connect to the primary');
   }
@@ -93,7 +100,11 @@ async function checkTarget(context: Context, connection: Connection): Promise<st
       `${context.url} is unlogged, so a crash of the server empties it, and ${outcome}; to keep the results, use ALTER TABLE ... SET LOGGED`,
     );
   }
-  return schema;
+  if (table === null || !context.spec.apply) return { schema };
+  if (!(await holds(connection, "has_table_privilege($1::oid, 'DELETE')", [table.oid]))) {
+    throw failed(context, 'the user lacks the DELETE privilege on the table; grant it');
+  }
+  return { schema, hasRows: await holds(connection, `EXISTS (SELECT FROM ${quoteTable(table)})`) };
 }
 
 async function checkTable(context: Context, connection: Connection, table: TableDefinition) {

@@ -1,5 +1,6 @@
-/** Writes rows to a PostgreSQL table: inserts with COPY, and upserts with INSERT. */
+/** Writes rows to a PostgreSQL table: inserts with COPY, upserts with INSERT, and deletions. */
 import { present, reasonOf } from '../../core/index.ts';
+import type { MirroredColumns } from '../../job/index.ts';
 import { NULL, type Row, RowRejected } from '../sql/row.ts';
 import { type SelfReference, type SqlTable, TransactionRejected } from '../sql/sql-table.ts';
 import { groupRows, nameList } from '../sql/statements.ts';
@@ -10,9 +11,11 @@ import { describeTable, type TableColumn, type TableDefinition } from './catalog
 import { columnInput, copyLine } from './column-input.ts';
 import { type Connection, serverError } from './connection.ts';
 import type { CrashMarker } from './crash-marker.ts';
+import { deleteAll, deleteRows, type KeyedTable, moveRow } from './delete-rows.ts';
+import { createMirror } from './mirror-table.ts';
 import { adaptTable, isOwnTable } from './own-table.ts';
 import { blamesRow } from './sqlstate.ts';
-import { upsert } from './upsert.ts';
+import { upsert, type Values } from './upsert.ts';
 import { BEGIN } from './write-transaction.ts';
 
 export interface Session {
@@ -22,6 +25,8 @@ export interface Session {
 
 export interface Target extends TableName {
   readonly keys: readonly string[];
+  /** A put leaves the columns that it does not name as they are. */
+  readonly isMirror: boolean;
 }
 
 export class PostgresTable implements SqlTable {
@@ -98,6 +103,26 @@ export class PostgresTable implements SqlTable {
     }
   }
 
+  async delete(rows: readonly Row[]): Promise<void> {
+    await deleteRows(this.#connection, this.#keyed, this.#keysOf(rows)).catch(throwRejection);
+  }
+
+  async move(from: Row, to: Row): Promise<void> {
+    await moveRow(this.#connection, this.#keyed, this.#keysOf([from, to])).catch(throwRejection);
+  }
+
+  async deleteAll(): Promise<void> {
+    await deleteAll(this.#connection, this.#keyed.table).catch(throwRejection);
+  }
+
+  async create(mirrored: MirroredColumns): Promise<void> {
+    this.#definition = await createMirror(this.#connection, this.#target, mirrored);
+  }
+
+  async deferConstraints(): Promise<void> {
+    if (!isOwnTable(this.#definition)) await this.query('SET CONSTRAINTS ALL DEFERRED');
+  }
+
   async selfReferences(): Promise<SelfReference[]> {
     const names = (numbers: string) =>
       `ARRAY(SELECT attname FROM pg_attribute WHERE attrelid = conrelid AND attnum = ANY (${numbers})
@@ -121,9 +146,32 @@ export class PostgresTable implements SqlTable {
     this.#connection.close();
   }
 
+  get #keyed(): KeyedTable {
+    return { table: present(this.#definition, 'the table exists'), keys: this.#target.keys };
+  }
+
+  /** @throws RowRejected */
+  #keysOf(rows: readonly Row[]): Values {
+    const { table, keys } = this.#keyed;
+    const columns = keys.map((key) => {
+      const column = table.columns.find(({ name }) => name === key);
+      if (column === undefined) throw new RowRejected(`the table has no column '${key}'`);
+      return column;
+    });
+    const isOwn = this.#isReplaced(table);
+    return rows.map((row) =>
+      columns.map((column) => columnInput(row.get(column.name) ?? NULL, column, isOwn)),
+    );
+  }
+
+  /** Whether the results alone decide the columns, their types and their values. */
+  #isReplaced(table: TableDefinition): boolean {
+    return isOwnTable(table) && !this.#target.isMirror;
+  }
+
   async #writeRows(table: TableDefinition, rows: readonly Row[]): Promise<void> {
     const { keys } = this.#target;
-    const isOwn = isOwnTable(table);
+    const isOwn = this.#isReplaced(table);
     const isTable = table.kind === 'r' || table.kind === 'p';
     // An upsert replaces a whole row only in the sink's own table. A view hides its defaults.
     const isAlwaysSet = ({ hasDefault }: TableColumn) =>

@@ -43,4 +43,10 @@ export interface ChangePosition {
   readonly marks?: TableMarks | undefined;
 }
 
-export type TablePosition = { readonly kind: 'start' } | SnapshotPosition | ChangePosition;
+export interface StartPosition {
+  readonly kind: 'start';
+  /** The table is copied again, because its mirrors have missed a change. */
+  readonly isRepeated?: true;
+}
+
+export type TablePosition = StartPosition | SnapshotPosition | ChangePosition;

@@ -15,11 +15,31 @@ export interface TableMarks {
   /** Digests of their OIDs and of their files. */
   readonly members: string;
   readonly files: string;
+  /** How many columns the table has had, and a digest of their names and types. Earlier releases stored neither. */
+  readonly fields?: { readonly count: number; readonly digest: string };
+  /** Why the table must be copied again. It stays until that is done. */
+  readonly stale?: string;
 }
 
 export function marksOf(state: TableState, publication: PublicationState): TableMarks {
   const { members, columns } = state;
-  return { publication, columns, newest: members.at(-1)?.oid ?? 0, ...digests(members) };
+  const fields = { count: state.fields.length, digest: digestOfFields(state.fields) };
+  return { publication, columns, fields, newest: members.at(-1)?.oid ?? 0, ...digests(members) };
+}
+
+/** What has changed the existing rows since `before` by changing their columns; null if nothing has. */
+export function changedColumns({ fields }: TableMarks, now: TableState): JobWarning | null {
+  if (fields === undefined) return null;
+  if (digestOfFields(now.fields.slice(0, fields.count)) !== fields.digest) {
+    return {
+      topic: 'columns',
+      message: 'a column has been dropped, renamed or given another type',
+    };
+  }
+  const fills = now.fields.slice(fields.count).some((each) => each.fills);
+  const message =
+    'a column has been added, and PostgreSQL does not report its default in existing rows';
+  return fills ? { topic: 'columns', message } : null;
 }
 
 /** How the publication has left out changes since it was `before`; null if it has not. */
@@ -64,9 +84,15 @@ export function unreportedChange(before: TableMarks, now: TableState): JobWarnin
   return { topic: 'files', message };
 }
 
+function digestOfFields(fields: TableState['fields']): string {
+  return digest(fields.map(({ definition }) => definition));
+}
+
+function digest(values: readonly (number | string)[]): string {
+  return createHash('sha256').update(values.join()).digest('base64').slice(0, 16);
+}
+
 function digests(members: readonly Member[]): Pick<TableMarks, 'members' | 'files'> {
-  const digest = (values: number[]) =>
-    createHash('sha256').update(values.join()).digest('base64').slice(0, 16);
   return {
     members: digest(members.map(({ oid }) => oid)),
     files: digest(members.map(({ file }) => file)),

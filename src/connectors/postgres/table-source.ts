@@ -3,16 +3,28 @@
  *
  * After opening a connection, an attempt fences the snapshot file; it then terminates the sessions of
  * older attempts. So a zombie is either fenced or disconnected before it can touch the slot.
+ *
+ * For a mirror, the snapshot counts as one transaction. If the table has changed in a way that PostgreSQL does not
+ * report, the position returns to the start, and the next snapshot follows a truncation.
  */
 import type { FileWriter } from '../../hydfs/index.ts';
 import type { JobWarning } from '../../job/index.ts';
 import { LINE_BYTES_MAX } from '../../tuples/index.ts';
+import { failed, temporary } from '../external/errors.ts';
 import { routeOrReject } from '../external/route-lines.ts';
-import type { Source, SourceOptions, SourcePosition, SourceStep } from '../source.ts';
+import type {
+  Source,
+  SourceOptions,
+  SourcePosition,
+  SourceStep,
+  TransactionState,
+} from '../source.ts';
 import { ChangeStream } from './change-stream.ts';
 import { Connection } from './connection.ts';
-import { downstreamOf } from './downstream.ts';
+import { type Downstream, downstreamOf } from './downstream.ts';
+import { changeJson } from './json-encoder.ts';
 import { parseLsn } from './pgoutput.ts';
+import { START_OVER } from './replication-slot.ts';
 import { SnapshotReader, storeFollowedSnapshot, storeSnapshot } from './snapshot.ts';
 import type {
   ChangePosition,
@@ -54,6 +66,7 @@ export class TableSource implements Source {
   readonly #context: CheckedSource;
   readonly #task: SourceOptions;
   readonly #file: string;
+  readonly #downstream: Downstream;
   readonly #closed = new AbortController();
   readonly #warned = new Set<string>();
   #phase: Phase = { kind: 'preparing' };
@@ -72,6 +85,7 @@ export class TableSource implements Source {
     this.#context = { ...context, signal: AbortSignal.any([context.signal, this.#closed.signal]) };
     this.#task = task;
     this.#file = `jobs/${task.plan.id}/snapshot-${task.index}`;
+    this.#downstream = downstreamOf(task.plan, task.index);
     this.name = context.url;
     this.position = (task.from as TablePosition | null) ?? { kind: 'start' };
   }
@@ -79,6 +93,10 @@ export class TableSource implements Source {
   /** While the snapshot is being copied, the source is not idle. */
   get isReachable(): boolean {
     return this.#phase.kind !== 'preparing';
+  }
+
+  get isInTransaction(): boolean {
+    return this.position.kind === 'changes' && this.position.partial !== null;
   }
 
   async unreadBytes(): Promise<number> {
@@ -95,21 +113,26 @@ export class TableSource implements Source {
     if (phase.kind === 'preparing') return { kind: 'waiting' };
     const taken =
       phase.kind === 'changes'
-        ? await takeChanges(phase.stream, most)
+        ? await this.#takeChanges(phase.stream, most)
         : await this.#takeRows(phase, most);
     if (taken === null) return this.#phase === phase ? { kind: 'waiting' } : this.take(first, most);
     const id = `${this.#context.checked.table}@${first}`;
     const records = await routeOrReject(this.#task, first, { lines: taken.lines, idOf: () => id });
-    this.position = taken.position;
-    this.bytesRead += records.bytes;
+    const transaction = this.#transactionOf(taken);
     const rejected = [
       ...taken.rejected.map((letter) => ({ id, ...letter })),
       ...(records.rejected ?? []),
     ];
+    if (rejected.length > 0 && this.#downstream.mirrors !== 'none') {
+      const problem = `a mirror cannot leave out a change, and ${rejected[0].reason.split(';')[0]}`;
+      throw failed(this.#context, `${problem}; make the row smaller, and ${START_OVER}`);
+    }
     const at = taken.position;
-    if (at.kind !== 'snapshot') return { ...records, rejected };
+    this.position = at;
+    this.bytesRead += records.bytes;
+    if (at.kind !== 'snapshot') return { ...records, rejected, transaction };
     const last = at.offset === at.end && { snapshotBytes: at.end };
-    return { ...records, rejected, isUnordered: true, ...last };
+    return { ...records, rejected, transaction, isUnordered: true, ...last };
   }
 
   committed(durable: SourcePosition): void {
@@ -131,6 +154,28 @@ export class TableSource implements Source {
     this.#phase = { kind: 'failed', error: this.#closed.signal.reason };
     if (phase.kind === 'changes') phase.stream.close();
     if (phase.kind === 'snapshot') await phase.reader.close();
+  }
+
+  /** Call it before the position moves. Undefined for a step that concerns no transaction. */
+  #transactionOf({ lines, position: after }: Taken): TransactionState | undefined {
+    const before = this.position;
+    if (after.kind === 'changes') {
+      const isIdle = lines.length === 0 && !this.isInTransaction;
+      return isIdle ? undefined : { hasEnded: after.partial === null };
+    }
+    if (after.kind === 'start' || this.#downstream.mirrors === 'none') return undefined;
+    const beginsSnapshot = before.kind === 'start' && before.isRepeated !== true;
+    return { hasEnded: after.offset === after.end, beginsSnapshot };
+  }
+
+  async #takeChanges(stream: ChangeStream, most: number): Promise<Taken | null> {
+    const { position } = this;
+    const stale = position.kind === 'changes' ? position.marks?.stale : undefined;
+    if (stale === undefined || this.isInTransaction) return takeChanges(stream, most);
+    await this.#warn({ topic: 'copied', message: `${stale}, so the table is copied again` });
+    // The source is opened again once the new position is durable, and only then drops its slot.
+    this.#fail(temporary(this.#context, 'the table is copied again'));
+    return { lines: [], rejected: [], position: { kind: 'start', isRepeated: true } };
   }
 
   async #start(): Promise<void> {
@@ -161,6 +206,11 @@ export class TableSource implements Source {
     phase: Extract<Phase, { kind: 'snapshot' }>,
     most: number,
   ): Promise<Taken | null> {
+    if (this.position.kind === 'start' && this.#downstream.mirrors !== 'none') {
+      const truncation = Buffer.from(changeJson('truncate', 'null', 'null'));
+      const lines = this.position.isRepeated ? [truncation] : [];
+      return { lines, rejected: [], position: phase.at };
+    }
     const lines = await phase.reader.take(most);
     const { offset, lsn, marks } = phase.at;
     if (lines.length > 0) {
@@ -183,13 +233,12 @@ export class TableSource implements Source {
 
   async #follow(from: ChangePosition): Promise<void> {
     const { sessions } = await this.#connect();
-    const { plan, index } = this.#task;
     const stream = await ChangeStream.open(this.#context, sessions, from, {
       arrived: this.#task.arrived,
       failed: (error) => this.#fail(error),
       audience: {
-        ...downstreamOf(plan, index),
-        isStrict: plan.spec.strict === true,
+        ...this.#downstream,
+        isStrict: this.#task.plan.spec.strict === true,
         warn: (warning) => this.#warn(warning),
       },
     });
@@ -213,7 +262,8 @@ export class TableSource implements Source {
     if (follow) await data.query(readingSettings('SESSION', version));
     const writer = await fence();
     const isResuming = this.#task.from !== null;
-    const watch = new TableWatch(context, { version, isResuming }, (warning) =>
+    const { mirrors } = this.#downstream;
+    const watch = new TableWatch(context, { version, isResuming, mirrors }, (warning) =>
       this.#warn(warning),
     );
     return { sessions: { control, data, version, watch }, writer };

@@ -2,12 +2,16 @@
  * Reads what decides whether the server reports a table's changes. The query takes no lock on the
  * table, so it never waits for a migration. It has no parameters, so a replication connection can run it.
  */
+import type { MirrorFacts } from '../connector.ts';
 import { quoteTable, type TableName } from './address.ts';
 import type { Connection } from './connection.ts';
 
 /** The table that submission found. Changes are matched by its OID, so it may be renamed later. */
 export interface FoundTable extends TableName {
   readonly oid: number;
+  readonly key?: readonly string[];
+  /** Only if its changes are read. */
+  readonly mirror?: MirrorFacts;
 }
 
 /** The table itself, a partition at any depth, or an inheritance child. */
@@ -42,6 +46,10 @@ export interface TableState {
   readonly members: readonly Member[];
   /** A digest that changes when a column is added, altered or dropped. */
   readonly columns: string;
+  /** All columns by number, including dropped ones. `fills`: it was added with a value for the existing rows. */
+  readonly fields: readonly { readonly definition: string; readonly fills: boolean }[];
+  /** The columns of the primary key, sorted by name. */
+  readonly key: readonly string[];
   /** What has the name that the job was submitted with. */
   readonly named: { readonly oid: number; readonly kind: string } | null;
   readonly publication: PublicationState | null;
@@ -88,6 +96,13 @@ export async function readTableState(
          ORDER BY c.oid),
        'columns', (SELECT encode(sha256(string_agg(concat(attnum, '/', xmin), ' ' ORDER BY attnum)::bytea), 'base64')
                    FROM pg_attribute WHERE attrelid = ${table.oid} AND attnum > 0),
+       'fields', ARRAY(SELECT json_build_object('definition', concat_ws(' ', atttypid, atttypmod, attgenerated, attname),
+                         'fills', EXISTS (SELECT FROM tree JOIN pg_attribute m ON m.attrelid = tree.oid
+                                          WHERE m.attname = a.attname AND m.atthasmissing))
+                       FROM pg_attribute a WHERE attrelid = ${table.oid} AND attnum > 0 ORDER BY attnum),
+       'key', ARRAY(SELECT attname FROM pg_index JOIN pg_attribute ON attrelid = indrelid
+                      AND attnum = ANY (indkey[:indnkeyatts - 1])
+                    WHERE indrelid = ${table.oid} AND indisprimary ORDER BY attname),
        'named', (SELECT json_build_object('oid', c.oid::bigint, 'kind', relkind)
                  FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
                  WHERE nspname = ${literal(table.schema)} AND relname = ${literal(table.table)}),

@@ -3,7 +3,8 @@
  *
  * 1. If the stream has a gap or has gone silent, the job fails. It keeps its slot, so it resumes if
  *    the cause can be undone.
- * 2. If rows have changed in a way that PostgreSQL never reports, the job warns and continues.
+ * 2. If rows have changed in a way that PostgreSQL never reports, the job warns and continues. If all its sinks are
+ *    mirrors, it copies the table again instead.
  * 3. If the job's own publication keeps making the application's writes fail, it is dropped. Only then
  *    is the slot dropped too, since it cannot be read without the publication. If they were
  *    failing before the job resumed, it keeps both and names the remedy, which loses nothing.
@@ -12,10 +13,17 @@ import { isDeepStrictEqual } from 'node:util';
 import type { JobWarning } from '../../job/index.ts';
 import { failed } from '../external/errors.ts';
 import type { Connection } from './connection.ts';
+import type { Downstream } from './downstream.ts';
 import { identityProblem, isLockedExclusively } from './replica-identity.ts';
 import { dropSlotAndPublication, publicationName, START_OVER } from './replication-slot.ts';
 import type { CheckedSource } from './source-options.ts';
-import { marksOf, publicationGap, type TableMarks, unreportedChange } from './table-marks.ts';
+import {
+  changedColumns,
+  marksOf,
+  publicationGap,
+  type TableMarks,
+  unreportedChange,
+} from './table-marks.ts';
 import {
   isPublishedWhole,
   type PublicationState,
@@ -31,20 +39,23 @@ const ACTIONS = ['insert', 'update', 'delete', 'truncate'];
 
 export type Warn = (warning: JobWarning) => Promise<void>;
 
+interface WatchOptions extends Pick<Downstream, 'mirrors'> {
+  readonly version: number;
+  readonly isResuming: boolean;
+}
+
 export class TableWatch {
   readonly #context: CheckedSource;
   readonly #watched: WatchedTable;
   readonly #warn: Warn;
+  readonly #mirrors: Downstream['mirrors'];
   #brokenChecks = 0;
   /** True until the first check of a job that has resumed (3). */
   #isResuming: boolean;
 
-  constructor(
-    context: CheckedSource,
-    { version, isResuming }: { version: number; isResuming: boolean },
-    warn: Warn,
-  ) {
+  constructor(context: CheckedSource, { version, isResuming, mirrors }: WatchOptions, warn: Warn) {
     this.#isResuming = isResuming;
+    this.#mirrors = mirrors;
     this.#context = context;
     this.#watched = { table: context.checked, publication: publicationName(context), version };
     this.#warn = warn;
@@ -62,12 +73,29 @@ export class TableWatch {
     const publication = await this.#checkPublication(connection, state, before?.publication);
     if (this.#context.options.publication === undefined) await this.#checkIdentity(connection);
     this.#isResuming = false;
-    const change = before && unreportedChange(before, state);
-    if (change) {
+    const marks = marksOf(state, publication);
+    if (this.#mirrors !== 'none') this.#checkKey(state);
+    if (before === undefined) return marks;
+    const ofColumns = this.#mirrors === 'none' ? null : changedColumns(before, state);
+    const change = unreportedChange(before, state) ?? ofColumns;
+    const stale = before.stale ?? change?.message;
+    if (stale !== undefined && this.#mirrors === 'all') return { ...marks, stale };
+    if (change !== null) {
       const message = `${change.message}; if the results depend on those rows, ${START_OVER}`;
       await this.#warn({ ...change, message });
     }
-    return marksOf(state, publication);
+    return marks;
+  }
+
+  /** Rows that differ only in a new part of the key would replace each other. */
+  #checkKey({ key }: TableState): void {
+    const known = this.#context.checked.key ?? [];
+    const isKept = isDeepStrictEqual(key.toSorted(), known.toSorted());
+    if (isKept || known.length === 0 || key.length === 0) return;
+    throw failed(
+      this.#context,
+      `the primary key is now (${key.join(', ')}), and the mirror has (${known.join(', ')}); drop the mirror, and ${START_OVER}`,
+    );
   }
 
   async #checkName({ members, named }: TableState): Promise<void> {

@@ -6,9 +6,9 @@ import type { TableColumn, TableDefinition } from './catalog.ts';
 import type { Connection } from './connection.ts';
 
 /** Per statement. The protocol allows 65,535, but long statements are slow to plan. */
-const PARAMETERS_MAX = 8000;
+export const PARAMETERS_MAX = 8000;
 
-type Values = readonly (readonly (string | null)[])[];
+export type Values = readonly (readonly (string | null)[])[];
 
 export interface Statement {
   readonly table: TableDefinition;
@@ -52,12 +52,14 @@ async function updateExisting(
   values: Values,
 ): Promise<Values> {
   const { table, columns, keys } = statement;
-  const target = `${table.kind === 'r' ? 'ONLY ' : ''}${quoteTable(table)} AS t`;
+  const target = `${rowsOf(table)} AS t`;
   const given = (name: string) => `given.c${columns.findIndex((column) => column.name === name)}`;
   const equal = (name: string) => `${quoteName(name)} = ${given(name)}`;
   const matches = keys.map((key) => `t.${equal(key)}`).join(' AND ');
-  // A first row of nulls gives the parameters the types of their columns.
-  const typed = columns.map(({ name }) => `(NULL::${quoteTable(table)}).${quoteName(name)}`);
+  const typed = typedNulls(
+    table,
+    columns.map(({ name }) => name),
+  );
   const rows = parameters(values).map((row, n) => `(${n}, ${row})`);
   const changes = updatable(statement).map(equal);
   const update =
@@ -86,6 +88,16 @@ function updatable({ columns, keys }: Statement): string[] {
     .map(({ name }) => name);
 }
 
-function parameters(values: Values): string[] {
+/** The table without its inheritance children, which its key does not cover. */
+export function rowsOf(table: TableDefinition): string {
+  return `${table.kind === 'r' ? 'ONLY ' : ''}${quoteTable(table)}`;
+}
+
+/** As the first row of VALUES, these give the parameters the types of their columns. */
+export function typedNulls(table: TableDefinition, names: readonly string[]): string {
+  return names.map((name) => `(NULL::${quoteTable(table)}).${quoteName(name)}`).join();
+}
+
+export function parameters(values: Values): string[] {
   return values.map((row, i) => row.map((_, j) => `$${i * row.length + j + 1}`).join());
 }

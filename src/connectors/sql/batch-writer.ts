@@ -1,5 +1,9 @@
-/** Writes one batch within a transaction, and finds the rows that the table rejects by bisection under savepoints. */
+/**
+ * Writes one batch within a transaction, and finds the rows that the table rejects by bisection under savepoints.
+ * Only consecutive results with the same operation share a statement, since a deletion may free a key or a unique value.
+ */
 import type { DeliveryBatch, Rejection } from '../destination.ts';
+import type { ResultOperation } from '../result-block.ts';
 import { parentsFirst } from './parents-first.ts';
 import { parseRow, type Row, RowRejected, selectFields } from './row.ts';
 import type { SelfReference, SqlTable } from './sql-table.ts';
@@ -12,6 +16,8 @@ export interface RowRules {
 
 interface IndexedRow {
   readonly index: number;
+  readonly operation: ResultOperation | 'move';
+  /** Only the key, unless it is a put. */
   readonly row: Row;
 }
 
@@ -51,7 +57,9 @@ export class BatchWriter {
     references: readonly SelfReference[],
     { checksDeferred }: { readonly checksDeferred: boolean },
   ): Promise<Rejection[]> {
-    const groups = parentsFirst(this.#parse(0, Number.POSITIVE_INFINITY) ?? [], references);
+    const rows = this.#parse(0, Number.POSITIVE_INFINITY) ?? [];
+    const mayReorder = rows.every(({ operation }) => operation === 'put');
+    const groups = mayReorder ? parentsFirst(rows, references) : rows.map((row) => [row]);
     if (checksDeferred) this.#checkDeferred = await this.#table.watchDeferred();
     await this.#table.query('SAVEPOINT rows');
     await this.#write(groups);
@@ -70,7 +78,14 @@ export class BatchWriter {
     const rows: IndexedRow[] = [];
     for (let index = first; index < end; index++) {
       try {
-        rows.push({ index, row: this.#rowOf(batch.block?.at(index) ?? batch.records[index]) });
+        const operation = batch.block?.isMoveAt(index)
+          ? 'move'
+          : (batch.block?.operationAt(index) ?? 'put');
+        rows.push({
+          index,
+          operation,
+          row: operation === 'truncate' ? new Map() : this.#rowAt(index),
+        });
       } catch (error) {
         if (!(error instanceof RowRejected)) throw error;
         this.#rejections.push({ index, reason: error.message });
@@ -80,7 +95,8 @@ export class BatchWriter {
   }
 
   /** @throws RowRejected */
-  #rowOf(record: Buffer): Row {
+  #rowAt(index: number): Row {
+    const record = this.#batch.block?.at(index) ?? this.#batch.records[index];
     const { columns, keys } = this.#rules;
     const row = columns.length === 0 ? parseRow(record) : selectFields(parseRow(record), columns);
     if (row.size === 0) throw new RowRejected('the record has no fields to write');
@@ -119,7 +135,7 @@ export class BatchWriter {
   async #attempt(rows: readonly IndexedRow[]): Promise<string | null> {
     if (rows.length === 0) return null;
     try {
-      await this.#table.write(rows.map(({ row }) => row));
+      for (const run of runsOf(rows)) await this.#apply(run);
       await this.#checkDeferred?.();
       return null;
     } catch (error) {
@@ -129,4 +145,25 @@ export class BatchWriter {
       return error.message;
     }
   }
+
+  async #apply(run: readonly IndexedRow[]): Promise<void> {
+    const table = this.#table;
+    const [{ operation, index }] = run;
+    const rows = run.map(({ row }) => row);
+    if (operation === 'put') return table.write(rows);
+    if (!table.exists) return;
+    if (operation === 'truncate') return table.deleteAll();
+    if (operation === 'move') await table.move(rows[0], this.#rowAt(index + 1));
+    await table.delete(rows);
+  }
+}
+
+function runsOf(rows: readonly IndexedRow[]): IndexedRow[][] {
+  const runs: IndexedRow[][] = [];
+  for (const row of rows) {
+    const last = runs.at(-1);
+    if (last?.[0].operation === row.operation && row.operation !== 'move') last.push(row);
+    else runs.push([row]);
+  }
+  return runs;
 }

@@ -1,4 +1,5 @@
 /** What `table-destination.ts` needs from a database. */
+import type { MirroredColumns } from '../../job/index.ts';
 import type { Row } from './row.ts';
 
 /** A foreign key from a table to itself. */
@@ -34,6 +35,15 @@ export interface SqlTable {
    * @throws RowRejected, or TransactionRejected if the database has also rolled back the transaction
    */
   write(rows: readonly Row[]): Promise<void>;
+  /** Deletes the rows with the keys of `rows`. These three need a table that exists, and throw as `write` does. */
+  delete(rows: readonly Row[]): Promise<void>;
+  /** Gives the row with the key of `from` that of `to`, so that it keeps its other columns. It may do nothing. */
+  move(from: Row, to: Row): Promise<void>;
+  deleteAll(): Promise<void>;
+  /** Creates the table with the columns of the mirrored one, and describes it. */
+  create(mirrored: MirroredColumns): Promise<void>;
+  /** Checks constraints only at the commit, as far as the database allows that. */
+  deferConstraints(): Promise<void>;
   selfReferences(): Promise<SelfReference[]>;
   /**
    * Only for a transaction that will be rolled back. Returns a function that throws RowRejected if the rows written since

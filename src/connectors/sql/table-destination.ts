@@ -9,11 +9,13 @@
  * 5. Deferred constraints are checked by the commit. Only a batch without other rejections gets that far, so a bad row
  *    does not separate two rows that need each other.
  * 6. The progress row does not show every loss. The table must still exist, and pass `checkStorage`.
+ * 7. A mirror rejects nothing: the job fails instead. Its constraints are deferred, as those of its source may be.
  */
 import type { SinkSpec } from '../../job/index.ts';
 import type { ConnectorContext } from '../connector.ts';
 import type { BatchLimits, DeliveryBatch, Destination, Rejection } from '../destination.ts';
 import { failed, fenced, temporary } from '../external/errors.ts';
+import { changeRejected } from '../external/mirror-errors.ts';
 import { BatchWriter, type RowRules } from './batch-writer.ts';
 import { RowRejected } from './row.ts';
 import type { SinkMemory } from './sink-memory.ts';
@@ -98,12 +100,12 @@ class TableDestination implements Destination {
 
   async append(batch: DeliveryBatch): Promise<readonly Rejection[]> {
     await this.#table.checkStorage(batch.from);
-    try {
-      return await this.#append(batch);
-    } catch (error) {
+    const rejections = await this.#append(batch).catch((error: unknown) => {
       if (!(error instanceof TransactionRejected)) throw error;
       return [{ index: null, reason: error.message }];
-    }
+    });
+    if (rejections.length === 0 || !this.#context.spec.apply) return rejections;
+    throw changeRejected(this.#context, batch, rejections); // (7)
   }
 
   async confirm(delivered: number): Promise<void> {
@@ -156,6 +158,9 @@ class TableDestination implements Destination {
         'the table has been dropped or renamed, with the results delivered so far; restore it, create it again to continue without them, or start over with --restart',
       );
     }
+    const { apply, mirrored } = this.#context.spec;
+    if (!table.exists && mirrored !== undefined) await table.create(mirrored);
+    if (apply) await table.deferConstraints(); // (7)
     return new BatchWriter(table, batch, this.#rules);
   }
 

@@ -15,9 +15,16 @@ import { NODE_VERSIONS, parseAddress } from './sqlite-address.ts';
 import { sqliteSource } from './sqlite-source.ts';
 import { SqliteTable } from './sqlite-table.ts';
 
-const sink: SinkConnector<object, { readonly path: string; readonly host: string }> = {
+interface CheckedFile {
+  readonly path: string;
+  readonly host: string;
+  readonly hasRows?: boolean;
+}
+
+const sink: SinkConnector<object, CheckedFile> = {
   options: z.strictObject({}),
   batch: () => TABLE_BATCH,
+  hasRows: ({ hasRows }) => hasRows === true,
 
   guarantee(endpoint) {
     checkTableSink(endpoint, parseAddress(endpoint).table);
@@ -29,13 +36,13 @@ const sink: SinkConnector<object, { readonly path: string; readonly host: string
     keyColumns(context);
     const { file, table } = parseAddress(context);
     const path = resolve(context.baseDir, file);
-    if (await checkFile(context, path)) {
-      const existing = new SqliteTable(context, { path, table });
-      await existing.check().finally(() => existing.close());
-    }
+    const existing = (await checkFile(context, path))
+      ? new SqliteTable(context, { path, table })
+      : null;
+    const found = await existing?.check().finally(() => existing.close());
     const host = hostname();
     if (context.isOnCluster) context.note(`${context.url} is written to ${path} on ${host}`);
-    return { path, host };
+    return { path, host, ...found };
   },
 
   async open(context, writer) {

@@ -2,7 +2,7 @@
  * Writes rows to a SQLite table. A table that it creates has columns without a type, because those
  * store every value as it is given.
  */
-import type { SinkSpec } from '../../job/index.ts';
+import type { MirroredColumns, SinkSpec } from '../../job/index.ts';
 import type { ConnectorContext } from '../connector.ts';
 import { failed, temporary } from '../external/errors.ts';
 import { type Field, NULL, type Row, RowRejected } from '../sql/row.ts';
@@ -87,9 +87,9 @@ export class SqliteTable implements SqlTable {
   }
 
   /** Checks, without writing, that an existing table has the selected columns and a unique key. */
-  async check(): Promise<void> {
+  async check(): Promise<{ readonly hasRows?: boolean }> {
     await this.describe();
-    if (this.#columns.size === 0) return;
+    if (this.#columns.size === 0) return {};
     const needed = [...this.#keys, ...(this.#isOwn ? [] : this.#context.spec.columns)];
     const missing = needed.find((name) => !this.#columns.has(folded(name)));
     const names = this.#writable.map(({ name }) => name);
@@ -106,6 +106,10 @@ export class SqliteTable implements SqlTable {
         `\`keep: last\` needs ${index}; create one, or choose a new table`,
       );
     });
+    if (!this.#context.spec.apply) return {};
+    return {
+      hasRows: (await this.query(`SELECT 1 FROM ${quoteName(this.#name)} LIMIT 1`)).length > 0,
+    };
   }
 
   query(sql: string, values: readonly (string | number)[] = []): Promise<SqliteRow[]> {
@@ -155,8 +159,9 @@ export class SqliteTable implements SqlTable {
 
   async write(rows: readonly Row[]): Promise<void> {
     if (this.#isOwn) await this.#addColumns(rows);
+    const isReplaced = this.#isOwn && !this.#context.spec.apply;
     const isAlwaysSet = ({ hasDefault }: Column) =>
-      !hasDefault && (this.#isOwn || this.#keys.length === 0);
+      !hasDefault && (isReplaced || this.#keys.length === 0);
     const columns = this.#writable;
     for (const group of groupRows(
       rows.map((row) => this.#byColumn(row)),
@@ -171,6 +176,35 @@ export class SqliteTable implements SqlTable {
       const rest = isPartial ? await this.#updateExisting(group.columns, runs) : runs;
       if (rest.length > 0) await this.#writeRows(this.#insert(group.columns), rest);
     }
+  }
+
+  async delete(rows: readonly Row[]): Promise<void> {
+    const sql = `DELETE FROM ${quoteName(this.#name)} WHERE ${this.#keyEquals(0).join(' AND ')}`;
+    await this.#writeRows(
+      sql,
+      rows.map((row) => this.#keyOf(row)),
+    );
+  }
+
+  async move(from: Row, to: Row): Promise<void> {
+    const [table, old, next] = [quoteName(this.#name), this.#keyEquals(0), this.#keyEquals(1)];
+    await this.#writeRows(
+      `UPDATE ${table} SET ${next} WHERE ${old.join(' AND ')}
+         AND NOT EXISTS (SELECT 1 FROM ${table} WHERE ${next.join(' AND ')})`,
+      [[...this.#keyOf(from), ...this.#keyOf(to)]],
+    );
+  }
+
+  async deleteAll(): Promise<void> {
+    await this.#writeRows(`DELETE FROM ${quoteName(this.#name)}`, [[]]);
+  }
+
+  create({ columns }: MirroredColumns): Promise<void> {
+    return this.#addColumns([new Map(columns.map(([name]) => [name, NULL]))]);
+  }
+
+  async deferConstraints(): Promise<void> {
+    await this.query('PRAGMA defer_foreign_keys = ON');
   }
 
   async selfReferences(): Promise<SelfReference[]> {
@@ -188,6 +222,21 @@ export class SqliteTable implements SqlTable {
 
   get #writable(): Column[] {
     return [...this.#columns.values()].filter(({ isGenerated }) => !isGenerated);
+  }
+
+  /** Compares the key columns with the key that comes at place `turn` among the parameters. */
+  #keyEquals(turn: number): string[] {
+    const first = turn * this.#keys.length + 1;
+    return this.#keys.map((key, i) => `${quoteName(key)} = ?${first + i}`);
+  }
+
+  /** @throws RowRejected */
+  #keyOf(row: Row): SqliteValue[] {
+    return this.#keys.map((key) => {
+      const column = this.#columns.get(folded(key));
+      if (column === undefined) throw new RowRejected(`the table has no column '${key}'`);
+      return sqliteValue(row.get(key) ?? NULL, column);
+    });
   }
 
   /**

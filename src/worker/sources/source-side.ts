@@ -21,6 +21,7 @@ import { SourceNotices } from './source-notices.ts';
 import { SourceRoutes } from './source-routes.ts';
 import { readSourceLog, type SourceLogState } from './source-state.ts';
 import { type TableReader, tableReader, withVersion } from './table-notices.ts';
+import { TransactionMarks } from './transaction-marks.ts';
 
 export interface SourceSideEvents extends PortEvents {
   /** `release` runs when the attempt is over. */
@@ -77,6 +78,7 @@ export async function openSourceSide(
   return new SourceSide({
     source,
     notices,
+    marks: new TransactionMarks(plan, index, ports),
     table,
     log,
     ports,
@@ -162,6 +164,7 @@ function openPorts(
 interface SourceSideParts {
   readonly source: Source;
   readonly notices: SourceNotices | null;
+  readonly marks: TransactionMarks;
   readonly table: TableReader | null;
   readonly log: SourceLog;
   readonly ports: readonly ChannelPort[];
@@ -182,6 +185,7 @@ export class SourceSide {
   readonly pacer: Pacer;
   readonly #routes: SourceRoutes;
   readonly #table: TableReader | null;
+  readonly #marks: TransactionMarks;
   /** Resolves when all that was taken was given to the channels. */
   sent: Promise<void> = Promise.resolve();
   readonly #broken: (error: unknown) => void;
@@ -192,6 +196,7 @@ export class SourceSide {
     this.source = source;
     this.notices = parts.notices;
     this.#table = parts.table;
+    this.#marks = parts.marks;
     this.log = log;
     this.ports = ports;
     this.slots = slots;
@@ -204,6 +209,11 @@ export class SourceSide {
   /** Bytes that were taken and that not every consumer has acknowledged. */
   get queuedBytes(): number {
     return this.ports.reduce((sum, port) => sum + port.keptBytes, this.log.pendingBytes);
+  }
+
+  /** True while a sink waits for the rest of a transaction, so that the stream should neither end nor pause. */
+  get isInTransaction(): boolean {
+    return this.#marks.isUsed && this.source.isInTransaction === true;
   }
 
   /** Sends again what the log holds and consumers may lack. */
@@ -235,8 +245,9 @@ export class SourceSide {
   /** Numbers the records, and sends them when the log allows it. */
   send(step: SourceRecords): void {
     const { line } = this.log.current;
-    if (this.#table !== null) this.#send(withVersion(step, this.#table, line), step);
-    else this.#send(this.notices?.withRecords(step, line) ?? step.blocks, step);
+    if (this.#table !== null) return this.#send(withVersion(step, this.#table, line), step);
+    const blocks = this.notices?.withRecords(step, line) ?? step.blocks;
+    this.#send(this.#marks.mark(blocks, step, line), step);
   }
 
   /** The source is waiting: sends what there is to say about its splits, unless the end may have been sent. */
@@ -257,12 +268,13 @@ export class SourceSide {
       return { consumer, firstSeq: ports[consumer].place(count), count, block };
     });
     const before = log.current;
+    const hasMarkers = before.markers !== undefined || blocks.some((each) => isMarker(each.bytes));
     const progress = {
       position: source.position,
       line: before.line + records,
       placed: ports.map((port) => port.placedSeq),
       missing: missing.map((count, i) => (before.missing?.[i] ?? 0) + count),
-      ...((this.notices ?? this.#table) !== null && { markers: this.#markersAfter(blocks) }),
+      ...(hasMarkers && { markers: this.#markersAfter(blocks) }),
     };
     const logged = log.record({ outputs, progress, bytes });
     if (logged === null) return this.#deliver(outputs);

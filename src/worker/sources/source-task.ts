@@ -22,6 +22,7 @@
  *       one may have ended, and to another one the record would be new. When the end was logged, no table is taken.
  *   F7  In front of stages that can grow, about a second's work waits (`queue-pace.ts`).
  *   F8  No marker follows the end: that a source with splits has ended is logged before the end is sent.
+ *   F9  A stop, a pause or a hold first reads the rest of a transaction that a sink waits for.
  */
 import { type Fault, failpoint, type Timer } from '../../core/index.ts';
 import { feedsElastic, type SlotChange } from '../channels/output-slots.ts';
@@ -239,14 +240,15 @@ export class SourceTask implements Task {
     live.slots.progressed();
     if (this.#isTurning || this.#turns(live)) return;
     if (log.isStopping) return; // the place is being logged: nothing is read beyond it (F3)
-    const ends = (this.#asked === 'drain' && live.source.canEnd !== false) || this.#isUnfinished;
+    const asked = live.isInTransaction ? 'nothing' : this.#asked; // F9
+    const ends = (asked === 'drain' && live.source.canEnd !== false) || this.#isUnfinished;
     if (ends && log.stopAt === null && this.#hasCaughtUp(live)) return this.#stopHere(live);
-    if (this.#asked === 'pause') {
+    if (asked === 'pause') {
       if (!this.#isReading && ports.every((port) => port.isFlushed)) this.#life.drained();
       return;
     }
     if (this.#hasEnded) return this.#endStream(live);
-    if (this.#life.isHeld && this.#hasCaughtUp(live)) return;
+    if (this.#life.isHeld && this.#hasCaughtUp(live) && !live.isInTransaction) return;
     if (this.#isReading || this.#isWaiting || this.#timer !== null) return;
     if (live.queuedBytes > SOURCE_QUEUE_BYTES) return; // F4
     if (live.notices?.isBlocked === true) return;

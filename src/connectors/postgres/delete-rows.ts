@@ -1,0 +1,53 @@
+/** Deletes rows, and changes their keys. As in `upsert.ts`, parameters have no casts. */
+import { quoteName } from '../sql/statements.ts';
+import type { TableDefinition } from './catalog.ts';
+import type { Connection } from './connection.ts';
+import { PARAMETERS_MAX, parameters, rowsOf, typedNulls, type Values } from './upsert.ts';
+
+export interface KeyedTable {
+  readonly table: TableDefinition;
+  readonly keys: readonly string[];
+}
+
+/** `values` has the key of each row. A key without a row is no error. */
+export async function deleteRows(
+  connection: Connection,
+  { table, keys }: KeyedTable,
+  values: Values,
+): Promise<void> {
+  const matches = keys.map((key, i) => `t.${quoteName(key)} = given.c${i}`).join(' AND ');
+  const rowsMax = Math.floor(PARAMETERS_MAX / keys.length);
+  for (let first = 0; first < values.length; first += rowsMax) {
+    const chunk = values.slice(first, first + rowsMax);
+    const rows = [typedNulls(table, keys), ...parameters(chunk)].map((row) => `(${row})`);
+    await connection.query(
+      `DELETE FROM ${rowsOf(table)} AS t USING (VALUES ${rows}) AS given (${keys.map((_, i) => `c${i}`)})
+       WHERE ${matches}`,
+      chunk.flat(),
+    );
+  }
+}
+
+/** Gives the row with the first key the second one, unless another row has that or an UPDATE cannot set it. */
+export async function moveRow(
+  connection: Connection,
+  { table, keys }: KeyedTable,
+  [from, to]: Values,
+): Promise<void> {
+  if (table.columns.some(({ name, isAlwaysIdentity }) => isAlwaysIdentity && keys.includes(name)))
+    return;
+  const equal = (turn: number): string[] =>
+    keys.map((key, i) => `${quoteName(key)} = $${turn * keys.length + i + 1}`);
+  await connection.query(
+    `UPDATE ${rowsOf(table)} SET ${equal(0)} WHERE ${equal(1).join(' AND ')}
+       AND NOT EXISTS (SELECT FROM ${rowsOf(table)} WHERE ${equal(2).join(' AND ')})`,
+    [...to, ...from, ...to],
+  );
+}
+
+/** TRUNCATE would block readers, and show an empty table to those with an older snapshot. */
+export async function deleteAll(connection: Connection, table: TableDefinition): Promise<void> {
+  await connection.query('SET LOCAL statement_timeout = 0');
+  await connection.query(`DELETE FROM ${rowsOf(table)}`, [], null);
+  await connection.query('SET LOCAL statement_timeout TO DEFAULT');
+}

@@ -1,0 +1,83 @@
+/** Reads the definition of a table that may be mirrored, and creates a mirror from it. */
+import type { MirroredColumns } from '../../job/index.ts';
+import type { MirrorFacts } from '../connector.ts';
+import { nameList, quoteName } from '../sql/statements.ts';
+import { OWN_TABLE_MARK } from '../sql/table-settings.ts';
+import { quoteTable, type TableName } from './address.ts';
+import { describeTable, type TableDefinition } from './catalog.ts';
+import type { Connection } from './connection.ts';
+import { lockDefinition } from './own-table.ts';
+
+/** What submission needs to know about the source of a mirror. */
+export async function mirrorFacts(
+  connection: Connection,
+  table: TableDefinition,
+  isFollowed: boolean,
+): Promise<MirrorFacts> {
+  const [found] = await connection.query(
+    `SELECT relreplident = 'f' AS is_full,
+       EXISTS (SELECT FROM pg_index WHERE indrelid = $1 AND indisprimary AND NOT indimmediate) AS is_deferrable,
+       to_json(ARRAY(
+         SELECT attname FROM pg_index JOIN pg_attribute ON attrelid = indrelid AND attnum = ANY (indkey[:indnkeyatts - 1])
+         WHERE indrelid = $1 AND CASE relreplident WHEN 'i' THEN indisreplident ELSE indisprimary END)) AS identity
+     FROM pg_class WHERE oid = $1`,
+    [table.oid],
+  );
+  const omitted = table.columns
+    .filter(({ isGenerated }) => isGenerated && isFollowed)
+    .map(({ name }) => name);
+  return {
+    columns: (await portableTypes(connection, table)).filter(([name]) => !omitted.includes(name)),
+    omitted,
+    identity: found.is_full === 't' || !isFollowed ? null : JSON.parse(found.identity),
+    isKeyDeferrable: found.is_deferrable === 't' && isFollowed,
+  };
+}
+
+/**
+ * Each column with the type that a mirror gives it. Only built-in types exist in every database, so a domain becomes its base
+ * type, and any other type becomes text.
+ */
+async function portableTypes(
+  connection: Connection,
+  { oid }: TableDefinition,
+): Promise<MirroredColumns['columns']> {
+  const columns = await connection.query(
+    `WITH RECURSIVE resolved (number, name, type, modifier, is_array) AS (
+       SELECT attnum, attname, atttypid, atttypmod, false FROM pg_attribute
+       WHERE attrelid = $1 AND attnum > 0 AND NOT attisdropped
+       UNION ALL
+       SELECT number, name, CASE typtype WHEN 'd' THEN typbasetype ELSE typelem END,
+         greatest(modifier, typtypmod), is_array OR typtype <> 'd'
+       FROM resolved JOIN pg_type ON oid = type WHERE typtype = 'd' OR typinput = 'array_in'::regproc)
+     SELECT name, CASE WHEN typnamespace = 'pg_catalog'::regnamespace AND typname NOT LIKE 'reg%'
+         THEN format_type(type, modifier) ELSE 'text' END || CASE WHEN is_array THEN '[]' ELSE '' END AS type
+     FROM resolved JOIN pg_type ON oid = type WHERE typtype <> 'd' AND typinput <> 'array_in'::regproc
+     ORDER BY number`,
+    [oid],
+  );
+  return columns.map(({ name, type }) => [name, type]);
+}
+
+/** Returns the table's definition; another job may have just created it. */
+export async function createMirror(
+  connection: Connection,
+  target: TableName & { readonly keys: readonly string[] },
+  { columns }: MirroredColumns,
+): Promise<TableDefinition | null> {
+  await lockDefinition(connection, target);
+  const found = await describeTable(connection, target);
+  if (found !== null) return found;
+  const definitions: string[] = [];
+  for (const [name, type] of columns) {
+    // The text comes from another server. The cast accepts only the name of a type.
+    await connection.query('SELECT $1::regtype', [type]);
+    definitions.push(`${quoteName(name)} ${type}`);
+  }
+  const table = quoteTable(target);
+  await connection.query(
+    `CREATE TABLE ${table} (${definitions}, PRIMARY KEY (${nameList(target.keys)}))`,
+  );
+  await connection.query(`COMMENT ON TABLE ${table} IS '${OWN_TABLE_MARK}'`);
+  return describeTable(connection, target);
+}

@@ -1,0 +1,58 @@
+/**
+ * Tells Python parts where the transactions of a source end, so that a table sink gets each of them whole.
+ *
+ * 1. Blocks say that a transaction is open, and only a marker says that it has ended. So a block may be cut anywhere.
+ * 2. A marker is logged in the same entry as the position after the commit.
+ * 3. Only a stage with one task gets the marks, because the results of several tasks are interleaved.
+ */
+import type { SourceRecords } from '../../connectors/index.ts';
+import { type JobPlan, sourceReaders, stageOf, transactionalOutputs } from '../../job/index.ts';
+import type { RoutedBlock } from '../../kernels/index.ts';
+import {
+  isMarker,
+  markerBlock,
+  noticeOf,
+  type SplitNotice,
+  withNotice,
+  withoutNotice,
+} from '../../tuples/index.ts';
+import type { ChannelPort } from '../channels/output-port.ts';
+
+export class TransactionMarks {
+  readonly #source: number;
+  /** The ports that get marks (3). */
+  readonly #consumers: readonly number[];
+
+  constructor(plan: JobPlan, source: number, ports: readonly Pick<ChannelPort, 'toStage'>[]) {
+    const stages = sourceReaders(plan.spec.stages, source).filter(
+      (stage) => stageOf(plan, stage).tasks === 1 && transactionalOutputs(plan, stage).size > 0,
+    );
+    this.#source = source;
+    this.#consumers = ports.flatMap(({ toStage }, port) => (stages.includes(toStage) ? port : []));
+  }
+
+  get isUsed(): boolean {
+    return this.#consumers.length > 0;
+  }
+
+  /** `blocks`, which are those of `step`, with their marks. `line` is the number of the first record. */
+  mark(blocks: readonly RoutedBlock[], step: SourceRecords, line: number): readonly RoutedBlock[] {
+    const { transaction } = step;
+    if (transaction === undefined || !this.isUsed) return blocks;
+    const { beginsSnapshot, hasEnded, types } = transaction;
+    const markers = (notice: SplitNotice): RoutedBlock[] =>
+      this.#consumers.map((consumer) => {
+        return { consumer, count: 1, bytes: markerBlock(notice, { source: this.#source, line }) };
+      });
+    const marked = blocks.map((block) => {
+      if (!this.#consumers.includes(block.consumer) || isMarker(block.bytes)) return block;
+      const notice = { ...noticeOf(block.bytes), transaction: 'open', types } as const;
+      return { ...block, bytes: withNotice(withoutNotice(block.bytes), notice) };
+    });
+    return [
+      ...(beginsSnapshot ? markers({ transaction: 'snapshot' }) : []),
+      ...marked,
+      ...(hasEnded ? markers({ transaction: 'end' }) : []),
+    ];
+  }
+}
