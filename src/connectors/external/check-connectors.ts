@@ -80,7 +80,9 @@ export async function checkConnectors(
   const { spec } = job;
   guaranteesOf(spec);
   const notes: string[] = [];
-  const note = (text: string): void => void notes.push(text);
+  const note = (text: string): void => {
+    if (!notes.includes(text)) notes.push(text);
+  };
   const checkedSource = async (source: SourceSpec, i: number): Promise<SourceSpec> => {
     const bound = boundSource(job, i);
     if (bound === null) return source;

@@ -53,12 +53,24 @@ function parseHttpDate(text: string): number | null {
 }
 
 /**
- * The error for a request that got no response. Only an untrusted certificate is permanent.
- * @param remedy what to do about such a certificate
+ * The error for a request that got no complete response. The server is down only if no connection could be made: one
+ * that accepts connections and then drops them may do so for this request every time.
+ * @param remedy what to do about an untrusted certificate
+ * @param route added to the reason
  */
-export function socketFailure(context: Context, error: unknown, remedy: string): Fault {
-  const { code = '' } = error as NodeJS.ErrnoException;
-  const reason = reasonOf(error).split('\n', 1)[0] || code;
-  if (!CERTIFICATE_ERROR.test(code)) return unavailable(context, reason, error);
-  return failed(context, `its certificate is not trusted (${reason}); ${remedy}`, error);
+export function socketFailure(context: Context, error: unknown, remedy: string, route = ''): Fault {
+  const { code = '', syscall } = error as NodeJS.ErrnoException;
+  const reason = (reasonOf(error).split('\n', 1)[0] || code) + route;
+  if (CERTIFICATE_ERROR.test(code)) {
+    return failed(context, `its certificate is not trusted (${reason}); ${remedy}`, error);
+  }
+  // An AggregateError stands for all addresses of a host. ETIMEDOUT and EHOSTUNREACH mean that a machine has vanished.
+  const isDown =
+    syscall === 'connect' ||
+    syscall === 'getaddrinfo' ||
+    error instanceof AggregateError ||
+    /^E(?:TIMEDOUT|HOSTUNREACH|NETUNREACH)$/.test(code);
+  if (isDown) return unavailable(context, reason, error);
+  const problem = code.startsWith('HPE_') ? `its answer is not valid HTTP: ${reason}` : reason;
+  return temporary(context, problem, { cause: error });
 }

@@ -17,8 +17,8 @@ import https from 'node:https';
 import net from 'node:net';
 import type { Duplex } from 'node:stream';
 import tls from 'node:tls';
-import { type Clock, type Fault, isFault, reasonOf } from '../../core/index.ts';
-import { temporary, unavailable } from './errors.ts';
+import { type Clock, type Fault, isFault } from '../../core/index.ts';
+import { unavailable } from './errors.ts';
 import { socketFailure, statusFailure } from './http-failures.ts';
 import { addressOf, type ProxyContext, type ProxyServer, proxyFor } from './proxy-settings.ts';
 
@@ -49,7 +49,7 @@ export class HttpTransport {
     setMaxListeners(0, this.#closed.signal); // one for each request in flight
   }
 
-  /** Starts a request, which the caller ends. @throws CONNECTOR_FAILED if the proxy setting is unusable */
+  /** Starts a request, which the caller ends. */
   request(url: URL, { method, headers }: RequestHead): ClientRequest {
     const proxy = proxyFor(this.#context, url);
     const { signal } = this.#closed;
@@ -91,16 +91,10 @@ export class HttpTransport {
    */
   failureOf(error: unknown, remedy: string, url?: URL): Fault {
     if (isFault(error)) return error;
-    const { code = '' } = error as NodeJS.ErrnoException;
     const proxy = url === undefined ? null : proxyFor(this.#context, url);
     const route =
       proxy === null ? '' : `, using the proxy ${proxy.url.host} from ${proxy.variable}`;
-    const reason = `${reasonOf(error).split('\n', 1)[0] || code}${route}`;
-    if (code.startsWith('HPE_')) {
-      return temporary(this.#context, `its answer is not valid HTTP: ${reason}`, { cause: error });
-    }
-    const described = Object.assign(new Error(reason, { cause: error }), { code });
-    return socketFailure(this.#context, described, remedy);
+    return socketFailure(this.#context, error, remedy, route);
   }
 
   /** Fails pending and later requests. */
@@ -132,7 +126,7 @@ export class HttpTransport {
     });
     return new Promise((opened, reject) => {
       request.on('error', reject);
-      request.on('timeout', () => request.destroy(new Error('no answer to CONNECT')));
+      request.on('timeout', () => request.destroy(unavailable(this.#context, `the proxy ${proxy.url.host} did not answer`)));
       request.on('connect', ({ statusCode: status = 0, headers }, socket) => {
         if (status >= 200 && status < 300) return opened(socket.setTimeout(0));
         socket.destroy();

@@ -1,11 +1,12 @@
 /** Chooses the proxy for a URL from the usual environment variables. `NO_PROXY` is read as curl reads it, plus ports. */
 import net from 'node:net';
 import { unescape as percentDecode } from 'node:querystring';
-import { failed } from './errors.ts';
 
 export interface ProxyContext {
   readonly url: string;
   readonly env: Readonly<Record<string, string | undefined>>;
+  /** Only at submission. */
+  readonly note?: (text: string) => void;
 }
 
 export interface ProxyServer {
@@ -29,7 +30,7 @@ export function addressOf(url: URL): { readonly host: string; readonly port: num
   return { host: url.hostname.replace(/^\[|\]$/g, ''), port };
 }
 
-/** Null for a direct connection. @throws CONNECTOR_FAILED if the variable that applies is unusable */
+/** Null for a direct connection. A variable that names no HTTP proxy is meant for other programs, so it only gets a note. */
 export function proxyFor(context: ProxyContext, target: URL): ProxyServer | null {
   const setting = settingOf(context, target.protocol === 'https:' ? 'https_proxy' : 'http_proxy');
   if (setting === null) return null;
@@ -44,8 +45,10 @@ export function proxyFor(context: ProxyContext, target: URL): ProxyServer | null
   // A proxy on another machine would connect to its own loopback interface.
   if (isLoopback(target) && (url === null || !isLoopback(url))) return null;
   if (url === null) {
-    const remedy = `set it to http://HOST:PORT, or add ${target.hostname} to NO_PROXY`;
-    throw failed(context, `${variable} is not the URL of an HTTP or HTTPS proxy; ${remedy}`);
+    context.note?.(
+      `${variable} is not the URL of an HTTP or HTTPS proxy, so ${target.hostname} is reached directly`,
+    );
+    return null;
   }
   return { url: new URL(url.origin), variable, ...credentialsOf(url) };
 }

@@ -143,7 +143,7 @@ function problemOf({ tls, sasl, registry, keyFormat, valueFormat }: CommonOption
     const format = [keyFormat, valueFormat].find(isSchemaFormat);
     return format === undefined ? null : `the format ${format} needs registry.url`;
   }
-  if (!/^https?:\/\/[^?#@]+$/.test(registry.url) || !URL.canParse(registry.url)) {
+  if (!/^https?:\/\/[^?#@]+$/i.test(registry.url) || !URL.canParse(registry.url)) {
     return 'write registry.url as http(s)://HOST[:PORT], and credentials as registry.user and registry.password';
   }
   return (registry.user === undefined) === (registry.password === undefined)

@@ -1,7 +1,7 @@
 /** A client for the REST API of Confluent's schema registry, which Karapace, Redpanda and Apicurio offer too. */
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
 import { isFault, present } from '../../core/index.ts';
-import { failed, timedOut } from '../external/errors.ts';
+import { failed, timedOut, unavailable } from '../external/errors.ts';
 import { socketFailure, statusFailure } from '../external/http-failures.ts';
 import { retrying } from '../external/outage.ts';
 import { readSecret } from '../external/secrets.ts';
@@ -126,13 +126,13 @@ export class SchemaRegistry {
       ...(password && { auth: `${user}:${await readSecret(context, password)}` }),
       ...(ca && { ca: await readCertificate(context, ca) }),
     };
-    const get = url.startsWith('https:') ? kafka().httpsGet : kafka().httpGet;
+    const get = /^https:/i.test(url) ? kafka().httpsGet : kafka().httpGet;
     const response = await new Promise<IncomingMessage>((resolve, reject) => {
       const request = get(url, options, resolve).on('error', reject);
       request.on('timeout', () => {
         const isConnected = request.socket?.connecting === false;
         const silence = timedOut(context, `the schema registry did not answer ${url}`);
-        request.destroy(isConnected ? silence : new Error('the connection timed out'));
+        request.destroy(isConnected ? silence : unavailable(context, `cannot connect to ${url} in time`));
       });
     });
     const chunks: Buffer[] = [];

@@ -2,12 +2,11 @@
 import { createHash } from 'node:crypto';
 import { setMaxListeners } from 'node:events';
 import { fault } from '../../core/index.ts';
-import { asRetryable, failed, temporary, timedOut } from '../external/errors.ts';
-import { socketFailure } from '../external/http-failures.ts';
+import { asRetryable, failed, temporary } from '../external/errors.ts';
 import { retrying } from '../external/outage.ts';
 import { awsLibrary, findServer, type S3Context, type Server } from './aws-settings.ts';
 import { CredentialCache } from './credentials.ts';
-import { HttpConnections, type HttpResponse, IncompleteResponse } from './http-exchange.ts';
+import { HttpConnections, type HttpResponse } from './http-exchange.ts';
 import { keyProblem, parseS3Url, REGION } from './options.ts';
 import {
   errorCode,
@@ -46,7 +45,7 @@ export interface Listing {
 export class Bucket {
   readonly #context: S3Context;
   readonly #name: string;
-  readonly #connections = new HttpConnections();
+  readonly #connections: HttpConnections;
   readonly #signingKeys = new Map<string, ArrayBuffer>();
   readonly #credentials: CredentialCache;
   readonly #closing = new AbortController();
@@ -54,6 +53,7 @@ export class Bucket {
 
   constructor(context: S3Context, server: Server) {
     this.#context = { ...context, signal: this.#closing.signal };
+    this.#connections = new HttpConnections(this.#context);
     this.#credentials = new CredentialCache(this.#context);
     setMaxListeners(0, this.#closing.signal); // one for each request that is pausing
     this.#name = parseS3Url(context.url).bucket;
@@ -218,21 +218,8 @@ export class Bucket {
     // Without this, Google Cloud Storage decompresses an object and ignores the range. Proxies alter it, so it is not signed.
     const asStored = 'range' in headers ? { 'accept-encoding': 'gzip' } : {};
     const bytesMax = Math.max(bytes, DOCUMENT_BYTES_MAX);
-    return this.#connections
-      .send({ method, url, headers: { ...signed, ...asStored }, body, bytesMax })
-      .catch((error: unknown) => {
-        if (!(error instanceof IncompleteResponse)) {
-          throw socketFailure(
-            this.#context,
-            error,
-            'set NODE_EXTRA_CA_CERTS to the file of its authority',
-          );
-        }
-        throw (error.isTimeout ? timedOut : temporary)(
-          this.#context,
-          `${url.host}: ${error.message}`,
-        );
-      });
+    const sent = { ...signed, ...asStored };
+    return this.#connections.send({ method, url, headers: sent, body, bytesMax });
   }
 
   async #signed(

@@ -1,9 +1,12 @@
 /** One HTTP request. `fetch` is not used, because it decompresses objects that have a `Content-Encoding`. */
-import http from 'node:http';
-import https from 'node:https';
+import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
+import { temporary, timedOut, unavailable } from '../external/errors.ts';
+import { HttpTransport } from '../external/http-transport.ts';
+import type { S3Context } from './aws-settings.ts';
 
 /** How long the server may be silent. */
 const SILENCE_MS = 30_000;
+const CERTIFICATE_REMEDY = 'set NODE_EXTRA_CA_CERTS to the file of its authority';
 
 export interface HttpRequest {
   readonly method: string;
@@ -16,47 +19,37 @@ export interface HttpRequest {
 
 export interface HttpResponse {
   readonly status: number;
-  readonly headers: http.IncomingHttpHeaders;
+  readonly headers: IncomingHttpHeaders;
   readonly body: Buffer;
   /** True if it was longer than `bytesMax`. */
   readonly isCut: boolean;
 }
 
-/** The server accepted the connection, but sent no complete response. */
-export class IncompleteResponse extends Error {
-  readonly isTimeout: boolean;
-
-  constructor(message: string, { isTimeout = false } = {}) {
-    super(message);
-    this.isTimeout = isTimeout;
-  }
-}
-
 export class HttpConnections {
-  #agent: http.Agent | null = null;
-  #isClosed = false;
+  readonly #context: S3Context;
+  readonly #transport: HttpTransport;
 
-  /** Rejects if no complete response arrives. Every request must be safe to repeat. */
+  constructor(context: S3Context) {
+    this.#context = context;
+    this.#transport = new HttpTransport(context, { timeoutMs: SILENCE_MS });
+  }
+
+  /** Every request must be safe to repeat. @throws as the failure policy says, if no complete response arrives */
   send(request: HttpRequest): Promise<HttpResponse> {
-    if (this.#isClosed) return Promise.reject(new Error('the connection was closed'));
     const { method, url, headers, body, bytesMax } = request;
-    const client = url.protocol === 'https:' ? https : http;
-    this.#agent ??= new client.Agent({ keepAlive: true });
-    const options = { method, headers, agent: this.#agent, timeout: SILENCE_MS };
+    const context = this.#context;
     return new Promise((resolve, reject) => {
       let isAnswered = false;
-      const outgoing = client.request(url, options, (incoming) => {
+      const outgoing = this.#transport.request(url, { method, headers });
+      outgoing.on('response', (incoming) => {
         isAnswered = true;
         readResponse(incoming, bytesMax).then(resolve, () =>
-          reject(new IncompleteResponse('the response was cut off')),
+          reject(temporary(context, `${url.host}: the response was cut off`)),
         );
       });
       outgoing.on('timeout', () => {
-        const message = `no answer within ${SILENCE_MS / 1000} s`;
-        const isConnected = outgoing.socket?.connecting === false;
-        reject(
-          isConnected ? new IncompleteResponse(message, { isTimeout: true }) : new Error(message),
-        );
+        const classify = outgoing.socket?.connecting === false ? timedOut : unavailable;
+        reject(classify(context, `${url.host}: no answer within ${SILENCE_MS / 1000} s`));
         isAnswered = true;
         outgoing.destroy();
       });
@@ -64,21 +57,20 @@ export class HttpConnections {
         if (isAnswered) return; // reported above
         // The server may have closed an idle connection just as it was used again.
         if (outgoing.reusedSocket && error.code === 'ECONNRESET') resolve(this.send(request));
-        else reject(error);
+        else reject(this.#transport.failureOf(error, CERTIFICATE_REMEDY, url));
       });
       outgoing.end(body);
     });
   }
 
-  /** Fails the pending requests. */
+  /** Fails pending and later requests. */
   close(): void {
-    this.#isClosed = true;
-    this.#agent?.destroy();
+    this.#transport.close();
   }
 }
 
 async function readResponse(
-  incoming: http.IncomingMessage,
+  incoming: IncomingMessage,
   bytesMax: number,
 ): Promise<HttpResponse> {
   const chunks: Buffer[] = [];

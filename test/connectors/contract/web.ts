@@ -5,7 +5,7 @@ import type { AddressInfo } from 'node:net';
 import { buffer } from 'node:stream/consumers';
 import { systemClock } from '../../../src/core/index.ts';
 import type { Pipeline, Subject } from './rules.ts';
-import { fileTo, idOf, lineOf, startGate, type Tools, toFile } from './tools.ts';
+import { fileTo, idOf, lineOf, type Tools, toFile } from './tools.ts';
 
 interface Answer {
   readonly status: number;
@@ -50,9 +50,19 @@ function statusRules(
   };
   return {
     async down(tools) {
-      const { jobAt, port } = await serve(tools, system);
-      const gate = await startGate(tools.t, port);
-      return { ...jobAt(gate.port), ...gate };
+      const { mock, jobAt, port } = await serve(tools, system);
+      let tries = 0;
+      const refuse = (): Answer => {
+        tries += 1;
+        return { status: 502 };
+      };
+      return {
+        ...jobAt(port),
+        begin: () => Object.assign(mock, { refuse }),
+        end: () => Object.assign(mock, { refuse: () => null }),
+        tries: () => tries,
+        cause: /answered .*502/,
+      };
     },
     temporary: answering(500),
     permanent: answering(403),

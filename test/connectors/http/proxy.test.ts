@@ -1,4 +1,4 @@
-/** Downloads and webhooks through a proxy on loopback. */
+/** Downloads, webhooks and S3 through a proxy on loopback. */
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import http, { type IncomingMessage, type ServerResponse } from 'node:http';
@@ -9,10 +9,12 @@ import test, { type ExecutionContext } from 'ava';
 import { asRetryable } from '../../../src/connectors/external/errors.ts';
 import { proxyFor } from '../../../src/connectors/external/proxy-settings.ts';
 import { Client } from '../../../src/connectors/http/client.ts';
+import { Bucket } from '../../../src/connectors/s3/bucket.ts';
 import { Place, same } from '../../e2e/helpers/place.ts';
 import { rainstorm } from '../../helpers/processes.ts';
 import { testUnless } from '../../helpers/skip.ts';
 import { tmpDir } from '../../helpers/tmp-dir.ts';
+import { KEYS, contextOf as s3Context } from '../s3/context.ts';
 import {
   contextOf,
   downloaded,
@@ -68,9 +70,14 @@ test('the variables choose a proxy by scheme, and NO_PROXY lists the exceptions'
   t.is(chosen('http://a.test', { ...both, http_proxy: 'lower.test' }), 'http://lower.test');
   t.is(chosen('https://a.test', { HTTP_PROXY: 'plain.test' }), null);
   t.is(chosen('http://localhost:8080', both), null);
-  t.throws(() => chosen('http://a.test', { http_proxy: 'socks5://me:pw@b.test' }), {
-    message: /^(?!.*pw@).*http_proxy is not the URL of an HTTP or HTTPS proxy/,
-  });
+  for (const http_proxy of ['socks5://me:pw@b.test', 'http://:']) {
+    const notes: string[] = [];
+    const context = { url: '', env: { http_proxy }, note: (text: string) => notes.push(text) };
+    t.is(proxyFor(context, new URL('http://a.test')), null);
+    t.deepEqual(notes, [
+      'http_proxy is not the URL of an HTTP or HTTPS proxy, so a.test is reached directly',
+    ]);
+  }
   const exceptions: [list: string, direct: string, proxied: string][] = [
     ['x.test, A.test', 'http://sub.a.test', 'http://nota.test'],
     ['.a.test', 'http://a.test.', 'http://a.test.b.test'],
@@ -182,3 +189,32 @@ testUnless(
     t.regex(await failureOf(`${url}silent`, { ca, timeout: '300ms' }), /no answer/);
   },
 );
+
+test('S3 requests go through the proxy, signed for the server', async (t) => {
+  const [server, proxy] = [await startReceiver(t), await startProxy(t)];
+  server.answer = (_, response) => {
+    response.writeHead(206).end('abc');
+    return null;
+  };
+  const endpoint = server.url('');
+  const env = { ...KEYS, HTTP_PROXY: `${LOGIN}@${proxy.host}` };
+  const bucket = await Bucket.find(s3Context(env, { endpoint }));
+  t.teardown(() => bucket.close());
+  t.is(String(await bucket.read({ key: 'day=1/a', size: 3, etag: '"1"' }, 0, 3)), 'abc');
+  t.deepEqual(proxy.seen, [`GET ${endpoint}/test/day%3D1/a`]);
+  t.is(server.requests[0].headers.host, new URL(endpoint).host);
+});
+
+test('only a server that accepts no connection counts as down', async (t) => {
+  const kindOf = async (url: string) => {
+    const client = await Client.open(contextOf(t, url, {}));
+    return asRetryable(await t.throwsAsync(client.send({ method: 'GET' })))?.kind;
+  };
+  const answering = (accept: (socket: net.Socket) => void) =>
+    listen(t, http.createServer().on('connection', accept));
+  t.is(await kindOf(`http://127.0.0.1:${await freePort()}`), 'unavailable');
+  t.is(await kindOf(`http://${await answering((s) => s.end())}`), 'temporary');
+  const reset = await answering((s) => s.once('data', () => s.resetAndDestroy()));
+  t.is(await kindOf(`http://${reset}`), 'temporary');
+  t.is(await kindOf(`https://${await answering(() => undefined)}`), 'temporary', 'without TLS');
+});
