@@ -18,7 +18,7 @@ export const LOCAL_PATH_BYTES_MAX = 4096;
 
 const HYDFS_PREFIX = 'hydfs:';
 const PIPE = '-';
-const URL_SCHEME = /^(?:(?!hydfs:)([a-z][a-z0-9+.-]*):\/\/|(sqlite):)/;
+const URL_SCHEME = /^(?:(?!hydfs:)([a-z][a-z0-9+.-]*):\/\/|(sqlite):)/i;
 /** The host may be followed by a port, but a user by nothing. A password may contain slashes. */
 const USER_AND_PASSWORD = /^([^/]*\/\/[^/:?[]*:)(?:[^/]*|(?!\d+[,/?])[^@]*)@/;
 const SECRET_PARAMETER =
@@ -39,10 +39,10 @@ export function isPipe(text: string): boolean {
   return text === PIPE;
 }
 
-/** The scheme of a connector's URL, such as `kafka`; null for any other location (L1). */
+/** The scheme of a connector's URL in lower case, such as `kafka`; null for any other location (L1). */
 export function urlScheme(text: string): string | null {
   const found = URL_SCHEME.exec(text);
-  return found === null ? null : (found[1] ?? found[2]);
+  return found === null ? null : (found[1] ?? found[2]).toLowerCase();
 }
 
 /** Call it before `text` is stored or shown. @throws URL_PASSWORD, which does not repeat the password */

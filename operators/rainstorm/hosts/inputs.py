@@ -30,7 +30,8 @@ _has_read_stdin: list[bool] = []
 
 
 def needs_engine(path: str) -> bool:
-    return '://' in path or path.startswith(('hydfs:', 'sqlite:')) or path.lower().endswith('.parquet')
+    lower = path.lower()
+    return '://' in path or path.startswith('hydfs:') or lower.startswith('sqlite:') or lower.endswith('.parquet')
 
 
 def files_of(path: str) -> list[str]:

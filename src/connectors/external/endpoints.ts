@@ -116,7 +116,7 @@ export function secretVariables(spec: Job['spec']): string[] {
 /** The usual secret variables of the connectors whose URLs occur in `text`. */
 export function usualSecretVariables(text: string): string[] {
   return connectors
-    .filter(({ schemes }) => schemes.some((scheme) => text.includes(`${scheme}://`)))
+    .filter(({ schemes }) => schemes.some((scheme) => text.toLowerCase().includes(`${scheme}://`)))
     .flatMap(({ secretVariables = [] }) => secretVariables);
 }
 

@@ -126,7 +126,9 @@ export class HttpTransport {
     });
     return new Promise((opened, reject) => {
       request.on('error', reject);
-      request.on('timeout', () => request.destroy(unavailable(this.#context, `the proxy ${proxy.url.host} did not answer`)));
+      request.on('timeout', () =>
+        request.destroy(unavailable(this.#context, `the proxy ${proxy.url.host} did not answer`)),
+      );
       request.on('connect', ({ statusCode: status = 0, headers }, socket) => {
         if (status >= 200 && status < 300) return opened(socket.setTimeout(0));
         socket.destroy();

@@ -43,7 +43,8 @@ function tagged<Spec extends SourceSpec | SinkSpec>(spec: Spec, role: Role): Spe
   const connector = connectorFor(spec.file, scheme, role);
   const schema = connector[role]?.options ?? z.strictObject({});
   const own = Object.keys(schema.shape);
-  const { url, options: query } = splitUrl(spec.file, (name) => {
+  const text = scheme + spec.file.slice(scheme.length);
+  const { url, options: query } = splitUrl(text, (name) => {
     return connector.keepsQuery !== true || own.includes(name) || name === 'again';
   });
   const written = spec.connector?.options ?? {};

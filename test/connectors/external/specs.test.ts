@@ -106,3 +106,9 @@ rainstorm.run()
   t.deepEqual([...new Set(await seenBy('LOOKUP'))], ['None']);
   t.is((await seenBy("'out.txt'")).at(-1), 'secret');
 });
+
+test('the scheme of a URL may be in any case, and the rest keeps its case', (t) => {
+  t.deepEqual(jobWith({ url: 'S3://lake/Out/' }).sink, jobWith({ url: 's3://lake/Out/' }).sink);
+  t.is(jobWith({ url: 'SQLite:A.db/T' }).sink.file, 'sqlite:A.db/T');
+  t.throws(() => refusePassword('POSTGRES://app:pw@db/shop/t'), { code: 'URL_PASSWORD' });
+});
