@@ -4,7 +4,7 @@
  * The client library has a codec too, but it checks no CRC, decompresses a whole response at once, cannot
  * repeat a header name, and encodes seven times more slowly.
  */
-import { humanBytes } from '../../core/index.ts';
+import { humanBytes, reasonOf } from '../../core/index.ts';
 import { type Bytes, copyBytes } from '../../kernels/index.ts';
 import type { ResultBlock } from '../result-block.ts';
 import { DECOMPRESSED_BYTES_MAX, decompress } from './decompress.ts';
@@ -209,7 +209,7 @@ export class BatchReader {
     const records = batch.bytes.subarray(AT.records);
     this.left = batch.bytes.readInt32BE(AT.count);
     this.#batch = batch;
-    const plain = this.left === 0 ? records : decompress(attributes & CODEC_BITS, records);
+    const plain = this.left === 0 ? records : decompressed(batch, attributes & CODEC_BITS, records);
     this.#isOversized = plain === null;
     this.#cursor = plain === null ? standInFor(batch, this.left) : new Cursor(plain);
     this.#hasOwnTime = (attributes & LOG_APPEND_TIME) === 0;
@@ -220,6 +220,15 @@ export class BatchReader {
     const message = new StoredMessage(this.#cursor, this.#batch, this.#hasOwnTime);
     message.isOversized = this.#isOversized;
     return message;
+  }
+}
+
+function decompressed({ firstOffset }: Batch, codec: number, records: Buffer): Buffer | null {
+  try {
+    return decompress(codec, records);
+  } catch (error) {
+    const problem = `the batch at offset ${firstOffset} cannot be decompressed (${reasonOf(error)})`;
+    throw new UnreadableBatch(problem, { cause: error });
   }
 }
 

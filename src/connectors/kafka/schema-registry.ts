@@ -132,7 +132,9 @@ export class SchemaRegistry {
       request.on('timeout', () => {
         const isConnected = request.socket?.connecting === false;
         const silence = timedOut(context, `the schema registry did not answer ${url}`);
-        request.destroy(isConnected ? silence : unavailable(context, `cannot connect to ${url} in time`));
+        request.destroy(
+          isConnected ? silence : unavailable(context, `cannot connect to ${url} in time`),
+        );
       });
     });
     const chunks: Buffer[] = [];
