@@ -7,6 +7,7 @@ import type { ConnectorContext } from '../connector.ts';
 import { failed, invalid } from '../external/errors.ts';
 import { loadLibrary } from '../external/library.ts';
 import { type ConnectionOptions, isEndpoint, REGION } from './options.ts';
+import { literalSettings } from './profile-sections.ts';
 
 export type S3Context = Pick<
   ConnectorContext<ConnectionOptions, unknown>,
@@ -101,7 +102,8 @@ export async function readProfile(context: S3Context): Promise<Profile> {
   }
   const sections = await awsLibrary().parseKnownFiles(location);
   const section = Object.hasOwn(sections, location.profile) ? sections[location.profile] : null;
-  if (chosen && section === null) {
+  const literal = await literalSettings(location);
+  if (chosen && section === null && Object.keys(literal).length === 0) {
     throw failed(
       context,
       `there is no AWS profile '${chosen}'; check ~/.aws/config and ~/.aws/credentials`,
@@ -109,5 +111,7 @@ export async function readProfile(context: S3Context): Promise<Profile> {
   }
   // The command line ignores the case of names, and the SDK does not.
   const entries = Object.entries(section ?? {}).map(([name, value]) => [name.toLowerCase(), value]);
-  return { location, sections, settings: Object.fromEntries(entries) };
+  const settings = { ...literal, ...Object.fromEntries(entries) };
+  if (literal.credential_process) settings.credential_process = literal.credential_process;
+  return { location, sections, settings };
 }

@@ -13,6 +13,7 @@ import {
   type S3Context,
   type Section,
 } from './aws-settings.ts';
+import { runCredentialProcess } from './credential-process.ts';
 
 export interface Credentials {
   readonly accessKeyId: string;
@@ -171,6 +172,11 @@ function profileProvider(context: S3Context, profile: Profile, region: string): 
   if (!PROFILE_SOURCES.some((setting) => setting in settings)) {
     if (!('aws_access_key_id' in settings)) return null;
     throw failed(context, `${name} has a key id but no aws_secret_access_key; add it`);
+  }
+  const { credential_process: command, role_arn: role } = settings;
+  if (command !== undefined && role === undefined) {
+    // A little longer than the caller waits, so that its message about the delay is the one that is shown.
+    return { name, provide: () => runCredentialProcess(context, command, PROVIDER_MS + 1000) };
   }
   const source = sourceProfile(profile);
   // The SDK honors this variable only in its default chain.

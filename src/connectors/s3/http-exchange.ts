@@ -69,10 +69,7 @@ export class HttpConnections {
   }
 }
 
-async function readResponse(
-  incoming: IncomingMessage,
-  bytesMax: number,
-): Promise<HttpResponse> {
+async function readResponse(incoming: IncomingMessage, bytesMax: number): Promise<HttpResponse> {
   const chunks: Buffer[] = [];
   let length = 0;
   for await (const chunk of incoming as AsyncIterable<Buffer>) {

@@ -186,3 +186,21 @@ test.serial('the endpoint and the region follow the order of the AWS command lin
   t.like(await server({ ...lab, AWS_IGNORE_CONFIGURED_ENDPOINT_URLS: 'true' }), { endpoint: null });
   await t.throwsAsync(server({ AWS_PROFILE: 'broken' }), { message: /\[services missing\]/ });
 });
+
+test.serial('profiles that the SDK cannot read work as in earlier releases', async (t) => {
+  const keys = 'aws_secret_access_key = s\naws_access_key_id';
+  const HOME = home(
+    t,
+    [
+      `[profile data team]\nregion = eu-north-1\n${keys} = config`,
+      `[profile "büro 2"]\n${keys} = quoted`,
+      `[profile tool]\ncredential_process = true ; echo '{"AccessKeyId":"'$WHO'","SecretAccessKey":"s"}'`,
+    ],
+    `[my keys]\n${keys} = file`,
+  );
+  t.is(await keyId({ HOME, AWS_PROFILE: 'data team' }), 'config');
+  t.is((await findServer(contextOf({ HOME, AWS_PROFILE: 'data team' }))).region, 'eu-north-1');
+  t.is(await keyId({ HOME, AWS_PROFILE: 'büro 2' }), 'quoted');
+  t.is(await keyId({ HOME, AWS_PROFILE: 'my keys' }), 'file');
+  t.is(await keyId({ HOME, AWS_PROFILE: 'tool', WHO: 'process' }), 'process');
+});
