@@ -2,6 +2,9 @@
  * Converts between Protobuf and JSON. In the registry's wire format, the data begins with message indexes, which say
  * which message of the file it is: a count and that many positions, from the top level inward, all as zigzag varints.
  * A count of zero stands for the first message.
+ *
+ * Positions count the messages in the registered text, as in Confluent's Java client. Clients that count in the compiled
+ * descriptor also count a hidden message for each `map<>` field, so behind one they name the wrong message.
  */
 import type { Field, NamespaceBase, Reader, Type } from 'protobufjs';
 import { reasonOf } from '../../core/index.ts';
@@ -19,6 +22,8 @@ const FIELDS_MAX = 1_000_000;
 interface Declared {
   readonly type: Type;
   readonly indexes: readonly number[];
+  /** It is nested in a message with a `map<>` field. */
+  readonly isAmbiguous: boolean;
 }
 
 export class ProtobufSchema implements DataSchema {
@@ -58,7 +63,8 @@ export class ProtobufSchema implements DataSchema {
     if (data.length > DATA_BYTES_MAX) throw new BadData('is larger than 8 MiB');
     return asBadData(() => {
       const reader = this.#readerOf(data);
-      const type = this.#typeAt(reader);
+      const { type, isAmbiguous } = this.#declaredAt(reader);
+      if (isAmbiguous) checkFields(type, data.subarray(reader.pos));
       this.#fieldsLeft = FIELDS_MAX;
       return new ProtobufJson().message(type, type.decode(reader));
     });
@@ -79,13 +85,13 @@ export class ProtobufSchema implements DataSchema {
     });
   }
 
-  #typeAt(reader: Reader): Type {
+  #declaredAt(reader: Reader): Declared {
     const count = reader.sint32();
     if (count < 0 || count > this.#declared.size) throw new Error('invalid message indexes');
     const key = count === 0 ? '0' : Array.from({ length: count }, () => reader.sint32()).join();
     const found = this.#declared.get(key);
     if (found === undefined) throw new Error(`no message has the indexes [${key}]`);
-    return found.type;
+    return found;
   }
 
   /** Two bytes can stand for a nested message with hundreds of fields. */
@@ -134,11 +140,32 @@ function protojsonNumber(text: string): number | string {
   return isRounded || !Number.isFinite(value) ? text : value;
 }
 
-function declaredIn(parent: NamespaceBase, path: readonly number[]): Declared[] {
+function declaredIn(parent: NamespaceBase, path: readonly number[], isShifted = false): Declared[] {
+  const isAmbiguous = isShifted || (isMessage(parent) && parent.fieldsArray.some(({ map }) => map));
   return parent.nestedArray.filter(isMessage).flatMap((type, index) => {
     const indexes = [...path, index];
-    return [{ type, indexes }, ...declaredIn(type, indexes)];
+    return [{ type, indexes, isAmbiguous }, ...declaredIn(type, indexes, isAmbiguous)];
   });
+}
+
+/** Decoding would skip the fields of another message, and yield defaults. */
+function checkFields(type: Type, data: Buffer): void {
+  const { Reader, types } = schemaLibraries().protobuf;
+  const scalars: Readonly<Record<string, number | undefined>> = types.basic;
+  for (const reader = Reader.create(data); reader.pos < reader.len; ) {
+    const tag = reader.uint32();
+    const [id, wireType] = [tag >>> 3, tag & 7];
+    const field: Field | undefined = type.fieldsById[id];
+    const own = isMessage(field?.resolvedType) ? [2, 3] : [scalars[field?.type] ?? 0];
+    const fits = own.includes(wireType) || ((field?.repeated || field?.map) && wireType === 2);
+    if (field === undefined || !fits) {
+      const cause = 'the producer may number nested messages differently after a map field';
+      throw new BadData(
+        `has a field ${id} that does not fit ${type.fullName.slice(1)}; ${cause}, so declare the message at the top level`,
+      );
+    }
+    reader.skipType(wireType);
+  }
 }
 
 function typesIn(parent: NamespaceBase): Type[] {

@@ -188,3 +188,18 @@ test('a result is validated against its JSON Schema, in every draft', (t) => {
     refuses(t, () => writer.fromJson('{"cost":1}'), /additional properties cost/);
   }
 });
+
+test('Protobuf messages are numbered as in the registered text, also beside a map', (t) => {
+  const nested = 'message Paid { int32 cents = 1; } message Sent { string city = 1; }';
+  const schema = (map: string) =>
+    new ProtobufSchema(`syntax = "proto3"; message Order { ${map} ${nested} }`);
+  const short = schema('map<string, int32> tags = 1;');
+  t.is(short.toJson(hex('04 00 00 0807')), '{"cents":7}');
+  t.is(short.toJson(hex('04 00 02 0a0161')), '{"city":"a"}');
+  // Paid, from a client that counts the map's entry type.
+  refuses(t, () => short.toJson(hex('04 00 02 0807')), /field 1 that does not fit Order.Sent/);
+  refuses(t, () => short.toJson(hex('04 00 02 1007')), /field 2 that does not fit Order.Sent/);
+  const compiled = schema(`repeated TagsEntry tags = 1;
+    message TagsEntry { option map_entry = true; string key = 1; int32 value = 2; }`);
+  t.is(compiled.toJson(hex('04 00 02 0807')), '{"cents":7}');
+});
