@@ -52,6 +52,11 @@ export const sourceFaults = {
     exit: 2,
     says: 'cannot read {source}: {table} is a table in the {format} format, whose files include deleted and outdated rows; export the table as plain Parquet, and read that',
   },
+  SOURCE_TABLE_FOLLOWED: {
+    domain: 'user',
+    exit: 2,
+    says: 'cannot follow {source}: {table} is written by {format}, whose files appear before they are committed and may be repeated; read it without follow',
+  },
   FIELD_UNKNOWN: {
     domain: 'user',
     exit: 2,

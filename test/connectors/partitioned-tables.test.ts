@@ -1,9 +1,9 @@
 /** Folders as Spark, Hive and pyarrow write them, under the engine and under plain Python. */
 import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
-import test from 'ava';
+import test, { type ExecutionContext } from 'ava';
 import { listFiles } from '../../src/connectors/index.ts';
-import { refuseTables } from '../../src/connectors/sets/list-files.ts';
+import { tableFiles } from '../../src/connectors/sets/list-files.ts';
 import { linesOf, Place, same } from '../e2e/helpers/place.ts';
 import { projectRoot } from '../helpers/processes.ts';
 
@@ -175,7 +175,7 @@ test('a table with a log is refused by name, but its log and its neighbors can b
   script(place, 'jsonl()');
   const check = async (file: string): Promise<void> => {
     const files = (await listFiles(jobIn(place), { file, pattern: 'auto' }, NO_HYDFS)) ?? [];
-    await refuseTables(jobIn(place), { file, files }, NO_HYDFS);
+    await tableFiles(jobIn(place), { file }, files, NO_HYDFS);
   };
   const refused = {
     'lake/delta/k=1': /delta\/ is a table in the Delta Lake format/,
@@ -193,4 +193,85 @@ test('a table with a log is refused by name, but its log and its neighbors can b
     t.is(plainPython(place, file).stdout, '{}\n');
   }
   t.like(await place.run(['run', 'read.py', 'lake/delta']), { code: 2, stdout: '' });
+});
+
+/** The selected files by the engine's rules, after checking that plain Python reads the same ones. */
+async function selected(
+  t: ExecutionContext,
+  place: Place,
+  file: string,
+): Promise<readonly string[]> {
+  const listed = (await listFiles(jobIn(place), { file, pattern: 'auto' }, NO_HYDFS)) ?? [];
+  const files = await tableFiles(jobIn(place), { file }, listed, NO_HYDFS);
+  const read = parsed(plainPython(place, file).stdout) as { readonly name: string }[];
+  t.deepEqual(
+    read.map(({ name }) => name),
+    files,
+  );
+  return files;
+}
+
+function writeNamed(place: Place, names: readonly string[]): void {
+  for (const name of names) place.write(name, `${JSON.stringify({ name })}\n`);
+  script(place, 'jsonl()');
+}
+
+test('a pattern in a Delta table is read if none of its files has lost rows', async (t) => {
+  const place = new Place(t);
+  writeNamed(
+    place,
+    ['a 1', 'a2', 'removed', 'vector', 'stray'].map((name) => `d/${name}.json`),
+  );
+  const added = ['a%201', 'removed', 'vector'].map((name) => `{"add":{"path":"${name}.json"}}\n`);
+  writeAll(place, {
+    'd/_delta_log/00.json': added.join(''),
+    'd/_delta_log/01.json':
+      '{"remove":{"path":"removed.json"}}\n{"add":{"path":"a2.json","deletionVector":null}}\n' +
+      '{"add":{"path":"vector.json","deletionVector":{"cardinality":1}}}',
+  });
+  t.deepEqual(await selected(t, place, 'd/a*'), ['d/a 1.json', 'd/a2.json']);
+  for (const file of ['d/r*', 'd/v*', 'd/s*']) {
+    await t.throwsAsync(selected(t, place, file), { code: 'SOURCE_TABLE_FORMAT' });
+    t.regex(plainPython(place, file).stderr, /Delta Lake/);
+  }
+  const followed = tableFiles(
+    jobIn(place),
+    { file: 'd/a*', follow: true },
+    ['d/a2.json'],
+    NO_HYDFS,
+  );
+  await t.throwsAsync(followed, { code: 'SOURCE_TABLE_FORMAT' });
+});
+
+test("only the committed files of Spark's streaming sink are read", async (t) => {
+  const place = new Place(t);
+  writeNamed(place, ['s/k=1/a.json', 's/k=1/retried.json', 's/k=2/b.json', 's/k=2/c.json']);
+  const batch = (...paths: string[]): string =>
+    ['v1', ...paths.map((path) => `{"path":"file:///moved/${path}","action":"add"}`)].join('\n');
+  writeAll(place, {
+    's/_spark_metadata/9.compact': batch('k=1/a.json', 'k=2/b.json'),
+    's/_spark_metadata/10': batch('k=2/c.json'),
+    's/_spark_metadata/11': batch(),
+    's/_spark_metadata/.12.tmp': batch('k=1/retried.json'),
+  });
+  t.deepEqual(await selected(t, place, 's'), ['s/k=1/a.json', 's/k=2/b.json', 's/k=2/c.json']);
+  t.deepEqual(await selected(t, place, 's/k=1'), ['s/k=1/a.json']);
+  t.regex(await place.done(t, ['run', 'read.py', 's', '--to', 'out.txt']), /not committed/);
+  t.is(place.lines().length, 3);
+  const followed = tableFiles(jobIn(place), { file: 's', follow: true }, [], NO_HYDFS);
+  await t.throwsAsync(followed, { code: 'SOURCE_TABLE_FOLLOWED' });
+});
+
+test('a folder with only _SUCCESS has no rows, unless it has folders that are not read', async (t) => {
+  const place = new Place(t);
+  writeAll(place, { 'e/_SUCCESS': '', 'e/._SUCCESS.crc': 'x', 'f/_SUCCESS': '', 'f/2026/a': '1' });
+  script(place, 'csv()');
+  await place.done(t, ['run', 'read.py', 'e', '--to', 'out.txt']);
+  t.is(place.text(), '');
+  t.like(plainPython(place, 'e/*'), { status: 0, stdout: '' });
+  const list = (file: string) => listFiles(jobIn(place), { file, pattern: 'auto' }, NO_HYDFS);
+  t.deepEqual(await list('e/*'), ['e/_SUCCESS']);
+  await t.throwsAsync(list('e/*.csv'), { code: 'SOURCE_NO_MATCH' });
+  await t.throwsAsync(list('f'), { code: 'SOURCE_FOLDER_EMPTY' });
+  t.like(plainPython(place, 'f'), { status: 1 });
 });

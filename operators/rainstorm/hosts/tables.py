@@ -12,6 +12,7 @@ from urllib.parse import unquote
 from .._encoding import Unreadable
 from .._pieces import Piece
 from .._rows import row_of
+from .table_formats import LocalFolders, is_partition, uncommitted_files
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -27,12 +28,6 @@ BOOKKEEPING = re.compile(
     r'|_delta_log|_write-check|_dead-letters',
     re.DOTALL,
 )
-# The folder of each format's log, and what a file in there is called if the folder's name proves nothing.
-LOGS = {
-    'Delta Lake': ('_delta_log', None),
-    'Hudi': ('.hoodie', None),
-    'Iceberg': ('metadata', r'v?\d.*\.metadata\.json(?:\.gz)?|snap-\d+-.*\.avro|[\da-f-]{36}-m\d+\.avro'),
-}
 NULL_VALUE = '__HIVE_DEFAULT_PARTITION__'
 PLAIN_INTEGER = re.compile(r'0|-?[1-9][0-9]{0,14}')
 
@@ -46,9 +41,15 @@ class PartitionFile(str):
 
 def folder_files(folder: str) -> list[str]:
     """The files in a folder, and all files below its partition folders."""
+    files = _current(folder, folder, with_partitions(_walk(folder, ())), is_pattern=False)
+    return files or _marker_of_empty_table(folder)
+
+
+def with_partitions(found: Iterable[tuple[str, Sequence[str]]]) -> list[str]:
+    """Given the paths of a table's files, and the folders between the table and each."""
     files: list[str] = []
-    for path, folders in _walk(folder, ()):
-        pairs = [name.split('=', 1) for name in folders if _is_partition(name)]
+    for path, folders in found:
+        pairs = [name.split('=', 1) for name in folders if is_partition(name)]
         if pairs:
             path = PartitionFile(path)
             path.values = {unquote(name): None if value == NULL_VALUE else unquote(value) for name, value in pairs}
@@ -59,7 +60,6 @@ def folder_files(folder: str) -> list[str]:
     integers = {name for name, _ in values} - texts
     for file in partitioned:
         file.integers = integers
-    _refuse_table_formats(folder, folder, files)
     return files
 
 
@@ -74,8 +74,9 @@ def pattern_files(pattern: str) -> list[str]:
     matches = filter(os.path.isfile, glob(pattern, recursive=True))
     files = [file for file in matches if all(map(is_data, file.split('/')))]
     fixed = next(place for place, part in enumerate(parts) if _has_wildcards(part))
-    _refuse_table_formats(pattern, '/'.join([*parts[:fixed], '']), files)
-    return files
+    root = '/'.join([*parts[:fixed], ''])
+    files = _current(pattern, root, files, is_pattern=True)
+    return files or (_marker_of_empty_table(root) if parts[fixed:] in (['*'], ['**'], ['**', '*']) else [])
 
 
 def with_partition_fields(pieces: Iterable[Piece], file: PartitionFile, form: Format) -> Iterator[Piece]:
@@ -128,42 +129,25 @@ def _walk(folder: str, below: tuple[str, ...]) -> Iterator[tuple[str, tuple[str,
         parts = (*below, entry.name)
         if entry.is_file():
             yield entry.path, below
-        elif entry.is_dir() and _is_partition(parts[0]):
+        elif entry.is_dir() and is_partition(parts[0]):
             # A link to a parent would never end, but a table may be assembled from links to its partitions.
-            may_repeat = not all(map(_is_partition, parts)) or entry.name in below
+            may_repeat = not all(map(is_partition, parts)) or entry.name in below
             if not (entry.is_symlink() and may_repeat):
                 yield from _walk(entry.path, parts)
 
 
-def _refuse_table_formats(source: str, root: str, files: Sequence[str]) -> None:
-    root = os.path.abspath(root)
-    folders = {os.path.dirname(os.path.abspath(file)) for file in files} or {root}
-    logs = [log for log, _ in LOGS.values()]
-    tables = {table for one in folders if os.path.basename(one) not in logs for table in _possible_tables(one, root)}
-    for table in sorted(tables):
-        for name, (log, proof) in LOGS.items():
-            path = os.path.join(table, log)
-            if not os.path.isdir(path) or not os.access(path, os.R_OK):
-                continue
-            if proof is None or any(re.fullmatch(proof, file) for file in os.listdir(path)):
-                raise Unreadable(
-                    f'cannot read {source}: {table}/ is a table in the {name} format, whose files include deleted '
-                    'and outdated rows; export the table as plain Parquet, and read that'
-                )
+def _current(source: str, root: str, files: list[str], is_pattern: bool) -> list[str]:
+    paths = [os.path.abspath(file) for file in files]
+    skipped = uncommitted_files(source, os.path.abspath(root), paths, is_pattern, LocalFolders())
+    return [file for file, path in zip(files, paths) if path not in skipped]
 
 
-def _possible_tables(folder: str, root: str) -> Iterator[str]:
-    """`folder` and its parents up to `root`; above that, as long as they look like the inside of a table."""
-    while True:
-        yield folder
-        parent, name = os.path.split(folder)
-        if not (len(folder) > len(root) or name == 'data' or _is_partition(name)):
-            return
-        folder = parent
-
-
-def _is_partition(name: str) -> bool:
-    return name.find('=') > 0
+def _marker_of_empty_table(folder: str) -> list[str]:
+    """A folder with only bookkeeping and an empty `_SUCCESS` is a table without rows. That file then stands for it."""
+    marker = os.path.join(folder, '_SUCCESS')
+    if not os.path.isfile(marker) or os.path.getsize(marker):
+        return []
+    return [marker] if all(name[0] == '.' or BOOKKEEPING.fullmatch(name) for name in os.listdir(folder or '.')) else []
 
 
 def _has_wildcards(part: str) -> bool:

@@ -14,7 +14,7 @@ import { connect } from '../external/outage.ts';
 import { readSmallFile } from '../files/local-input.ts';
 import { fileLocation } from '../locations.ts';
 import { openInput } from '../open-input.ts';
-import { listFiles } from '../sets/list-files.ts';
+import { listFiles, tableFiles } from '../sets/list-files.ts';
 import type { Source, SourceOptions, SourceRecords } from '../source.ts';
 import { identify } from '../text/text-identity.ts';
 import { type SetFile, TextSource } from '../text/text-source.ts';
@@ -74,7 +74,8 @@ async function readQuietFiles(options: ReadTableOptions): Promise<SourceRecords[
   const { plan, index, fs, clock, signal } = options;
   const source = plan.spec.sources[index];
   for (let tries = 1; ; tries++) {
-    const names = (await listFiles(plan.spec, source, fs)) ?? [source.file];
+    const listed = await listFiles(plan.spec, source, fs);
+    const names = listed === null ? [source.file] : await tableFiles(plan.spec, source, listed, fs);
     const files: SetFile[] = [];
     for (const name of names) files.push(await identified(name, options));
     const [read] = await Promise.allSettled([readFiles(files, options)]);

@@ -1,9 +1,11 @@
 /** Which objects the URL of a source names. Keys are matched like the paths of local files. */
-import { isFault } from '../../core/index.ts';
+import { isFault, present } from '../../core/index.ts';
 import type { SourceSpec } from '../../job/index.ts';
+import { hasOnlyBookkeeping, wholeFolderOf } from '../sets/bookkeeping.ts';
 import { folderMatcher, isPattern, matcherOf } from '../sets/file-pattern.ts';
 import { isPartitionFolder } from '../sets/partitions.ts';
-import { isInLogFolder, refuseTableFormats } from '../sets/table-formats.ts';
+import { isInLogFolder, type TableSearch, uncommittedFiles } from '../sets/table-formats.ts';
+import type { LogFolder } from '../sets/table-logs.ts';
 import type { Bucket, Listing } from './bucket.ts';
 import type { S3Object } from './responses.ts';
 
@@ -74,26 +76,27 @@ export async function* selectedObjects(
   }
 }
 
+interface Selected {
+  readonly url: string;
+  readonly selection: Selection;
+  readonly keys: readonly string[];
+  readonly isFollowed: boolean;
+}
+
 /**
- * Looks for the log of a table around a source and the object `sample`, with a few requests.
- * @throws SOURCE_TABLE_FORMAT
+ * The `keys` to skip because of a table around the source and its first key, which takes a few requests.
+ * @throws what `uncommittedFiles` throws
  */
-export async function refuseEnclosingTable(
+export function uncommittedAround(
   bucket: Bucket,
-  {
-    url,
-    selection,
-    sample,
-  }: { readonly url: string; readonly selection: Selection; readonly sample: S3Object | null },
-): Promise<void> {
-  if (selection.kind === 'object') return;
+  selected: Selected,
+): Promise<ReadonlySet<string>> {
   const namesIn = async (prefix: string): Promise<string[] | null> => {
     const { objects, folders } = await bucket.peek(prefix);
     if (objects.length + folders.length === 0) return null;
     return objects.map(({ key }) => key.slice(prefix.length));
   };
-  const files = sample === null ? [] : [sample.key];
-  await refuseTableFormats({ source: url, root: rootOf(selection), files, namesIn });
+  return uncommittedKeys(bucket, selected, { namesIn, probes: selected.keys.slice(0, 1) });
 }
 
 /** Finds the tables further inside a source from the keys of its listing, without any request. */
@@ -108,12 +111,49 @@ export class ListedLogs {
     this.#names.set(folder, names);
   }
 
-  /** @throws SOURCE_TABLE_FORMAT if one of the selected `keys` is in such a table */
-  async refuse(url: string, selection: Selection, keys: readonly string[]): Promise<void> {
-    if (selection.kind === 'object' || this.#names.size === 0) return;
+  /** @throws what `uncommittedFiles` throws */
+  async uncommitted(bucket: Bucket, selected: Selected): Promise<ReadonlySet<string>> {
+    if (this.#names.size === 0) return new Set();
     const namesIn = async (folder: string) => this.#names.get(folder) ?? null;
-    await refuseTableFormats({ source: url, root: rootOf(selection), files: keys, namesIn });
+    return uncommittedKeys(bucket, selected, { namesIn });
   }
+}
+
+async function uncommittedKeys(
+  bucket: Bucket,
+  { url, selection, keys, isFollowed }: Selected,
+  finding: Pick<TableSearch, 'namesIn' | 'probes'>,
+): Promise<ReadonlySet<string>> {
+  if (selection.kind === 'object') return new Set();
+  return uncommittedFiles({
+    ...{ source: url, root: rootOf(selection), files: keys, isFollowed, ...finding },
+    isPattern: selection.kind === 'pattern',
+    openLog: (prefix) => openLog(bucket, prefix),
+  });
+}
+
+async function openLog(bucket: Bucket, prefix: string): Promise<LogFolder> {
+  const found = new Map<string, S3Object>();
+  for await (const { objects } of bucket.list({ prefix, isDeep: false })) {
+    for (const object of objects) found.set(object.key.slice(prefix.length), object);
+  }
+  return {
+    names: [...found.keys()],
+    async read(name) {
+      const object = present(found.get(name), 'a name of the log was listed');
+      return object.size === 0 ? '' : String(await bucket.read(object, 0, object.size));
+    },
+  };
+}
+
+/** Whether the source is a finished table without rows. */
+export async function isEmptyTable(bucket: Bucket, selection: Selection): Promise<boolean> {
+  if (selection.kind === 'object') return false;
+  const prefix = selection.kind === 'folder' ? selection.prefix : wholeFolderOf(selection.pattern);
+  if (prefix === null) return false;
+  const { objects, folders } = await bucket.peek(prefix);
+  const keys = [...objects.map(({ key }) => key), ...folders].filter((key) => key !== prefix);
+  return hasOnlyBookkeeping(keys.map((key) => key.slice(prefix.length)));
 }
 
 type Several = Exclude<Selection, { readonly kind: 'object' }>;

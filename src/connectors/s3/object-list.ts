@@ -17,7 +17,7 @@ import type { SourceOptions } from '../source.ts';
 import type { SetFile } from '../text/text-source.ts';
 import type { Server } from './aws-settings.ts';
 import { Bucket } from './bucket.ts';
-import { ListedLogs, type Selection, selectedObjects } from './find-objects.ts';
+import { ListedLogs, type Selection, selectedObjects, uncommittedAround } from './find-objects.ts';
 import { identityOf, ObjectInput } from './object-input.ts';
 import type { S3SourceOptions } from './options.ts';
 import type { S3Object } from './responses.ts';
@@ -89,7 +89,7 @@ export class ObjectList {
   async #addListed(): Promise<void> {
     const { plan, index, fs } = this.#task;
     const found = new Map<string, S3Object>();
-    const { url, checked } = this.#context;
+    const { checked } = this.#context;
     const logs = new ListedLogs();
     for await (const objects of selectedObjects(this.#bucket, checked.selection, (key) =>
       logs.add(key),
@@ -104,13 +104,23 @@ export class ObjectList {
     }
     this.#listedAt = this.#context.clock.now();
     if (found.size === 0) return;
-    const keys = [...found.values()].map(({ key }) => key);
-    if (checked.partitions !== undefined) await logs.refuse(url, checked.selection, keys);
+    if (checked.partitions !== undefined) await this.#dropUncommitted(found, logs);
+    if (found.size === 0) return;
     const files = inNaturalOrder([...found.keys()]).map((name) => {
       const object = present(found.get(name), 'a sorted name was found');
       return { name, identity: identityOf(object), etag: object.etag };
     });
     this.#use(await addToInputList(plan, index, { files, fs }));
+  }
+
+  async #dropUncommitted(found: Map<string, S3Object>, logs: ListedLogs): Promise<void> {
+    const { url, checked, spec } = this.#context;
+    const keys = [...found.values()].map(({ key }) => key);
+    const selected = { url, selection: checked.selection, keys, isFollowed: spec.follow };
+    const inside = await logs.uncommitted(this.#bucket, selected);
+    // Submission has seen only the first keys. A followed source may have had none.
+    const around = this.files.length === 0 ? await uncommittedAround(this.#bucket, selected) : [];
+    for (const key of [...inside, ...around]) found.delete(this.#bucket.urlOf(key));
   }
 
   #use(files: readonly SetFile[]): void {

@@ -5,12 +5,14 @@ import { failed } from '../external/errors.ts';
 import { noteOnUnderscores } from '../sets/bookkeeping.ts';
 import { MergedSet } from '../sets/merged-set.ts';
 import { partitionColumns } from '../sets/partitions.ts';
+import { noteOnUncommitted } from '../sets/table-formats.ts';
 import { Bucket } from './bucket.ts';
 import {
-  refuseEnclosingTable,
+  isEmptyTable,
   type Selection,
   selectedObjects,
   selectionOf,
+  uncommittedAround,
 } from './find-objects.ts';
 import { ObjectInput } from './object-input.ts';
 import { type CheckedSource, ObjectList } from './object-list.ts';
@@ -47,15 +49,25 @@ const s3Source: SourceConnector<S3SourceOptions, CheckedSource> = {
     const bucket = await Bucket.find(context);
     const selection = await selectionOf(bucket, parseS3Url(url).key, spec.pattern);
     const objects = await firstObjects(bucket, selection);
-    const sample = objects.find(({ size }) => size > 0) ?? null;
-    await refuseEnclosingTable(bucket, { url, selection, sample });
-    const files = objects.filter(({ size }) => size > 0).map(({ key }) => bucket.urlOf(key));
+    const filled = objects.filter(({ size }) => size > 0);
+    const keys = filled.map(({ key }) => key);
+    const skipped = await uncommittedAround(bucket, {
+      url,
+      selection,
+      keys,
+      isFollowed: spec.follow,
+    });
+    if (skipped.size > 0) context.note(noteOnUncommitted(url, skipped.size));
+    const sample = filled.find(({ key }) => !skipped.has(key)) ?? filled.at(0) ?? null;
+    const files = keys.map((key) => bucket.urlOf(key));
     const note = noteOnUnderscores(url, files);
     if (note !== null) context.note(note);
     const partitions = partitionColumns(url, files);
     const checked = { server: bucket.server, selection, sample, partitions };
     if (sample !== null) return checked;
-    if (!spec.follow && objects.length === 0) throw fault('SOURCE_NO_MATCH', { source: url });
+    if (!spec.follow && objects.length === 0 && !(await isEmptyTable(bucket, selection))) {
+      throw fault('SOURCE_NO_MATCH', { source: url });
+    }
     const needsColumns = spec.format === 'csv' || spec.format === 'tsv';
     if (spec.follow && needsColumns && typeof spec.header !== 'object') {
       throw failed(

@@ -23,6 +23,21 @@ export function isBookkeeping(name: string): boolean {
   return BOOKKEEPING.test(name);
 }
 
+export const SUCCESS_MARKER = '_SUCCESS';
+
+/** Whether the paths within a folder are those of a finished table without rows. */
+export function hasOnlyBookkeeping(paths: readonly string[]): boolean {
+  const names = paths.map((path) => path.split('/', 1)[0]);
+  const isData = (name: string): boolean => !name.startsWith('.') && !isBookkeeping(name);
+  return names.includes(SUCCESS_MARKER) && !names.some(isData);
+}
+
+/** The folder, with its slash, all of which a source selects: `a/` for `a`, `a/*` and `a/**`. Otherwise null. */
+export function wholeFolderOf(source: string): string | null {
+  const folder = source.replace(/(?<=^|\/)(?:\*\*\/)?\*{1,2}$/, '');
+  return /[*?[]/.test(folder) ? null : folder.replace(/(?<=[^/])$/, '/');
+}
+
 /** Points out a selected file of a Parquet or partitioned table that other readers skip; null if there is none. */
 export function noteOnUnderscores(source: string, files: readonly string[]): string | null {
   const depth = source.replace(/\/?$/, '/').split(/[*?[]/, 1)[0].split('/').length - 1;

@@ -21,12 +21,13 @@ import { identify, identifyByEnds } from '../text/text-identity.ts';
 import type { SetFile } from '../text/text-source.ts';
 import { noteOnUnderscores } from './bookkeeping.ts';
 import { jsonLines, readJsonLines } from './json-lines.ts';
-import { listFiles, refuseTables } from './list-files.ts';
+import { listFiles, tableFiles } from './list-files.ts';
 import { firstLogs } from './log-list.ts';
 import { namesNow } from './log-names.ts';
 import { partitionValues } from './partitions.ts';
 import { SMALL_BYTES } from './read-ahead.ts';
 import type { Content, SeenFile, SeenFiles } from './seen-files.ts';
+import { noteOnUncommitted } from './table-formats.ts';
 
 /** Files that are looked at side by side. */
 const FILES_AT_ONCE = 32;
@@ -112,13 +113,15 @@ export async function resolveInputLists(
       continue;
     }
     const seen = source.isReadWhole === true ? null : earlier;
-    const several = await listFiles(spec, source, fs);
-    const isAlone = several === null && (seen === null || isPipe(source.file));
+    const listed = await listFiles(spec, source, fs);
+    const isAlone = listed === null && (seen === null || isPipe(source.file));
     sources.push({ ...source, pattern: !isAlone });
     if (isAlone) continue;
     const name = inputsFileName(id, index);
     if (((await lengthOf(fs, name)) ?? 0) > 0) continue;
-    if (several !== null) await refuseTables(spec, { file: source.file, files: several }, fs);
+    const several = listed && (await tableFiles(spec, source, listed, fs));
+    const skipped = (listed?.length ?? 0) - (several?.length ?? 0);
+    if (skipped > 0) notes.push(noteOnUncommitted(source.file, skipped));
     const note = noteOnUnderscores(source.file, several ?? []);
     if (note !== null) notes.push(note);
     const files = isFollowedLog({ id, spec }, index)

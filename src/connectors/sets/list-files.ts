@@ -1,6 +1,7 @@
-import { readdir, stat } from 'node:fs/promises';
-import { join, resolve } from 'node:path';
-import { fault, reasonOf } from '../../core/index.ts';
+import { readdir, readFile, stat } from 'node:fs/promises';
+import { dirname, join, resolve } from 'node:path';
+import { text } from 'node:stream/consumers';
+import { fault, present, reasonOf } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
 import {
   formatLocation,
@@ -10,14 +11,16 @@ import {
   storedName,
 } from '../../job/index.ts';
 import { locate } from '../locations.ts';
+import { hasOnlyBookkeeping, SUCCESS_MARKER, wholeFolderOf } from './bookkeeping.ts';
 import { fixedFolder, folderMatcher, hasWildcards, isPattern, matcherOf } from './file-pattern.ts';
 import { isPartitionFolder } from './partitions.ts';
-import { refuseTableFormats } from './table-formats.ts';
+import { type TableSearch, uncommittedFiles } from './table-formats.ts';
 
 type Job = Pick<JobSpec, 'baseDir' | 'names' | 'sink' | 'sinks'>;
 
 type Source = Pick<SourceSpec, 'file' | 'pattern'>;
-type Files = Pick<FileSystem, 'list'>;
+/** A caller that only lists local files needs no more than `list`. */
+type Files = Pick<FileSystem, 'list'> & Partial<Pick<FileSystem, 'read' | 'stat'>>;
 
 /**
  * The files that a source stands for, named as the source is, in the order of their names; null when it is
@@ -33,7 +36,9 @@ export async function listFiles(
   const found = await findFiles(job, source, fs);
   if (found === null) return null;
   if (found.length > 0) return inNaturalOrder(found);
-  await refuseTables(job, { file, files: found }, fs);
+  const marker = await markerOfEmptyTable(job, file, fs);
+  if (marker !== null) return [marker];
+  await tableFiles(job, { file }, found, fs);
   if (!(await isLocalFolder(job, file))) throw fault('SOURCE_NO_MATCH', { source: file });
   throw fault('SOURCE_FOLDER_EMPTY', { source: file.replace(/(?<=.)\/+$/, '') });
 }
@@ -63,29 +68,76 @@ export async function findFiles(
   return inputs(await patternFiles(job, file));
 }
 
-/** Refuses the listed `files` of the source `file` if they belong to a table with a log. @throws SOURCE_TABLE_FORMAT */
-export async function refuseTables(
+/**
+ * Those of the listed `files` of a source that the logs of their tables allow.
+ * @throws what `uncommittedFiles` throws
+ */
+export async function tableFiles(
   job: Job,
-  { file, files }: { readonly file: string; readonly files: readonly string[] },
+  { file, follow = false }: { readonly file: string; readonly follow?: boolean },
+  files: readonly string[],
   fs: Files,
-): Promise<void> {
+): Promise<readonly string[]> {
   const isFolder = !hasWildcards(file) || (await isLocalFolder(job, file));
   const fixed = isFolder ? file : fixedFolder(file) || (file.startsWith('/') ? '/' : '');
-  if (locate(job, file).kind === 'hydfs') {
-    const namesIn = async (folder: string): Promise<string[] | null> => {
-      const names = await fs.list(folder);
-      return names.length === 0 ? null : names.map((name) => name.slice(folder.length));
-    };
-    const root = storedName(fixed).replace(/(?<=[^/])$/, '/');
-    return refuseTableFormats({ source: file, root, files: files.map(storedName), namesIn });
-  }
-  const pathOf = (name: string): string => {
-    const location = locate(job, name || '.');
-    return location.kind === 'local' ? resolve(location.path) : name;
+  const { pathOf, ...storage } =
+    locate(job, file).kind === 'hydfs' ? storedFolders(fs) : localFolders(job);
+  const skipped = await uncommittedFiles({
+    ...{ source: file, isPattern: !isFolder, isFollowed: follow, ...storage },
+    root: pathOf(fixed).replace(/(?<=[^/])$/, '/'),
+    files: files.map(pathOf),
+  });
+  if (skipped.size === 0) return files;
+  if (skipped.size === files.length) throw fault('SOURCE_NO_MATCH', { source: file });
+  return files.filter((name) => !skipped.has(pathOf(name)));
+}
+
+type Folders = Pick<TableSearch, 'namesIn' | 'openLog'> & { pathOf(name: string): string };
+
+function localFolders(job: Job): Folders {
+  return {
+    pathOf(name) {
+      const location = locate(job, name || '.');
+      return location.kind === 'local' ? resolve(location.path) : name;
+    },
+    namesIn: (folder) => readdir(folder).catch(() => null),
+    openLog: async (folder) => ({
+      names: await readdir(folder),
+      read: (name) => readFile(folder + name, 'utf8'),
+    }),
   };
-  const namesIn = (folder: string): Promise<string[] | null> => readdir(folder).catch(() => null);
-  const root = pathOf(fixed).replace(/\/?$/, '/');
-  return refuseTableFormats({ source: file, root, files: files.map(pathOf), namesIn });
+}
+
+function storedFolders(fs: Files): Folders {
+  const namesIn = async (folder: string): Promise<string[] | null> => {
+    const names = await fs.list(folder);
+    return names.length === 0 ? null : names.map((name) => name.slice(folder.length));
+  };
+  return {
+    pathOf: storedName,
+    namesIn,
+    openLog: async (folder) => ({
+      names: (await namesIn(folder)) ?? [],
+      read: (name) =>
+        text(present(fs.read, 'a job that reads HyDFS has it').call(fs, folder + name)),
+    }),
+  };
+}
+
+/** A folder with only bookkeeping and an empty `_SUCCESS` is a table without rows. That file then stands for it. */
+async function markerOfEmptyTable(job: Job, file: string, fs: Files): Promise<string | null> {
+  const folder = (await isLocalFolder(job, file)) ? file.replace(/\/?$/, '/') : wholeFolderOf(file);
+  if (folder === null) return null;
+  const marker = folder + SUCCESS_MARKER;
+  const location = locate(job, marker);
+  if (location.kind === 'hydfs') {
+    const names = await storedFolders(fs).namesIn(storedName(folder));
+    if (!hasOnlyBookkeeping(names ?? [])) return null;
+    return (await fs.stat?.(location.name))?.length === 0 ? marker : null;
+  }
+  if (location.kind !== 'local') return null;
+  const isEmpty = (await stat(location.path).catch(() => null))?.size === 0;
+  return isEmpty && hasOnlyBookkeeping(await readdir(dirname(location.path))) ? marker : null;
 }
 
 async function isLocalFolder(job: Job, file: string): Promise<boolean> {

@@ -281,3 +281,23 @@ s3Test('an S3 folder is read as a partitioned table, unless it has a log', async
     t.regex(stderr, format);
   }
 });
+
+s3Test('the log of an S3 table decides which objects are read', async (t, place) => {
+  await s3.put({
+    'logged/stream/_spark_metadata/0': 'v1\n{"path":"s3a://test/logged/stream/b.json"}',
+    'logged/stream/a.json': '{"km":-1}\n',
+    'logged/stream/b.json': '{"km":1}\n',
+    'logged/delta/_delta_log/0.json': '{"add":{"path":"c.json"}}\n',
+    'logged/delta/c.json': '{"km":2}\n',
+    'logged/empty/_SUCCESS': '',
+  });
+  const run = script(place, 'jsonl()', 'row');
+  const expected = { 'stream/': [1], '**/*.json': [2, 1], 'empty/': [] };
+  for (const [key, distances] of Object.entries(expected)) {
+    await place.done(t, [...run, s3.url(`logged/${key}`), '--to', 'out.txt', '--overwrite']);
+    t.deepEqual(
+      place.lines().map((line) => JSON.parse(line).km),
+      distances,
+    );
+  }
+});

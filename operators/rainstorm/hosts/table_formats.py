@@ -1,0 +1,118 @@
+"""Tables in which only a log says which files are current, by the engine's rules (`sets/table-formats.ts`)."""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+from posixpath import basename, dirname, join, split
+from urllib.parse import unquote
+
+from .._encoding import Unreadable
+from .._report import say
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Sequence
+    from typing import Any, Protocol
+
+    class Folders(Protocol):
+        def names_in(self, folder: str) -> list[str] | None:
+            """None if there is no such folder."""
+
+        def read(self, path: str) -> bytes: ...
+
+
+DELTA, SPARK = 'Delta Lake', 'Spark Structured Streaming'
+# The folder of each format's log, and what a file in there is called if the folder's name proves nothing.
+LOGS = {
+    DELTA: ('_delta_log', None),
+    'Hudi': ('.hoodie', None),
+    'Iceberg': ('metadata', r'v?\d.*\.metadata\.json(?:\.gz)?|snap-\d+-.*\.avro|[\da-f-]{36}-m\d+\.avro'),
+    SPARK: ('_spark_metadata', None),
+}
+
+
+class LocalFolders:
+    def names_in(self, folder: str) -> list[str] | None:
+        return os.listdir(folder) if os.path.isdir(folder) and os.access(folder, os.R_OK) else None
+
+    def read(self, path: str) -> bytes:
+        with open(path, 'rb') as file:
+            return file.read()
+
+
+def is_partition(name: str) -> bool:
+    return name.find('=') > 0
+
+
+def uncommitted_files(source: str, root: str, files: Sequence[str], is_pattern: bool, folders: Folders) -> set[str]:
+    """The files to skip. Raises Unreadable for a table that is refused. All paths are absolute."""
+    logs = [log for log, _ in LOGS.values()]
+    data = [file for file in files if basename(dirname(file)) not in logs]
+    parents = set(map(dirname, data)) if files else {root}
+    skipped: set[str] = set()
+    for table in sorted({table for one in parents for table in _possible_tables(one, root)}):
+        kind, names = _log_in(table, folders)
+        if kind is None:
+            continue
+        log, prefix = join(table, LOGS[kind][0]), join(table, '')
+        inside = [file for file in data if file.startswith(prefix)]
+        try:
+            if kind == SPARK:
+                committed = _committed_spark_files(log, names, folders)
+                skipped.update(file for file in inside if basename(file) not in committed)
+                continue
+            selected = {file[len(prefix) :] for file in inside}
+            if kind == DELTA and is_pattern and selected <= _intact_delta_files(log, names, folders):
+                continue
+        except (OSError, ValueError, LookupError) as error:
+            raise Unreadable(f'cannot read {log}: {error}') from None
+        raise Unreadable(
+            f'cannot read {source}: {table}/ is a table in the {kind} format, whose files include deleted '
+            'and outdated rows; export the table as plain Parquet, and read that'
+        )
+    if skipped:
+        say(f'{source}: skipping files that Spark has not committed in _spark_metadata ({len(skipped)})')
+    return skipped
+
+
+def _log_in(table: str, folders: Folders) -> tuple[str | None, list[str]]:
+    for kind, (log, proof) in LOGS.items():
+        names = folders.names_in(join(table, log))
+        if names is not None and (proof is None or any(re.fullmatch(proof, name) for name in names)):
+            return kind, names
+    return None, []
+
+
+def _intact_delta_files(log: str, names: Sequence[str], folders: Folders) -> set[str]:
+    added: set[str] = set()
+    changed: set[str] = set()
+    for name in (name for name in names if re.fullmatch(r'\d+\.json', name)):
+        for action in _json_lines(folders.read(join(log, name))):
+            if add := action.get('add'):
+                (changed if add.get('deletionVector') else added).add(unquote(add['path']))
+            if remove := action.get('remove'):
+                changed.add(unquote(remove['path']))
+    return added - changed
+
+
+def _committed_spark_files(log: str, names: Sequence[str], folders: Folders) -> set[str]:
+    batches = {name: int(name.partition('.')[0]) for name in names if re.fullmatch(r'\d+(?:\.compact)?', name)}
+    compacted = max((number for name, number in batches.items() if '.' in name), default=0)
+    texts = (folders.read(join(log, name)) for name, number in batches.items() if number >= compacted)
+    return {unquote(basename(entry['path'])) for text in texts for entry in _json_lines(text.partition(b'\n')[2])}
+
+
+def _json_lines(text: bytes) -> Iterator[Any]:
+    return (json.loads(line) for line in text.split(b'\n') if line.strip())
+
+
+def _possible_tables(folder: str, root: str) -> Iterator[str]:
+    """`folder` and its parents up to `root`; above that, as long as they look like the inside of a table."""
+    while True:
+        yield folder
+        parent, name = split(folder)
+        if not (len(folder) > len(root) or name == 'data' or is_partition(name)):
+            return
+        folder = parent
