@@ -4,7 +4,7 @@
  * A channel numbers its records consecutively, so a record is a duplicate exactly if its sequence number is not above
  * the highest one that the task has taken from that channel.
  */
-import { TEXT_BLOCK_HEAD, type TextForm } from '../tuples/index.ts';
+import { isBinaryBlock, TEXT_BLOCK_HEAD, type TextForm } from '../tuples/index.ts';
 import { type IngestResult, ingest } from './ingest.ts';
 import { mergeBlocks } from './merge-blocks.ts';
 
@@ -39,10 +39,11 @@ export function dedup({ blocks, form }: DedupArgs): Deduplicated {
   return { block, ...ingest({ block: block ?? blocks[0].bytes, skip: 0, form }) };
 }
 
-/** Bytes that `dedup` has to read. None if the operator can take a text block as it is. */
+/** Bytes that `dedup` has to read. None if the operator can take a text or binary block as it is. */
 export function dedupBytes({ blocks, form }: DedupArgs): number {
-  const isText = form === 'records' && blocks[0].bytes[0] === TEXT_BLOCK_HEAD;
-  if (isText && isOneWholeBlock(blocks)) return 0;
+  const [{ bytes: first }] = blocks;
+  const isReady = form === 'records' && (first[0] === TEXT_BLOCK_HEAD || isBinaryBlock(first));
+  if (isReady && isOneWholeBlock(blocks)) return 0;
   return blocks.reduce((sum, { bytes }) => sum + bytes.length, 0);
 }
 

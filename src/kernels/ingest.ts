@@ -8,10 +8,18 @@
  * commit that follows.
  *
  * In the form `records` the text is each value with a LF behind it, whatever the value holds. A block of text
- * is that already, and the result is a view of it.
+ * is that already, and the result is a view of it. A binary block gives its messages instead.
  */
 import { assert, fault, spareBytes } from '../core/index.ts';
-import { type Block, copyLine, decodeBlock, TextBlock, type TextForm } from '../tuples/index.ts';
+import {
+  type Block,
+  copyLine,
+  decodeBinaryBlock,
+  decodeBlock,
+  isBinaryBlock,
+  TextBlock,
+  type TextForm,
+} from '../tuples/index.ts';
 import { type Bytes, bytesOf, copyBytes, STORE_SLACK } from './growable.ts';
 import { LineKey } from './line-key.ts';
 import { SelectionCursor, type TupleSelection } from './tuple-selection.ts';
@@ -46,6 +54,7 @@ const [VALUE_BEGIN, VALUE_END] = new Int32Array(Uint8Array.from(Buffer.from('\nv
  * @throws fault BLOCK_INVALID
  */
 export function ingest(args: IngestArgs): IngestResult {
+  if (isBinaryBlock(args.block)) return messagesOf(args);
   const block = decodeBlock(args.block);
   const until = Math.min(args.until ?? block.count, block.count);
   if (block instanceof TextBlock && isWhole(args) && until === block.count) {
@@ -89,6 +98,17 @@ export function ingest(args: IngestArgs): IngestResult {
   }
   assert(at <= room, 'the longest text of a block is known before it is written');
   return { text: text.subarray(0, at), count, unspeakable };
+}
+
+function messagesOf({ block, skip, until, dead = [] }: IngestArgs): IngestResult {
+  assert(dead.length === 0, 'a binary block is cut by ranges');
+  const messages = decodeBinaryBlock(block);
+  const count = (until ?? messages.count) - skip;
+  const text =
+    count === messages.count
+      ? messages.bytes
+      : new Uint8Array(Buffer.concat(messages.cut(skip, skip + count)));
+  return { text: text as Uint8Array<ArrayBuffer>, count, unspeakable: [] };
 }
 
 function isWhole({ skip, dead = [] }: IngestArgs): boolean {

@@ -9,9 +9,12 @@ import {
   BLOCK_BYTES,
   BLOCK_TUPLES_MAX,
   type Block,
+  decodeBinaryBlock,
   decodeBlock,
+  encodeBinaryBlock,
   encodeBlock,
   encodeTextBlock,
+  isBinaryBlock,
   TextBlock,
 } from '../tuples/index.ts';
 import { ByteSink, bytesOf } from './growable.ts';
@@ -59,6 +62,7 @@ const NO_ENDS = column();
  * @throws fault BLOCK_INVALID
  */
 export function mergeBlocks({ blocks }: MergeArgs): Uint8Array<ArrayBuffer> {
+  if (blocks.some(({ bytes }) => isBinaryBlock(bytes))) return mergeBinary(blocks);
   const text = mergeText(blocks);
   if (text !== null) return text;
   const parts = blocks.map(({ bytes, skip, until }) =>
@@ -77,6 +81,16 @@ export function mergeBlocks({ blocks }: MergeArgs): Uint8Array<ArrayBuffer> {
   const { idHi, idLo, keyEnds, valueEnds } = joined;
   const block = { count, idHi, idLo, fan, keyEnds, valueEnds, keys, values };
   return encodeBlock(block, (length) => spareBytes.take(length));
+}
+
+function mergeBinary(blocks: readonly MergePart[]): Uint8Array<ArrayBuffer> {
+  let count = 0;
+  const pieces = blocks.flatMap(({ bytes, skip, until }) => {
+    const messages = decodeBinaryBlock(bytes);
+    count += (until ?? messages.count) - skip;
+    return messages.cut(skip, until ?? messages.count);
+  });
+  return encodeBinaryBlock(pieces, count, (length) => spareBytes.take(length));
 }
 
 /** Consecutive records of text blocks stay text; null for any others. */

@@ -8,5 +8,7 @@
  * A Python stage of a format-2 job has no `part`. It may rebuild its state by reading its source again
  * (`replay-source.ts`), or be one of a pair of stages that share the windows of a file (`times.ts`).
  */
+
+export { escapedLineBlock, escapedLineOf } from './escaped-lines.ts';
 export { replaySource, replaysSource } from './replay-source.ts';
 export { formerMarks, formerOpening, takesTimes, withoutTimes } from './times.ts';

@@ -35,7 +35,13 @@ export type {
   StreamDescription,
 } from './batch/description.ts';
 export { FunctionProcess, ProcessEnded } from './batch/function-process.ts';
-export { hasSections, isOpaque, type OpenedInput, type PartOpening } from './batch/part-opening.ts';
+export {
+  hasMessages,
+  hasSections,
+  isOpaque,
+  type OpenedInput,
+  type PartOpening,
+} from './batch/part-opening.ts';
 export type { RecordsFormat } from './batch/records.ts';
 export { StateCheck } from './batch/state-check.ts';
 export {

@@ -5,7 +5,7 @@
  * 2. A dead input is never sent; in its turn it gets the protocol's `noAnswer`.
  * 3. Answers can be handed over in parts. What was handed over stays answered, even when the process
  *    dies: the task that took it keeps it.
- * 4. `#sentOffset` is the text offset of input `sent`, so complete batches are sent without scanning.
+ * 4. A complete batch is sent without scanning its text.
  */
 import { assert } from '../core/index.ts';
 import { type BatchTags, type InputFeedback, mergeFeedback, tagsAfter } from './batch-tags.ts';
@@ -13,7 +13,7 @@ import type { Protocol, TakenAnswers } from './protocol.ts';
 import type { BatchAnswer, DeadInput, DetachedFailure, InputBatch, NamedCount } from './types.ts';
 
 /** What a batch has to know of the text it holds. */
-export type InputText = Pick<Protocol, 'skip' | 'keyOf' | 'quote' | 'noAnswer'>;
+export type InputText = Pick<Protocol, 'skip' | 'cut' | 'keyOf' | 'quote' | 'noAnswer'>;
 
 export class PendingBatch {
   readonly text: Buffer;
@@ -24,7 +24,6 @@ export class PendingBatch {
   answered = 0;
   sent = 0;
   readonly #inputs: InputText;
-  #sentOffset = 0;
   /** Inputs whose answers were handed over. */
   #delivered = 0;
   #parts: Uint8Array[] = [];
@@ -74,18 +73,13 @@ export class PendingBatch {
 
   /** The text of the next `n` inputs, which count as sent from then on. */
   send(n: number): Buffer {
-    const start = this.#sentOffset;
     this.sent += n;
-    this.#sentOffset = this.isSent ? this.text.length : this.#skip(start, n);
-    return this.text.subarray(start, this.#sentOffset);
+    return this.#cut(this.sent - n, this.sent);
   }
 
   /** Passes over dead inputs that are next to be sent. */
   skipDeadToSend(): void {
-    while (!this.isSent && this.aliveFrom(this.sent) === 0) {
-      this.#sentOffset = this.#skip(this.#sentOffset, 1);
-      this.sent += 1;
-    }
+    while (!this.isSent && this.aliveFrom(this.sent) === 0) this.sent += 1;
   }
 
   /** Takes the answers of the next `n` inputs. */
@@ -119,7 +113,6 @@ export class PendingBatch {
   /** The process is gone: unanswered inputs are to be sent again. */
   rewind(): void {
     this.sent = this.answered;
-    this.#sentOffset = this.#offsetOf(this.answered);
   }
 
   /** The process is gone with its state: inputs whose answers were not handed over are sent again. */
@@ -133,12 +126,12 @@ export class PendingBatch {
 
   /** The key of input `index`, for sentences. */
   keyOf(index: number): string {
-    return this.#inputs.keyOf(this.#input(index), this.tags);
+    return this.#inputs.keyOf(this.#cut(index, index + 1), this.tags);
   }
 
   /** Input `index`, for sentences. */
   quote(index: number): string {
-    return this.#inputs.quote(this.#input(index), this.tags);
+    return this.#inputs.quote(this.#cut(index, index + 1), this.tags);
   }
 
   /** Hands over the answers that were not yet; `rest` are those that follow. */
@@ -177,19 +170,17 @@ export class PendingBatch {
     this.#feedback = undefined;
   }
 
-  #skip(from: number, inputs: number): number {
-    return this.#inputs.skip(this.text, from, inputs, this.tags);
-  }
-
-  #input(index: number): Buffer {
-    const start = this.#offsetOf(index);
-    return this.text.subarray(start, this.#skip(start, 1));
+  #cut(from: number, until: number): Buffer {
+    if (until - from === this.count) return this.text;
+    const cut = this.#inputs.cut?.(this, from, until);
+    return cut ?? this.text.subarray(this.#offsetOf(from), this.#offsetOf(until));
   }
 
   /** Where input `index` begins; places are asked for mostly in their order. */
   #offsetOf(index: number): number {
+    if (index === this.count) return this.text.length;
     const from = index < this.#found.index ? { index: 0, offset: 0 } : this.#found;
-    const offset = this.#skip(from.offset, index - from.index);
+    const offset = this.#inputs.skip(this.text, from.offset, index - from.index, this.tags);
     this.#found = { index, offset };
     return offset;
   }

@@ -34,6 +34,8 @@ export interface Protocol {
   readonly noAnswer: Buffer;
   /** The offset behind `inputs` inputs of `text` that begin at `from`. */
   skip(text: Buffer, from: number, inputs: number, tags?: BatchTags): number;
+  /** Inputs [from, until) of a batch whose inputs have no offsets; null if `skip` finds them. */
+  cut?(batch: InputBatch, from: number, until: number): Buffer | null;
   /** What the process was handling, if no input of the batch that killed it may be blamed; otherwise null. */
   objection?(batch: Pick<InputBatch, 'tags' | 'count'>): string | null;
   /** The key of an input, for sentences. */

@@ -21,6 +21,7 @@
  * 5. `decodeBlock` trusts nothing: whatever passes it can be indexed without a further check.
  * 6. Records on their way to an operator that cuts them itself are a block of text (`text-block.ts`), which is
  *    read like any other. So is a block that carries a split notice (`notice.ts`).
+ * 7. A binary block (`binary-block.ts`) has none of these columns, and `decodeBlock` refuses it.
  */
 import { assert, fault, unsetBytes } from '../core/index.ts';
 import type { Block, Fan } from './block-columns.ts';

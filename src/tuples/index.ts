@@ -19,6 +19,7 @@ export {
   newlineFrom,
 } from './answer-grammar.ts';
 export { type AnswerMismatch, AnswerScanner, type ScannedAnswers } from './answer-scanner.ts';
+export { decodeBinaryBlock, encodeBinaryBlock, isBinaryBlock } from './binary-block.ts';
 export {
   BLOCK_BYTES,
   BLOCK_TUPLES,
@@ -30,7 +31,8 @@ export {
 } from './block.ts';
 export type { Block, Fan } from './block-columns.ts';
 export { withDoubledRows } from './escaped-rows.ts';
-export { lastBlock } from './last-block.ts';
+export { lastBlock, positionBlock } from './last-block.ts';
+export { encodeMessage, Message, MessageKind, Messages } from './messages.ts';
 export {
   hasNotice,
   isMarker,

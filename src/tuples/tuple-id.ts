@@ -2,7 +2,7 @@
  * Tuple ids: where a tuple came from, in two integers and a path.
  *
  *   text = source ":" line *( "-" k )
- *        / "end:" stage "." task "-" n *( "-" k )
+ *        / ( "end:" / "part:" ) stage "." task "-" n *( "-" k )
  *
  * 1. An id is given by the runtime from (source, line) and the fan-out steps on the way; never by an
  *    operator, a clock or an attempt. A replay gives the same ids.
@@ -14,6 +14,8 @@
  * 5. What an operator answers after the end of its input comes from no line. Its tuple number n (from 0)
  *    has a source index that no source has, the stage in bits 32..47 of the line, the task in the low
  *    32 bits, and n as its first fan-out step. A task has one last answer, so no other tuple has that id.
+ * 6. Neither do the results of a part whose input is a binary block. They are numbered in the same way, with another
+ *    source index and the position of that input as n.
  */
 import { assert } from '../core/index.ts';
 import type { Block } from './block-columns.ts';
@@ -22,6 +24,8 @@ import type { Block } from './block-columns.ts';
 export const LINES_MAX = 2 ** 48;
 /** The source index of what is said at the end of an input. */
 const END_SOURCE = 2 ** 16 - 1;
+/** The source index of the results of a binary block. */
+const PART_SOURCE = END_SOURCE - 1;
 /** One more than the largest source index an id can carry. */
 export const SOURCES_MAX = 64;
 /** Most bytes of one fan-out step. */
@@ -32,12 +36,13 @@ export function idHiOf(source: number, line: number): number {
   return ((source << 16) | Math.floor(line / 2 ** 32)) >>> 0;
 }
 
-/** The id words of what task `index` of `stage` says at the end of its input, without the number. */
-export function idOfEnd(
+/** The id words of what task `index` of `stage` emits without a source record, except for the number (5, 6). */
+export function idOfTask(
+  origin: 'end' | 'part',
   stage: number,
   index: number,
 ): { readonly hi: number; readonly lo: number } {
-  return { hi: ((END_SOURCE << 16) | stage) >>> 0, lo: index };
+  return { hi: (((origin === 'end' ? END_SOURCE : PART_SOURCE) << 16) | stage) >>> 0, lo: index };
 }
 
 /** The source index in a high id word. */
@@ -59,7 +64,7 @@ export function idHiOfFile(source: number, file: number): number {
 /** The file that a high id word names, when its source has many; null otherwise. */
 export function fileOf(idHi: number): { readonly source: number; readonly file: number } | null {
   const high = idHi >>> 22;
-  if (high === 0 || idHi >>> 16 === END_SOURCE) return null;
+  if (high === 0 || idHi >>> 16 >= PART_SOURCE) return null;
   return { source: (idHi >>> 16) % SOURCES_MAX, file: (high - 1) * 2 ** 16 + (idHi & 0xffff) };
 }
 
@@ -116,8 +121,9 @@ export function formatTupleId(
 ): string {
   assert(i >= 0 && i < block.count, 'a tuple index lies in its block');
   const source = sourceOf(block.idHi[i]);
-  if (source === END_SOURCE) {
-    return [`end:${block.idHi[i] & 0xffff}.${block.idLo[i]}`, ...fanPath(block, i)].join('-');
+  if (source >= PART_SOURCE) {
+    const origin = source === END_SOURCE ? 'end' : 'part';
+    return [`${origin}:${block.idHi[i] & 0xffff}.${block.idLo[i]}`, ...fanPath(block, i)].join('-');
   }
   const input = fileOf(block.idHi[i]);
   if (input !== null) {

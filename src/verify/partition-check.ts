@@ -15,7 +15,13 @@ import {
   taskName,
 } from '../job/index.ts';
 import type { WalRecord } from '../kernels/index.ts';
-import { decodeBlock, decodeSlots, slotOf } from '../tuples/index.ts';
+import {
+  decodeBinaryBlock,
+  decodeBlock,
+  decodeSlots,
+  isBinaryBlock,
+  slotOf,
+} from '../tuples/index.ts';
 import { firstSlots, recordState } from '../worker/index.ts';
 import type { Findings } from './findings.ts';
 
@@ -59,11 +65,23 @@ export class PartitionCheck {
     }
   }
 
+  #lookAtSlots(receiver: TaskRef, block: Uint8Array, tasks: Uint16Array): void {
+    for (const { slots } of decodeBinaryBlock(block).list) {
+      const stray = slots?.find((slot) => tasks[slot] !== receiver.index);
+      if (stray === undefined) continue;
+      this.#findings.expect('outputs', false, () => {
+        return `${this.#from} sent a key of slot ${stray} to ${taskName(this.#plan, receiver)}, which did not own that slot`;
+      });
+      return;
+    }
+  }
+
   #look(receiver: TaskRef, block: Uint8Array): void {
     const tasks = this.#tables.get(receiver.stage)?.tasks;
-    // The Python package routes the lines for a keyed part, and their keys are opaque.
-    if (stageSpecOf(this.#plan, receiver.stage).part?.mode === 'keyed') return;
     if (tasks === undefined || tasks.every((task) => task === receiver.index)) return;
+    if (isBinaryBlock(block)) return this.#lookAtSlots(receiver, block, tasks);
+    // In data format 3, the records for a keyed part show neither keys nor slots.
+    if (stageSpecOf(this.#plan, receiver.stage).part?.mode === 'keyed') return;
     const { keys, keyEnds, count } = decodeBlock(block);
     for (let i = 0; i < count; i++) {
       const start = i === 0 ? 0 : keyEnds[i - 1];

@@ -1,7 +1,7 @@
 /** The write-ahead log of one stage task, read into `TaskRules`. */
 import type { FileEntry, FileSystem } from '../hydfs/index.ts';
 import { decodeRecord, type WalOutput, type WalRecord } from '../kernels/index.ts';
-import { decodeBlock } from '../tuples/index.ts';
+import { decodeBinaryBlock, decodeBlock, isBinaryBlock } from '../tuples/index.ts';
 import { recordState } from '../worker/index.ts';
 import { type CutFile, eachEntry } from './cut.ts';
 import type { Findings } from './findings.ts';
@@ -83,6 +83,9 @@ function batchOf(
 function placedOutput(output: WalOutput, toFile: boolean): PlacedOutput & { fanOut: boolean } {
   const { consumer: port, firstSeq, count: numbers, block: bytes } = output;
   if (toFile) return { port, firstSeq, numbers, tuples: countLines(bytes), fanOut: true };
+  if (isBinaryBlock(bytes)) {
+    return { port, firstSeq, numbers, tuples: decodeBinaryBlock(bytes).count, fanOut: false };
+  }
   const block = decodeBlock(bytes);
   return { port, firstSeq, numbers, tuples: block.count, fanOut: block.fan !== null };
 }

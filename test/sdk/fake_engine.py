@@ -9,6 +9,7 @@ from collections import Counter, deque
 from itertools import count, takewhile
 from typing import NamedTuple, Optional
 
+from channel import data_of, items_in, sections_in
 from fake_sources import describe_input, in_versions, lines_of
 from local_process import LocalProcess, small_limits
 from rainstorm import _report
@@ -56,7 +57,7 @@ class Task:
         part = {'name': self.part['name'], 'plan': self.engine.plan, 'outputs': self.part['outputs'],
                 'names': self.engine.part_names}
         return {'state': self.part['stateful'], 'anyOrder': self.engine.is_short, 'part': part, 'inputs': self.inputs,
-                'reloaded': self.engine.reloaded, 'undo': self.undo}
+                'reloaded': self.engine.reloaded, 'undo': self.undo, **self.engine.format_members}
 
     def start(self):
         """Starts a process, which knows only what the log holds. A snapshot in progress is abandoned."""
@@ -102,7 +103,7 @@ class Task:
                 lines.append(item[0])
             if 'source' in self.inputs[number]:
                 head['line'] = self.lines_taken[number]
-        answers = self.ask({'kind': 'batch', 'records': len(lines), **head}, b''.join(each + b'\n' for each in lines))
+        answers = self.ask({'kind': 'batch', 'records': len(lines), **head}, data_of(lines))
         assert sum(answer['records'] for answer, _ in answers) == len(lines)
         for answer, data in self.survivors(answers):
             self.commit(answer, data, head, lines)
@@ -123,7 +124,7 @@ class Task:
             alike = takewhile(lambda letter, tags=tags: letter.resend[0] == tags, waiting)
             lines = [letter.resend[1] for letter in alike][:self.random.choice((1, 3, 1000))]
             head = {'kind': 'batch', 'records': len(lines), 'position': self.position, **tags}
-            for answer, data in self.survivors(self.ask(head, b''.join(each + b'\n' for each in lines))):
+            for answer, data in self.survivors(self.ask(head, data_of(lines))):
                 self.commit(answer, data, head, lines)
                 del lines[:answer['records']]
                 self.position += answer['records']
@@ -174,12 +175,11 @@ class Task:
         outputs = self.part['outputs']
         if [output['kind'] for output in outputs] == ['sink']:
             data = b'0 0 %d %d\n' % (answer['results'], len(data)) + data
-        while data:
-            header, data = data.split(b'\n', 1)
-            output, task, number, size = map(int, header.split())
-            results, data = data[:size].split(b'\n')[:-1], data[size:]
+        for output, task, number, section in sections_in(data):
+            is_sink = outputs[output]['kind'] == 'sink'
+            results = section.split(b'\n')[:-1] if is_sink else items_in(section, self.engine.data_format)
             assert len(results) == number
-            if outputs[output]['kind'] == 'sink':
+            if is_sink:
                 self.engine.sinks[self.engine.paths[outputs[output]['name']]] += map(json.loads, results)
             else:
                 self.consumers[outputs[output]['name']][task].extend((line, None) for line in results)
@@ -232,7 +232,9 @@ class FakeEngine:
     whose paths are in `open_files` do not end. With `reloads`, tables with `reload=` come in several versions.
     """
 
-    def __init__(self, script, files, tasks, random, memories=(None,), arrivals=None, is_short=False, reloads=False):
+    def __init__(self, script, files, tasks, random, memories=(None,), arrivals=None, is_short=False, reloads=False,
+                 data_format=4):
+        self.data_format, self.format_members = data_format, {'dataFormat': 4} if data_format == 4 else {}
         self.script, self.random, self.memories, self.is_short = script, random, memories, is_short
         self.open_files, self.late_records, self.counters = (), 0, Counter()
         self.fault_rate = random.choice((0, 0.03, 0.15))

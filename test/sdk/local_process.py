@@ -9,6 +9,7 @@ from rainstorm.graph.description import describe
 from rainstorm.graph.graph import Graph
 from rainstorm.graph.nodes import Sink
 from rainstorm.hosts import worker
+from rainstorm.old_formats import escaped_lines
 from rainstorm.runtime import aggregation, chunk, clock, context, exchange, results, session_timers, sessions
 from rainstorm.state import disk, memory, spill, store
 from rainstorm.variables import watch
@@ -30,7 +31,8 @@ def small_limits(random):
     size = random.choice((2, 10, 1000))
     patches = [
         (worker, {'monotonic': monotonic, 'WAITING_RECORDS': random.choice((0, 2, 20)), 'LAST_PART_BYTES': 200}),
-        (exchange, {'GROWTH': random.choice((1, 1, 32)), 'GROUP_BYTES': random.choice((400, 1 << 18))}),
+        (escaped_lines, {'GROWTH': random.choice((1, 1, 32))}),
+        (exchange, {'MESSAGE_BYTES': random.choice((100, 1 << 16))}),
         (session_timers, {'GROUP_SESSIONS': size}),
         (exchange, {'CACHED_KEYS': size}),
         (context, {'CACHED_RECORDS': random.choice((1, 3, 1000))}),

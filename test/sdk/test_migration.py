@@ -6,8 +6,10 @@ import types
 import unittest
 from unittest import mock
 
+from channel import data_of, items_in, sections_in
 from local_process import LocalProcess
-from rainstorm.runtime.groups import Records, decode_line
+from rainstorm.runtime.messages import MessagePiece
+from rainstorm.runtime.received import in_runs
 from rainstorm.state.store import IncompatibleJobError, IncompatibleStateError
 
 SOURCE = {'source': 's', 'name': 'in', 'records': {'format': 'lines'}, 'bounded': False, 'splits': True}
@@ -30,13 +32,14 @@ class Task:
         sources = [{**SOURCE, 'source': name} for name in part['sources']]
         inputs = [{'part': parts[self.part - 1]['name']}] if self.part else sources
         wanted = {'name': part['name'], 'plan': plan, 'outputs': part['outputs']}
-        opening = {'state': part['stateful'], 'part': wanted, 'inputs': inputs, 'dropped': dropped}
+        opening = {'state': part['stateful'], 'part': wanted, 'inputs': inputs, 'dropped': dropped, 'dataFormat': 4}
         head = {'kind': 'check', 'open': opening, 'sizes': list(map(len, self.log)), 'last': True}
         self.process.ask(head, b''.join(self.log))
 
     def send(self, text, **tags):
-        """The output for some lines; without any, for the end of the input."""
-        count, output = text.count(b'\n'), b''
+        """The output for some lines, or items from another part; without any, for the end of the input."""
+        count, text = (text.count(b'\n'), text) if isinstance(text, bytes) else (len(text), data_of(text))
+        output = b''
         head = {'kind': 'batch', 'records': count, 'input': 0, 'position': self.position, **tags}
         self.position += count
         for answer, data in self.process.ask(head if text else {'kind': 'end'}, text):
@@ -65,9 +68,13 @@ def lines_of(records):
     return ''.join(json.dumps(record) + '\n' for record in records).encode()
 
 
+def items_of(output):
+    return [item for *_, section in sections_in(output) for item in items_in(section)]
+
+
 def sent(task, *records):
-    """The lines for the next part."""
-    return task.send(lines_of(records)).split(b'\n', 1)[1]
+    """What the next part receives."""
+    return items_of(task.send(lines_of(records)))
 
 
 def fold(options, step=1):
@@ -173,8 +180,9 @@ class MigrationTest(unittest.TestCase):
         keyed.send(sent(reader, {'k': 'a', 't': 1}))
         keyed.load(steps('end'))
         keyed.send(sent(reader, {'k': 'b', 't': 2}))
-        groups = [one for one in map(decode_line, filter(None, keyed.send(b'').split(b'\n')[1:])) if len(one) > 2]
-        self.assertEqual(len(sorted(Records(groups, 0).ranks())), 2)
+        items = [item for item in items_of(keyed.send(b'')) if not item.is_control]
+        runs = in_runs(MessagePiece(data_of(items), len(items)).read(len(items)), None)
+        self.assertEqual(len(sorted(rank for _, records in runs for rank in records.ranks())), 2)
 
     def test_a_new_window_does_not_wait_for_a_split_that_ended_between_two_snapshots(self):
         task = Task(fold("time='t', time_format='%s', every='1h', late='0s'"))
@@ -227,9 +235,9 @@ class MigrationTest(unittest.TestCase):
         keyed.send(sent(reader, {'k': 'old', 't': 1, 'x': 0}))
         [letter] = [one for answer, _ in reader.process.answers for one in answer.get('failed', ())]
         keyed.send(sent(reader, {'k': 'a', 't': 7200, 'x': 1}))
-        newer = sent(reader, {'k': 'a', 't': 7200, 'x': 1})  # the watermark stands still, so no line reports it
+        newer = sent(reader, {'k': 'a', 't': 7200, 'x': 1})  # the watermark stands still, so no message reports it
         reader.load(steps.replace('1 / ', '1 + '))
-        retried = reader.send(f"{letter['retry']}\n".encode(), retry=True).split(b'\n', 1)[1]
+        retried = items_of(reader.send(f"{letter['retry']}\n".encode(), retry=True))
         keyed.send(newer + retried)
         self.assertEqual([(one['k'], one['start'][11:16], one['n']) for one in keyed.feed()], [('a', '02:00', 4)])
 

@@ -6,6 +6,7 @@ from contextlib import redirect_stderr
 from io import StringIO
 from unittest import mock
 
+from channel import data_of, items_in, sections_in
 from harness import opens_many_workers
 from local_process import LocalProcess
 from rainstorm.runtime import results
@@ -49,7 +50,7 @@ class Job:
             inputs = [{**SOURCE, 'source': name, 'splits': self.has_splits} for name in part['sources']]
             inputs += [{'part': self.tasks[one][0]['name']} for one in self.producers(part)]
             wanted = {'name': part['name'], 'plan': self.plan, 'outputs': part['outputs']}
-            process.ask({'kind': 'open', 'state': part['stateful'], 'part': wanted, 'inputs': inputs})
+            process.ask({'kind': 'open', 'state': part['stateful'], 'part': wanted, 'inputs': inputs, 'dataFormat': 4})
             for changes in self.logs.get(task, ()):
                 process.ask({'kind': 'restore'}, changes)
             process.ask({'kind': 'confirm', 'last': True})
@@ -86,7 +87,7 @@ class Job:
         slots = {one['name']: slots[one['name']] for one in part['outputs'] if one['name'] in slots}
         head = {'kind': 'batch', 'records': len(lines), 'position': position} if lines else {'kind': 'end'}
         self.positions[task], done = position + len(lines or ()), 0
-        data = b''.join(line + b'\n' for line in lines or ())
+        data = data_of(lines or ())
         for answer, output in self.processes[task].ask({**head, **tags, 'slots': slots}, data):
             for letter in answer.get('failed', ()):
                 self.letters.append((task, letter, letter['record'] is not None and lines[done + letter['record']]))
@@ -102,13 +103,10 @@ class Job:
         if outputs[0]['kind'] == 'sink':
             self.results += map(json.loads, data.splitlines())
             return
-        while data:
-            header, data = data.split(b'\n', 1)
-            output, index, _, size = map(int, header.split())
+        for output, index, _, section in sections_in(data):
             [part] = [one for one in self.parts if one['name'] == outputs[output]['name']]
             source = len(part['sources']) + self.producers(part).index(task)
-            self.send(self.tasks.index((part, index)), data[:size].split(b'\n')[:-1], input=source)
-            data = data[size:]
+            self.send(self.tasks.index((part, index)), items_in(section), input=source)
 
     def sums(self):
         return [result['sum'] for result in self.results]

@@ -14,7 +14,6 @@ from rainstorm._table import Dialect, TableReader
 from rainstorm._time import TimeReader, iso
 from rainstorm.formats.time_parts import TimeParts
 from rainstorm.runtime.chunk import SourceChunk
-from rainstorm.runtime.groups import decode_line, encode_line
 from rainstorm.state.slots import slot_of, slots_of
 
 SECONDS = ['2026-03-01T10:00:00', '2026-03-01 23:59:60', '2026-02-30T10:00:00', '2026-03-01t24:00:00',
@@ -131,13 +130,6 @@ s.to('out')
         lines = [{'id': n, 'a': n % 2, 'b': 'nan' if n > 40 else n % 3} for n in range(80)]
         engine = run_job(script, {'in': ''.join(f'{json.dumps(one)}\n' for one in lines)}, 2, random.Random(6))
         self.assertEqual(sorted(engine.sinks['out']), [0, 1, 2, 3, 4, 5, 41, 42])
-
-    def test_a_line_between_parts_has_no_line_break_and_gives_its_value_back(self):
-        dice = random.Random(4)
-        for _ in range(500):
-            value = bytes(dice.choices(b'\n\r\xfd\xfe01', k=dice.randrange(12)))
-            line, end = encode_line(value).split(b'\n')
-            self.assertEqual((decode_line(line), end), (value, b''))
 
     def test_keys_have_the_same_slots_together_as_alone(self):
         for keys in ['a', 'é', ''], ['a', '\udc80'], ['a', 1, (1, 'b')]:

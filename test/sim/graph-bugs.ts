@@ -1,9 +1,11 @@
 /** Guards of jobs with several parts, each with one of them missing; `worker-bugs.ts` has the others. */
 import type { PartSlots } from '../../src/operator/index.ts';
+import { Message, Messages } from '../../src/tuples/index.ts';
 import { InputQueue } from '../../src/worker/channels/input-queue.ts';
 import { OutputSlots } from '../../src/worker/channels/output-slots.ts';
 import { SlotDrain } from '../../src/worker/channels/slot-drain.ts';
 import { BatchTagger } from '../../src/worker/tasks/batch-tagger.ts';
+import { PartBlocks } from '../../src/worker/tasks/part-blocks.ts';
 import { PartOutputs } from '../../src/worker/tasks/part-outputs.ts';
 import { Pipeline } from '../../src/worker/tasks/pipeline.ts';
 import { patched } from './patched.ts';
@@ -13,6 +15,50 @@ import { parts } from './worker-jobs.ts';
 const [joined, diamond, rescaled] = parts;
 
 export const graphBugs = {
+  'a message that is cut starts at its first record again': {
+    from: 10,
+    patch: () =>
+      patched(
+        Message,
+        'cut',
+        (cut) =>
+          function (this: Message, from, until) {
+            return cut.call(this, 0, until - from);
+          },
+      ),
+    wish: joined,
+  },
+  'a block that is cut gives its first messages again': {
+    from: 3,
+    patch: () =>
+      patched(
+        Messages,
+        'cut',
+        (cut) =>
+          function (this: Messages, from, until) {
+            const { count } = this.list[0];
+            return from < count ? cut.call(this, from, until) : cut.call(this, 0, until - from);
+          },
+      ),
+    wish: joined,
+  },
+  'a watermark overtakes the records of its block': {
+    patch: () =>
+      patched(
+        PartBlocks,
+        'of',
+        (of) =>
+          function (this: PartBlocks, { list }, position) {
+            const sorted = list.toSorted((a, b) => Number(b.isControl) - Number(a.isControl));
+            return of.call(
+              this,
+              new Messages(Buffer.concat(sorted.map(({ bytes }) => bytes))),
+              position,
+            );
+          },
+      ),
+    wish: joined,
+  },
   'timers fire in a task that has to give their keys away': {
     from: 3,
     patch: () => patched(OutputSlots, 'holdsLosing', () => () => false),

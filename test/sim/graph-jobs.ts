@@ -24,6 +24,7 @@ export interface GraphOptions {
   readonly id: string;
   readonly destination: string;
   readonly shape: GraphShape;
+  readonly isFormat3: boolean;
   readonly follow: boolean;
   readonly tasksMax: number;
 }
@@ -51,7 +52,8 @@ export function graphJob(
   const spec = parseJobFile(JSON.stringify(file), 'job.json', '/');
   const [results] = spec.stages;
   const stages = [...partsOf(random, results, options), { ...results, from: ['join', 'count'] }];
-  return { plan: planJob(id, { ...spec, stages }), sources };
+  const format = options.isFormat3 ? {} : ({ dataFormat: 4 } as const);
+  return { plan: planJob(id, { ...spec, ...format, stages }), sources };
 }
 
 function partsOf(random: Random, base: StageSpec, { shape, tasksMax }: GraphOptions): StageSpec[] {

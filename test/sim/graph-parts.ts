@@ -1,5 +1,5 @@
 /**
- * A model of the Python package for one graph, with watermark lines, timers, sections and pausing:
+ * A model of the Python package for one graph, with messages, timers, sections and pausing:
  *
  *   left  ─┬▶ join ─▶ count ─▶ results       `join` also writes to `results`
  *   right ─┘                                 in a diamond, `count` reads `left` as well
@@ -9,7 +9,7 @@
  * writes a `violation` to the results.
  */
 import type { BatchTags, InputFeedback, PartOpening } from '../../src/operator/index.ts';
-import { slotOf } from '../../src/tuples/index.ts';
+import { encodeMessage, MessageKind, Messages, slotOf } from '../../src/tuples/index.ts';
 import type { PartProgram } from './worker-operators.ts';
 import { KeyedValues } from './worker-states.ts';
 
@@ -22,6 +22,7 @@ export const WINDOW_LENGTH = 10;
 const JOIN_DELAY = 25;
 /** The watermark of an input that has ended. */
 const ENDED = 1e9;
+const MESSAGE_EVENTS = 8;
 
 export interface Event {
   readonly key: string;
@@ -44,13 +45,53 @@ function slotOfText(text: string): number {
   return slotOf(Buffer.from(text), 0, text.length);
 }
 
+/** The events and watermarks that a batch of messages stands for. Each must agree with the columns of its message. */
+export function linesOfMessages(data: Uint8Array): string[] {
+  return new Messages(data).list.flatMap(({ payload, from, until, times, slots, isControl }) => {
+    const lines = payload.toString().split('\n').slice(from, until);
+    if (isControl) return lines;
+    return lines.map((line, i) => {
+      const { key, at } = parseEvent(line);
+      return times?.[i] === BigInt(at) && slots?.[i] === slotOfText(key)
+        ? line
+        : `${line} misplaced`;
+    });
+  });
+}
+
+/** One message for each watermark, and one for up to `most` events in a row. */
+function messagesOf(lines: readonly string[], most: number): Buffer {
+  const runs: string[][] = [];
+  for (const line of lines) {
+    const run = runs.at(-1);
+    if (run && run.length < most && !isWatermark(run[0]) && !isWatermark(line)) run.push(line);
+    else runs.push([line]);
+  }
+  const messages = runs.map((run) => {
+    const payload = Buffer.from(run.join('\n'));
+    if (isWatermark(run[0])) return encodeMessage({ kind: MessageKind.watermark, payload });
+    const events = run.map(parseEvent);
+    const times = BigInt64Array.from(events, ({ at }) => BigInt(at));
+    const slots = Uint16Array.from(events, ({ key }) => slotOfText(key));
+    return encodeMessage({ kind: MessageKind.records, size: run.length, times, slots, payload });
+  });
+  return Buffer.concat(messages);
+}
+
+function isWatermark(line: string): boolean {
+  return line.startsWith('@');
+}
+
 /** The results of one answer. */
 class Sections {
+  /** In data format 3, each payload becomes one line. */
+  readonly #messageEvents: number;
   readonly #outputs: PartOpening['part']['outputs'];
   readonly #slots: BatchTags['slots'];
   readonly #lines = new Map<string, string[]>();
 
-  constructor({ part }: PartOpening, { slots }: BatchTags) {
+  constructor({ part, dataFormat }: PartOpening, { slots }: BatchTags) {
+    this.#messageEvents = dataFormat === undefined ? 1 : MESSAGE_EVENTS;
     this.#outputs = part.outputs;
     this.#slots = slots;
   }
@@ -77,12 +118,15 @@ class Sections {
 
   encode(): { answers: Buffer; count: number } {
     const isPlain = this.#outputs.length === 1 && this.#outputs[0].kind === 'sink';
-    const sections = [...this.#lines].map(([to, lines]) => {
-      const text = lines.map((line) => `${line}\n`).join('');
-      return isPlain ? text : `${to} ${lines.length} ${text.length}\n${text}`;
+    const sections = [...this.#lines].flatMap(([to, lines]) => {
+      const data =
+        this.#outputs[Number.parseInt(to, 10)].kind === 'sink'
+          ? Buffer.from(lines.map((line) => `${line}\n`).join(''))
+          : messagesOf(lines, this.#messageEvents);
+      return isPlain ? [data] : [Buffer.from(`${to} ${lines.length} ${data.length}\n`), data];
     });
     const count = [...this.#lines.values()].flat().length;
-    return { answers: Buffer.from(sections.join('')), count };
+    return { answers: Buffer.concat(sections), count };
   }
 
   #add(output: number, task: number, line: string): void {
@@ -146,7 +190,7 @@ function keyedPart<T>(opening: PartOpening, steps: KeyedSteps<T>): PartProgram {
       const before = Math.min(...watermarks);
       if (position !== state.shared.position) out.result(`violation position ${position}`);
       for (const line of ended ? [`@${ENDED}`] : lines) {
-        const event = line.startsWith('@') ? null : parseEvent(line);
+        const event = isWatermark(line) ? null : parseEvent(line);
         const at = event?.at ?? Number(line.slice(1));
         if (at < watermarks[input]) out.result(`violation ${line} follows @${watermarks[input]}`);
         if (event === null) watermarks[input] = at;

@@ -201,6 +201,8 @@ export interface Wish {
   readonly deaths?: number;
   readonly isMended?: boolean;
   readonly graph?: GraphShape;
+  /** The parts of the graph exchange lines, as in a job that an earlier release started. */
+  readonly isFormat3?: boolean;
 }
 
 /** Jobs whose dead letters are taken in again. */
@@ -246,6 +248,7 @@ export const parts: readonly Wish[] = [
   { graph: 'diamond' },
   { graph: 'join', tasksMax: 3, isRestless: true, deaths: 0.03 },
   { graph: 'diamond', tasksMax: 3, isRestless: true },
+  { graph: 'join', deaths: 0.03, isFormat3: true },
 ];
 
 /**
@@ -272,6 +275,7 @@ export function jobOf(random: Random, wish: Wish = {}): SimJob {
       id: JOB,
       destination: DESTINATION,
       shape: shapeOfGraph,
+      isFormat3: wish.isFormat3 ?? false,
     });
     return {
       ...made,

@@ -22,7 +22,8 @@ import type {
   ReleasedStates,
   SnapshotPart,
 } from '../../src/operator/index.ts';
-import { tagsAfter } from '../../src/operator/index.ts';
+import { hasMessages, tagsAfter } from '../../src/operator/index.ts';
+import { linesOfMessages } from './graph-parts.ts';
 import type { SimProcess } from './hydfs-time.ts';
 import type { ChangelogState } from './worker-states.ts';
 
@@ -106,7 +107,12 @@ export class SimOperator implements Operator {
   submit(batch: InputBatch): Promise<BatchAnswer> {
     if (this.#closed) return Promise.reject(this.#refusal());
     const answered = Promise.withResolvers<BatchAnswer>();
-    this.#queue.push({ inputs: tuplesOf(batch, this.form), tags: batch.tags, answered });
+    const { opening } = this.#options.pool;
+    const inputs =
+      opening && hasMessages(opening, batch.tags)
+        ? linesOfMessages(batch.text).map((value) => ({ key: '', value }))
+        : tuplesOf(batch, this.form);
+    this.#queue.push({ inputs, tags: batch.tags, answered });
     this.#working ??= this.#work().catch(() => this.kill()); // its task knows what it could not read
     return answered.promise;
   }

@@ -28,7 +28,7 @@ const ELASTIC_SEEDS = 5;
 const STATE_SEEDS = 2;
 const MOVING_SEEDS = 3;
 const WINDOW_SEEDS = 2;
-const PART_SEEDS = 4;
+const PART_SEEDS = 5;
 const MENDED_SEEDS = 6;
 const SEEDS_PER_BUG = 400;
 /** Of wall time; a busy machine takes its time. */
@@ -121,7 +121,7 @@ test.serial(
       });
       tables += counted.tables;
     }
-    t.true(tables >= PART_SEEDS / 2, `keys have moved ${tables} times`);
+    t.true(tables >= Math.floor(PART_SEEDS / 2), `keys have moved ${tables} times`);
   },
 );
 

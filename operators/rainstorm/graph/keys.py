@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from operator import itemgetter
-
 from .._steps import write_fields
 from ..state.key_clashes import KeyClashes
 
@@ -42,12 +40,6 @@ class Key:
         if self.function is not None:
             return 'a key function'
         return 'no key' if self.fields is None else f'the key ({", ".join(self.fields)})'
-
-    def getter(self, records: Sequence[Any]) -> Callable[[Any], Any] | None:
-        """A function that can be pickled, and gives again the compound keys that `write` has given these records."""
-        fields = self.fields or ()
-        is_plain = len(fields) > 1 and '.' not in ''.join(fields) and not self.clashes.has_seen_nan
-        return itemgetter(*fields) if is_plain and set(map(type, records)) == {dict} else None
 
     def routed(self, keys: Sequence[Any]) -> Sequence[Any]:
         """For each key, the value whose slot decides its task."""

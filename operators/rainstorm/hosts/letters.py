@@ -48,7 +48,7 @@ class Letters:
         first = self._letters.setdefault(identity, letter)
         if first is not letter and len(first['trace']) < TRACE_CHARS_MAX:
             first['trace'] += letter['trace']
-        if not failure.is_whole and self._can_retry:
+        if (is_opaque or not failure.is_whole) and self._can_retry:
             retries = self._retries.setdefault(identity, [])
             self._retries[identity] = None if retries is None or failure.retry is None else [*retries, failure.retry]
 
@@ -57,7 +57,7 @@ class Letters:
             letter = self._letters[identity]
             if retries and (line := _retry_line(retries)):
                 letter['retry'] = line
-            elif 'text' in letter:  # the engine would resend its line, which is empty or holds a whole group
+            elif 'text' in letter:  # the engine cannot resend a record that it cannot read
                 letter['record'] = None
         letters = sorted(self._letters.values(), key=lambda letter: (letter['record'] is None, letter['record'] or 0))
         self._letters, self._retries = {}, {}

@@ -59,7 +59,12 @@ def open_part(graph: Graph, head: dict[str, Any], failed: Callable[[Failure], No
     )
     context.dropped = head.get('dropped', {})
     context.reloaded = [_reloaded(graph, name, sources) for name in head.get('reloaded', ())]
-    return Builder(context, parts, part, lambda node: sink(context, node))
+    make_builder = Builder
+    if 'dataFormat' not in head and len(parts) > 1:
+        from ..old_formats.escaped_lines import EscapedLinesBuilder
+
+        make_builder = EscapedLinesBuilder
+    return make_builder(context, parts, part, lambda node: sink(context, node))
 
 
 def _reloaded(graph: Graph, name: str, sources: dict[str, Source]) -> Source:

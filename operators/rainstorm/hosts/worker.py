@@ -237,7 +237,7 @@ class Worker:
         if head.get('retry'):
             self._retry(head, data)
         elif head.get('marker'):
-            self._marks += records
+            self._marks += not head.get('ended')  # the end of a producer is not counted as an input
         elif index < 0 or not self.runner.take_text(index, data, records, self._formats[index], self._readers[index]):
             self._work(head, self._batch(head.get('input', 0), data, records))
         if notice is not None:
@@ -278,11 +278,8 @@ class Worker:
         self.context.position = (head.get('position', 0) + done) * ENDS_PER_POSITION + offset
 
     def _batch(self, index: int, data: bytes, records: int) -> Batch:
-        if self.built.has_groups and self.context.inputs[index].source is None:
-            from ..runtime.groups import GroupBatch
-
-            return GroupBatch(data, records, self._readers[index])
-        return Batch(data, records, self._readers[index])
+        open_batch = Batch if self.context.inputs[index].source is not None else self.built.open_batch
+        return open_batch(data, records, self._readers[index])
 
     def _work(self, head: Head, batch: Batch) -> None:
         """Process a batch. If that takes long, all but the last part of it are answered on the way."""
@@ -312,7 +309,7 @@ class Worker:
     def _retry(self, head: Head, data: bytes) -> None:
         from binascii import a2b_base64
 
-        from ..runtime.groups import unpickled
+        from ..runtime.pickled_columns import unpickled
 
         self._is_opaque = True
         for index, saved in enumerate(map(unpickled, map(a2b_base64, data.splitlines()))):
@@ -361,15 +358,13 @@ class Worker:
         return index - first + (0 if first else self._blanks_at_end)
 
     def _output(self) -> tuple[list[bytes], Head]:
-        """The lines since the last answer, in sections if the part has several outputs or feeds another part."""
+        """The output since the last answer, in sections if the part has several outputs or feeds another part."""
         sections: list[tuple[int, int, int, list[bytes]]] = []
-        outputs, sent_marks = self.built.part.outputs, 0
-        for index, output in enumerate(outputs):
+        for index, output in enumerate(self.built.part.outputs):
             if isinstance(output, Part):
                 port = self.built.ports[output.name]
-                sections += [(index, task, port.counts.pop(task), lines) for task, lines in port.lines.items()]
-                sent_marks += port.marks
-                port.lines, port.marks = {}, 0
+                sections += [(index, task, port.counts.pop(task), sent) for task, sent in port.messages.items()]
+                port.messages = {}
             elif output in self._lines:
                 sections.append((index, 0, self._results.pop(output), self._lines.pop(output)))
         data: list[bytes] = []
@@ -381,7 +376,7 @@ class Worker:
         if self._arrays:
             starts = [0, *accumulate(map(len, data))]
             members['arrays'], self._arrays = [starts[at : at + 2] for at in self._arrays], []
-        return data, {**members, 'sentMarks': sent_marks} if sent_marks else members
+        return data, members
 
     def _answer(self, records: int) -> None:
         context, names = self.context, self.graph.names

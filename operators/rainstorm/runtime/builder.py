@@ -25,6 +25,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
     from typing import Any
 
+    from .._batch import Batch as InputBatch
     from .._pieces import Piece
     from .aggregation import Aggregation
     from .chunk import Chunk
@@ -32,8 +33,8 @@ if TYPE_CHECKING:
     from .context import Context
     from .exchange import Inlet, Outlet, Port
     from .frames import FrameBatches
-    from .groups import Records
     from .merge import Merge
+    from .received import Decoded
     from .reloaded_join import ReloadedJoin, TableVersions
     from .waypoints import Waypoint
 
@@ -55,7 +56,6 @@ class Builder:
         self.ports: dict[str, Port] = {}
         self.has_sections = len(part.outputs) > 1 or isinstance(part.outputs[0], Part)
         self.has_hints = True  # the engine understands pausing and watermark reports
-        self.has_groups = True  # other parts send the lines of `groups.py`
         self._made: dict[Node, Operator] = {}
         self._waypoints: list[Waypoint] = []
         self._aggregations: dict[Node, Aggregation] = {}
@@ -347,10 +347,23 @@ class Builder:
         made.upstream = upstream
         feeder.emit(chunk)
 
-    def read_lines(self, piece: Piece, limit: int) -> Iterator[tuple[str, Records | int]]:
-        from .groups import read_lines
+    def new_port(self) -> Port:
+        from .exchange import Port
 
-        return read_lines(piece, limit, self.context.chunk_records)
+        return Port()
+
+    def open_batch(self, data: bytes, records: int, read: Callable[[str], Piece]) -> InputBatch:
+        """A batch from another part."""
+        from .messages import MessageBatch
+
+        return MessageBatch(data, records, read)
+
+    def read_messages(self, piece: Piece, limit: int) -> Iterator[tuple[str, Decoded | int]]:
+        """The next `limit` records and control messages of such a batch, with their edges."""
+        from .messages import MessagePiece
+
+        assert isinstance(piece, MessagePiece)
+        return piece.read(limit)
 
     def routed(self, key: Any) -> Any:
         """The value whose slot decides which task of this part has the state of `key`."""
@@ -363,10 +376,10 @@ class Builder:
         return slot_of
 
     def outlet(self, upstream: Node, node: Node, side: int) -> Operator:
-        from .exchange import Outlet, Port
+        from .exchange import Outlet
 
         consumer = self._part_of[node]
-        port = self.ports.setdefault(consumer.name, Port())
+        port = self.ports.setdefault(consumer.name, self.new_port())
         merges = self.part.mode == 'keyed' or len(node.inputs) > 1
         forwards = consumer.mode == 'keyed' and any(isinstance(output, Part) for output in consumer.outputs)
         progress = 'all' if merges or forwards else 'owners' if upstream.is_timed else 'none'

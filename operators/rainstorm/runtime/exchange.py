@@ -1,4 +1,4 @@
-"""Carries streams from one part of a graph to another, as the lines of `groups.py`.
+"""Carries streams from one part of a graph to another, as the messages of `messages.py`.
 
 Results must not depend on the number of tasks, so a consumer merges the tasks of a keyed part by time and rank, which
 restores the order of a single process. A part with one task ranks its records by their position in its input, which
@@ -21,8 +21,8 @@ from .._warnings import warn
 from ..state.nan_keys import canonical
 from ..state.slots import slots_of
 from .chunk import FOREVER, NEVER, SCATTERED, Chunk, picker
-from .groups import compact, encode_line
 from .merge import Merge
+from .messages import WATERMARK, control_message, record_message
 from .operator import Operator
 
 TYPE_CHECKING = False
@@ -33,14 +33,13 @@ if TYPE_CHECKING:
     from ..graph.keys import Key
     from ..graph.nodes import Node
     from .context import Context
-    from .groups import Records
     from .operator import Failed
+    from .received import Columns, Records
 
-# A group commits as a whole, so groups only grow once many records have been sent: by one for each GROWTH records.
-GROUP_RECORDS = 128
-GROWTH = 32
-GROUP_BYTES = 256 * 1024
-# With more keys than this, hashing them again is faster than remembering their tasks.
+# Each cut of a batch copies and decodes a message once more, so messages are kept small.
+MESSAGE_RECORDS = 1024
+MESSAGE_BYTES = 64 * 1024
+# With more keys than this, hashing them again is faster than remembering their slots.
 CACHED_KEYS = 20_000
 RETRIED = ' retried'
 INLET_SIGNATURE = 'records from another stage'
@@ -66,44 +65,57 @@ def have_keys(present: Key, keys: Iterable[Any], records: Iterable[Any]) -> list
 
 
 class Port:
-    """The lines for each task of one consuming part. `table` has the task of each slot."""
+    """The messages for each task of one consuming part. `table` has the task of each slot."""
 
     def __init__(self) -> None:
         self.tasks = 1
         self.table: Sequence[int] | None = None
-        self.lines: dict[int, list[bytes]] = {}
-        self.counts: Counter[int] = Counter()  # of those lines; an item of `lines` can have several
-        self.marks = 0  # how many of the lines are watermarks
-        self._task_of: dict[Any, int] = {}
-        self._owners = 1
-        self._has_few_keys = True
+        self.messages: dict[int, list[bytes]] = {}
+        self.counts: Counter[int] = Counter()  # of the records and control messages in them
+        self.record_bytes = MESSAGE_BYTES // 16  # as in the last record message
+        self._slot_of: dict[Any, int] | None = {}
+        self._picks: list[list[int]] = []  # by task
+        self._picks_by_slot: list[list[int]] = []
 
     def reroute(self, tasks: int, table: Sequence[int]) -> None:
         if (tasks, table) != (self.tasks, self.table):
-            self.tasks, self.table, self._owners, self._task_of = tasks, table, max(table) + 1, {}
+            self.tasks, self.table, self._picks = tasks, table, [[] for _ in range(max(table) + 1)]
+            self._picks_by_slot = [self._picks[task] for task in table]
 
-    def add(self, task: int, text: bytes, lines: int = 1) -> None:
-        self.lines.setdefault(task, []).append(text)
-        self.counts[task] += lines
+    def add(self, task: int, message: bytes, count: int = 1) -> None:
+        self.messages.setdefault(task, []).append(message)
+        self.counts[task] += count
 
-    def route(self, keys: Sequence[Any]) -> list[list[int]]:
-        """The indexes of the keys of each task."""
-        picks: list[list[int]] = [[] for _ in range(self._owners)]
-        deque(map(list.append, map(picks.__getitem__, self._tasks_of(keys)), count()), 0)
-        return picks
+    def encode_records(
+        self, edge: str, position: int, first: int, picks: Sequence[int], columns: Columns, slots: Sequence[int] | None
+    ) -> bytes:
+        return record_message(edge, position, first, picks, columns, slots)
 
-    def _tasks_of(self, keys: Sequence[Any]) -> Iterable[int]:
-        assert self.table is not None
-        if not self._has_few_keys:
-            return map(self.table.__getitem__, slots_of(keys))
-        known = self._task_of
+    def encode_control(self, kind: int, edge: str, value: int) -> bytes:
+        return control_message(kind, edge, value)
+
+    def message_records(self) -> int:
+        """How many records the next messages should have."""
+        return max(1, min(MESSAGE_RECORDS, MESSAGE_BYTES // self.record_bytes))
+
+    def route(self, slots: Sequence[int]) -> list[list[int]]:
+        """The indexes of the slots of each task."""
+        deque(map(list.append, picker(slots)(self._picks_by_slot), count()), 0)
+        routes = [picks.copy() for picks in self._picks]
+        deque(map(list.clear, self._picks), 0)
+        return routes
+
+    def slots_of(self, keys: Sequence[Any]) -> Sequence[int]:
+        known = self._slot_of
+        if known is None:
+            return slots_of(keys)
         try:
             return picker(keys)(known)
         except KeyError:
             new = list(set(keys).difference(known))
-            known.update(zip(new, map(self.table.__getitem__, slots_of(new))))
+            known.update(zip(new, slots_of(new)))
             if len(known) > CACHED_KEYS:
-                self._has_few_keys, self._task_of = False, {}
+                self._slot_of = None
             return picker(keys)(known)
 
 
@@ -122,7 +134,6 @@ class Outlet(Operator):
         self._position, self._count = NEVER, 0
         self._finite, self._has_ended = NEVER, False
         self._sent: dict[int, int] = {}
-        self._records_sent = 0
 
     def push(self, side: int, chunk: Chunk) -> None:
         size, position = len(chunk.values), self.context.position
@@ -130,42 +141,43 @@ class Outlet(Operator):
             self._position, self._count = position, 0
         head = self.edge + RETRIED * self.context.is_retried, position, self._count
         times = chunk.times if self.has_times else None
-        getter = self.key and self.key.getter(chunk.values)  # pickling the keys would take longer
-        columns = times, chunk.ranks, getter or chunk.keys, chunk.events, chunk.values
         self._count += size
-        self._records_sent += size
-        most = min(GROUP_RECORDS, 1 + self._records_sent // GROWTH)
         failed: list[Failed] = []
         routes: Sequence[Sequence[int]] = [range(size)]
+        slots = None
         if self.port.table is not None and chunk.keys is not None:
-            routes = self.port.route(self.key.routed(chunk.keys) if self.key else chunk.keys)
+            slots = self.port.slots_of(self.key.routed(chunk.keys) if self.key else chunk.keys)
+            routes = self.port.route(slots)
+        columns = times, chunk.ranks, chunk.keys, chunk.events, chunk.values, slots
         for task, picks in enumerate(routes):
-            groups = -(-len(picks) // most)
-            for part in range(groups):
-                own = picks[len(picks) * part // groups : len(picks) * (part + 1) // groups]
-                self._encode(task, head, columns, own, failed)
+            while picks:
+                messages = -(-len(picks) // self.port.message_records())
+                cut = len(picks) // messages
+                self._encode(task, head, columns, picks[:cut], failed)
+                picks = picks[cut:]
         if failed:
             self.report(chunk, sorted(failed, key=lambda one: one[0]), {0: self.node.label})
 
     def _encode(
-        self, task: int, head: tuple[Any, ...], columns: Sequence[Any], picks: Sequence[int], failed: list[Failed]
+        self, task: int, head: tuple[str, int, int], columns: Sequence[Any], picks: Sequence[int], failed: list[Failed]
     ) -> None:
-        """A group that is too large, or has a record that cannot be pickled, is halved."""
+        """A message that is much too large, or has a record that cannot be pickled, is halved."""
         pick = picker(picks)
-        all_times, ranks, keys, events, values = columns
+        all_times, ranks, keys, events, values, slots = columns
         times, ranks, values = all_times and pick(all_times), ranks and pick(ranks), pick(values)
-        keys = keys if keys is None or callable(keys) else pick(keys)
+        keys, slots = keys and pick(keys), slots and pick(slots)
         events = times if events is all_times else events and pick(events)
         try:
-            line = encode_line((*head, picks, times, ranks, keys, events, compact(values)))
+            message = self.port.encode_records(*head, picks, (times, ranks, keys, events, values), slots)
         except Exception as error:
             if len(picks) == 1:
                 reason = f'the record cannot be sent to another task: {error}; use plain data, or run with one task'
                 failed.append((picks[0], TypeError(reason), values[0]))
                 return
         else:
-            if len(line) <= GROUP_BYTES or len(picks) == 1:
-                self.port.add(task, b'\n' * (len(picks) - 1) + line, len(picks))
+            self.port.record_bytes = -(-len(message) // len(picks))
+            if len(message) <= 4 * MESSAGE_BYTES or len(picks) == 1:
+                self.port.add(task, message, len(picks))
                 return
         for half in (picks[: len(picks) // 2], picks[len(picks) // 2 :]):
             self._encode(task, head, columns, half, failed)
@@ -186,8 +198,7 @@ class Outlet(Operator):
             for watermark in (finite, FOREVER) if self._has_ended else (finite,):
                 if watermark > self._sent.get(task, NEVER):
                     self._sent[task] = watermark
-                    port.add(task, encode_line((self.edge, watermark)))
-                    port.marks += 1
+                    port.add(task, port.encode_control(WATERMARK, self.edge, watermark))
 
 
 class Inlet(Merge):

@@ -16,9 +16,9 @@ from itertools import chain
 
 from ..graph.keyed import MAIN, OTHER
 from .chunk import FOREVER, NEVER
-from .groups import encode_line
 from .joins import TIME
 from .lookup_join import LookupJoin
+from .messages import GENERATION
 from .operator import Operator
 
 TYPE_CHECKING = False
@@ -75,8 +75,7 @@ class GenerationSender(Operator):
         if self.context.generation > self._sent:
             self._sent = self.context.generation
             for task in range(self._port.tasks):
-                self._port.add(task, encode_line((self.name, self._sent)))
-                self._port.marks += 1
+                self._port.add(task, self._port.encode_control(GENERATION, self.name, self._sent))
         for outlet, _ in self.outputs:
             outlet.push(side, chunk)
 

@@ -143,12 +143,12 @@ class Runner:
         return True
 
     def receive(self, index: int, piece: Piece, limit: int, is_retried: bool = False) -> int:
-        """Process about `limit` lines from another part. Return how many of them were watermarks."""
+        """Process the next `limit` inputs from another part. Return how many of them were control messages."""
         from .exchange import RETRIED
-        from .groups import Records
+        from .received import Records, in_runs
 
         marks, self.context.may_hold = 0, True
-        for edge, found in self.built.read_lines(piece, limit):
+        for edge, found in in_runs(self.built.read_messages(piece, limit), self.context.chunk_records):
             if isinstance(found, Records):
                 self._prepare(index, len(found.values))
                 self._watch_decimals(self.context.graph.sources, Piece(found.values, int))

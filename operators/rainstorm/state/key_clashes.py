@@ -24,13 +24,11 @@ class KeyClashes:
         self.name = name
         self.skipped: set[type] = set()
         self.known: set[Any] = set()
-        self.has_seen_nan = False
         self._by_text: dict[Any, Any] = {}
 
     def add(self, key: Any) -> Any:
         """Return the canonical form of `key`."""
-        given, key = key, canonical(key)
-        self.has_seen_nan |= key is not given
+        key = canonical(key)
         if self.skipped or key in self.known:
             return key
         self.known.add(key)

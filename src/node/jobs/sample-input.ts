@@ -3,6 +3,7 @@ import { isFault } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
 import { decodeJobSpec, planJob, senderTasks, walFileName } from '../../job/index.ts';
 import { decodeRecord } from '../../kernels/index.ts';
+import { isBinaryBlock } from '../../tuples/index.ts';
 import { firstValue } from './first-value.ts';
 import { SourceSample } from './source-sample.ts';
 
@@ -40,7 +41,8 @@ async function firstOutput(fs: FileSystem, log: string): Promise<string | null> 
     const { trimmedTo } = await fs.stat(log);
     for await (const { kind, data } of fs.entries(log, { fromOffset: trimmedTo })) {
       const [output] = kind === 'append' ? decodeRecord(data).outputs : [];
-      if (output !== undefined) return firstValue(output.block);
+      if (output === undefined) continue;
+      return isBinaryBlock(output.block) ? null : firstValue(output.block);
     }
   } catch (error) {
     if (!isFault(error, 'FILE_MISSING')) throw error; // at-least-once tasks keep no outputs

@@ -13,6 +13,7 @@
  *       the processes that replace it must prepare. Each asks for more than it was given, so that happens twice at most.
  */
 import { assert, reasonOf, spareBytes } from '../../core/index.ts';
+import { Messages } from '../../tuples/index.ts';
 import { type BatchTags, type InputFeedback, mergeFeedback } from '../batch-tags.ts';
 import type { Exit } from '../operator-process.ts';
 import type {
@@ -47,7 +48,7 @@ import {
   type StreamDescription,
 } from './messages.ts';
 import { outputPieces } from './output-pieces.ts';
-import { formatOf, hasSections, isOpaque } from './part-opening.ts';
+import { formatOf, hasMessages, hasSections, isOpaque } from './part-opening.ts';
 import { skipRecords } from './records.ts';
 
 /** Failures in a row after which a stream is broken: dirty data has its stretches. */
@@ -70,7 +71,7 @@ export function batchProtocol(options: OperatorPoolOptions): Protocol {
     arrays: (opening !== undefined && !isSectioned) || undefined,
   };
   const shown = (record: Buffer, tags: BatchTags = {}): string | null =>
-    opening && isOpaque(opening, tags)
+    opening && (isOpaque(opening, tags) || tags.ended)
       ? null
       : record.toString('utf8').trimEnd().slice(0, SHOWN_MAX);
   return {
@@ -82,6 +83,10 @@ export function batchProtocol(options: OperatorPoolOptions): Protocol {
     noAnswer: Buffer.alloc(0),
     skip: (text, from, inputs, tags = {}) =>
       skipRecords(text, from, inputs, opening ? formatOf(opening, tags) : records),
+    cut: ({ text, tags }, from, until) =>
+      opening && hasMessages(opening, tags)
+        ? Buffer.concat(new Messages(text).cut(from, until))
+        : null,
     objection: (batch) => blame?.objection(batch) ?? null,
     keyOf: (record, tags) => shown(record, tags) ?? OPAQUE_INPUT,
     quote: (record, tags) => {
@@ -95,7 +100,7 @@ export function batchProtocol(options: OperatorPoolOptions): Protocol {
 }
 
 /** Answers of some inputs in a row (B1). */
-interface Part {
+interface PartialAnswer {
   readonly records: number;
   readonly results: Buffer;
   readonly dead: readonly DeadInput[];
@@ -119,7 +124,7 @@ class BatchSession implements ProtocolSession {
   readonly #process: ProcessInput;
   readonly #options: SessionOptions;
   readonly #frames = new FrameReader();
-  #parts: Part[] = [];
+  #parts: PartialAnswer[] = [];
   readonly #snapshots: ((part: SnapshotPart) => void)[] = [];
   readonly #confirmations: (() => void)[] = [];
   readonly #releases: ((part: ReleasedStates) => void)[] = [];
@@ -196,7 +201,7 @@ class BatchSession implements ProtocolSession {
   }
 
   take(n: number): TakenAnswers {
-    const parts: Part[] = [];
+    const parts: PartialAnswer[] = [];
     for (let records = 0; records < n; records += parts[parts.length - 1].records) {
       const part = this.#parts.shift();
       assert(part !== undefined && records + part.records <= n, 'parts are taken as they came');
@@ -326,7 +331,7 @@ class BatchSession implements ProtocolSession {
   }
 
   #countsIn(message: ReportedCounts): NamedCount[] {
-    const { counts, late, counters, checksums, marks, sentMarks, warnings } = message;
+    const { counts, late, counters, checksums, marks, warnings } = message;
     const steps = counts.flatMap(([inputs, outputs], i): NamedCount[] => {
       const step = this.#steps[i] ?? String(i);
       return inputs === 0 && outputs === 0
@@ -338,7 +343,7 @@ class BatchSession implements ProtocolSession {
     });
     const lates = Object.entries(late).map(([name, by]): NamedCount => [`${name}.late`, by]);
     const own = Object.entries(counters).map(([name, by]): NamedCount => [`counted.${name}`, by]);
-    const reported = Object.entries({ marks, sentMarks }).filter(([, by]) => by > 0);
+    const reported: NamedCount[] = marks > 0 ? [['marks', marks]] : [];
     const warned = Object.entries(warnings).map(
       ([topic, message]): NamedCount => ['warnings', 1, { topic, message }],
     );

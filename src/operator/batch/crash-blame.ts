@@ -1,8 +1,8 @@
 /**
  * Decides whether the input that a process dies on may become a dead letter.
  *
- * 1. A marker or a line from another part may be a watermark, and dropping one would change the results. So would
- *    dropping the only record that announces new splits.
+ * 1. Dropping a marker or a watermark would change the results, and so would dropping the only record that announces
+ *    new splits. A record from another part has no text for a dead letter.
  * 2. With event time, a record also releases earlier ones from a buffer, and one of those may be the cause. The
  *    watermark cannot pass such a record, so only a few inputs are blamed while the watermark stands still.
  */

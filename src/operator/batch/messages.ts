@@ -39,8 +39,6 @@ const results = z.object({
   late: z.record(text, count).default({}),
   /** How many of the records were none: blank rows, repeated headers, markers and watermarks. */
   marks: count.default(0),
-  /** How many of the results are watermarks. */
-  sentMarks: count.default(0),
   /** The producers from which it wants nothing for now. */
   paused: z.array(count).default([]),
   /** By producer and split, the newest event time in microseconds. */
@@ -127,7 +125,7 @@ export type ProcessMessage = z.output<typeof message>;
 export type ResultsMessage = z.output<typeof results>;
 export type ReportedCounts = Pick<
   ResultsMessage,
-  'counts' | 'late' | 'counters' | 'checksums' | 'marks' | 'sentMarks' | 'warnings'
+  'counts' | 'late' | 'counters' | 'checksums' | 'marks' | 'warnings'
 >;
 
 /** @throws ZodError for anything that is no message */

@@ -36,6 +36,8 @@ export interface PartOpening {
   readonly reloaded?: readonly string[];
   /** The version of the Python package that started the job. */
   readonly pythonApi?: number;
+  /** See `JobSpec.dataFormat`. */
+  readonly dataFormat?: number;
   /** See `JobCode.dropped`. */
   readonly dropped?: Readonly<Record<string, number>>;
 }
@@ -48,6 +50,11 @@ export function hasSections({ outputs }: Pick<PartOpening['part'], 'outputs'>): 
 /** Whether only the Python package can read the records of a batch. They must never be shown to users. */
 export function isOpaque({ inputs }: PartOpening, { input = -1, retry }: BatchTags): boolean {
   return retry === true || 'part' in (inputs[input] ?? {});
+}
+
+/** Whether the data of a batch is messages (`tuples/messages.ts`) instead of text. */
+export function hasMessages({ inputs, dataFormat }: PartOpening, tags: BatchTags = {}): boolean {
+  return dataFormat !== undefined && !tags.retry && 'part' in (inputs[tags.input ?? -1] ?? {});
 }
 
 /** How the records of a batch are written. */

@@ -21,7 +21,7 @@ export interface StagedOutput {
   readonly port: number;
   readonly count: number;
   readonly bytes: Uint8Array;
-  /** lines for another part, which users must not see */
+  /** records for another part, which users must not see */
   readonly isOpaque?: boolean;
 }
 

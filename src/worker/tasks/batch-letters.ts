@@ -4,10 +4,10 @@
  * 1. A letter has the id and the text of the source record that failed, if that is known.
  * 2. Otherwise its id is made from the task and its position in the input, which no other letter of the job has,
  *    and it names the step that failed.
- * 3. An opaque line is never a letter's value. It is kept in `resend`, in base64, which users do not see.
+ * 3. An opaque record is never a letter's value. Its retry payload is kept in `resend`, which users do not see.
  */
 import type { InputNames } from '../../connectors/index.ts';
-import type { Clock } from '../../core/index.ts';
+import { type Clock, present } from '../../core/index.ts';
 import { type Resend, taskLetterId } from '../../job/index.ts';
 import {
   type BatchTags,
@@ -16,7 +16,7 @@ import {
   isOpaque,
   type PartOpening,
 } from '../../operator/index.ts';
-import { type Block, decodeBlock, lastBlock } from '../../tuples/index.ts';
+import { type Block, decodeBlock, isBinaryBlock, lastBlock } from '../../tuples/index.ts';
 import type { StagedDeath } from '../commits/staged-batch.ts';
 import { blockOfRecord } from './record-numbers.ts';
 
@@ -49,7 +49,7 @@ export class BatchLetters {
 
   /** One letter for each dead input, in order. */
   ofInputs(batch: FailedBatch, dead: readonly DeadInput[]): Promise<StagedDeath[]> {
-    const block = decodeBlock(batch.block);
+    const block = isBinaryBlock(batch.block) ? null : decodeBlock(batch.block);
     return Promise.all(dead.map((input) => this.#ofInput(batch, block, input)));
   }
 
@@ -81,23 +81,23 @@ export class BatchLetters {
 
   async #ofInput(
     { position, tags = {} }: FailedBatch,
-    block: Block,
+    block: Block | null,
     { index, reason, trace, text = '', retry, step }: DeadInput,
   ): Promise<StagedDeath> {
     const { clock, names, opening, stageName } = this.#options;
-    const start = (ends: Uint32Array): number => (index === 0 ? 0 : ends[index - 1]);
-    const value = block.values.slice(start(block.valueEnds), block.valueEnds[index]);
+    const own = (bytes: Uint8Array, ends: Uint32Array): Uint8Array =>
+      bytes.slice(index === 0 ? 0 : ends[index - 1], ends[index]);
     const about = { reason, trace, at: clock.wall() };
     const { input = 0 } = tags;
-    if (opening === undefined || !isOpaque(opening, tags)) {
-      const key = block.keys.slice(start(block.keyEnds), block.keyEnds[index]);
+    if (block !== null && (opening === undefined || !isOpaque(opening, tags))) {
+      const [key, value] = [own(block.keys, block.keyEnds), own(block.values, block.valueEnds)];
       const id = await names.idOf(block, index);
       return { id, key, value, ...about, ...(opening && { resend: resendOf(input, retry) }) };
     }
-    const line = Buffer.from(value);
-    const payload = retry ?? (tags.retry === true ? line.toString() : undefined);
-    const resend =
-      payload === undefined ? { input, line: line.toString('base64') } : { input, payload };
+    const resend = {
+      input,
+      payload: present(retry, 'an opaque record fails with a retry payload'),
+    };
     const id = taskLetterId(stageName, this.#options.index, [position + index]);
     return {
       id,

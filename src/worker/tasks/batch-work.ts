@@ -11,7 +11,7 @@ import { fault, spareBytes, truncate } from '../../core/index.ts';
 import { hasGoneOn, producersOf, stageSpecOf, taskName } from '../../job/index.ts';
 import {
   type AnswerFault,
-  type IngestResult,
+  type Deduplicated,
   ingest,
   type KernelPool,
   mergeBlocks,
@@ -21,12 +21,16 @@ import {
   type BatchAnswer,
   type BatchTags,
   hasSections,
-  isOpaque,
   type LastWords,
   type NamedCount,
-  type PartOpening,
 } from '../../operator/index.ts';
-import { decodeBlock, lastBlock, type TextForm } from '../../tuples/index.ts';
+import {
+  decodeBlock,
+  isBinaryBlock,
+  lastBlock,
+  positionBlock,
+  type TextForm,
+} from '../../tuples/index.ts';
 import type { InputBatch } from '../channels/input-queue.ts';
 import type {
   ConsumedInput,
@@ -37,16 +41,16 @@ import type {
 import { BatchLetters } from './batch-letters.ts';
 import { BatchTagger } from './batch-tagger.ts';
 import type { OutputShape } from './output-shape.ts';
+import { PartBlocks } from './part-blocks.ts';
 import { partOpening } from './part-inputs.ts';
 import { PartOutputs, routesTo } from './part-outputs.ts';
-import { opaqueBlock, opaqueBlocks, readSections, type Section } from './sections.ts';
+import { readSections, type Section } from './sections.ts';
 import { storeWarnings } from './store-warnings.ts';
 import type { TaskContext } from './task-context.ts';
 import type { TaskOutputs } from './task-outputs.ts';
 
 /** Characters of a result that a sentence shows. */
 const RESULT_CHARS_MAX = 200;
-const EMPTY_RECORD = Buffer.from('\n');
 
 /** The inputs of a batch in one block, and as operator text. */
 export interface PreparedBatch {
@@ -68,6 +72,8 @@ interface Answered {
   readonly block: Uint8Array;
   /** tuples of the block before the first one answered here */
   readonly from: number;
+  /** how many inputs the task had consumed before that one */
+  readonly position: number;
   /** tuples of the block that have no part in the answers */
   readonly dead?: readonly number[];
   readonly count: number;
@@ -80,6 +86,7 @@ interface Shaped {
   readonly out: number;
   readonly filtered: number;
   readonly missing: readonly number[];
+  readonly counted?: readonly NamedCount[];
 }
 
 export class BatchWork {
@@ -91,7 +98,7 @@ export class BatchWork {
   /** keep the inputs in the log, to rebuild the operator's state */
   readonly #keepsInputs: boolean;
   readonly #names: InputNames;
-  readonly #opening: PartOpening | undefined;
+  readonly #partBlocks: PartBlocks;
   /** null unless the operator answers in sections */
   readonly #sectioned: PartOutputs | null;
   readonly #tagger: BatchTagger;
@@ -111,12 +118,12 @@ export class BatchWork {
     this.#keepsInputs = outputs.rebuildsFrom === 'log';
     this.#position = outputs.strategy.counts.in;
     this.#names = new InputNames(plan, services.fs);
-    this.#opening = partOpening(plan, attempt.stage);
+    this.#partBlocks = new PartBlocks(plan.spec);
     this.#sectioned = part !== undefined && hasSections(part) ? partOutputs : null;
     const generation = plan.spec.tableGeneration;
     this.#tagger = new BatchTagger({ stage, outputs: partOutputs, sources, generation });
     this.#letters = new BatchLetters({
-      ...{ clock: services.clock, names: this.#names, opening: this.#opening },
+      ...{ clock: services.clock, names: this.#names, opening: partOpening(plan, attempt.stage) },
       ...{ stageName, stage: attempt.stage, index: attempt.index, sources },
     });
   }
@@ -126,7 +133,7 @@ export class BatchWork {
   }
 
   /**
-   * Call it in the order of the batches. An end marker is prepared as one empty record.
+   * Call it in the order of the batches. An end marker is prepared as one control message.
    * @throws TUPLE_HAS_NEWLINE
    */
   async prepare(batch: InputBatch): Promise<PreparedBatch> {
@@ -134,7 +141,7 @@ export class BatchWork {
     const position = this.#position;
     this.#position += batch.tuples;
     const tags = this.#tagger.tags(batch, position, routesOf(shape));
-    const ingested = await this.#ingest(batch, position, tags);
+    const ingested = await this.#ingest(batch, position);
     const block = ingested.block ?? batch.blocks[0].bytes;
     const [unspeakable] = ingested.unspeakable;
     if (unspeakable !== undefined) {
@@ -153,29 +160,11 @@ export class BatchWork {
     };
   }
 
-  #ingest(
-    { blocks, tuples }: InputBatch,
-    position: number,
-    tags: BatchTags = {},
-  ): Promise<IngestResult & { readonly block: Uint8Array | null }> {
+  async #ingest({ blocks, isEndMarker }: InputBatch, position: number): Promise<Deduplicated> {
     const form = this.#form;
-    const joined = (texts: readonly Uint8Array[], count: number) => {
-      const block = opaqueBlock(texts, count, position, (length) => spareBytes.take(length));
-      return { block, ...ingest({ block, skip: 0, form }) };
-    };
-    if (tags.ended === true) return Promise.resolve(joined([EMPTY_RECORD], 1));
-    const areLines = this.#opening !== undefined && isOpaque(this.#opening, tags);
-    if (!areLines || blocks.length === 1) return this.#kernels.run('dedup', { blocks, form });
-    // The ids of opaque lines mean nothing, so their texts are simply joined.
-    const parts = blocks.map((each) =>
-      this.#kernels.run('dedup', { blocks: [each], form: 'records' }),
-    );
-    return Promise.all(parts).then((all) =>
-      joined(
-        all.map(({ text }) => text),
-        tuples,
-      ),
-    );
+    if (isEndMarker !== true) return this.#kernels.run('dedup', { blocks, form });
+    const block = new Uint8Array(this.#partBlocks.endMarker(position));
+    return { block, ...ingest({ block, skip: 0, form }) };
   }
 
   /** What `answer` makes of the tuples of a batch from number `from` on. */
@@ -186,15 +175,22 @@ export class BatchWork {
     inputs: readonly ConsumedInput[],
   ): Promise<StagedBatch> {
     const { block, tuples, shape, tags } = prepared;
-    const { count, answers, lineLengths, dead, changes, counted } = answer;
+    const { count, answers, lineLengths, dead, changes } = answer;
     // outputs that do not tell their inputs are given to those that did not fail
     const silent = this.#form === 'records' ? dead.map(({ index }) => index) : [];
     const alive = count - silent.length;
     const selection = { shape, block, from, dead: alive === 0 ? [] : silent };
-    const shaped = await this.#shape(
-      { ...selection, count: alive, answers, lineLengths },
-      prepared.position + from,
-    );
+    const position = prepared.position + from;
+    const shaped = await this.#shape({
+      ...selection,
+      position,
+      count: alive,
+      answers,
+      lineLengths,
+    });
+    const counted = shaped.counted
+      ? [...(answer.counted ?? []), ...shaped.counted]
+      : answer.counted;
     spareBytes.give(answers);
     await this.#storeWarnings(counted);
     // An end marker is no input: it has no sequence number.
@@ -210,7 +206,7 @@ export class BatchWork {
           }
         : null,
       ...(changes && { changes }),
-      ...(counted && { counted: isEnd ? counted.filter(([name]) => name !== 'marks') : counted }),
+      ...(counted && { counted }),
       tuplesIn: isEnd ? 0 : count,
       tuplesOut: shaped.out,
       filtered: isEnd ? 0 : shaped.filtered - (dead.length - silent.length),
@@ -225,7 +221,8 @@ export class BatchWork {
   }
 
   /** The last batch of the task: what its operator answered after the end of its input. */
-  async stageLast({ outputs: last, failed, counted = [] }: LastWords): Promise<StagedBatch> {
+  async stageLast({ outputs: last, failed, ...words }: LastWords): Promise<StagedBatch> {
+    const counted = [...(words.counted ?? [])];
     const { stage, index } = this.#context.attempt;
     const { shape } = this.#outputs;
     const outputs: StagedOutput[] = [];
@@ -234,10 +231,9 @@ export class BatchWork {
     for (const { answers, count: lines } of last) {
       const count = this.#sectioned === null ? lines : 1;
       const block = lastBlock({ stage, index, first, count });
-      const shaped = await this.#shape(
-        { shape, block, from: 0, count, answers },
-        this.#position + first,
-      );
+      const position = this.#position + first;
+      const shaped = await this.#shape({ shape, block, from: 0, position, count, answers });
+      counted.push(...(shaped.counted ?? []));
       outputs.push(...shaped.outputs);
       missing = shaped.missing.map((lacking, field) => lacking + (missing[field] ?? 0));
       first += this.#sectioned === null ? lines : shaped.out;
@@ -275,18 +271,14 @@ export class BatchWork {
     return ofInputs.concat(await this.#letters.detached(batch, from, detached));
   }
 
-  #shape(answered: Answered, position: number): Promise<Shaped> {
+  #shape(answered: Answered): Promise<Shaped> {
     const { shape } = answered;
     if (this.#sectioned === null || shape.kind === 'lines') return this.#shapeAll(answered);
-    return this.#shapeSections(answered, {
-      outputs: this.#sectioned,
-      routes: shape.routes,
-      position,
-    });
+    return this.#shapeSections(answered, { outputs: this.#sectioned, routes: shape.routes });
   }
 
   /** Gives every output to every consumer stage, or to the sink. */
-  async #shapeAll({ shape, block, from, ...answered }: Answered): Promise<Shaped> {
+  async #shapeAll({ shape, block, from, position, ...answered }: Answered): Promise<Shaped> {
     const input = { ...answered, form: this.#form, skip: from };
     if (shape.kind === 'lines') {
       const result = await this.#kernels.run('sink', { ...input, ...shape });
@@ -295,33 +287,38 @@ export class BatchWork {
       const outputs = lines === 0 ? [] : [{ port: 0, count: lines, bytes }];
       return { outputs, out: lines, filtered, missing };
     }
-    const result = await this.#kernels.run('commit', { ...input, block, ...shape.routes });
+    const { stage, index } = this.#context.attempt;
+    const ids = isBinaryBlock(block)
+      ? { block: positionBlock({ stage, index, first: position }), skip: 0, dead: [], count: 1 }
+      : { block };
+    const result = await this.#kernels.run('commit', { ...input, ...ids, ...shape.routes });
     if (result.kind === 'mismatch') throw await this.#mismatch(block, result);
     const outputs = result.blocks.map(({ consumer, count: tuples, bytes }) => ({
       port: consumer,
       count: tuples,
       bytes,
     }));
-    const { forwarded: out, filtered, missing } = result;
+    const { forwarded: out, missing } = result;
+    const filtered = this.#form === 'records' ? Math.max(0, input.count - out) : result.filtered;
     return { outputs, out, filtered, missing };
   }
 
   /** Gives each section to the consumers of its output. The results for a sink derive their ids from the first input. */
   async #shapeSections(
-    { block, from, count, answers }: Answered,
-    to: { readonly outputs: PartOutputs; readonly routes: TupleRoutes; readonly position: number },
+    { block, from, position, count, answers }: Answered,
+    to: { readonly outputs: PartOutputs; readonly routes: TupleRoutes },
   ): Promise<Shaped> {
     const outputs: StagedOutput[] = [];
     const missing = new Array<number>(to.outputs.fields).fill(0);
-    let out = 0;
+    let [out, sentMarks] = [0, 0];
     for (const section of this.#sections(answers, to.outputs)) {
       out += section.count;
-      const { kind, consumers } = to.outputs.at(section.output);
-      for (const consumer of consumers) {
-        if (kind === 'part') {
-          const port = consumer.firstPort + section.task;
-          for (const piece of opaqueBlocks(section, to.position))
-            outputs.push({ port, ...piece, isOpaque: true });
+      const { messages, task } = section;
+      sentMarks += messages?.list.filter(({ isControl }) => isControl).length ?? 0;
+      for (const consumer of to.outputs.at(section.output).consumers) {
+        if (messages !== null) {
+          for (const each of this.#partBlocks.of(messages, position))
+            outputs.push({ port: consumer.firstPort + task, ...each, isOpaque: true });
           continue;
         }
         const shape = { kind: 'partition', routes: routesTo(to.routes, consumer) } as const;
@@ -330,27 +327,26 @@ export class BatchWork {
           shape,
           block: first,
           from: 0,
+          position,
           count: 1,
-          answers: section.text,
+          answers: section.bytes,
         });
         for (const each of shaped.outputs)
           outputs.push({ ...each, port: consumer.firstPort + each.port });
         missing.splice(consumer.firstField, shaped.missing.length, ...shaped.missing);
       }
     }
-    return { outputs, out, filtered: Math.max(0, count - out), missing };
+    const counted: NamedCount[] = sentMarks === 0 ? [] : [['sentMarks', sentMarks]];
+    return { outputs, out, filtered: Math.max(0, count - out), missing, counted };
   }
 
   #sections(answers: Uint8Array, outputs: PartOutputs): readonly Section[] {
-    const sections = readSections(answers);
-    const stray =
-      typeof sections === 'string' ? undefined : sections.find((each) => !outputs.has(each));
-    if (typeof sections !== 'string' && stray === undefined) return sections;
-    const line = stray === undefined ? String(sections) : `${stray.output} ${stray.task}`;
+    const sections = readSections(answers, outputs);
+    if (typeof sections !== 'string') return sections;
     const expected = 'a section for one of its outputs';
     throw fault('OPERATOR_PROTOCOL', {
       operator: this.#taskName,
-      line,
+      line: sections,
       expected,
       key: 'a batch',
       trace: '',

@@ -5,7 +5,7 @@
  * each, so a few counters are kept: a key that has none takes that of the rarest, with its count (Metwally et al.,
  * "Efficient computation of frequent and top-k elements", 2005). What was long ago counts less and less.
  */
-import { decodeBlock, TextBlock } from '../../tuples/index.ts';
+import { decodeBlock, isBinaryBlock, TextBlock } from '../../tuples/index.ts';
 
 /** Counters. A key with more than this part of all inputs is never missed. */
 const COUNTERS = 64;
@@ -30,7 +30,7 @@ export class HotKeys {
 
   /** A block was taken in. */
   take(bytes: Uint8Array, now: number): void {
-    if (now - this.#lookedAt < LOOK_MS) return;
+    if (now - this.#lookedAt < LOOK_MS || isBinaryBlock(bytes)) return;
     this.#lookedAt = now;
     const block = decodeBlock(bytes);
     if (block instanceof TextBlock) return; // each of its keys occurs once

@@ -24,7 +24,7 @@ export function partOpening(plan: JobPlan, stage: number): PartOpening | undefin
   const inputs = producerTasks(plan, stage).map((from, producer) =>
     unread.includes(producer) ? null : openedInput(plan, part, from),
   );
-  const { code, stages, pythonApi } = plan.spec;
+  const { code, stages, pythonApi, dataFormat } = plan.spec;
   const names = stages.flatMap((each) => (each.part?.of === part.of ? each.part.name : []));
   const reloaded = reloadedSources(plan, part);
   return {
@@ -32,6 +32,7 @@ export function partOpening(plan: JobPlan, stage: number): PartOpening | undefin
     ...(code?.dropped && { dropped: code.dropped }),
     ...(reloaded.length > 0 && { reloaded }),
     ...(pythonApi && { pythonApi }),
+    ...(dataFormat && { dataFormat }),
     inputs,
     unbounded: sourcesFedBy(plan, part, isUnbounded),
     followed: sourcesFedBy(plan, part, ({ follow }) => follow),

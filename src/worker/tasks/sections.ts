@@ -1,81 +1,70 @@
 /**
  * The results of a part with several outputs, or with another part as its output.
  *
- *   sections = *( output SP task SP lines SP bytes LF  bytes*OCTET )
+ *   sections = *( output SP task SP count SP bytes LF  bytes*OCTET )
  *
- * Lines for another part are opaque. They travel as text blocks, so the engine does nothing per line.
+ * A section for a sink has `count` lines. One for another part has messages (`tuples/messages.ts`).
  */
-import type { unsetBytes } from '../../core/index.ts';
-import {
-  encodeTextBlock,
-  SOURCES_MAX,
-  skipLines,
-  TEXT_TUPLES,
-  type TextBlockArgs,
-} from '../../tuples/index.ts';
+import { isFault } from '../../core/index.ts';
+import { Messages } from '../../tuples/index.ts';
+import type { PartOutputs } from './part-outputs.ts';
 
-/** All lines of an answer for one task of one output. */
+/** Everything in an answer for one task of one output. */
 export interface Section {
   readonly output: number;
   readonly task: number;
   readonly count: number;
-  readonly text: Uint8Array;
+  readonly bytes: Uint8Array;
+  /** Null if the output is a sink. */
+  readonly messages: Messages | null;
 }
+
+type Outputs = Pick<PartOutputs, 'at' | 'has'>;
 
 const LF = 10;
 const HEADER = /^(\d+) (\d+) (\d+) (\d+)$/;
 const HEADER_BYTES_MAX = 64;
-/** Only a block with a single line is larger. */
-const BLOCK_TEXT_BYTES = 1024 * 1024;
 
-/** The sections of an answer, joined by output and task; or the header that is malformed. */
-export function readSections({ buffer, byteOffset, length }: Uint8Array): Section[] | string {
-  const bytes = Buffer.from(buffer, byteOffset, length);
-  const found = new Map<string, { output: number; task: number; count: number; texts: Buffer[] }>();
-  for (let at = 0; at < length; ) {
+/** The sections of an answer, joined by output and task; or the header of one that is malformed. */
+export function readSections(answer: Uint8Array, outputs: Outputs): Section[] | string {
+  const bytes = Buffer.from(answer.buffer, answer.byteOffset, answer.length);
+  const found = new Map<string, Section[]>();
+  for (let at = 0; at < bytes.length; ) {
     const [header] = bytes.toString('latin1', at, at + HEADER_BYTES_MAX).split('\n', 1);
     const [output, task, count, size] = HEADER.exec(header)?.slice(1).map(Number) ?? [];
     const start = at + header.length + 1;
     at = start + size;
-    const isWhole = bytes[at - 1] === LF && count <= size && (count === 0) === (size === 0);
-    if (!isWhole) return header;
+    const isWithin = at <= bytes.length && outputs.has({ output, task });
+    const section = { output, task, count, bytes: bytes.subarray(start, at) };
+    const checked = isWithin ? checkedSection(section, outputs) : null;
+    if (checked === null) return header;
     if (count === 0) continue;
-    const joined = found.get(`${output} ${task}`) ?? { output, task, count: 0, texts: [] };
-    found.set(`${output} ${task}`, joined);
-    joined.count += count;
-    joined.texts.push(bytes.subarray(start, at));
+    const alike = found.get(`${output} ${task}`) ?? [];
+    alike.push(checked);
+    found.set(`${output} ${task}`, alike);
   }
-  return [...found.values()].map(({ texts, ...section }) => {
-    return { ...section, text: texts.length === 1 ? texts[0] : Buffer.concat(texts) };
-  });
+  return [...found.values()].map(joined);
 }
 
-/** A block of lines that are no records of a source. `first` only makes their ids differ. */
-export function opaqueBlock(
-  text: TextBlockArgs['text'],
-  count: number,
-  first: number,
-  take?: typeof unsetBytes,
-): Uint8Array {
-  const keyPrefix = new Uint8Array(0);
-  return encodeTextBlock({ count, source: SOURCES_MAX - 1, first, keyPrefix, text }, take);
+function checkedSection(section: Omit<Section, 'messages'>, outputs: Outputs): Section | null {
+  const { output, count, bytes } = section;
+  if (outputs.at(output).kind === 'sink') {
+    const hasLines = count === 0 ? bytes.length === 0 : bytes.at(-1) === LF;
+    return hasLines && count <= bytes.length ? { ...section, messages: null } : null;
+  }
+  try {
+    const messages = new Messages(bytes);
+    return messages.count === count ? { ...section, messages } : null;
+  } catch (error) {
+    if (isFault(error, 'BLOCK_INVALID')) return null;
+    throw error;
+  }
 }
 
-/** The lines of a section in blocks that a channel can carry. */
-export function opaqueBlocks(
-  { text, count }: Pick<Section, 'text' | 'count'>,
-  first: number,
-): { readonly count: number; readonly bytes: Uint8Array }[] {
-  if (count <= TEXT_TUPLES && text.length <= BLOCK_TEXT_BYTES) {
-    return [{ count, bytes: opaqueBlock(text, count, first) }];
-  }
-  const blocks = [];
-  for (let [start, before] = [0, first]; start < text.length; ) {
-    const limit = Math.min(text.length, start + BLOCK_TEXT_BYTES);
-    const near = skipLines(text, start, limit, TEXT_TUPLES);
-    const { count: lines, end } = near.count > 0 ? near : skipLines(text, start, text.length, 1);
-    blocks.push({ count: lines, bytes: opaqueBlock(text.subarray(start, end), lines, before) });
-    [start, before] = [end, before + lines];
-  }
-  return blocks;
+function joined(sections: readonly Section[]): Section {
+  const [first] = sections;
+  if (sections.length === 1) return first;
+  const bytes = Buffer.concat(sections.map((each) => each.bytes));
+  const count = sections.reduce((sum, each) => sum + each.count, 0);
+  return { ...first, count, bytes, messages: first.messages && new Messages(bytes) };
 }

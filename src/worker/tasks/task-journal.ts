@@ -8,6 +8,7 @@
  * Invariants
  *   Y1  Each tuple that is rejected because it was taken before has a line with its id, up to
  *       `DUPLICATE_LINES` a second; one line counts those beyond, so lines and counts sum up.
+ *       The records of a binary block have no ids, and share a line.
  *   Y2  Outputs are written down when they are durable: one of each batch, `SAMPLE_LINES` a second, or
  *       all (`logOutputs`), and never a part of the outputs of a batch that did not take effect.
  *   Y3  Nothing here makes a task fail or wait (see `TaskLog`).
@@ -15,7 +16,7 @@
 import type { Clock, Logger, Timer } from '../../core/index.ts';
 import type { OutputLogging } from '../../job/index.ts';
 import { type OperatorEvent, TaskLog, type TaskLogSink } from '../../operator/index.ts';
-import { type Block, decodeBlock, formatTupleId } from '../../tuples/index.ts';
+import { type Block, decodeBlock, formatTupleId, isBinaryBlock } from '../../tuples/index.ts';
 import type { StagedOutput } from '../commits/staged-batch.ts';
 
 /** Lines a second for rejected tuples. */
@@ -90,6 +91,11 @@ export class TaskJournal implements TaskLogSink {
 
   /** The first `count` tuples of `bytes` had been taken before (Y1). */
   rejected(bytes: Uint8Array, count: number): void {
+    if (isBinaryBlock(bytes)) {
+      if (this.#duplicates.take(1) === 1)
+        this.line(`duplicates rejected: ${count} from an earlier step`);
+      return;
+    }
     const block = decodeBlock(bytes);
     const lines = this.#duplicates.take(count);
     for (let i = 0; i < lines; i++) {

@@ -21,6 +21,7 @@ import {
   TaskRetries,
 } from '../../job/index.ts';
 import { bytesOfText } from '../../kernels/index.ts';
+import { escapedLineOf } from '../../old-formats/index.ts';
 import {
   BLOCK_BYTES,
   BLOCK_TUPLES,
@@ -225,10 +226,7 @@ class LetterBlock {
 
   async add(letter: DeadLetterLine, names: InputNames): Promise<void> {
     const { id, key, resend } = letter;
-    const value =
-      resend?.line === undefined
-        ? bytesOfText(resend?.payload ?? letter.value)
-        : Buffer.from(resend.line, 'base64');
+    const value = escapedLineOf(letter) ?? bytesOfText(resend?.payload ?? letter.value);
     this.#retried = retriedFrom(letter);
     const { hi, lo, path } = await names.wordsOf(id);
     const fan = new Uint8Array(path.length * FAN_STEP_BYTES_MAX);

@@ -4,6 +4,7 @@ import { batchProtocol } from '../../../src/operator/batch/batch-protocol.ts';
 import { frameHead } from '../../../src/operator/batch/frames.ts';
 import type { OperatorPoolOptions, PartOpening } from '../../../src/operator/index.ts';
 import { PendingBatch } from '../../../src/operator/pending-batch.ts';
+import { encodeMessage, MessageKind, Messages } from '../../../src/tuples/index.ts';
 
 const csv = { format: 'csv', delimiter: ',', names: ['a'], decimals: [] } as const;
 const opening: PartOpening = {
@@ -18,6 +19,7 @@ const opening: PartOpening = {
   ],
   unbounded: [],
   followed: [],
+  dataFormat: 4,
 };
 
 function started(kind = 'transform') {
@@ -51,6 +53,15 @@ test('the remainder of a batch keeps the position and line of each record', (t) 
   t.deepEqual(batch.nextTags, { ...tags, position: 12, line: 102 });
 });
 
+test('suspects from another part are sent as ranges of their messages', (t) => {
+  const records = encodeMessage({ kind: MessageKind.records, size: 5 });
+  const text = Buffer.concat([records, encodeMessage({ kind: MessageKind.watermark }), records]);
+  const batch = new PendingBatch({ text, count: 11, tags: { input: 1 } }, started().protocol);
+  const ranges = (inputs: number): string =>
+    new Messages(batch.send(inputs)).list.map(({ from, until }) => `${from}-${until}`).join(' ');
+  t.deepEqual([1, 2, 4, 4].map(ranges), ['0-1', '1-3', '3-5 0-1 0-1', '1-5']);
+});
+
 test('results that answer no record commit with the next part, and the newest feedback counts', (t) => {
   const { session, answer } = started();
   const watermark = { at: 5, heldBy: 's' };
@@ -81,7 +92,7 @@ test('a failure without a record blames no input', (t) => {
   ]);
 });
 
-test('an opaque line is neither quoted nor blamed for a crash, and nor is a marker', (t) => {
+test('an opaque record is neither quoted nor blamed for a crash, and nor is a marker', (t) => {
   const { protocol } = started();
   for (const tags of [{ input: 1 }, { input: 0, retry: true }] as const) {
     t.notRegex(protocol.quote(Buffer.from('c2VjcmV0\n'), tags), /c2VjcmV0/);

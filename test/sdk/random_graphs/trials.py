@@ -53,7 +53,8 @@ def workers(job, chance):
     for tasks in 1, chance.choice((2, 3, 4)):
         with small_limits(chance):
             memories = chance.choice(([None], SPILLING))
-            engine = FakeEngine(job.script, job.files, tasks, chance, memories, reloads=True, **_options(job))
+            options = {'reloads': True, 'data_format': chance.choice((3, 4, 4, 4)), **_options(job)}
+            engine = FakeEngine(job.script, job.files, tasks, chance, memories, **options)
             engine.run()
         yield from _differences(job, engine, tasks > 1)
         yield from _failures(job, len(engine.failures))

@@ -14,6 +14,7 @@ from base64 import b64decode, b64encode
 from itertools import groupby, islice
 from operator import length_hint
 
+from ..._batch import Batch
 from ..._pickled import dumps, loads
 from ..._rows import Row, row_of
 from ..._slots import number_of_key
@@ -22,7 +23,7 @@ from ...graph.aggregate import Aggregate
 from ...runtime.builder import Builder
 from ...runtime.chunk import END, FOREVER, NEVER
 from ...runtime.exchange import Inlet, Outlet, Port
-from ...runtime.groups import Records
+from ...runtime.received import Decoded, Records
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -47,7 +48,7 @@ class ChainBuilder(Builder):
     marks: Sequence[str] = ()  # a number for each task of the next stage
 
     def build(self) -> None:
-        self.has_sections = self.has_hints = self.has_groups = False
+        self.has_sections = self.has_hints = False
         super().build()
 
     def route(self, head: dict[str, Any]) -> None:
@@ -67,21 +68,24 @@ class ChainBuilder(Builder):
         inlet.has_keys = True
         return inlet
 
-    def read_lines(self, piece: Piece, limit: int) -> Iterator[tuple[str, Records | int]]:
+    def open_batch(self, data: bytes, records: int, read: Callable[[str], Piece]) -> Batch:
+        return Batch(data, records, read)
+
+    def read_messages(self, piece: Piece, limit: int) -> Iterator[tuple[str, Decoded | int]]:
         node = self.part.nodes[0]
         assert isinstance(node, Aggregate)
-        late, last_line = lateness(self.context, node), piece.size - length_hint(piece.cursor) - 1
+        late, end = lateness(self.context, node), piece.size - length_hint(piece.cursor)
         values = [json.loads(line.partition(',')[2]) for line in islice(piece.cursor, limit)]
         for is_mark, run in groupby(values, lambda value: isinstance(value, int)):
             found = list(run)
-            last_line += len(found)
+            end += len(found)
             if is_mark:
                 yield from (('back', newest - late) for newest in found)
                 continue
             rows = (loads(b64decode(one)) if isinstance(one, str) else _fields(*one) for one in found)
             keys, events, newest, records = zip(*rows)
             times = [time - late for time in newest]
-            yield 'back', Records([('back', 0, 0, range(len(times)), times, None, keys, events, records)], last_line)
+            yield 'back', Decoded(0, range(len(times)), (times, None, keys, events, records), end, list(records).copy)
 
 
 class TimesInlet(Inlet):
