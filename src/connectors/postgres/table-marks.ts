@@ -50,9 +50,18 @@ export function publicationGap(before: PublicationState, now: PublicationState):
       : 'has been recreated, or the table has been removed from it and added again';
   }
   const lost = before.actions.filter((action) => !now.actions.includes(action));
-  if (lost.length > 0) return `no longer publishes ${lost.join(', ')}`;
-  const isRestored = before.version !== now.version && before.settings === now.settings;
-  return isRestored ? 'has had its options set again, and may have had others in between' : null;
+  return lost.length > 0 ? `no longer publishes ${lost.join(', ')}` : null;
+}
+
+/** The catalog cannot tell a harmless `ALTER PUBLICATION ... SET` from a change that was undone. */
+export function optionsSetAgain(
+  before: PublicationState,
+  now: PublicationState,
+): JobWarning | null {
+  if (before.version === now.version || before.settings !== now.settings) return null;
+  const message =
+    'the publication has had its options set again, and may have left out the changes of some rows in between';
+  return { topic: 'options', message };
 }
 
 /** What may have changed rows since `before` without producing changes. The stream itself is intact. */

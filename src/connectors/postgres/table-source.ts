@@ -263,7 +263,8 @@ export class TableSource implements Source {
     const writer = await fence();
     const isResuming = this.#task.from !== null;
     const { mirrors } = this.#downstream;
-    const watch = new TableWatch(context, { version, isResuming, mirrors }, (warning) =>
+    const isStrict = this.#task.plan.spec.strict === true;
+    const watch = new TableWatch(context, { version, isResuming, isStrict, mirrors }, (warning) =>
       this.#warn(warning),
     );
     return { sessions: { control, data, version, watch }, writer };

@@ -20,6 +20,7 @@ import type { CheckedSource } from './source-options.ts';
 import {
   changedColumns,
   marksOf,
+  optionsSetAgain,
   publicationGap,
   type TableMarks,
   unreportedChange,
@@ -42,19 +43,26 @@ export type Warn = (warning: JobWarning) => Promise<void>;
 interface WatchOptions extends Pick<Downstream, 'mirrors'> {
   readonly version: number;
   readonly isResuming: boolean;
+  readonly isStrict: boolean;
 }
 
 export class TableWatch {
   readonly #context: CheckedSource;
   readonly #watched: WatchedTable;
   readonly #warn: Warn;
+  readonly #isStrict: boolean;
   readonly #mirrors: Downstream['mirrors'];
   #brokenChecks = 0;
   /** True until the first check of a job that has resumed (3). */
   #isResuming: boolean;
 
-  constructor(context: CheckedSource, { version, isResuming, mirrors }: WatchOptions, warn: Warn) {
+  constructor(
+    context: CheckedSource,
+    { version, isResuming, isStrict, mirrors }: WatchOptions,
+    warn: Warn,
+  ) {
     this.#isResuming = isResuming;
+    this.#isStrict = isStrict;
     this.#mirrors = mirrors;
     this.#context = context;
     this.#watched = { table: context.checked, publication: publicationName(context), version };
@@ -77,11 +85,14 @@ export class TableWatch {
     if (this.#mirrors !== 'none') this.#checkKey(state);
     if (before === undefined) return marks;
     const ofColumns = this.#mirrors === 'none' ? null : changedColumns(before, state);
-    const change = unreportedChange(before, state) ?? ofColumns;
+    const setAgain = optionsSetAgain(before.publication, publication);
+    const change = unreportedChange(before, state) ?? ofColumns ?? setAgain;
     const stale = before.stale ?? change?.message;
     if (stale !== undefined && this.#mirrors === 'all') return { ...marks, stale };
     if (change !== null) {
       const message = `${change.message}; if the results depend on those rows, ${START_OVER}`;
+      if (setAgain && this.#isStrict)
+        throw failed(this.#context, `the job is strict, and ${message}`);
       await this.#warn({ ...change, message });
     }
     return marks;

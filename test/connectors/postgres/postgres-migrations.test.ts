@@ -3,7 +3,7 @@ import test, { type ExecutionContext } from 'ava';
 import { until } from '../../helpers/poll.ts';
 import { testUnless } from '../../helpers/skip.ts';
 import { PASSWORD, PostgresServer, poolerMissing, postgresMissing } from './server.ts';
-import { ids, insert, LARGE, submitSource } from './source-reader.ts';
+import { ids, insert, JOB, LARGE, submitSource } from './source-reader.ts';
 
 type Settings = Record<string, unknown>;
 
@@ -108,11 +108,6 @@ testSource('a gap in the publication fails the job, even if it has been closed',
       /no longer publishes update, truncate/,
     ],
     [
-      'TABLE @',
-      "ALTER PUBLICATION @ SET (publish = ''); ALTER PUBLICATION @ SET (publish = 'insert, update, delete, truncate')",
-      /options set again/,
-    ],
-    [
       'TABLE @ WITH (publish_via_partition_root)',
       `CREATE TABLE @_all (LIKE @) PARTITION BY RANGE (id);
        ALTER TABLE @_all ATTACH PARTITION @ DEFAULT; ALTER PUBLICATION @ ADD TABLE @_all`,
@@ -150,6 +145,20 @@ testSource('harmless maintenance neither stops the job nor warns', async (t) => 
     CLUSTER calm USING calm_pkey; ${insert('calm', 1, 1)}`);
   t.deepEqual(await (await job.resume()).read(1), ids(1, 1));
   t.deepEqual(job.warnings, []);
+});
+
+testSource('options that are set again cause a warning, and fail a strict job', async (t) => {
+  await sql('CREATE TABLE again (id int PRIMARY KEY); CREATE PUBLICATION again FOR TABLE again');
+  const job = await suspended(t, 'again', 0, { publication: 'again' });
+  const strict = await suspended(t, 'again', 0, {
+    publication: 'again',
+    job: `${JOB}\nstrict: true`,
+  });
+  await sql(`ALTER PUBLICATION again SET (publish = 'insert, update, delete, truncate');
+    ${insert('again', 1, 1)}`);
+  t.deepEqual(await (await job.resume()).read(1), ids(1, 1));
+  t.regex(job.warnings.join(), /options set again/);
+  await t.throwsAsync(strict.resume(), { message: /strict.*options set again/ });
 });
 
 testSource('a publication of only some actions is named in a warning', async (t) => {

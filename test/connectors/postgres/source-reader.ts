@@ -14,7 +14,7 @@ import { contextFor } from '../sql/table-sink.ts';
 import { PASSWORD, type PostgresServer } from './server.ts';
 
 const connector = present(postgresConnector.source, 'PostgreSQL has a source');
-const JOB = `sources: [{ file: table }]
+export const JOB = `sources: [{ file: table }]
 stages: [{ name: same, type: transform, run: identity }]
 sink: { file: out.txt }`;
 /** Too random to compress, so PostgreSQL stores it outside the row. */
