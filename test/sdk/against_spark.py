@@ -7,6 +7,7 @@ Names after --all select single jobs.
 """
 
 import gzip
+import io
 import os
 import re
 import runpy
@@ -17,7 +18,9 @@ import sys
 import tempfile
 import time
 import traceback
+import unittest
 from collections import Counter
+from contextlib import redirect_stderr
 from pathlib import Path
 from unittest import mock
 
@@ -190,6 +193,31 @@ def check_formats(comparison):
     comparison.check('text', 'copy_lines.py', 'raw.log')
 
 
+def check_tables(comparison):
+    Path('copy_rows.py').write_text('import rainstorm\nrainstorm.jsonl().run()\n')
+    rows = comparison.spark.sql("select id, id % 2 as k, if(id % 3 = 0, null, 'a/b é') as _v from range(0, 12, 1, 1)")
+    for kind in ('parquet', 'json'):
+        rows.write.partitionBy('k', '_v').format(kind).save(kind)
+        shutil.copytree(f'{kind}/k=0', f'{kind}/_temporary')
+        comparison.check(f'partitioned {kind}', 'copy_rows.py', kind)
+    comparison.check('a pattern over partitions', 'copy_rows.py', 'json/*/*/*')
+    rows.write.partitionBy('k').csv('csv', header=True)
+    Path('sums.py').write_text(
+        'import rainstorm\nfrom rainstorm import agg\n'
+        "rainstorm.csv().aggregate({'n': agg.count()}, key='k').run()\n"
+    )
+    comparison.check('a partition as the key', 'sums.py', 'csv')
+    rows.write.json('incoming')
+    stream = comparison.spark.readStream.schema(rows.schema).json('incoming').writeStream.partitionBy('k')
+    stream.trigger(availableNow=True).start('stream', 'json', checkpointLocation='checkpoint').awaitTermination()
+    Path('stream/k=0/part-of-a-failed-task.json').write_text('{"id": -1}\n')
+    comparison.check('the output of a stream', 'copy_rows.py', 'stream')
+    Path('parquet/_delta_log').mkdir()
+    with unittest.TestCase().assertRaises(SystemExit), redirect_stderr(io.StringIO()) as said:
+        comparison.in_session('copy_rows.py', ['parquet', '--to', 'out'])
+    assert 'Delta Lake' in said.getvalue(), said.getvalue()
+
+
 def check_cookbook(comparison):
     files = dict(re.findall(r'`([\w.]+)`:\n\n```\w+\n(.*?)```', (ROOT / 'src/manual/cookbook.md').read_text(), re.S))
     for name, text in files.items():
@@ -207,6 +235,7 @@ def check_all(comparison, is_complete):
     check_csv(comparison, name='CSV', failed=3)
     if is_complete:
         check_formats(comparison)
+        check_tables(comparison)
     queries = sorted(NEXMARK.glob('q*.py')) if is_complete else [NEXMARK / 'q5.py', NEXMARK / 'q13.py']
     assert len(queries) in (2, 16)
     for query in queries:

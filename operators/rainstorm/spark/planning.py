@@ -79,4 +79,4 @@ def check_sink(sink: Sink) -> None:
 
 def _is_connector(path: str) -> bool:
     scheme, colon, _ = path.partition(':')
-    return bool(colon) and scheme.partition('+')[0] in CONNECTORS
+    return bool(colon) and scheme.lower().partition('+')[0] in CONNECTORS

@@ -14,6 +14,7 @@ from .._encoding import Unreadable
 from .._files import PIECE_BYTES, SAMPLE_PIECES, pieces_of
 from .._json_values import is_spread
 from ..hosts.opening import reader_of
+from ..hosts.tables import PartitionFile, with_partition_fields
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -50,8 +51,17 @@ def head_of(start: bytes, form: Format) -> bytes | None:
     return None if form.kind == 'jsonl' and is_spread(text, False) is not False else zlib.compress(head)
 
 
+def with_fields(pieces: Iterator[Piece], file: File, form: Format) -> Iterator[Piece]:
+    """Add the values of the partition folders that `file` is in."""
+    return with_partition_fields(pieces, file.name, form) if isinstance(file.name, PartitionFile) else pieces
+
+
 def segment_pieces(source: Source, file: File, start: int, lines: Iterator[bytes]) -> Iterator[Piece]:
     """The records of the segment of `file` at byte `start`. The rows of a Parquet file come as lines of JSON."""
+    return with_fields(_own_pieces(source, file, start, lines), file, source.form)
+
+
+def _own_pieces(source: Source, file: File, start: int, lines: Iterator[bytes]) -> Iterator[Piece]:
     if file.is_parquet:
         read = reader_of({'format': 'jsonl'}, source)
         while batch := list(islice(lines, 4 * JOINED_LINES)):

@@ -5,22 +5,26 @@ from __future__ import annotations
 import io
 import json
 import os
+import re
 from base64 import b64encode
 from datetime import timezone
 from functools import partial
+from posixpath import dirname
 
 from py4j.protocol import Py4JJavaError
 from pyspark.sql import functions
 
 from .._files import PIECE_BYTES, pieces_of
 from ..hosts.inputs import natural_order
+from ..hosts.table_formats import is_partition, uncommitted_files
+from ..hosts.tables import BOOKKEEPING, with_partitions
 from . import RefusedError
-from .reading import HEAD_BYTES, File, head_of
+from .reading import HEAD_BYTES, File, head_of, with_fields
 from .tasks import normal_uri
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Iterator, Sequence
     from typing import Any
 
     from .._files import Format
@@ -48,12 +52,15 @@ class Storage:
         is_folder = is_literal and system.isDirectory(path)
         if is_literal and not system.exists(path):
             raise RefusedError(f'cannot read {pattern}: there is no such file; check the path')
-        found = system.listStatus(path) if is_literal else system.globStatus(path)
-        listed = [(one.getPath(), one.getLen()) for one in found or () if one.isFile()]
+        whole = _name_of(system.makeQualified(path))
+        found = list(_walk(system, path, ()) if is_literal else _matches(system, path, whole))
+        names = with_partitions((_name_of(one.getPath()), folders) for one, folders in found)
+        root = whole if is_folder else dirname(re.split(r'[*?[{]', whole)[0])
+        skipped = uncommitted_files(pattern, root, names, not is_folder, self) if is_folder or not is_literal else ()
         files = [
-            File(one.toString().removeprefix('file:'), normal_uri(one.toUri().toString()), size)
-            for one, size in listed
-            if not one.getName().startswith(HIDDEN)
+            File(name, normal_uri(one.getPath().toUri().toString()), one.getLen())
+            for name, (one, _) in zip(names, found)
+            if name not in skipped
         ]
         if not files:
             what = 'the folder has no file' if is_folder else 'no file matches it'
@@ -67,13 +74,22 @@ class Storage:
             file.is_split = is_large and (is_parquet or file.head is not None)
         return files
 
+    def names_in(self, folder: str) -> list[str] | None:
+        system, path = self._locate(_path(folder))
+        return [one.getPath().getName() for one in system.listStatus(path)] if system.isDirectory(path) else None
+
+    def read(self, path: str) -> bytes:
+        system, located = self._locate(_path(path))
+        with _Input(system.open(located)) as stream:
+            return stream.readall()
+
     def columns(self, files: Sequence[File], form: Format) -> tuple[str, ...]:
         """The names in the first CSV file, which files without a header take."""
         first = next((file for file in files if file.size), None)
         if form.dialect is None or first is None or first.is_parquet:
             return ()
         with _Input(self._open(first, True)) as file:
-            next(pieces_of(file, first.name, form), None)
+            next(with_fields(pieces_of(file, first.name, form), first, form), None)
         return form.dialect.found
 
     def lines(self, files: Sequence[File]) -> Rdd:
@@ -87,7 +103,7 @@ class Storage:
         conf, reader = self._spark.conf, self._spark.read
         settings = {f'{SETTING}maxPartitionBytes': segment_bytes, f'{SETTING}minPartitionNum': 1}
         before = {name: conf.get(name, None) for name in settings}
-        paths = [''.join(f'\\{char}' if char in '\\*?[]{}' else char for char in _path(file)) for file in files]
+        paths = [''.join(f'\\{char}' if char in '\\*?[]{}' else char for char in _path(file.name)) for file in files]
         place = '_metadata.file_path', '_metadata.file_block_start'
         try:
             for name, value in settings.items():
@@ -103,7 +119,7 @@ class Storage:
 
     def _has_int96(self, files: Sequence[File]) -> bool:
         """Spark takes these old timestamps for instants, but the files give them no time zone."""
-        system, path = self._locate(_path(max(files, key=lambda file: file.size)))
+        system, path = self._locate(_path(max(files, key=lambda file: file.size).name))
         footer = self._apache.parquet.hadoop.ParquetFileReader.readFooter(system.getConf(), path)
         columns = footer.getFileMetaData().getSchema().getColumns()
         return any(one.getPrimitiveType().getPrimitiveTypeName().name() == 'INT96' for one in columns)
@@ -135,7 +151,7 @@ class Storage:
             raise RefusedError(f"cannot open {text}: {reason}; add the file system's Hadoop connector") from None
 
     def _open(self, file: File, decompresses: bool = False) -> Any:
-        system, path = self._locate(_path(file))
+        system, path = self._locate(_path(file.name))
         stream = system.open(path)
         codecs = self._apache.hadoop.io.compress.CompressionCodecFactory(system.getConf())
         codec = decompresses and not file.name.endswith('.zst') and codecs.getCodec(path)
@@ -171,8 +187,37 @@ class _Input(io.RawIOBase):
         super().close()
 
 
-def _path(file: File) -> str:
-    return f'file:{file.name}' if os.path.isabs(file.name) else file.name
+def _walk(system: Any, path: Any, folders: tuple[str, ...]) -> Iterator[tuple[Any, tuple[str, ...]]]:
+    """The status of each file in a folder and below its partitions, with the folders on the way."""
+    for one in system.listStatus(path):
+        name = one.getPath().getName()
+        if one.isFile():
+            if not _is_skipped(name):
+                yield one, folders
+        elif is_partition((*folders, name)[0]) and not _is_skipped(name, is_folder=True):
+            yield from _walk(system, one.getPath(), (*folders, name))
+
+
+def _matches(system: Any, path: Any, pattern: str) -> Iterator[tuple[Any, tuple[str, ...]]]:
+    """Hadoop's wildcards also match hidden folders and bookkeeping."""
+    parts = pattern.split('/')[-2::-1]
+    for one in system.globStatus(path) or ():
+        name, *folders = reversed(one.getPath().toString().split('/'))
+        guessed = (folder for folder, part in zip(folders, parts) if folder != part and not part.startswith(HIDDEN))
+        if one.isFile() and not _is_skipped(name) and not any(_is_skipped(each, is_folder=True) for each in guessed):
+            yield one, ()
+
+
+def _is_skipped(name: str, is_folder: bool = False) -> bool:
+    return name.startswith('.' if is_folder else HIDDEN) or bool(BOOKKEEPING.fullmatch(name))
+
+
+def _name_of(path: Any) -> str:
+    return str(path.toString()).removeprefix('file:')
+
+
+def _path(name: str) -> str:
+    return f'file:{name}' if os.path.isabs(name) else name
 
 
 def _without_line_feed(block: bytes) -> tuple[bytes]:
