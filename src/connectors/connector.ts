@@ -10,7 +10,7 @@
  */
 import type { z } from 'zod';
 import type { Clock, Fault, Logger } from '../core/index.ts';
-import type { MirroredColumns, SinkSpec, SourceSpec } from '../job/index.ts';
+import type { FieldTypes, MirroredColumns, SinkSpec, SourceSpec } from '../job/index.ts';
 import type { FunctionProcess } from '../operator/index.ts';
 import type { BatchLimits, Destination, DestinationOptions } from './destination.ts';
 import type { Source, SourceOptions, SourcePosition } from './source.ts';
@@ -120,8 +120,17 @@ export interface Download {
   encoding(): string | null;
 }
 
+/** What a source knows about its rows at submission. */
+export interface DeclaredFields {
+  readonly types: FieldTypes;
+  /** The columns of the primary key. */
+  readonly key?: readonly string[];
+}
+
 export interface SourceConnector<Options = unknown, Checked = unknown>
   extends Side<Options, SourceSpec, Checked> {
+  /** Called after `check`, for a job that can store the answer. Null if its records have no declared types. */
+  declare?(context: CheckedContext<Options, SourceSpec, Checked>): Promise<DeclaredFields | null>;
   /** True if opening it without a position reads its present content, so that a lookup join can reload it. */
   readonly canReread?: boolean;
   /** What `release` would remove, if keeping it costs the system something, and how to remove it. */

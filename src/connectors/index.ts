@@ -61,7 +61,7 @@ export { openInput } from './open-input.ts';
 export { openSink, type SinkOptions } from './open-sink.ts';
 export { openSource, reopenSource } from './open-source.ts';
 export { isParquetInput } from './parquet/parquet-text.ts';
-export { decimalColumns } from './parquet/read-parquet.ts';
+export { ParquetRows, parquetFile } from './parquet/read-parquet.ts';
 export { forgetPiped, makePipedFiles, PipedInput } from './pipes/piped-input.ts';
 export { type RelocateOptions, relocateLogs, restoredPosition } from './relocate.ts';
 export { ResultBlock } from './result-block.ts';

@@ -15,7 +15,8 @@ import { type ListedFile, readInputList, type SetPlace } from './sets/input-list
 import { jsonLines, readJsonLines } from './sets/json-lines.ts';
 import type { LogLine, LogPlace, LogSetPosition } from './sets/log-list.ts';
 import type { SourceOptions, SourcePosition } from './source.ts';
-import type { SourceIdentity } from './source-input.ts';
+import type { SourceIdentity, SourceInput } from './source-input.ts';
+import { countsRows } from './text/file-spec.ts';
 import { SourceText } from './text/source-text.ts';
 import {
   crcOfContent,
@@ -47,12 +48,17 @@ export async function restoredPosition(
 
 async function relocateFile(
   { plan, index, fs }: RelocateOptions,
-  { offset, crc }: TextPosition,
+  { identity: known, offset, crc }: TextPosition,
 ): Promise<TextPosition> {
   const source = plan.spec.sources[index];
   const input = await openInput(sourceLocation(plan, index), fs);
   try {
     const identity = await identify(input);
+    if (offset > 0 && (await countsRows(source, input))) {
+      if (identity.size !== known.size || !(await hasContent(input, known)))
+        throw differs(source.file);
+      return { identity, offset, crc };
+    }
     const extent = { end: identity.size, findEnd: async () => identity.size };
     const text = new SourceText({ input, source, extent });
     const found = await crcOfText(text, offset).finally(() => text.close());
@@ -89,14 +95,15 @@ async function identityOfCopy(
     const { size, inode, modifiedMs } = await input.identity();
     if (size < known.size || (inode === known.inode && modifiedMs === known.modifiedMs))
       return null;
-    const isSame =
-      known.whole === undefined
-        ? known.ends === undefined || (await crcOfEnds(input, known.size)) === known.ends
-        : (await crcOfContent(input, known.size)) === known.whole;
-    return isSame ? { ...known, inode, modifiedMs } : null;
+    return (await hasContent(input, known)) ? { ...known, inode, modifiedMs } : null;
   } finally {
     await input.close();
   }
+}
+
+async function hasContent(input: SourceInput, known: SourceIdentity): Promise<boolean> {
+  if (known.whole !== undefined) return (await crcOfContent(input, known.size)) === known.whole;
+  return known.ends === undefined || (await crcOfEnds(input, known.size)) === known.ends;
 }
 
 interface Strictness {

@@ -14,6 +14,7 @@ export {
   formatType,
   isColumnType,
   parseType,
+  type ScalarKind,
 } from './data-types.ts';
 export {
   causeLines,
@@ -226,6 +227,7 @@ export {
   parsePositional,
 } from './positional.ts';
 export { POSITIONAL_FORM } from './positional-form.ts';
+export { recordTypes } from './record-types.ts';
 export {
   FIRST_RELEASE_FEATURES,
   SECOND_RELEASE_FEATURES,

@@ -183,6 +183,12 @@ function isEncoding(label: string): boolean {
   }
 }
 
+const sourceColumns = field(
+  z.array(fieldName).min(1).max(COLUMNS_MAX).optional(),
+  'For Parquet: the only columns to read',
+  'a list of names (default: all columns)',
+);
+
 /** Sources; `otherwise` is what the fields mean that are left out, `own` are further ones. */
 export function sourceList<T extends z.core.$ZodLooseShape>(
   otherwise: typeof STORED.source | typeof WRITTEN.source,
@@ -242,6 +248,7 @@ export function sourceList<T extends z.core.$ZodLooseShape>(
         'Number of lines to skip at the start of the file, such as a title',
         `an integer from 0 to ${SKIP_MAX} (default: detected from the file)`,
       ),
+      columns: sourceColumns,
       ...own,
     }),
     'One source',

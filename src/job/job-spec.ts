@@ -7,8 +7,10 @@
  * J3. Paths are kept as they were written. `baseDir` is the folder they are relative to, so that
  *     resuming from another working directory reads the same files and runs the same scripts.
  */
+
 import { createHash } from 'node:crypto';
 import { isAbsolute, join } from 'node:path';
+import type { FieldTypes } from './data-types.ts';
 import type { JobCode } from './job-code.ts';
 import type { StagePart } from './stage-part.ts';
 
@@ -121,6 +123,21 @@ export interface SourceSpec {
   readonly decimal: 'auto' | '.' | ',' | readonly FieldRef[];
   /** Lines in front of the first record; `auto` until the file was looked at. */
   readonly skip: 'auto' | number;
+  /** Of Parquet files: the only fields that are read. */
+  readonly columns?: readonly string[] | undefined;
+  /** The types that it declared at submission: those of a row, also if its records are envelopes around rows. */
+  readonly types?: FieldTypes | undefined;
+  /** The columns of its table's primary key. */
+  readonly key?: readonly string[] | undefined;
+  /** Its Python reader wants `datetime`, `Decimal` and the like instead of their JSON forms. */
+  readonly typed?: boolean | undefined;
+  /** What its Python reader makes of a record that has fields: `csv()` rows, or `jsonl()` dictionaries. */
+  readonly readAs?: 'rows' | 'dicts' | undefined;
+  /**
+   * Of files: positions in Parquet count rows, and CSV reaches Python as text. A source that continues from a savepoint
+   * keeps the format of its position, which may be older than that of its job.
+   */
+  readonly dataFormat?: 4 | undefined;
   /** Where the source has several files: what each of them has to tell, because the first one was asked for it. */
   readonly found?: readonly FoundSetting[] | undefined;
   readonly said?: CsvOptions | undefined;

@@ -53,9 +53,16 @@ export {
   type WalRecordKind,
 } from './record.ts';
 export { type FramedRecord, recordBytes, sealedCrc } from './seal-records.ts';
-export { sourceFormat, tableForStream } from './source-format.ts';
+export { fixedCsvLayout, sourceFormat, takesColumns } from './source-format.ts';
 export { splitJson } from './split-json.ts';
-export { type RecordFormat, recordFormatOf, splitRecords } from './split-records.ts';
+export {
+  type RecordFormat,
+  recordFormatOf,
+  soleConsumer,
+  splitRecords,
+  withLayout,
+} from './split-records.ts';
 export { type SplitSourceArgs, type SplitSourceResult, splitSource } from './split-source.ts';
 export { type SplitTableArgs, splitTable } from './split-table.ts';
+export { textRun } from './split-text.ts';
 export type { TupleSelection } from './tuple-selection.ts';

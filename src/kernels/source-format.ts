@@ -1,15 +1,17 @@
 /**
  * How the sources of a job are cut into records. A Python stage that reads a source alone is given its text and cuts
- * that itself, which costs neither side anything; this includes the rows of a CSV file. Where other stages read the
+ * that itself, which costs neither side anything; this includes the rows of CSV files. Where other stages read the
  * source as well, all of them get records. Plain lines for any other single task travel as text too.
  */
 import {
   canonicalJson,
   isReadAlone,
   type JobSpec,
+  recordTypes,
   type SourceSpec,
   sourceReaders,
 } from '../job/index.ts';
+import type { CsvLayout } from '../tuples/index.ts';
 import { type RecordFormat, recordFormatOf } from './split-records.ts';
 
 type Sources = Pick<JobSpec, 'sources' | 'stages'>;
@@ -24,34 +26,50 @@ export function sourceFormat(
   index: number,
   source = spec.sources[index],
 ): RecordFormat {
-  const format = recordFormatOf(source);
-  if (source.fields !== undefined) return { ...format, fields: source.fields };
-  if (!isCutByStage(spec, index)) {
-    return format.kind === 'lines' && takesLines(spec, index)
-      ? { ...format, asText: true }
-      : format;
+  const format = cutFormat(spec, index, source);
+  const isTyped = source.typed === true && format.layout === undefined;
+  return isTyped ? { ...format, layout: { types: recordTypes(source) } } : format;
+}
+
+function cutFormat(spec: Sources, index: number, source: SourceSpec): RecordFormat {
+  const [format, { fields }] = [recordFormatOf(source), source];
+  const isText = isCutByStage(spec, index);
+  if (format.kind === 'table' && isText) {
+    const { delimiter, escapes } = format;
+    const text = { kind: 'text', delimiter, ...(escapes !== undefined && { escapes }) } as const;
+    if (fixedCsvLayout(spec, index) !== null) return text;
+    const csv = { ...csvLayout(format), ...(fields && { fields }) };
+    // A source of data format 3 gives the rows of several files as JSON, and numbers them without the blank ones.
+    if (source.dataFormat !== undefined && source.readAs === 'rows')
+      return { ...text, layout: { csv } };
   }
-  const table = tableForStream(spec, index);
-  if (table !== null) {
-    const { delimiter, escapes } = table;
-    return { kind: 'text', delimiter, ...(escapes !== undefined && { escapes }) };
-  }
-  return format.kind === 'lines' ? { kind: 'text', delimiter: null } : format;
+  if (fields !== undefined) return { ...format, fields };
+  if (format.kind !== 'lines') return format;
+  if (isText) return { kind: 'text', delimiter: null };
+  return takesLines(spec, index) ? { ...format, asText: true } : format;
+}
+
+/** Whether the rows of a Parquet file can be given to the reader of source `index` as columns. */
+export function takesColumns(spec: Sources, index: number): boolean {
+  return spec.sources[index].readAs !== undefined && isCutByStage(spec, index);
 }
 
 /**
- * The CSV format of source `index`, if its reader parses the rows itself; null if that is given lines. The next file
- * of a log or a folder may have other columns, so its rows are always given as JSON. A stage without a `part` has one
- * format for all sources.
+ * The layout of all CSV text that source `index` sends; null if it sends none, or if each block has its own. A stage
+ * without a `part` has one for all sources.
  */
-export function tableForStream(spec: Sources, index: number): TableFormat | null {
+export function fixedCsvLayout(spec: Sources, index: number): CsvLayout | null {
   if (!isCutByStage(spec, index)) return null;
   const [reader] = sourceReaders(spec.stages, index);
   const alike = spec.stages[reader - 1].part === undefined ? spec.sources : [spec.sources[index]];
   if (alike.some(hasSeveralFiles)) return null;
   const [first, ...others] = alike.map(recordFormatOf);
   const isOne = others.every((other) => canonicalJson(other) === canonicalJson(first));
-  return first.kind === 'table' && isOne ? first : null;
+  return first.kind === 'table' && isOne ? csvLayout(first) : null;
+}
+
+function csvLayout({ delimiter, names, decimals, repeated }: TableFormat): CsvLayout {
+  return { delimiter, names, decimals, ...(repeated && { repeated }) };
 }
 
 /** True when the reader of source `index` is given text, and cuts the records itself. */

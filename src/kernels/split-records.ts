@@ -1,7 +1,15 @@
 /** Cuts a piece of a source into records, whatever its format. */
-import { assert } from '../core/index.ts';
+import { assert, spareBytes } from '../core/index.ts';
 import type { SourceSpec } from '../job/index.ts';
-import { BLOCK_BYTES, withDoubledQuotes, withDoubledRows } from '../tuples/index.ts';
+import {
+  BLOCK_BYTES,
+  type RecordLayout,
+  withDoubledQuotes,
+  withDoubledRows,
+  withNotice,
+} from '../tuples/index.ts';
+import type { RoutedBlock } from './block-writer.ts';
+import type { TupleRoutes } from './partitioner.ts';
 import { splitJson } from './split-json.ts';
 import { splitRows } from './split-rows.ts';
 import { type SplitSourceArgs, type SplitSourceResult, splitSource } from './split-source.ts';
@@ -14,9 +22,13 @@ interface Escaping {
 }
 
 /** How records are cut: everything about a source that its kernel must know. */
-export type RecordFormat = Layout & Pick<SplitSourceArgs, 'fields'>;
+export type RecordFormat = Cutting &
+  Pick<SplitSourceArgs, 'fields'> & {
+    /** sent with each block */
+    readonly layout?: RecordLayout;
+  };
 
-type Layout =
+type Cutting =
   /** `asText`: in text blocks where all go to one task, which needs no `keyBy` */
   | { readonly kind: 'lines'; readonly asText?: boolean }
   | { readonly kind: 'json' }
@@ -52,7 +64,22 @@ function placeOf(column: number | string, names: readonly string[]): number {
   return typeof column === 'number' ? column : names.indexOf(column);
 }
 
-export function splitRecords({ format, ...given }: SplitRecordsArgs): SplitSourceResult {
+export function splitRecords(args: SplitRecordsArgs): SplitSourceResult {
+  const result = split(args);
+  return { ...result, blocks: withLayout(result.blocks, args.format?.layout) };
+}
+
+/** `blocks` must not be read afterwards. */
+export function withLayout(blocks: RoutedBlock[], layout: RecordLayout | undefined): RoutedBlock[] {
+  if (layout === undefined) return blocks;
+  return blocks.map((block) => {
+    const bytes = withNotice(block.bytes, { layout });
+    spareBytes.give(block.bytes);
+    return { ...block, bytes };
+  });
+}
+
+function split({ format, ...given }: SplitRecordsArgs): SplitSourceResult {
   const args = { ...given, chunk: asMeant(given, format), fields: format?.fields };
   if (format?.kind === 'text') return splitForOperator(args, format.delimiter);
   if (format?.kind === 'lines' && format.asText) return splitForOperator(args, null, BLOCK_BYTES);
@@ -85,7 +112,7 @@ function splitForOperator(
 }
 
 /** The consumer that gets all records of the source, if there is one. */
-function soleConsumer(args: SplitSourceArgs): number | null {
+export function soleConsumer(args: TupleRoutes): number | null {
   const stages = [args, ...(args.also ?? [])];
   const [reader, ...others] = stages.filter(({ isSkipped }) => isSkipped !== true);
   if (reader?.consumers !== 1 || others.length > 0) return null;

@@ -12,6 +12,7 @@ import {
   idHiOfFile,
   LINE_BYTES_MAX,
   lineOf,
+  type RecordRun,
   skipLines,
   sourceOf,
   TEXT_TUPLES,
@@ -32,10 +33,8 @@ export function splitText(
   isTable: boolean,
   blockBytes = TEXT_BYTES,
 ): SplitSourceResult | null {
-  const { chunk, final, firstLine, maxTuples, keyPrefix } = args;
-  const idHi = args.file === undefined ? null : idHiOfFile(args.sourceIndex, args.file);
-  const source = idHi === null ? args.sourceIndex : sourceOf(idHi);
-  const linesBefore = idHi === null ? 0 : lineOf(idHi, 0);
+  const { chunk, final, maxTuples } = args;
+  const run = textRun(args);
   const { bytes } = bytesOf(chunk);
   if (bytes.includes(CR) || (isTable && bytes.includes(QUOTE))) return null;
   const blocks: RoutedBlock[] = [];
@@ -52,12 +51,27 @@ export function splitText(
       if (isWhole) [count, end] = [count + 1, newline < 0 ? size : newline + 1];
     }
     if (count === 0) break;
-    const [text, first] = [bytes.subarray(from, end), linesBefore + firstLine + lines];
-    const block = encodeTextBlock({ count, source, keyPrefix, text, first }, (length) =>
+    const [text, first] = [bytes.subarray(from, end), run.first + lines];
+    const block = encodeTextBlock({ ...run, count, text, first }, (length) =>
       spareBytes.take(length),
     );
     blocks.push({ consumer: 0, count, bytes: block });
     [lines, from] = [lines + count, end];
   }
   return { consumedBytes: from, lines, blocks, overlong: null, missing: [] };
+}
+
+/** How a text or row block names the records from `firstLine` on. */
+export function textRun({
+  sourceIndex,
+  file,
+  firstLine,
+  keyPrefix,
+}: Pick<SplitSourceArgs, 'sourceIndex' | 'file' | 'firstLine' | 'keyPrefix'>): Omit<
+  RecordRun,
+  'count'
+> {
+  if (file === undefined) return { source: sourceIndex, first: firstLine, keyPrefix };
+  const idHi = idHiOfFile(sourceIndex, file);
+  return { source: sourceOf(idHi), first: lineOf(idHi, 0) + firstLine, keyPrefix };
 }

@@ -27,6 +27,7 @@ import { assert, fault, unsetBytes } from '../core/index.ts';
 import type { Block, Fan } from './block-columns.ts';
 import { BlockReader } from './block-reader.ts';
 import { withoutNotice } from './notice.ts';
+import { isRowBlock, RowBlock } from './row-block.ts';
 import { decodeTextBlock, TEXT_BLOCK_HEAD } from './text-block.ts';
 import { FAN_STEP_BYTES_MAX } from './tuple-id.ts';
 
@@ -80,6 +81,7 @@ export function encodeBlock(block: Block, allocate = unsetBytes): Uint8Array<Arr
  */
 export function decodeBlock(encoded: Uint8Array): Block {
   const bytes = withoutNotice(encoded);
+  if (isRowBlock(bytes)) return new RowBlock(bytes);
   if (bytes[0] === TEXT_BLOCK_HEAD) return decodeTextBlock(bytes);
   const reader = new BlockReader(bytes);
   reader.array(FIELDS);

@@ -30,6 +30,16 @@ export {
   payloadBytes,
 } from './block.ts';
 export type { Block, Fan } from './block-columns.ts';
+export {
+  COLUMN_WIDTHS,
+  type Column,
+  type ColumnKind,
+  columnsAsJson,
+  decodeColumns,
+  encodeColumns,
+  formatFloat,
+  sliceColumns,
+} from './columns.ts';
 export { withDoubledRows } from './escaped-rows.ts';
 export { lastBlock, positionBlock } from './last-block.ts';
 export { encodeMessage, Message, MessageKind, Messages } from './messages.ts';
@@ -43,6 +53,8 @@ export {
   withNotice,
   withoutNotice,
 } from './notice.ts';
+export type { CsvLayout, RecordLayout } from './record-layout.ts';
+export { encodeRowBlock, isRowBlock, RowBlock } from './row-block.ts';
 export { skipLines } from './skip-lines.ts';
 export {
   decodeSlots,
@@ -60,6 +72,7 @@ export { endOfRow, isRunaway, OPEN_QUOTE, RUNAWAY_QUOTE, withDoubledQuotes } fro
 export {
   decodeTextBlock,
   encodeTextBlock,
+  type RecordRun,
   TEXT_BLOCK_HEAD,
   TEXT_TUPLES,
   TextBlock,

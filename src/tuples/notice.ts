@@ -11,6 +11,7 @@
  */
 import { fault, unsetBytes } from '../core/index.ts';
 import { BlockReader } from './block-reader.ts';
+import type { RecordLayout } from './record-layout.ts';
 import { encodeTextBlock } from './text-block.ts';
 
 /** A version of a lookup table that is reloaded. */
@@ -47,6 +48,8 @@ export interface SplitNotice {
   readonly transaction?: 'snapshot' | 'open' | 'end';
   /** With `open`, for a mirror: the present types of the table's columns. */
   readonly types?: Readonly<Record<string, string>> | undefined;
+  /** How Python reads the records. */
+  readonly layout?: RecordLayout;
 }
 
 const VERSION = 3;
@@ -58,9 +61,9 @@ const NOTICE_AT = 8;
 const LENGTH_BYTES = 5;
 const SPACE = 32;
 
-/** A copy of the encoded `block` that carries `notice`. */
+/** A copy of the encoded `block` that carries `notice`, in addition to any that it has. */
 export function withNotice(block: Uint8Array, notice: SplitNotice): Uint8Array<ArrayBuffer> {
-  return wrap(block, notice, false);
+  return wrap(withoutNotice(block), { ...noticeOf(block), ...notice }, false);
 }
 
 /** A block that carries only `notice` (3). Its id is that of record `line` of source number `source`. */

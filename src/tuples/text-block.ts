@@ -29,30 +29,44 @@ const LF = 10;
 /** The head of the array, the version, three numbers of 9 bytes and two lengths of 5. */
 const HEAD_BYTES = 2 + 3 * 9 + 2 * 5;
 
-export interface TextBlockArgs {
+/** Consecutive records of one source. */
+export interface RecordRun {
   readonly count: number;
   /** source index and number of the first record */
   readonly source: number;
   readonly first: number;
   readonly keyPrefix: Uint8Array;
+}
+
+export interface TextBlockArgs extends RecordRun {
   /** the records, whole or in pieces; the last one may lack its LF */
   readonly text: Uint8Array | readonly Uint8Array[];
 }
 
-type DecodedText = TextBlockArgs & { readonly text: Uint8Array };
+type DecodedText = RecordRun & { readonly text: Uint8Array };
+type Take = (length: number) => Uint8Array<ArrayBuffer>;
 
 /** @param take where its memory comes from */
 export function encodeTextBlock(
-  args: TextBlockArgs,
-  take: (length: number) => Uint8Array<ArrayBuffer> = unsetBytes,
+  { text, ...run }: TextBlockArgs,
+  take?: Take,
 ): Uint8Array<ArrayBuffer> {
-  const { count, source, first, keyPrefix, text } = args;
   const pieces = text instanceof Uint8Array ? [text] : text;
-  const length = bytesIn(pieces) + (pieces.at(-1)?.at(-1) === LF ? 0 : 1);
+  const lines = pieces.at(-1)?.at(-1) === LF ? pieces : [...pieces, Uint8Array.of(LF)];
+  return encodeRun({ ...run, version: TEXT_BLOCK_VERSION }, lines, take);
+}
+
+/** A block in the layout of a text block, with `pieces` as its last member. */
+export function encodeRun(
+  { version, count, source, first, keyPrefix }: RecordRun & { readonly version: number },
+  pieces: readonly Uint8Array[],
+  take: Take = unsetBytes,
+): Uint8Array<ArrayBuffer> {
+  const length = bytesIn(pieces);
   const out = take(HEAD_BYTES + keyPrefix.length + length);
   const view = new DataView(out.buffer, out.byteOffset);
   out[0] = TEXT_BLOCK_HEAD;
-  out[1] = TEXT_BLOCK_VERSION;
+  out[1] = version;
   let at = 2;
   for (const number of [count, idHiOf(source, first), first >>> 0]) {
     out[at] = WIDTH_8;
@@ -71,35 +85,35 @@ export function encodeTextBlock(
       at += part.length;
     }
   }
-  out[out.length - 1] = LF;
   return out;
 }
 
 /** The block in `bytes`. @throws fault BLOCK_INVALID */
 export function decodeTextBlock(bytes: Uint8Array): TextBlock {
+  const { run, data: text } = decodeRun(bytes, TEXT_BLOCK_VERSION);
+  if (text.length < run.count || text[text.length - 1] !== LF)
+    throw invalid('its text has fewer lines than declared');
+  return new TextBlock({ ...run, text });
+}
+
+/** The reverse of `encodeRun`. @throws fault BLOCK_INVALID */
+export function decodeRun(
+  bytes: Uint8Array,
+  version: number,
+): { run: RecordRun; data: Uint8Array } {
   const reader = new BlockReader(bytes);
   reader.array(FIELDS);
-  if (reader.uint() !== TEXT_BLOCK_VERSION) throw invalid('its version is not 2');
+  if (reader.uint() !== version) throw invalid(`its version is not ${version}`);
   const count = reader.uint();
   const [idHi, idLo] = [reader.uint(), reader.uint()];
-  const prefix = reader.bytes();
-  const text = reader.bytes();
+  const [keyPrefix, data] = [reader.bytes(), reader.bytes()];
   reader.end();
-  if (text.length < count || text[text.length - 1] !== LF)
-    throw invalid('its text has fewer lines than declared');
-  return new TextBlock({
-    count,
-    source: sourceOf(idHi),
-    first: lineOf(idHi, idLo),
-    keyPrefix: prefix,
-    text,
-  });
+  return { run: { count, source: sourceOf(idHi), first: lineOf(idHi, idLo), keyPrefix }, data };
 }
 
 /** A text block that is read like any other (2). */
 export class TextBlock implements Block {
   readonly count: number;
-  readonly text: Uint8Array;
   readonly fan: Fan | null = null;
   readonly #args: DecodedText;
   #ids: Ids | null = null;
@@ -107,8 +121,11 @@ export class TextBlock implements Block {
 
   constructor(args: DecodedText) {
     this.count = args.count;
-    this.text = args.text;
     this.#args = args;
+  }
+
+  get text(): Uint8Array {
+    return this.#args.text;
   }
 
   /** The id of the first record, without making the columns. */

@@ -91,7 +91,12 @@ export async function checkConnectors(
       bound.side.check({ ...bound.context(host, signal), note }),
     );
     const declared = await storeDownload(job, i, { ...host, note });
-    return withChecked({ ...source, ...declared, pattern: bound.side.size !== undefined }, checked);
+    const fields = await limited(bound, host, async (signal) => {
+      const context = { ...bound.context(host, signal), checked };
+      return spec.dataFormat && bound.side.declare?.(context);
+    });
+    const pattern = bound.side.size !== undefined;
+    return withChecked({ ...source, ...declared, ...fields, pattern }, checked);
   };
   const checkedSink = async (output: JobSink): Promise<SinkSpec> => {
     const bound = boundSink(output);

@@ -1,5 +1,6 @@
 /** Turns messages or rows into what `Source.take` returns. */
 import { assert, fault, humanBytes } from '../../core/index.ts';
+import type { FieldTypes } from '../../job/index.ts';
 import { type RoutedBlock, sourceFormat } from '../../kernels/index.ts';
 import { LINE_BYTES_MAX } from '../../tuples/index.ts';
 import type { SourceOptions, SourceRecords } from '../source.ts';
@@ -8,7 +9,10 @@ const LINE_FEED = Buffer.from('\n');
 /** Of a record that is too long, in its dead letter. */
 const SHOWN_BYTES = 1024;
 
-type Routing = Pick<SourceOptions, 'plan' | 'index' | 'kernels' | 'routes'>;
+type Routing = Pick<SourceOptions, 'plan' | 'index' | 'kernels' | 'routes'> & {
+  /** The types of these records' fields, for a source whose types can change after submission. */
+  readonly types?: FieldTypes | undefined;
+};
 
 /**
  * One record for each of `lines`, numbered from `first` and routed to the consumers. Without lines,
@@ -44,14 +48,15 @@ export async function routeOrReject(
 
 /** The same as `routeLines` for `lines` lines that are joined already, each with its line feed. */
 export async function routeText(
-  { plan, index, kernels, routes }: Routing,
+  { plan, index, kernels, routes, types }: Routing,
   first: number,
   { text, lines }: { readonly text: Uint8Array; readonly lines: number },
 ): Promise<SourceRecords> {
   const source = plan.spec.sources[index];
   const { file } = source;
   // The JSON splitter would let a malformed message swallow the next one.
-  const format = sourceFormat(plan.spec, index, { ...source, format: 'lines' });
+  const usual = sourceFormat(plan.spec, index, { ...source, format: 'lines' });
+  const format = source.typed && types ? { ...usual, layout: { types } } : usual;
   const blocks: RoutedBlock[] = [];
   let missing: readonly number[] = [];
   let [count, at] = [0, 0];

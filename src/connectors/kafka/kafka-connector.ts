@@ -10,6 +10,7 @@ import { type CheckedSink, KafkaDestination, transactionalId } from './kafka-des
 import { KafkaSource } from './kafka-source.ts';
 import { kafka } from './load-kafka.ts';
 import { warningWithoutRead } from './markers.ts';
+import { MessageDecoder } from './message-decoder.ts';
 import { EARLIEST, LATEST, listOffsets } from './offsets.ts';
 import {
   checkOptions,
@@ -47,6 +48,7 @@ export const kafkaSource: SourceConnector<KafkaSourceOptions, CheckedSource> = {
       if (context.options.registry !== undefined) await new SchemaRegistry(context).check();
       return withCluster(context, null, (cluster) => checkSource(context, cluster));
     }),
+  declare: (context) => new MessageDecoder(context).declared(),
   open: (context, task) => translating(context, () => KafkaSource.open(context, task)),
 };
 

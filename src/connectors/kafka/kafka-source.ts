@@ -14,6 +14,7 @@ import type {
   SourceRecords,
   SourceStep,
 } from '../source.ts';
+import { joinRecords } from '../source.ts';
 import { type Piece, Splits } from '../splits.ts';
 import { Cluster } from './cluster.ts';
 import { GroupPublisher } from './group-publisher.ts';
@@ -192,7 +193,7 @@ export class KafkaSource implements Source {
 
   #nothingDecoded(): Decoded {
     this.#text.reset(2 * STEP_BYTES);
-    return { text: this.#text, count: 0, rejected: [] };
+    return { text: this.#text, count: 0, rejected: [], runs: [] };
   }
 
   /** Takes about `bytes` from each of `queues`. */
@@ -226,9 +227,9 @@ export class KafkaSource implements Source {
   }
 
   /** Everything that was taken from the queues is decoded, so the position moves to theirs. */
-  async #step(first: number, { text, count, rejected }: Decoded): Promise<SourceRecords> {
+  async #step(first: number, decoded: Decoded): Promise<SourceRecords> {
     this.#reader.resume();
-    const step = await routeText(this.#task, first, { text: text.take(), lines: count });
+    const step = await this.#route(first, decoded);
     const { offsets } = this.#reader;
     this.#position = {
       topics: [...offsets, ...this.#absent],
@@ -239,7 +240,20 @@ export class KafkaSource implements Source {
     this.#offsets = new Map(offsets.map((topic) => [topic.name, topic.offsets]));
     this.#steppedAt = this.#context.clock.now();
     this.#updateSplits();
-    return { ...step, rejected };
+    return { ...step, rejected: decoded.rejected };
+  }
+
+  /** The records of one block have the same types. */
+  async #route(first: number, { text, count, runs }: Decoded): Promise<SourceRecords> {
+    const all = text.take();
+    if (runs.length === 0) return routeText(this.#task, first, { text: all, lines: count });
+    const steps: SourceRecords[] = [];
+    for (const [i, { offset, record, types }] of runs.entries()) {
+      const next = runs.at(i + 1) ?? { offset: all.length, record: count };
+      const run = { text: all.subarray(offset, next.offset), lines: next.record - record };
+      steps.push(await routeText({ ...this.#task, types }, first + record, run));
+    }
+    return joinRecords(steps);
   }
 
   #updateSplits(): void {

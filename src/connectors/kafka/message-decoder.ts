@@ -1,9 +1,9 @@
 /** Turns fetched messages into records of one line: their values, or with `envelope` a JSON object for each. */
 import { isUtf8 } from 'node:buffer';
-import type { SourceSpec } from '../../job/index.ts';
+import { type DataType, type FieldTypes, formatType, type SourceSpec } from '../../job/index.ts';
 import { type ByteSink, type Bytes, bytesOf, textOfBytes } from '../../kernels/index.ts';
 import { LINE_BYTES_MAX } from '../../tuples/index.ts';
-import type { ConnectorContext } from '../connector.ts';
+import type { ConnectorContext, DeclaredFields } from '../connector.ts';
 import type { RejectedRecord } from '../source.ts';
 import { BadData, within } from './bad-data.ts';
 import { isFlatObject, isJsonContainer, oneLineJson } from './json-bytes.ts';
@@ -27,12 +27,23 @@ const SCHEMA_MESSAGES = 4;
 const DECODED_BYTES = 16 * 1024 * 1024;
 /** The last millisecond of the year 9999. */
 const TIME_MAX = 253_402_300_799_999;
+const ANY: DataType = { kind: 'json' };
 
 export interface Decoded {
   /** Whole lines, each with its line feed. */
   readonly text: ByteSink;
   count: number;
   readonly rejected: RejectedRecord[];
+  /** Only with `typed`: where the records of each schema start. */
+  readonly runs: TypedRun[];
+}
+
+interface TypedRun {
+  readonly offset: number;
+  readonly record: number;
+  readonly key: DataType | undefined;
+  readonly value: DataType | undefined;
+  readonly types: FieldTypes;
 }
 
 export class MessageDecoder {
@@ -78,6 +89,15 @@ export class MessageDecoder {
     }
   }
 
+  /** The fields in the newest Avro schema of the values; null if no part of a message is Avro. */
+  async declared(): Promise<DeclaredFields | null> {
+    const { topic } = parseUrl(this.#context.url);
+    const { key, value } = this.#schemas;
+    if (this.#hasTopics) return key || value ? { types: {} } : null;
+    const type = value === undefined ? null : await value.latestType(topic);
+    return type === null && key === undefined ? null : { types: fieldsOf(type ?? undefined) };
+  }
+
   logSkipped(): void {
     if (this.#tombstones === 0) return;
     const { log, url } = this.#context;
@@ -120,6 +140,7 @@ export class MessageDecoder {
       try {
         const line = this.#line(queue, message);
         if (line === null) continue;
+        if (this.#context.spec.typed) this.#noteTypes(message, decoded);
         appendLine(decoded.text, bytesOf(line), 0, line.length);
         decoded.count += 1;
       } catch (error) {
@@ -132,6 +153,16 @@ export class MessageDecoder {
         });
       }
     }
+  }
+
+  #noteTypes(message: StoredMessage, { runs, text, count }: Decoded): void {
+    const [key, value] = [this.#schemas.key?.typeOf(message), this.#schemas.value?.typeOf(message)];
+    const last = runs.at(-1);
+    if (last !== undefined && last.key === key && last.value === value) return;
+    const types = this.#context.options.envelope
+      ? { key: formatType(key ?? ANY), value: formatType(value ?? ANY), time: 'timestamptz' }
+      : fieldsOf(value);
+    runs.push({ offset: text.length, record: count, key, value, types });
   }
 
   #line(queue: PartitionQueue, message: StoredMessage): Buffer | null {
@@ -187,6 +218,11 @@ export class MessageDecoder {
       () => this.#schemas[part]?.toJson(topic, message) ?? oneLineJson(bytes).toString(),
     );
   }
+}
+
+function fieldsOf(type: DataType | undefined): FieldTypes {
+  const fields = type?.kind === 'struct' ? [...type.fields] : [];
+  return Object.fromEntries(fields.map(([name, field]) => [name, formatType(field)]));
 }
 
 function sizeOf({ keyLength, valueLength }: StoredMessage): number {

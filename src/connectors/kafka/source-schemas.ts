@@ -3,6 +3,7 @@
  * format is bad data, so that no producer can block a topic. Only a failure of the registry itself is thrown.
  */
 import { reasonOf } from '../../core/index.ts';
+import type { DataType } from '../../job/index.ts';
 import { AvroSchema } from '../schemas/avro-schema.ts';
 import type { DataSchema } from '../schemas/data-schema.ts';
 import { jsonReader } from '../schemas/json-schema.ts';
@@ -85,6 +86,18 @@ export class SourceSchemas {
     throw new BadData(`has the schema ${framed.schema}, which is of another format; ${remedy}`);
   }
 
+  /** The type of what `toJson` returns; undefined unless the message is Avro. */
+  typeOf(message: StoredMessage): DataType | undefined {
+    return avroTypeOf(this.#schemas.get(this.#unframe(message)?.schema ?? -1));
+  }
+
+  /** The type in the newest schema of a topic; null if that is not Avro, and undefined if there is none yet. */
+  async latestType(topic: string): Promise<DataType | null | undefined> {
+    const subject = await this.#registry.latest(`${topic}-${this.#part}`, { isOptional: true });
+    if ((this.#format ?? subject?.format ?? 'avro') !== 'avro') return null;
+    return subject?.format === 'avro' ? avroTypeOf(await this.#fetch(subject.id)) : undefined;
+  }
+
   #unframe(message: StoredMessage): Framed | null {
     const bytes = message[this.#part];
     return bytes === null ? null : unframe(this.#part, bytes, message.headers);
@@ -115,4 +128,9 @@ export class SourceSchemas {
       return { problem: `is not valid (${reasonOf(error)})` };
     }
   }
+}
+
+function avroTypeOf(loaded: Loaded | undefined): DataType | undefined {
+  const schema = loaded !== undefined && 'schema' in loaded ? loaded.schema : null;
+  return schema instanceof AvroSchema ? schema.dataType : undefined;
 }

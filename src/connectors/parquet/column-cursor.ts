@@ -2,13 +2,21 @@
 import zlib from 'node:zlib';
 import type { ColumnMetaData, Compressors, SchemaTree } from 'hyparquet';
 import { crc32, present } from '../../core/index.ts';
-import { type Decoder, type PageHeader, readDataPage, viewOf } from './data-page.ts';
+import {
+  type Decoder,
+  type PageHeader,
+  type PageValues,
+  readDataPage,
+  readPlain,
+  viewOf,
+} from './data-page.ts';
 import { hyparquet } from './hyparquet.ts';
 
 /** Writers aim at 1 MiB, but DuckDB fills pages of up to 100 MB. */
 const PAGE_BYTES_MAX = 512 * 1024 * 1024;
 const PAGE_VALUES_MAX = 128 * 1024 * 1024;
 const NOTHING = new Uint8Array(0);
+const NO_VALUES = new Uint32Array(0);
 
 const limit = (length: number): { maxOutputLength: number } => ({
   maxOutputLength: Math.max(1, length),
@@ -24,7 +32,16 @@ const compressors: Compressors = {
   LZ4_RAW: (page, length) => (length === 0 ? NOTHING : hyparquet().decompressLz4Raw(page, length)),
 };
 
+/** Consecutive rows whose values are in one page or dictionary. */
+export interface Run {
+  readonly values: PageValues;
+  readonly count: number;
+  readonly hasNulls: boolean;
+}
+
 export class ColumnCursor {
+  /** The place of its chunk in a row group. */
+  readonly number: number;
   /** The definition level of the current entry; -1 after the last one. */
   definition = -1;
   /** The repetition level of the current entry; 0 after the last one. */
@@ -35,17 +52,18 @@ export class ColumnCursor {
   #reader = { view: new DataView<ArrayBufferLike>(new ArrayBuffer(0)), offset: 0 };
   /** Entries of the pages that are not decoded yet. */
   #left = 0;
-  #dictionary: ArrayLike<unknown> | null = null;
+  #dictionary: PageValues = NO_VALUES;
   #isIndexed = false;
-  #values: ArrayLike<unknown> = [];
-  #definitions: ArrayLike<number> = NOTHING;
-  #repetitions: ArrayLike<number> = NOTHING;
+  #values: PageValues = NO_VALUES;
+  #definitions: Uint32Array = NO_VALUES;
+  #repetitions: Uint32Array = NO_VALUES;
   #entries = 0;
   #entry = 0;
   #value = 0;
 
   /** @param schemaPath from the root to the column */
-  constructor(schemaPath: SchemaTree[], definitionMax: number) {
+  constructor(schemaPath: SchemaTree[], definitionMax: number, number: number) {
+    this.number = number;
     this.#schemaPath = schemaPath;
     this.#definitionMax = definitionMax;
   }
@@ -64,20 +82,42 @@ export class ColumnCursor {
     };
     this.#reader = { view: viewOf(bytes), offset: 0 };
     this.#left = Number(num_values);
-    this.#dictionary = null;
+    this.#dictionary = NO_VALUES;
     this.#entries = 0;
     this.#advance();
   }
 
   /** The physical value of the current entry, which is not null. Moves to the next entry. */
   take(): unknown {
-    const stored = this.#values[this.#value++];
-    const value = this.#isIndexed ? this.#dictionary?.[stored as number] : stored;
+    const stored = this.#values.at(this.#value++);
+    const isIndex = this.#isIndexed && stored !== undefined;
+    const value = isIndex ? this.#dictionary.at(stored as number) : stored;
     if (value === undefined || this.definition !== this.#definitionMax) {
       throw new Error('a value is missing');
     }
     this.#advance();
     return value;
+  }
+
+  /**
+   * Moves past at most `most` entries of a column that does not repeat.
+   * @param picks gets the index of each one's value, or -1 for a null
+   */
+  takeRun(picks: Int32Array, most: number): Run {
+    if (this.definition < 0) throw new Error('a column has too few values');
+    const count = Math.min(most, this.#entries - this.#entry);
+    const [first, stored, definitions] = [this.#value, this.#values, this.#definitions];
+    const entry = this.#entry;
+    let next = first;
+    if (stored.length === this.#entries) for (let i = 0; i < count; i++) picks[i] = next++;
+    else for (let i = 0; i < count; i++) picks[i] = definitions[entry + i] > 0 ? next++ : -1;
+    if (next > stored.length) throw new Error('a value is missing');
+    const values = this.#isIndexed ? this.#dictionary : stored;
+    if (this.#isIndexed) lookUp(picks, count, stored as Uint32Array, values.length);
+    this.#value = next;
+    this.#entry += count - 1;
+    this.#advance();
+    return { values, count, hasNulls: next - first < count };
   }
 
   /** Moves past an entry that stands for a null or an empty list. */
@@ -103,7 +143,7 @@ export class ColumnCursor {
   }
 
   #readPage(decoder: Decoder): void {
-    const { parquetHeader, decompressPage, readPlain } = hyparquet();
+    const { parquetHeader, decompressPage } = hyparquet();
     const header = parquetHeader(this.#reader);
     const stored = this.#storedPage(header);
     const { dictionary_page_header: words, uncompressed_page_size: size } = header;
@@ -112,9 +152,8 @@ export class ColumnCursor {
     const most = Math.min(PAGE_VALUES_MAX, words === undefined ? this.#left : 8 * size);
     if (!(count >= 0 && count <= most)) throw new Error(`a page has ${count} values`);
     if (words !== undefined) {
-      const view = viewOf(decompressPage(stored, size, decoder.codec, compressors));
-      const { type, element } = decoder;
-      this.#dictionary = readPlain({ view, offset: 0 }, type, count, element.type_length);
+      const page = decompressPage(stored, size, decoder.codec, compressors);
+      this.#dictionary = readPlain(page, count, decoder);
     }
     if (words !== undefined || about === undefined) return;
     const page = readDataPage(stored, header, { decoder, definitionMax: this.#definitionMax });
@@ -138,5 +177,15 @@ export class ColumnCursor {
     }
     this.#reader.offset += size;
     return stored;
+  }
+}
+
+/** Replaces places in a page with the indexes that the page has there. */
+function lookUp(picks: Int32Array, count: number, indexes: Uint32Array, size: number): void {
+  for (let i = 0; i < count; i++) {
+    if (picks[i] < 0) continue;
+    const index = indexes[picks[i]];
+    if (index >= size) throw new Error('a value is missing');
+    picks[i] = index;
   }
 }

@@ -5,6 +5,7 @@
  *   runs = *( varint(length << 1) value / varint(groups << 1 | 1) bit-packed-groups-of-8 )
  */
 import { present } from '../../core/index.ts';
+import { ByteArrays } from './byte-arrays.ts';
 import { type Hyparquet, hyparquet } from './hyparquet.ts';
 
 /** Writers pad the last run of a page: DuckDB to 256 values. */
@@ -14,12 +15,18 @@ const NO_LEVELS = new Uint32Array(0);
 export type PageHeader = ReturnType<Hyparquet['parquetHeader']>;
 export type Decoder = Parameters<Hyparquet['readDataPage']>[2];
 
+/** Numbers are in a typed array, and so are booleans, as 32-bit zeros and ones. */
+export interface PageValues {
+  readonly length: number;
+  at(index: number): unknown;
+}
+
 export interface DataPage {
   /** Empty if the column cannot repeat, or cannot be null. */
   readonly repetitions: Uint32Array;
   readonly definitions: Uint32Array;
   /** Those that are not null, or their indexes in the dictionary. */
-  readonly values: ArrayLike<unknown>;
+  readonly values: PageValues;
 }
 
 export interface PageColumn {
@@ -51,11 +58,36 @@ export function readDataPage(stored: Uint8Array, header: PageHeader, column: Pag
   const definitions = levels(definitionMax, v2?.definition_levels_byte_length);
   let defined = count;
   for (let i = 0; i < definitions.length; i++) if (definitions[i] !== definitionMax) defined--;
-  if (defined === 0) return { repetitions, definitions, values: [] };
+  if (defined === 0) return { repetitions, definitions, values: NO_LEVELS };
   if (v2 !== undefined && v2.is_compressed !== false) {
     rest = decompress(rest, header.uncompressed_page_size - (stored.length - rest.length));
   }
   return { repetitions, definitions, values: readValues(rest, defined, encoding, decoder) };
+}
+
+/** The values of a dictionary, or of a page that has none. @throws if the page is damaged */
+export function readPlain(
+  bytes: Uint8Array,
+  count: number,
+  { type, element }: Decoder,
+): PageValues {
+  if (type === 'BYTE_ARRAY') return ByteArrays.plain(bytes, count, undefined);
+  if (type === 'FIXED_LEN_BYTE_ARRAY') {
+    return ByteArrays.plain(bytes, count, element.type_length || Number.NaN);
+  }
+  if (count === 0) return NO_LEVELS;
+  if (type !== 'BOOLEAN') {
+    return hyparquet().readPlain({ view: viewOf(bytes), offset: 0 }, type, count, undefined);
+  }
+  const values = new Uint32Array(count);
+  unpack(bytes, 0, 1, values);
+  return values;
+}
+
+/** Numbers or booleans as 32-bit words. */
+export function wordsOf(values: PageValues): Int32Array {
+  if (!ArrayBuffer.isView(values)) throw new Error('a page has values of another type');
+  return new Int32Array(values.buffer, values.byteOffset, values.byteLength / 4);
 }
 
 function readValues(
@@ -63,14 +95,16 @@ function readValues(
   count: number,
   encoding: NonNullable<PageHeader['data_page_header']>['encoding'],
   decoder: Decoder,
-): ArrayLike<unknown> {
-  if (encoding === 'RLE') return Array.from(readRuns(bytes.subarray(4), 1, count), Boolean);
+): PageValues {
+  if (encoding === 'PLAIN') return readPlain(bytes, count, decoder);
+  if (encoding === 'RLE') return readRuns(bytes.subarray(4), 1, count);
   if (encoding.endsWith('_DICTIONARY')) {
-    return bytes[0] === 0 ? new Uint8Array(count) : readRuns(bytes.subarray(1), bytes[0], count);
+    return bytes[0] === 0 ? new Uint32Array(count) : readRuns(bytes.subarray(1), bytes[0], count);
   }
   const header = { num_values: count, encoding } as Parameters<Hyparquet['readDataPage']>[1];
   // Without a path, the library expects no levels.
-  return hyparquet().readDataPage(bytes, header, { ...decoder, schemaPath: [] }).dataPage;
+  const { dataPage } = hyparquet().readDataPage(bytes, header, { ...decoder, schemaPath: [] });
+  return decoder.type.endsWith('BYTE_ARRAY') ? ByteArrays.of(dataPage as Uint8Array[]) : dataPage;
 }
 
 function readRuns(bytes: Uint8Array, width: number, count: number): Uint32Array {

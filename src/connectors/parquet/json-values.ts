@@ -1,5 +1,6 @@
 /** Writes the physical values of a Parquet column as JSON. The manual page has the table of types. */
 import type { SchemaElement } from 'hyparquet';
+import { type DataType, parseType, type ScalarKind } from '../../job/index.ts';
 import {
   appendJsonString,
   type ByteSink,
@@ -7,6 +8,7 @@ import {
   skipSpace,
   skipValue,
 } from '../../kernels/index.ts';
+import { formatFloat } from '../../tuples/index.ts';
 import { formatDate, formatTime, formatTimestamp, NANOS_PER_DAY } from './calendar.ts';
 import { hyparquet } from './hyparquet.ts';
 
@@ -16,6 +18,20 @@ export type ValueWriter = (out: ByteSink, value: unknown) => void;
 const NANOS = { MILLIS: 1_000_000n, MICROS: 1000n, NANOS: 1n } as const;
 /** The Julian day of 1970-01-01. */
 const JULIAN_EPOCH = 2_440_588n;
+/** By the bits of a signed integer that holds the values. */
+const INTEGERS: Readonly<Record<number, ScalarKind>> = {
+  8: 'int8',
+  16: 'int16',
+  32: 'int32',
+  64: 'int64',
+  128: 'uint64',
+};
+/** By logical or physical type. */
+const KINDS: Readonly<Record<string, ScalarKind | undefined>> = {
+  ...{ STRING: 'string', ENUM: 'string', JSON: 'json', DATE: 'date', UUID: 'uuid', NULL: 'null' },
+  ...{ FLOAT16: 'float', INTERVAL: 'interval', BOOLEAN: 'boolean', INT32: 'int32', INT64: 'int64' },
+  ...{ INT96: 'timestamp_ns', FLOAT: 'float', DOUBLE: 'double' },
+};
 
 export function appendAscii(out: ByteSink, text: string): void {
   out.reserve(text.length);
@@ -25,6 +41,8 @@ export function appendAscii(out: ByteSink, text: string): void {
 }
 
 export function valueWriter(element: SchemaElement): ValueWriter {
+  const format = textFormat(element);
+  if (format !== null) return (out, value) => appendAscii(out, `"${format(value)}"`);
   const type = logicalTypeOf(element);
   switch (type?.type) {
     case 'STRING':
@@ -32,20 +50,6 @@ export function valueWriter(element: SchemaElement): ValueWriter {
       return appendString;
     case 'JSON':
       return appendJson;
-    case 'DECIMAL':
-      return quoted((value: Unscaled) => formatDecimal(integerOf(value), type.scale));
-    case 'DATE':
-      return quoted(formatDate);
-    case 'TIME':
-      return quoted((value: number | bigint) =>
-        formatTime(Number(value) * Number(NANOS[type.unit])),
-      );
-    case 'TIMESTAMP': {
-      const zone = type.isAdjustedToUTC ? '+00:00' : '';
-      return quoted((value: bigint) => formatTimestamp(value * NANOS[type.unit]) + zone);
-    }
-    case 'UUID':
-      return quoted(formatUuid);
     case 'FLOAT16':
       return bare((value: Uint8Array) =>
         formatFloat(hyparquet().parseFloat16(value) ?? Number.NaN),
@@ -58,7 +62,60 @@ export function valueWriter(element: SchemaElement): ValueWriter {
         ? bare((value: bigint) => String(BigInt.asUintN(64, value)))
         : bare((value: number) => String(value >>> 0));
     default:
-      return physicalWriter(element);
+      if (element.type === 'BOOLEAN') return bare((value) => (value ? 'true' : 'false'));
+      return bare(element.type === 'FLOAT' || element.type === 'DOUBLE' ? formatFloat : String);
+  }
+}
+
+/** For values that are not strings but become ones, what formats them as ASCII; otherwise null. */
+export function textFormat(element: SchemaElement): ((value: unknown) => string) | null {
+  const of = <T>(format: (value: T) => string) => format as (value: unknown) => string;
+  const type = logicalTypeOf(element);
+  switch (type?.type) {
+    case 'STRING':
+    case 'ENUM':
+    case 'JSON':
+    case 'FLOAT16':
+    case 'INTERVAL':
+      return null;
+    case 'DECIMAL':
+      return of((value: Unscaled) => formatDecimal(integerOf(value), type.scale));
+    case 'DATE':
+      return of(formatDate);
+    case 'TIME':
+      return of((value: number | bigint) => formatTime(Number(value) * Number(NANOS[type.unit])));
+    case 'TIMESTAMP': {
+      const zone = type.isAdjustedToUTC ? '+00:00' : '';
+      return of((value: bigint) => formatTimestamp(value * NANOS[type.unit]) + zone);
+    }
+    case 'UUID':
+      return of(formatUuid);
+    default:
+      if (element.type === 'INT96') return of(formatInt96);
+      return element.type?.endsWith('BYTE_ARRAY') ? of(formatBase64) : null;
+  }
+}
+
+/** The type of what `valueWriter` writes. */
+export function valueType(element: SchemaElement): DataType {
+  const type = logicalTypeOf(element);
+  switch (type?.type) {
+    case 'DECIMAL': {
+      const exact = parseType(`decimal(${type.precision},${type.scale})`);
+      return exact ?? { kind: 'decimal', precision: null, scale: null };
+    }
+    case 'TIME':
+      return { kind: type.unit === 'NANOS' ? 'time_ns' : 'time' };
+    case 'TIMESTAMP':
+      return {
+        kind: `timestamp${type.isAdjustedToUTC ? 'tz' : ''}${type.unit === 'NANOS' ? '_ns' : ''}`,
+      };
+    case 'INTEGER':
+      return { kind: INTEGERS[type.isSigned ? type.bitWidth : 2 * type.bitWidth] ?? 'integer' };
+    default: {
+      const kind = KINDS[type?.type ?? ''] ?? KINDS[element.type ?? ''];
+      return kind === undefined ? { kind: 'binary', encoding: 'base64' } : { kind };
+    }
   }
 }
 
@@ -80,19 +137,8 @@ export function logicalTypeOf(element: SchemaElement): SchemaElement['logical_ty
   return { type: 'INTEGER', bitWidth: Number(size), isSigned: kind === 'INT' };
 }
 
-function physicalWriter({ type }: SchemaElement): ValueWriter {
-  if (type === 'FLOAT' || type === 'DOUBLE') return bare(formatFloat);
-  if (type === 'INT96') return quoted(formatInt96);
-  if (type !== 'BYTE_ARRAY' && type !== 'FIXED_LEN_BYTE_ARRAY') return bare(String);
-  return quoted((value: Uint8Array) => bytesOf(value).bytes.toString('base64'));
-}
-
 function bare<T>(format: (value: T) => string): ValueWriter {
   return (out, value) => appendAscii(out, format(value as T));
-}
-
-function quoted<T>(format: (value: T) => string): ValueWriter {
-  return (out, value) => appendAscii(out, `"${format(value as T)}"`);
 }
 
 function appendString(out: ByteSink, value: unknown): void {
@@ -113,16 +159,17 @@ function appendJson(out: ByteSink, value: unknown): void {
   for (const byte of text) if (byte !== 10 && byte !== 13) out.bytes[out.length++] = byte;
 }
 
-/** With a fraction or an exponent, so that Python reads a float. */
-function formatFloat(value: number): string {
-  if (Object.is(value, -0)) return '-0.0';
-  return Number.isInteger(value) && Math.abs(value) < 1e21 ? `${value}.0` : String(value);
+function formatBase64(value: Uint8Array): string {
+  return bytesOf(value).bytes.toString('base64');
 }
 
 type Unscaled = number | bigint | Uint8Array;
 
 function integerOf(value: Unscaled): number | bigint {
   if (!(value instanceof Uint8Array)) return value;
+  let small = (value[0] << 24) >> 24;
+  for (let i = 1; i < value.length; i++) small = 256 * small + value[i];
+  if (Math.abs(small) < 2 ** 52) return small;
   return BigInt.asIntN(8 * value.length, BigInt(`0x0${bytesOf(value).bytes.toString('hex')}`));
 }
 

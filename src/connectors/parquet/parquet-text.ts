@@ -1,12 +1,17 @@
-/** A Parquet file as the text of a source: one line of JSON per row. Like compressed text, it only reads forwards. */
-import { fault } from '../../core/index.ts';
+/**
+ * A Parquet file as text: one line of JSON per row. Like compressed text, it only reads forwards. Submission samples
+ * this text. Only sources of data format 3 take their records from it; later ones use `parquet-records.ts`.
+ */
 import type { SourceInput } from '../source-input.ts';
-import { type ParquetFile, type ParquetLines, readParquet } from './read-parquet.ts';
+import { type ParquetFile, ParquetRows, parquetFile } from './read-parquet.ts';
+import type { FieldChoice } from './source-fields.ts';
 
 /** `PAR1`, and the first byte of a page header or footer. */
 const SIGNATURE = 'PAR1\x15';
 export const PARQUET_SIGNATURE_BYTES = SIGNATURE.length;
 const NOTHING = new Uint8Array(0);
+/** Text that is produced without yielding to the event loop: a few milliseconds. */
+const TEXT_BYTES = 256 * 1024;
 
 /** Whether a file that starts with `head` is Parquet. */
 export function isParquet(head: Uint8Array): boolean {
@@ -20,26 +25,26 @@ export async function isParquetInput(input: SourceInput): Promise<boolean> {
 
 export class ParquetText {
   readonly #file: ParquetFile;
-  #lines: AsyncGenerator<ParquetLines>;
+  readonly #choice: FieldChoice;
+  #rows: ParquetRows | null = null;
   /** Text that was decoded and not read, and its offset. */
   #left: Uint8Array = NOTHING;
   #at = 0;
   #progress = 0;
   #end: number | null = null;
-  /** A generator that has thrown would report a regular end the next time. */
+  /** After a failure, the columns are no longer at the same row. */
   #failure: unknown = null;
 
   /** @param size null while the file may grow @throws PARQUET_NOT_SEEKABLE */
-  constructor(input: Pick<SourceInput, 'name' | 'read'>, size: number | null) {
-    if (size === null) throw fault('PARQUET_NOT_SEEKABLE', { source: input.name });
-    this.#file = { name: input.name, size, read: (into, offset) => input.read(into, offset) };
-    this.#lines = readParquet(this.#file);
+  constructor(input: Pick<SourceInput, 'name' | 'read'>, size: number | null, choice: FieldChoice) {
+    this.#file = parquetFile(input, size);
+    this.#choice = choice;
   }
 
   async read(into: Uint8Array, offset: number): Promise<number> {
     if (this.#failure !== null) throw this.#failure;
     if (offset < this.#at) {
-      this.#lines = readParquet(this.#file);
+      this.#rows = null;
       this.#left = NOTHING;
       this.#at = 0;
     }
@@ -74,16 +79,20 @@ export class ParquetText {
   }
 
   async #decode(): Promise<boolean> {
-    const next = await this.#lines.next().catch((error: unknown) => {
+    try {
+      this.#rows ??= await ParquetRows.open(this.#file, this.#choice);
+      const rows = this.#rows;
+      if (rows.row === rows.total) {
+        this.#end = this.#at;
+        return false;
+      }
+      if (rows.row > 0) await new Promise((resolve) => setImmediate(resolve));
+      this.#left = await rows.lines({ rows: rows.total, bytes: TEXT_BYTES });
+      this.#progress = rows.row / rows.total;
+      return true;
+    } catch (error) {
       this.#failure = error;
       throw error;
-    });
-    if (next.done === true) {
-      this.#end = this.#at;
-      return false;
     }
-    this.#left = next.value.text;
-    this.#progress = next.value.progress;
-    return true;
   }
 }

@@ -1,74 +1,166 @@
 /**
- * Reads a Parquet file as JSON Lines. hyparquet decodes the footer and the pages; its conversion to
- * JavaScript values is not used, because it rounds decimals and timestamps.
+ * Reads the rows of a Parquet file, as columns or as JSON Lines. hyparquet decodes the footer and the pages; its
+ * conversion to JavaScript values is not used, because it rounds decimals and timestamps.
  *
- * Memory holds one compressed row group and one page per column, however many rows a group has.
+ * Memory holds the wanted columns of one compressed row group, and one page of each, however many rows a group has.
  */
 import zlib from 'node:zlib';
 import type { ColumnChunk, FileMetaData } from 'hyparquet';
 import { fault, isFault, reasonOf } from '../../core/index.ts';
-import { isColumnType } from '../../job/index.ts';
+import { type FieldTypes, formatType, parseType } from '../../job/index.ts';
 import { ByteSink } from '../../kernels/index.ts';
+import type { Column } from '../../tuples/index.ts';
 import type { SourceInput } from '../source-input.ts';
+import { type ColumnBuilder, STRIDE_ROWS } from './column-builder.ts';
+import type { ColumnCursor } from './column-cursor.ts';
 import { hyparquet } from './hyparquet.ts';
-import { appendAscii, logicalTypeOf } from './json-values.ts';
-import { type RowWriter, rowWriter } from './row-writer.ts';
+import { appendAscii } from './json-values.ts';
+import { objectWriter } from './row-writer.ts';
+import { type FieldChoice, type SourceField, sourceFields } from './source-fields.ts';
 
-/** Text that is produced without yielding to the event loop: a few milliseconds. */
-const TEXT_BYTES = 256 * 1024;
 const FOOTER_BYTES_MAX = 256 * 1024 * 1024;
 const ROW_GROUP_BYTES_MAX = 2 * 1024 * 1024 * 1024;
 /** The length of the footer, and `PAR1`. */
 const TRAILER_BYTES = 8;
+/** Rows that are decoded and dropped without yielding to the event loop, in bytes. */
+const SKIP_BYTES = 1024 * 1024;
 
 export interface ParquetFile extends Pick<SourceInput, 'name' | 'read'> {
   readonly size: number;
 }
 
-export interface ParquetLines {
-  readonly text: Uint8Array;
-  /** The fraction of the file's rows that has been read. */
-  readonly progress: number;
+/** @param size null while the file may grow @throws PARQUET_NOT_SEEKABLE */
+export function parquetFile(
+  input: Pick<SourceInput, 'name' | 'read'>,
+  size: number | null,
+): ParquetFile {
+  if (size === null) throw fault('PARQUET_NOT_SEEKABLE', { source: input.name });
+  return { name: input.name, size, read: (into, offset) => input.read(into, offset) };
 }
 
-/** @throws PARQUET_UNREADABLE, ZSTD_UNSUPPORTED, and what reading throws */
-export async function* readParquet(file: ParquetFile): AsyncGenerator<ParquetLines> {
-  const metadata = await readMetadata(file);
-  const total = metadata.row_groups.reduce((sum, group) => sum + Number(group.num_rows), 0);
-  const writer = decoding(file, () => rowWriter(hyparquet().parquetSchema(metadata)));
-  const out = new ByteSink(2 * TEXT_BYTES);
-  let done = 0;
-  for (const { columns, num_rows } of metadata.row_groups) {
-    const end = done + Number(num_rows);
-    if (end <= done) continue;
-    await startRowGroup(file, writer, columns);
-    while (done < end) {
-      out.reset(2 * TEXT_BYTES);
-      decoding(file, () => {
-        for (; done < end && out.length < TEXT_BYTES; done++) {
-          writer.write(out);
-          appendAscii(out, '\n');
-        }
-      });
-      yield { text: out.take(), progress: done / total };
-      await new Promise((resolve) => setImmediate(resolve));
-    }
-    if (writer.columns.some(({ definition }) => definition >= 0)) {
-      throw unreadable(file, 'a column has more values than its row group has rows');
+/** One read returns at least one row, and stops soon after it has `bytes`. */
+export interface ReadLimits {
+  readonly rows: number;
+  readonly bytes: number;
+}
+
+/** Every method throws PARQUET_UNREADABLE, ZSTD_UNSUPPORTED, and what reading throws. */
+export class ParquetRows {
+  readonly total: number;
+  /** The number of the next row. */
+  row = 0;
+  readonly #file: ParquetFile;
+  readonly #metadata: FileMetaData;
+  readonly #fields: readonly SourceField[];
+  readonly #cursors: readonly ColumnCursor[];
+  readonly #writeRow: (out: ByteSink) => void;
+  #builders: readonly ColumnBuilder[] | null = null;
+  /** The next row group, and its first row. */
+  #group = 0;
+  #groupAt = 0;
+
+  private constructor(file: ParquetFile, metadata: FileMetaData, choice: FieldChoice) {
+    this.#file = file;
+    this.#metadata = metadata;
+    this.#fields = sourceFields(metadata, choice);
+    this.#cursors = this.#fields.flatMap(({ cursors }) => cursors);
+    this.#writeRow = objectWriter(this.#fields);
+    this.total = metadata.row_groups.reduce((sum, _, group) => sum + this.#rowsIn(group), 0);
+  }
+
+  static async open(file: ParquetFile, choice: FieldChoice = {}): Promise<ParquetRows> {
+    const metadata = await readMetadata(file);
+    return decoding(file, () => new ParquetRows(file, metadata, choice));
+  }
+
+  /** Of the fields that the file itself has. One that is nested too deeply to be named is any JSON. */
+  get types(): FieldTypes {
+    const types = this.#fields.flatMap(({ name, type }) =>
+      type === null ? [] : [[name, parseType(formatType(type)) ? formatType(type) : 'json']],
+    );
+    return Object.fromEntries(types);
+  }
+
+  /** By field, the time zone that the writer has recorded. */
+  get zones(): Record<string, string> {
+    return Object.fromEntries(
+      this.#fields.flatMap(({ name, zone }) => (zone ? [[name, zone]] : [])),
+    );
+  }
+
+  /** Moves forward to `row`. Row groups before it are not read. */
+  async skipTo(row: number): Promise<void> {
+    const wanted = Math.min(row, this.total);
+    while (this.row < wanted) {
+      if (this.row === this.#groupAt && this.row + this.#rowsIn(this.#group) <= wanted) {
+        this.#groupAt += this.#rowsIn(this.#group++);
+        this.row = this.#groupAt;
+      } else {
+        await this.columns({ rows: wanted - this.row, bytes: SKIP_BYTES });
+        await new Promise((resolve) => setImmediate(resolve));
+      }
     }
   }
-}
 
-/** The types of the decimal columns by name, as a sink's `types` spells them. @throws PARQUET_UNREADABLE */
-export async function decimalColumns(file: ParquetFile): Promise<Record<string, string>> {
-  const metadata = await readMetadata(file);
-  const { children } = decoding(file, () => hyparquet().parquetSchema(metadata));
-  const types = children.flatMap(({ element }) => {
-    const type = logicalTypeOf(element);
-    const name = type?.type === 'DECIMAL' ? `decimal(${type.precision},${type.scale})` : '';
-    return isColumnType(name) ? [[element.name, name]] : [];
-  });
-  return Object.fromEntries(types);
+  /** The next rows as JSON objects, each followed by a LF. */
+  async lines({ rows, bytes }: ReadLimits): Promise<Uint8Array> {
+    const out = new ByteSink(Math.min(2 * bytes, this.#file.size + 1024));
+    await this.#read(rows, (most) => {
+      let count = 0;
+      for (; count < most && out.length < bytes; count++) {
+        this.#writeRow(out);
+        appendAscii(out, '\n');
+      }
+      return count;
+    });
+    return out.bytes.subarray(0, out.length);
+  }
+
+  /** The next rows, in memory that the next call reuses. */
+  async columns({ rows, bytes }: ReadLimits): Promise<Column[]> {
+    this.#builders ??= this.#fields.map(({ builder }) => builder());
+    const [builders, first] = [this.#builders, this.row];
+    await this.#read(rows, (most) => {
+      const [done, size] = [this.row - first, builders.reduce((sum, each) => sum + each.size, 0)];
+      // The rows so far suggest how many more fit. The first ones may be much shorter than the rest.
+      const fitting = done === 0 ? 1 : Math.floor(((bytes - size) * done) / Math.max(1, size));
+      const count = Math.max(0, Math.min(most, fitting, 8 * done + 1, STRIDE_ROWS));
+      if (count > 0) for (const builder of builders) builder.add(count);
+      return count;
+    });
+    return builders.map((builder, i) => ({ name: this.#fields[i].name, ...builder.finish() }));
+  }
+
+  /** Calls `take` with how many rows it may read, until it has read `rows` or returns 0. */
+  async #read(rows: number, take: (most: number) => number): Promise<void> {
+    const end = Math.min(this.row + rows, this.total);
+    for (let count = 1; count > 0 && this.row < end; ) {
+      while (this.row === this.#groupAt) await this.#startGroup();
+      count = decoding(this.#file, () => take(Math.min(end, this.#groupAt) - this.row));
+      this.row += count;
+      if (this.row === this.#groupAt && this.#cursors.some(({ definition }) => definition >= 0)) {
+        throw unreadable(this.#file, 'a column has more values than its row group has rows');
+      }
+    }
+  }
+
+  async #startGroup(): Promise<void> {
+    const { row_groups, schema } = this.#metadata;
+    const [{ columns }, rows] = [row_groups[this.#group], this.#rowsIn(this.#group)];
+    if (rows > 0) {
+      const leaves = schema.slice(1).filter(({ num_children }) => !num_children);
+      if (columns.length !== leaves.length)
+        throw unreadable(this.#file, 'a row group lacks columns');
+      await startRowGroup(this.#file, this.#cursors, columns);
+      for (const field of this.#fields) field.start?.(this.row);
+    }
+    this.#group += 1;
+    this.#groupAt += rows;
+  }
+
+  #rowsIn(group: number): number {
+    return Math.max(0, Number(this.#metadata.row_groups[group].num_rows) || 0);
+  }
 }
 
 async function readMetadata(file: ParquetFile): Promise<FileMetaData> {
@@ -84,10 +176,10 @@ async function readMetadata(file: ParquetFile): Promise<FileMetaData> {
 
 async function startRowGroup(
   file: ParquetFile,
-  { columns }: RowWriter,
-  chunks: readonly ColumnChunk[],
+  columns: readonly ColumnCursor[],
+  all: readonly ColumnChunk[],
 ): Promise<void> {
-  if (chunks.length !== columns.length) throw unreadable(file, 'a row group lacks columns');
+  const chunks = columns.map(({ number }) => all[number]);
   const bytes = chunks.reduce((sum, c) => sum + Number(c.meta_data?.total_compressed_size), 0);
   if (bytes > ROW_GROUP_BYTES_MAX) throw unreadable(file, 'a row group exceeds 2 GiB');
   for (const [i, { meta_data: chunk, file_path, crypto_metadata }] of chunks.entries()) {

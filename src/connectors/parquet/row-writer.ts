@@ -3,10 +3,12 @@
  * section 4.3) and writes them as JSON. Lists and maps follow `LogicalTypes.md` of the Parquet format,
  * including its rules for files of older writers.
  */
-import type { SchemaTree } from 'hyparquet';
+import type { SchemaElement, SchemaTree } from 'hyparquet';
+import type { DataType } from '../../job/index.ts';
 import { appendJsonString, ByteSink, bytesOf } from '../../kernels/index.ts';
+import type { ArrowLeaf } from './arrow-schema.ts';
 import { ColumnCursor } from './column-cursor.ts';
-import { appendAscii, logicalTypeOf, valueWriter } from './json-values.ts';
+import { appendAscii, logicalTypeOf, valueType, valueWriter } from './json-values.ts';
 
 /** Appends the next value of a field, and moves the cursors of its columns past it. */
 type Write = (out: ByteSink) => void;
@@ -23,78 +25,59 @@ interface Field {
   readonly repetition: number;
   readonly children: readonly Field[];
   readonly columns: readonly ColumnCursor[];
+  readonly arrow: ArrowLeaf | undefined;
 }
 
-export interface RowWriter {
-  /** In the order of the column chunks of a row group. */
-  readonly columns: readonly ColumnCursor[];
+export interface FieldReader {
+  readonly type: DataType;
   readonly write: Write;
 }
 
-export function rowWriter(root: SchemaTree): RowWriter {
-  const field = fieldAt([root], 0, 0);
-  return { columns: field.columns, write: structWriter(field) };
+/** A field at the top level of a file. */
+export interface FileField {
+  readonly name: string;
+  readonly cursors: readonly ColumnCursor[];
+  /** Its schema, if it is one column that does not repeat. */
+  readonly flat: SchemaElement | null;
+  /** @throws if its type is not supported */
+  readonly reader: () => FieldReader;
 }
 
-function fieldAt(path: SchemaTree[], definition: number, repetition: number): Field {
-  if (path.length > DEPTH_MAX) throw new Error(`its schema is nested over ${DEPTH_MAX} deep`);
-  const node = path[path.length - 1];
-  const children = node.children.map((child) => {
-    const kind = child.element.repetition_type;
-    const defined = definition + (kind === 'REQUIRED' ? 0 : 1);
-    return fieldAt([...path, child], defined, repetition + (kind === 'REPEATED' ? 1 : 0));
-  });
-  const isColumn = children.length === 0 && path.length > 1;
-  const columns = isColumn
-    ? [new ColumnCursor(path, definition)]
-    : children.flatMap((child) => child.columns);
-  return { node, definition, repetition, children, columns };
+/** @param leaves what Arrow says about each column */
+export function fileFields(root: SchemaTree, leaves: readonly ArrowLeaf[]): FileField[] {
+  let number = 0;
+  const fieldAt = (path: SchemaTree[], definition: number, repetition: number): Field => {
+    if (path.length > DEPTH_MAX) throw new Error(`its schema is nested over ${DEPTH_MAX} deep`);
+    const node = path[path.length - 1];
+    if (new Set(node.children.map(({ element }) => element.name)).size < node.children.length) {
+      throw new Error('two of its columns have the same name');
+    }
+    const children = node.children.map((child) => {
+      const kind = child.element.repetition_type;
+      const defined = definition + (kind === 'REQUIRED' ? 0 : 1);
+      return fieldAt([...path, child], defined, repetition + (kind === 'REPEATED' ? 1 : 0));
+    });
+    const isColumn = children.length === 0 && path.length > 1;
+    const arrow = isColumn ? leaves[number] : undefined;
+    const columns = isColumn
+      ? [new ColumnCursor(path, definition, number++)]
+      : children.flatMap((child) => child.columns);
+    return { node, definition, repetition, children, columns, arrow };
+  };
+  return fieldAt([root], 0, 0).children.map((field) => ({
+    name: field.node.element.name,
+    cursors: field.columns,
+    flat: field.children.length === 0 && field.repetition === 0 ? field.node.element : null,
+    reader: () => fieldReader(field),
+  }));
 }
 
-function fieldWriter(field: Field): Write {
-  const write = contentWriter(field);
-  const kind = field.node.element.repetition_type;
-  if (kind === 'REQUIRED') return write;
-  return kind === 'REPEATED'
-    ? repeated(field, write, '[', ']')
-    : unlessAbsent(field, write, 'null');
-}
-
-function contentWriter(field: Field): Write {
-  const { node, children, columns } = field;
-  if (children.length === 0) {
-    const [write, [column]] = [valueWriter(node.element), columns];
-    return (out) => write(out, column.take());
-  }
-  const type = logicalTypeOf(node.element)?.type;
-  if (type === 'VARIANT') {
-    throw new Error(`the column ${node.path.join('.')} is a VARIANT; cast it to JSON`);
-  }
-  const [entry] = children;
-  if (children.length > 1 || entry.node.element.repetition_type !== 'REPEATED') {
-    return structWriter(field);
-  }
-  if (type === 'MAP' && entry.children.length === 2) {
-    return repeated(entry, entryWriter(entry), '{', '}');
-  }
-  if (type !== 'LIST' && type !== 'MAP') return structWriter(field);
-  const element = isElement(entry, node) ? contentWriter(entry) : fieldWriter(entry.children[0]);
-  return repeated(entry, element, '[', ']');
-}
-
-/** Whether the repeated field of a list is the element itself, instead of a wrapper around it. */
-function isElement({ node, children }: Field, list: SchemaTree): boolean {
-  if (children.length !== 1 || children[0].node.element.repetition_type === 'REPEATED') return true;
-  return node.element.name === 'array' || node.element.name === `${list.element.name}_tuple`;
-}
-
-function structWriter({ children }: Field): Write {
-  const names = children.map(({ node }, i) =>
-    bytesOf(Buffer.from(`${i === 0 ? '' : ','}${JSON.stringify(node.element.name)}:`)),
+/** Writes an object with the next value of each field. */
+export function objectWriter(fields: readonly { name: string; write: Write }[]): Write {
+  const names = fields.map(({ name }, i) =>
+    bytesOf(Buffer.from(`${i === 0 ? '' : ','}${JSON.stringify(name)}:`)),
   );
-  const unique = new Set(children.map(({ node }) => node.element.name));
-  if (unique.size < children.length) throw new Error('two of its columns have the same name');
-  const writers = children.map(fieldWriter);
+  const writers = fields.map(({ write }) => write);
   return (out) => {
     appendAscii(out, '{');
     for (let i = 0; i < writers.length; i++) {
@@ -105,18 +88,66 @@ function structWriter({ children }: Field): Write {
   };
 }
 
+function fieldReader(field: Field): FieldReader {
+  const content = contentReader(field);
+  const kind = field.node.element.repetition_type;
+  if (kind === 'REQUIRED') return content;
+  if (kind === 'REPEATED') return listReader(field, content);
+  return { type: content.type, write: unlessAbsent(field, content.write, 'null') };
+}
+
+function contentReader(field: Field): FieldReader {
+  const { node, children, columns, arrow } = field;
+  if (children.length === 0) {
+    const [write, [column], own] = [valueWriter(node.element), columns, valueType(node.element)];
+    const unit = own.kind === 'int64' ? arrow?.durationUnit : undefined;
+    const type: DataType = unit === undefined ? own : { kind: 'duration', unit };
+    return { type, write: (out) => write(out, column.take()) };
+  }
+  const type = logicalTypeOf(node.element)?.type;
+  if (type === 'VARIANT') {
+    throw new Error(`the column ${node.path.join('.')} is a VARIANT; cast it to JSON`);
+  }
+  const [entry] = children;
+  if (children.length > 1 || entry.node.element.repetition_type !== 'REPEATED') {
+    return structReader(field);
+  }
+  if (type === 'MAP' && entry.children.length === 2) return mapReader(entry);
+  if (type !== 'LIST' && type !== 'MAP') return structReader(field);
+  const item = isElement(entry, node) ? contentReader(entry) : fieldReader(entry.children[0]);
+  return listReader(entry, item);
+}
+
+/** Whether the repeated field of a list is the element itself, instead of a wrapper around it. */
+function isElement({ node, children }: Field, list: SchemaTree): boolean {
+  if (children.length !== 1 || children[0].node.element.repetition_type === 'REPEATED') return true;
+  return node.element.name === 'array' || node.element.name === `${list.element.name}_tuple`;
+}
+
+function listReader(field: Field, { type, write }: FieldReader): FieldReader {
+  return { type: { kind: 'list', item: type }, write: repeated(field, write, '[', ']') };
+}
+
+function structReader({ children }: Field): FieldReader {
+  const members = children.map((each) => ({ name: each.node.element.name, ...fieldReader(each) }));
+  const fields = new Map(members.map(({ name, type }) => [name, type]));
+  return { type: { kind: 'struct', fields }, write: objectWriter(members) };
+}
+
 /** A key that is not a string becomes the text of its JSON form. */
-function entryWriter({ children }: Field): Write {
-  const [writeKey, writeValue] = children.map(fieldWriter);
-  const key = new ByteSink(256);
-  return (out) => {
-    key.length = 0;
-    writeKey(key);
-    if (key.bytes[0] === QUOTE) out.append(key, 0, key.length);
-    else appendJsonString(out, key, 0, key.length);
+function mapReader(entry: Field): FieldReader {
+  const [key, value] = entry.children.map(fieldReader);
+  const text = new ByteSink(256);
+  const write: Write = (out) => {
+    text.length = 0;
+    key.write(text);
+    if (text.bytes[0] === QUOTE) out.append(text, 0, text.length);
+    else appendJsonString(out, text, 0, text.length);
     appendAscii(out, ':');
-    writeValue(out);
+    value.write(out);
   };
+  const type: DataType = { kind: 'map', key: key.type, value: value.type };
+  return { type, write: repeated(entry, write, '{', '}') };
 }
 
 function repeated(field: Field, writeElement: Write, open: string, close: string): Write {

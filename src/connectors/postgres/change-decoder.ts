@@ -28,6 +28,10 @@ export class ChangeDecoder {
     return { kind: 'changes', lsn: formatLsn(this.#lsn), partial };
   }
 
+  get types(): ChangeRecords['types'] {
+    return this.#records.types;
+  }
+
   /** True if some changes of a transaction have been decoded, and its commit has not. */
   get isInTransaction(): boolean {
     return this.#partial !== null;

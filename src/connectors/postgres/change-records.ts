@@ -1,4 +1,5 @@
 /** Turns the changes of a table into records: envelopes, or plain rows. */
+import type { FieldTypes } from '../../job/index.ts';
 import { failed } from '../external/errors.ts';
 import type { Downstream } from './downstream.ts';
 import {
@@ -12,6 +13,7 @@ import { LargeValues } from './large-values.ts';
 import { type Relation, type RowChange, type Tuple, UNCHANGED } from './pgoutput.ts';
 import type { CheckedSource } from './source-options.ts';
 import type { ControlSession } from './source-sessions.ts';
+import { fieldTypes } from './source-types.ts';
 import type { Warn } from './table-watch.ts';
 
 export interface ChangeRecord {
@@ -30,6 +32,8 @@ const LOST_VALUES =
 const KEEP_VALUES = 'run ALTER TABLE ... REPLICA IDENTITY FULL to receive such values';
 
 export class ChangeRecords {
+  /** Of the columns that the table has in the next changes. */
+  types: FieldTypes | undefined;
   readonly #context: CheckedSource;
   readonly #control: ControlSession;
   readonly #audience: Audience;
@@ -54,6 +58,7 @@ export class ChangeRecords {
     this.#columns = await this.#control.run((connection) =>
       encodedColumns(table.columns, this.#encoders, connection),
     );
+    this.types = await this.#control.run((connection) => fieldTypes(connection, table.columns));
   }
 
   /** A partition's changes have the columns of the table, but the old values of its own identity. */

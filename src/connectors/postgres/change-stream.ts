@@ -7,8 +7,10 @@
  * 3. A step that begins inside a transaction ends with its commit, so a busy table still has steps after which
  *    no transaction is open.
  */
+
 import { isDeepStrictEqual } from 'node:util';
 import type { Timer } from '../../core/index.ts';
+import type { FieldTypes } from '../../job/index.ts';
 import { asRetryable, temporary } from '../external/errors.ts';
 import { quoteName } from '../sql/statements.ts';
 import { ChangeDecoder } from './change-decoder.ts';
@@ -39,6 +41,13 @@ export interface StreamEvents {
   arrived(): void;
   failed(error: unknown): void;
   readonly audience: Audience;
+}
+
+export interface TakenChanges {
+  readonly records: readonly ChangeRecord[];
+  /** Of the columns in all of them. */
+  readonly types: FieldTypes | undefined;
+  readonly position: ChangePosition;
 }
 
 export class ChangeStream {
@@ -96,18 +105,21 @@ export class ChangeStream {
   }
 
   /** At most `most` records and the position after them; null if there is nothing to log. */
-  async take(most: number): Promise<{ records: ChangeRecord[]; position: ChangePosition } | null> {
+  async take(most: number): Promise<TakenChanges | null> {
     const records: ChangeRecord[] = [];
     const frames = this.#frames;
     const continues = this.#taken.partial !== null;
     let length = 0;
     let hasCommitted = false;
+    let types: FieldTypes | undefined;
     while (records.length < most && length < STEP_LENGTH_MAX && this.#next < frames.length) {
       const record = await this.#decoder.decode(parseWalMessage(frames[this.#next]));
       this.#next += 1;
       hasCommitted = continues && !this.#decoder.isInTransaction;
       if (hasCommitted) break; // (3)
+      if (records.length > 0 && types !== this.#decoder.types) break; // the table has been described again
       if (record === null) continue;
+      types = this.#decoder.types;
       records.push(record);
       length += record.line.length;
     }
@@ -115,7 +127,7 @@ export class ChangeStream {
     if (records.length === 0 && !hasCommitted && !(this.#mayAdvance && this.#hasMoved)) return null;
     this.#mayAdvance = false;
     this.#taken = { ...this.#decoder.position, marks: this.#marks };
-    return { records, position: this.#taken };
+    return { records, types, position: this.#taken };
   }
 
   /** Lets the server discard its log before `position`, with the next status update (1). */

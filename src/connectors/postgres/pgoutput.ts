@@ -14,6 +14,7 @@ export type Tuple = readonly (string | null | typeof UNCHANGED)[];
 export interface RelationColumn {
   readonly name: string;
   readonly type: number;
+  readonly modifier: number;
   /** Whether it belongs to the replica identity. */
   readonly isKey: boolean;
 }
@@ -100,8 +101,7 @@ function readRelation(reader: Reader): WalMessage {
   const name = reader.name();
   const columns = Array.from({ length: reader.skip(1).uint(2) }, () => {
     const column = { isKey: (reader.uint(1) & 1) === 1, name: reader.name(), type: reader.uint(4) };
-    reader.skip(4);
-    return column;
+    return { ...column, modifier: reader.uint(4) | 0 };
   });
   return { kind: 'relation', relation, name, columns };
 }

@@ -1,6 +1,6 @@
 /** PostgreSQL tables as sources and sinks: `postgres://USER@HOST/DATABASE/TABLE`. */
 import type { Connector, SourceConnector } from '../connector.ts';
-import { failed } from '../external/errors.ts';
+import { failed, invalid } from '../external/errors.ts';
 import { parseAddress, quoteTable } from './address.ts';
 import { describeTable } from './catalog.ts';
 import { checkFollowing } from './check-following.ts';
@@ -9,6 +9,7 @@ import { mirrorFacts } from './mirror-table.ts';
 import { postgresSink } from './postgres-sink.ts';
 import { handedOverSlot, releaseSlot, slotNote } from './replication-slot.ts';
 import { type PostgresSourceOptions, sourceOptions, type TablePosition } from './source-options.ts';
+import { declaredFields } from './source-types.ts';
 import { TableSource } from './table-source.ts';
 import type { FoundTable } from './table-state.ts';
 
@@ -19,6 +20,12 @@ const source: SourceConnector<PostgresSourceOptions, FoundTable> = {
 
   guarantee(endpoint) {
     parseAddress(endpoint);
+    if (endpoint.spec.typed === true && endpoint.options.decimals === 'number') {
+      throw invalid(
+        endpoint,
+        'decimals=number would round what typed=True keeps exact; remove one',
+      );
+    }
     return 'exactly-once';
   },
 
@@ -41,6 +48,11 @@ const source: SourceConnector<PostgresSourceOptions, FoundTable> = {
   },
 
   mirrorFacts: ({ mirror }) => mirror,
+
+  async declare(context) {
+    const connection = await Connection.open(context);
+    return declaredFields(connection, context.checked.oid).finally(() => connection.close());
+  },
 
   open: (context, task) => TableSource.open(context, task),
 

@@ -9,6 +9,7 @@
  */
 import type { FileWriter } from '../../hydfs/index.ts';
 import type { JobWarning } from '../../job/index.ts';
+import { type FieldTypes, recordTypes } from '../../job/index.ts';
 import { LINE_BYTES_MAX } from '../../tuples/index.ts';
 import { failed, temporary } from '../external/errors.ts';
 import { routeOrReject } from '../external/route-lines.ts';
@@ -48,6 +49,8 @@ interface Taken {
   readonly lines: readonly Buffer[];
   readonly rejected: readonly { readonly value: string; readonly reason: string }[];
   readonly position: TablePosition;
+  /** Of the columns in changes. A snapshot has those that were declared at submission. */
+  readonly types?: FieldTypes | undefined;
 }
 
 type Phase =
@@ -117,7 +120,11 @@ export class TableSource implements Source {
         : await this.#takeRows(phase, most);
     if (taken === null) return this.#phase === phase ? { kind: 'waiting' } : this.take(first, most);
     const id = `${this.#context.checked.table}@${first}`;
-    const records = await routeOrReject(this.#task, first, { lines: taken.lines, idOf: () => id });
+    const types = taken.types && recordTypes({ ...this.#context.spec, types: taken.types });
+    const records = await routeOrReject({ ...this.#task, types }, first, {
+      lines: taken.lines,
+      idOf: () => id,
+    });
     const transaction = this.#transactionOf(taken);
     const rejected = [
       ...taken.rejected.map((letter) => ({ id, ...letter })),
@@ -302,5 +309,5 @@ async function takeChanges(stream: ChangeStream, most: number): Promise<Taken | 
     if (rejection === undefined || line.length > LINE_BYTES_MAX) lines.push(Buffer.from(line));
     else rejected.push({ value: line, reason: rejection });
   }
-  return { lines, rejected, position: taken.position };
+  return { lines, rejected, position: taken.position, types: taken.types };
 }

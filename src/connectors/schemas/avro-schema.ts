@@ -4,6 +4,8 @@
  *
  * In the registry's wire format, the data of the schema `bytes` has no length before it.
  */
+import type { DataType } from '../../job/index.ts';
+import { dataTypeOf } from './avro-field-types.ts';
 import { avroToJson, binaryJson } from './avro-reader.ts';
 import { type AvroType, parseAvroType } from './avro-types.ts';
 import { avroFromJson, binaryOf } from './avro-writer.ts';
@@ -12,6 +14,7 @@ import { parseExactly } from './exact-json.ts';
 
 export class AvroSchema implements DataSchema {
   readonly #type: AvroType;
+  #dataType: DataType | undefined;
 
   /** @throws Error if the schema is not valid */
   constructor(text: string, references: readonly Reference[] = []) {
@@ -19,6 +22,11 @@ export class AvroSchema implements DataSchema {
       text,
       references.map((reference) => reference.text),
     );
+  }
+
+  get dataType(): DataType {
+    this.#dataType ??= dataTypeOf(this.#type);
+    return this.#dataType;
   }
 
   toJson(data: Buffer): string {

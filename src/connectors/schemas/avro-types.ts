@@ -2,7 +2,7 @@
  * Parses Avro schemas (https://avro.apache.org/docs/current/specification/#schema-declaration). Like the clients of
  * the schema registry, it checks neither names nor defaults: they do not affect how data is read.
  */
-import { type LogicalType, logicalTypeOf } from './avro-logical.ts';
+import { type LogicalSchema, type LogicalType, logicalTypeOf } from './avro-logical.ts';
 import { Digits, isObject, type Members, parseExactly } from './exact-json.ts';
 
 const PRIMITIVES = [
@@ -26,14 +26,21 @@ export interface AvroField {
   readonly default: unknown;
 }
 
-export type AvroType = { readonly logical?: LogicalType | null } & (
-  | { readonly kind: (typeof PRIMITIVES)[number] }
-  | { readonly kind: 'record'; readonly name: string; readonly fields: readonly AvroField[] }
-  | { readonly kind: 'enum'; readonly name: string; readonly symbols: readonly string[] }
-  | { readonly kind: 'fixed'; readonly name: string; readonly size: number }
-  | { readonly kind: 'array' | 'map'; readonly items: AvroType }
-  | { readonly kind: 'union'; readonly branches: readonly AvroType[] }
-);
+interface Annotated {
+  readonly logical?: LogicalType | null;
+  /** As the schema has it, also if it is unknown or changes nothing about the JSON. */
+  readonly annotation?: LogicalSchema;
+}
+
+export type AvroType = Annotated &
+  (
+    | { readonly kind: (typeof PRIMITIVES)[number] }
+    | { readonly kind: 'record'; readonly name: string; readonly fields: readonly AvroField[] }
+    | { readonly kind: 'enum'; readonly name: string; readonly symbols: readonly string[] }
+    | { readonly kind: 'fixed'; readonly name: string; readonly size: number }
+    | { readonly kind: 'array' | 'map'; readonly items: AvroType }
+    | { readonly kind: 'union'; readonly branches: readonly AvroType[] }
+  );
 
 /** @param referenced schemas that define names which `schema` uses @throws Error */
 export function parseAvroType(schema: string, referenced: readonly string[]): AvroType {
@@ -63,7 +70,7 @@ class Parser {
       return this.#define(schema, space);
     }
     const kind = PRIMITIVES.find((each) => each === type);
-    return kind === undefined ? this.parse(type, space) : { kind, logical: logicalOf(schema) };
+    return kind === undefined ? this.parse(type, space) : { kind, ...logicalOf(schema) };
   }
 
   resolveNames(): void {
@@ -95,7 +102,7 @@ class Parser {
     if (type === 'fixed') {
       const bytes = numberOf(size);
       if (!Number.isInteger(bytes) || bytes < 0) throw new Error(`${name} has no valid size`);
-      return { kind: type, name, size: bytes, logical: logicalOf(schema) };
+      return { kind: type, name, size: bytes, ...logicalOf(schema) };
     }
     if (type === 'enum') {
       if (!Array.isArray(symbols)) throw new Error(`${name} has no symbols`);
@@ -127,11 +134,12 @@ function numberOf(value: unknown): number {
   return value instanceof Digits ? Number(value.text) : Number.NaN;
 }
 
-function logicalOf({ logicalType, type, precision, scale, size }: Members): LogicalType | null {
-  if (typeof logicalType !== 'string') return null;
-  return logicalTypeOf({
+function logicalOf({ logicalType, type, precision, scale, size }: Members): Annotated {
+  if (typeof logicalType !== 'string') return {};
+  const annotation = {
     ...{ logicalType, type, precision: numberOf(precision) },
     scale: scale === undefined ? 0 : numberOf(scale),
     ...(type === 'fixed' && { size: numberOf(size) }),
-  });
+  };
+  return { annotation, logical: logicalTypeOf(annotation) };
 }

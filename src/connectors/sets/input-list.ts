@@ -2,6 +2,7 @@
  * The list of files that a job reads as one source: made when the job is accepted, stored in HyDFS, and the
  * same for every attempt. A line of JSON for each file; its place in the list is its number in tuple ids.
  */
+
 import { basename, dirname } from 'node:path';
 import { isFault, sleep, systemClock } from '../../core/index.ts';
 import { type FileSystem, lengthOf } from '../../hydfs/index.ts';
@@ -12,6 +13,7 @@ import {
   type JobPlan,
   type JobSpec,
 } from '../../job/index.ts';
+import { sourceFormat } from '../../kernels/index.ts';
 import { readSmallFile } from '../files/local-input.ts';
 import { findLogFiles } from '../files/log-folder.ts';
 import { fileLocation, isFollowedLog, sourceLocation } from '../locations.ts';
@@ -211,11 +213,14 @@ export async function filesRead(
     if (file === last) return [file, line - recordsBefore];
     return file < last ? [file] : undefined;
   };
+  const counting = sourceFormat(plan.spec, index).layout?.csv && { withBlanks: true };
   return files.flatMap(({ name, identity, text, number, isSeen }) => {
     const place = placeOf(number);
     if (text === undefined || isSeen === true || place === undefined) return [];
     const [, records] = place;
-    return [{ name, identity, ...text, ...(records === undefined ? {} : { records }) }];
+    return [
+      { name, identity, ...text, ...(records === undefined ? {} : { records, ...counting }) },
+    ];
   });
 }
 

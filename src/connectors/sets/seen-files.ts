@@ -36,6 +36,8 @@ export interface SeenFile extends Content {
   readonly identity: SourceIdentity;
   /** only so many records were read, since the run was stopped there */
   readonly records?: number;
+  /** `records` includes blank CSV rows and repeated headers */
+  readonly withBlanks?: boolean;
 }
 
 /** What of a file was read before. */
@@ -116,10 +118,10 @@ async function isInLine(text: SourceText, offset: number): Promise<boolean> {
   return length === 2 && around.every((byte) => byte !== LF && byte !== CR);
 }
 
-function readBefore({ records, ...file }: SeenFile, isAll: boolean): ReadBefore {
+function readBefore({ records, withBlanks, ...file }: SeenFile, isAll: boolean): ReadBefore {
   const { length, digest, head, lines } = file;
   const text = { length, digest, head, lines };
-  if (records !== undefined) return { text, seen: { records } };
+  if (records !== undefined) return { text, seen: { records, withBlanks } };
   return isAll ? { text, isSeen: true } : { text, seen: { lines } };
 }
 

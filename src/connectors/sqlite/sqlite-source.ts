@@ -15,6 +15,7 @@ import { checkNodeVersion } from '../external/library.ts';
 import { routeOrReject } from '../external/route-lines.ts';
 import type { Source, SourceOptions, SourceStep } from '../source.ts';
 import { nameList } from '../sql/statements.ts';
+import { declaredFields } from './source-types.ts';
 import { NODE_VERSIONS, parseAddress } from './sqlite-address.ts';
 import { SqliteError, type SqliteRow, SqliteThread } from './sqlite-thread.ts';
 
@@ -41,15 +42,17 @@ export const sqliteSource: SourceConnector<object, { readonly host: string }> = 
   },
 
   async check(context) {
-    await readRows(context, 'LIMIT 0');
+    await readTable(context, 'LIMIT 0');
     return { host: hostname() };
   },
+
+  declare: async (context) => declaredFields((await readTable(context, 'LIMIT 0')).columns),
 
   async open(context, task) {
     const [path, { host }] = [pathOf(context), context.checked];
     if (context.isOnCluster && host !== hostname() && !existsSync(path))
       throw fault('DATABASE_ELSEWHERE', { path, host, here: hostname() });
-    return new RowSource(context, task, await readRows(context));
+    return new RowSource(context, task, (await readTable(context)).rows);
   },
 };
 
@@ -101,20 +104,26 @@ function pathOf(context: Context): string {
   return resolve(context.baseDir, parseAddress(context).file);
 }
 
-async function readRows(context: Context, limit = ''): Promise<string[]> {
+async function readTable(
+  context: Context,
+  limit = '',
+): Promise<{ readonly columns: readonly SqliteRow[]; readonly rows: string[] }> {
   checkNodeVersion('sqlite', NODE_VERSIONS, process.versions.node);
   const [path, { table }] = [pathOf(context), parseAddress(context)];
   if (!existsSync(path)) throw failed(context, `${path} does not exist; check the path`);
   const thread = new SqliteThread(path, { readOnly: true });
   try {
     await thread.run('BEGIN');
-    const described = 'SELECT name FROM pragma_table_xinfo(?) WHERE hidden <> 1';
-    const names = (await thread.run(described, [[table]])).map(({ name }) => String(name));
+    const described = 'SELECT name, type, pk FROM pragma_table_xinfo(?) WHERE hidden <> 1';
+    const columns = await thread.run(described, [[table]]);
+    const names = columns.map(({ name }) => String(name));
     if (names.length === 0) throw failed(context, 'the table does not exist; check its name');
-    const columns = names.map((name, i) => `${asJson(nameList([name]))} AS c${i}`);
-    const rows = await thread.run(`SELECT ${columns.join()} FROM ${nameList([table])} ${limit}`);
+    const values = names.map((name, i) => `${asJson(nameList([name]))} AS c${i}`);
+    const rows = await thread.run(`SELECT ${values.join()} FROM ${nameList([table])} ${limit}`);
     const keys = names.map((name) => JSON.stringify(name));
-    return rows.map((row) => `{${keys.map((key, i) => `${key}:${jsonOf(row[`c${i}`])}`).join()}}`);
+    const json = (row: SqliteRow): string =>
+      `{${keys.map((key, i) => `${key}:${jsonOf(row[`c${i}`])}`).join()}}`;
+    return { columns, rows: rows.map(json) };
   } catch (error) {
     throw error instanceof SqliteError ? error.asFault(context) : error;
   } finally {

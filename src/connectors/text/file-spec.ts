@@ -59,6 +59,10 @@ export async function specOfFurtherFile(
   file: FurtherFile,
 ): Promise<SourceSpec | null> {
   if (file.isCompressed && (await isParquetInput(file.input))) return asParquet(source);
+  if (source.columns !== undefined && file.extent.end !== 0) {
+    const problem = `cannot read ${file.input.name} with columns: it is not a Parquet file; narrow the pattern`;
+    throw fault('USAGE', { problem });
+  }
   const { found = [], pattern } = source;
   const wantsBytes = pattern === true && source.encoding === 'bytes' && !found.includes('utf-16');
   const allowsDocuments = source.format === 'lines' && !found.includes('encoding');
@@ -145,4 +149,10 @@ async function withText<T>(
 /** Memory for a sample of at most `most` bytes; where the file is smaller, it is not filled. */
 function sizeFor({ extent, isCompressed }: FurtherFile, most: number): number {
   return extent.end === null || isCompressed ? most : Math.min(most, extent.end + 1);
+}
+
+/** Whether positions in this file of `source` count the rows of a Parquet file instead of bytes of text. */
+export async function countsRows(source: SourceSpec, input: SourceInput): Promise<boolean> {
+  const mayBe = source.dataFormat !== undefined && source.encoding === 'utf-8';
+  return mayBe && (await isParquetInput(input));
 }

@@ -37,6 +37,10 @@ export interface CutRecords {
   readonly blocks: readonly RoutedBlock[];
   /** the text that they took, until more is taken; rows that are no records may have been among it */
   readonly text: Uint8Array;
+  /** how far they move the offset */
+  readonly length: number;
+  /** their size, decompressed */
+  readonly bytes: number;
   /** for each field of each `keyBy`, how many records lacked it */
   readonly missing: readonly number[];
 }
@@ -112,7 +116,7 @@ export class RecordCutter {
   #used(text: Uint8Array, { lines: count, blocks, missing }: SplitSourceResult): CutRecords {
     this.#buffer.consume(text.length);
     if (count > 0) this.#recordBytes = Math.ceil(text.length / count);
-    return { count, blocks, text, missing };
+    return { count, blocks, text, missing, length: text.length, bytes: text.length };
   }
 
   /** About as much of what is buffered as `count` records take, by the length of those so far. */

@@ -27,7 +27,7 @@ const MARK_BYTES = 3;
 
 export interface SourceTextOptions {
   readonly input: SourceInput;
-  readonly source: Pick<SourceSpec, 'format' | 'encoding' | 'skip'>;
+  readonly source: Pick<SourceSpec, 'format' | 'encoding' | 'skip' | 'columns' | 'dataFormat'>;
   readonly extent: TextExtent;
 }
 
@@ -79,10 +79,13 @@ export class SourceText {
   }
 
   async #open(): Promise<TextReader | null> {
-    const { encoding } = this.#source;
+    const { encoding, columns, dataFormat } = this.#source;
     if (encoding === 'bytes' || encoding === 'auto') return this.#plain(0);
     const head = await this.#file.head(Math.max(MAGIC_BYTES, PARQUET_SIGNATURE_BYTES));
-    if (isParquet(head)) return new ParquetText(this.#file, this.#file.end);
+    if (isParquet(head)) {
+      const choice = { columns, ignoresMetadata: dataFormat === undefined };
+      return new ParquetText(this.#file, this.#file.end, choice);
+    }
     const isAll = this.#file.end === head.length;
     const compression = compressionOf(head, isAll);
     const hasMark = beginsWithMark(head, isAll);

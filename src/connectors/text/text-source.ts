@@ -9,14 +9,21 @@
  */
 import { crc32, fault, isFault, type Timer, unsetBytes } from '../../core/index.ts';
 import { type FileLocation, type SourceSpec, sourceReaders } from '../../job/index.ts';
-import { type RecordFormat, sourceFormat } from '../../kernels/index.ts';
+import {
+  type RecordFormat,
+  recordFormatOf,
+  sourceFormat,
+  takesColumns,
+} from '../../kernels/index.ts';
 import { BLOCK_BYTES } from '../../tuples/index.ts';
 import { fileLocation, sourceLocation } from '../locations.ts';
 import { openInput } from '../open-input.ts';
+import { ParquetRecords } from '../parquet/parquet-records.ts';
+import { parquetFile } from '../parquet/read-parquet.ts';
 import { withPartitionFields } from '../sets/partitions.ts';
 import type { Source, SourceOptions, SourceStep } from '../source.ts';
 import { HYDFS_INODE, type SourceIdentity, type SourceInput } from '../source-input.ts';
-import { isCompressed, specOfFurtherFile, withDecompression } from './file-spec.ts';
+import { countsRows, isCompressed, specOfFurtherFile, withDecompression } from './file-spec.ts';
 import { type CutRecords, RecordCutter } from './record-cutter.ts';
 import { SourceText, type TextExtent } from './source-text.ts';
 import { READ_BYTES } from './text-buffer.ts';
@@ -50,7 +57,10 @@ const LEARN_AFTER_MS = 20_000;
 const LF = 10;
 
 /** The beginning of a file, by its lines or its records. */
-export type Beginning = { readonly lines: number } | { readonly records: number };
+export type Beginning =
+  | { readonly lines: number }
+  /** `withBlanks`: blank CSV rows and repeated headers are counted */
+  | { readonly records: number; readonly withBlanks?: boolean | undefined };
 
 /** One file of a source that has many. */
 export interface SetFile {
@@ -75,7 +85,9 @@ interface Parts {
   readonly input: SourceInput;
   readonly text: SourceText;
   readonly extent: TextExtent;
-  readonly records: RecordCutter;
+  readonly records: RecordCutter | ParquetRecords;
+  /** cuts the same CSV file, and counts blank rows as `records` does not */
+  readonly otherCutter: (withBlanks: boolean) => RecordCutter | null;
   readonly position: TextPosition;
   /** leading lines that are no records */
   readonly skipped: number;
@@ -91,7 +103,10 @@ export class TextSource implements Source {
   readonly #input: SourceInput;
   readonly #text: SourceText;
   readonly #extent: TextExtent;
-  readonly #records: RecordCutter;
+  readonly #records: RecordCutter | ParquetRecords;
+  /** What knows the meaning of an offset. */
+  readonly #offsets: Pick<SourceText, 'end' | 'fileOffset'>;
+  readonly #otherCutter: Parts['otherCutter'];
   readonly #skipped: number;
   #position: TextPosition;
   #timer: Timer | null = null;
@@ -103,7 +118,7 @@ export class TextSource implements Source {
   private constructor(
     options: SourceOptions,
     location: FileLocation | null,
-    { input, text, extent, records, position, skipped }: Parts,
+    { input, text, extent, records, otherCutter, position, skipped }: Parts,
   ) {
     this.name = input.name;
     this.#location = location;
@@ -113,6 +128,8 @@ export class TextSource implements Source {
     this.#text = text;
     this.#extent = extent;
     this.#records = records;
+    this.#offsets = records instanceof ParquetRecords ? records : text;
+    this.#otherCutter = otherCutter;
     this.#skipped = skipped;
     this.#position = position;
   }
@@ -135,7 +152,7 @@ export class TextSource implements Source {
       const text = new SourceText({ input, source, extent });
       const format = sourceFormat(plan.spec, index, file === null ? undefined : source);
       const scale = readScale(plan);
-      const records = new RecordCutter({
+      const cutting = {
         scale,
         kernels,
         text,
@@ -149,13 +166,32 @@ export class TextSource implements Source {
             : Math.min(SMALL_READ_BYTES, identity.size + 1),
         sourceIndex: index,
         routes,
-      });
+      };
+      const records = (await countsRows(source, input))
+        ? await ParquetRecords.open({
+            ...cutting,
+            source,
+            input: parquetFile(input, await extent.findEnd()),
+            takesColumns: takesColumns(plan.spec, index),
+            readBytes: readBytesFor(
+              { kind: takesColumns(plan.spec, index) ? 'text' : 'lines' },
+              options,
+            ),
+          })
+        : new RecordCutter(cutting);
+      const otherCutter = (withBlanks: boolean): RecordCutter | null => {
+        const table = recordFormatOf(source);
+        if (table.kind !== 'table' || withBlanks === (format.kind === 'text')) return null;
+        const other = withBlanks ? { ...table, kind: 'text' as const } : table;
+        return new RecordCutter({ ...cutting, format: other });
+      };
       records.limit = until?.offset ?? null;
       const opened = new TextSource(options, content === null ? location() : null, {
         input,
         text,
         extent,
         records,
+        otherCutter,
         position,
         skipped: source.skip === 'auto' ? 0 : source.skip,
       });
@@ -173,7 +209,7 @@ export class TextSource implements Source {
   }
 
   get bytesRead(): number {
-    return this.#text.fileOffset(this.#position.offset);
+    return this.#offsets.fileOffset(this.#position.offset);
   }
 
   /** Only a file that may grow is looked at. */
@@ -187,8 +223,8 @@ export class TextSource implements Source {
     const cut = await this.#records.take(first, most);
     if (cut === null) return this.#atEnd(first, most);
     this.#advance(cut);
-    const { count, blocks, missing, text } = cut;
-    return { kind: 'records', count, bytes: text.length, blocks, missing };
+    const { count, blocks, missing, bytes } = cut;
+    return { kind: 'records', count, bytes, blocks, missing };
   }
 
   /** From now on, one `take` reads about so much. */
@@ -199,8 +235,10 @@ export class TextSource implements Source {
   /** Passes what another run has read; gives the number of its records. */
   async pass(beginning: Beginning): Promise<number> {
     const { limit } = this.#records;
-    if ('lines' in beginning) this.#records.limit = await this.#behindLines(beginning.lines);
-    const most = 'records' in beginning ? beginning.records : Number.MAX_SAFE_INTEGER;
+    const end = await this.#endOf(beginning);
+    this.#records.limit = end ?? limit;
+    const most =
+      end === null && 'records' in beginning ? beginning.records : Number.MAX_SAFE_INTEGER;
     let records = 0;
     while (records < most) {
       const cut = await this.#records.take(records, most - records);
@@ -210,6 +248,23 @@ export class TextSource implements Source {
     }
     this.#records.limit = limit;
     return records;
+  }
+
+  /** The offset after `beginning`; null if it is a number of records as this source counts them. */
+  async #endOf(beginning: Beginning): Promise<number | null> {
+    if ('lines' in beginning) {
+      const hasRows = this.#records instanceof ParquetRecords;
+      return hasRows ? beginning.lines : this.#behindLines(beginning.lines);
+    }
+    const cutter = this.#otherCutter(beginning.withBlanks === true);
+    if (cutter === null) return null;
+    let [records, offset] = [0, 0];
+    while (records < beginning.records) {
+      const cut = await cutter.take(records, beginning.records - records);
+      if (cut === null) return this.#text.end;
+      [records, offset] = [records + cut.count, offset + cut.length];
+    }
+    return offset;
   }
 
   /** The offset behind so many lines of the file; those that are no records have no text. */
@@ -277,11 +332,11 @@ export class TextSource implements Source {
     await this.#input.close();
   }
 
-  #advance({ text }: CutRecords): void {
+  #advance({ text, length }: CutRecords): void {
     const { identity, offset, crc } = this.#position;
     this.#position = {
       identity,
-      offset: offset + text.length,
+      offset: offset + length,
       crc: hasCrc(this.#position) ? crc32(text, crc) : 0,
     };
   }
@@ -290,7 +345,7 @@ export class TextSource implements Source {
   async #atEnd(first: number, most: number): Promise<SourceStep> {
     const records = this.#records;
     if (records.limit !== null) return { kind: 'end' };
-    records.limit = this.#text.end;
+    records.limit = this.#offsets.end;
     if (records.limit === null) {
       await this.#checkGrows();
       this.#timer?.cancel();
@@ -329,7 +384,10 @@ function readScale({ spec }: SourceOptions['plan']): number {
   return Math.ceil(Math.max(1, ...spec.stages.map(({ tasks }) => tasks)) / TASKS_PER_READ);
 }
 
-function readBytesFor({ kind }: RecordFormat, { plan, index }: SourceOptions): number {
+function readBytesFor(
+  { kind }: Pick<RecordFormat, 'kind'>,
+  { plan, index }: SourceOptions,
+): number {
   const { sources, stages } = plan.spec;
   const readers = sourceReaders(stages, index).map((stage) => stages[stage - 1]);
   const isSole = readers.every(

@@ -21,7 +21,16 @@ export interface ChangedSetting {
   readonly now: string;
 }
 
-const SETTINGS = ['format', 'encoding', 'skip', 'delimiter', 'header', 'decimal'] as const;
+const SETTINGS = [
+  'format',
+  'encoding',
+  'skip',
+  'delimiter',
+  'header',
+  'decimal',
+  'typed',
+  'columns',
+] as const;
 
 /**
  * The first setting of a source or a sink by which `written` would differ from the job of `plan`; null
@@ -81,5 +90,5 @@ export function changedFiles(stored: JobSpec, spec: JobSpec): ChangedSetting | n
 }
 
 function shown(value: unknown): string {
-  return canonicalJson(value);
+  return canonicalJson(value ?? null);
 }

@@ -1,6 +1,7 @@
 /** Completes and checks the sinks that write Parquet. */
 import { fault } from '../../core/index.ts';
 import {
+  isColumnType,
   isPipe,
   type JobSpec,
   type SinkSpec,
@@ -18,7 +19,9 @@ const SOURCE_TYPES_MAX = 1000;
  * @throws PARQUET_SINK_INVALID, USAGE
  */
 export function resolveParquetSinks(spec: JobSpec, sources: readonly ResolvedSource[]): JobSpec {
-  const types = sources.flatMap(({ decimals = {} }) => Object.entries(decimals));
+  const types = sources
+    .flatMap((source) => Object.entries(source.types ?? {}))
+    .filter(([, type]) => type.startsWith('decimal(') && isColumnType(type));
   const sourceTypes = Object.fromEntries(types.slice(0, SOURCE_TYPES_MAX));
   const sinks = sinkSpecs(spec).map((sink): SinkSpec => {
     if (sink.format !== 'parquet' && sink.types !== undefined) {

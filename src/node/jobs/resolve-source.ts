@@ -16,6 +16,7 @@ import { fault, truncate } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
 import {
   type CsvOptions,
+  type FieldTypes,
   type FoundSetting,
   isPipe,
   type JobSpec,
@@ -30,6 +31,7 @@ import {
   type StreamTable,
 } from '../../records/index.ts';
 import { warnOfLaterDecimals } from './source-decimals.ts';
+import { checkFieldOptions } from './source-fields.ts';
 import { SourceSample } from './source-sample.ts';
 import { streamReader } from './streams/source-readers.ts';
 
@@ -46,8 +48,8 @@ export interface ResolvedSource {
   readonly source: SourceSpec;
   /** what the user is told about it */
   readonly note: string | null;
-  /** Of a Parquet file: the types of its decimal columns. */
-  readonly decimals?: Readonly<Record<string, string>> | undefined;
+  /** The types that it declares, also in a job that is too old to store them. */
+  readonly types?: FieldTypes | undefined;
 }
 
 export interface ResolveSourceOptions {
@@ -91,9 +93,13 @@ export async function resolveSource(
   const written = options.spec.sources[index];
   if (isExternal(written) && boundSource(options, index)?.side.sample === undefined) {
     const format = options.readsJson ? 'json' : written.format;
-    return { source: { ...written, format, encoding: 'utf-8', skip: 0 }, note: null };
+    const source = { ...written, format, encoding: 'utf-8', skip: 0 };
+    checkFieldOptions(options.spec, source, false);
+    return { source, note: null, types: source.types };
   }
-  const { source, note, decimals } = await resolveFromFirstFile(options, index);
+  const { source, note, types } = await resolveFromFirstFile(options, index);
+  const { dataFormat } = options.spec;
+  checkFieldOptions(options.spec, { ...source, types }, types !== undefined);
   const found = foundIn(options.spec.sources[index], options);
   const began = await beginningOf(options, index);
   const said = csvOptionsOf(options, index);
@@ -104,8 +110,9 @@ export async function resolveSource(
       ...(found.length > 0 && { found }),
       ...(said !== null && { said }),
       ...began,
+      ...(dataFormat && { dataFormat, ...(types && { types }) }),
     },
-    decimals,
+    types,
     note: later === null ? note : `${note}; ${later}`,
   };
 }
@@ -164,8 +171,8 @@ function resolveFromFirstFile(
     // Scripts that are not streams may read lines of any bytes.
     const allowsDocuments = !options.isStream && source.format === 'lines';
     const wantsBytes = allowsDocuments && source.encoding === 'bytes';
-    const decimals = wantsBytes ? null : await sample.parquetDecimals();
-    if (decimals !== null) return { source: asParquet(source), note: null, decimals };
+    const types = wantsBytes ? null : await sample.parquetTypes();
+    if (types !== null) return { source: asParquet(source), note: null, types };
     if (!wantsBytes) await sample.checkText({ source: nameOf(source), allowsDocuments });
     if (source.format === 'lines') return resolveLines(source, sample, options, index);
     const encoding = await sample.encoding(options.ahead?.[index]);

@@ -3,7 +3,6 @@
 import {
   type ConnectorHost,
   checkText,
-  decimalColumns,
   encodingSample,
   extentOf,
   firstLines,
@@ -12,14 +11,16 @@ import {
   isExternal,
   isParquetInput,
   openInput,
+  ParquetRows,
+  parquetFile,
   type SourceInput,
   SourceText,
   sampleOf,
 } from '../../connectors/index.ts';
-import { fault, processEnvironment, silentLog, systemClock, unsetBytes } from '../../core/index.ts';
+import { processEnvironment, silentLog, systemClock, unsetBytes } from '../../core/index.ts';
 
 import type { FileSystem } from '../../hydfs/index.ts';
-import type { FieldRef, JobSpec, SourceSpec } from '../../job/index.ts';
+import type { FieldRef, FieldTypes, JobSpec, SourceSpec } from '../../job/index.ts';
 import { recordFormatOf, splitRecords } from '../../kernels/index.ts';
 import { beginsWithMark, compressionOf, encodingOf, type TextCheck } from '../../records/index.ts';
 import { evenSlots } from '../../tuples/index.ts';
@@ -96,16 +97,16 @@ export class SourceSample {
   }
 
   /**
-   * The types of the decimal columns of a Parquet file; null for any other file.
+   * The types of the fields that are read from a Parquet file; null for any other file.
    * @throws PARQUET_UNREADABLE, PARQUET_NOT_SEEKABLE
    */
-  async parquetDecimals(): Promise<Record<string, string> | null> {
+  async parquetTypes(): Promise<FieldTypes | null> {
     const input = this.#input;
     if (!(await isParquetInput(input))) return null;
-    const { name } = input;
-    const isLog = this.#source.follow && (await input.identity()).inode !== HYDFS_INODE;
-    if (this.#end === null || isLog) throw fault('PARQUET_NOT_SEEKABLE', { source: name });
-    return decimalColumns({ name, size: this.#end, read: (into, at) => input.read(into, at) });
+    const { follow, columns } = this.#source;
+    const isLog = follow && (await input.identity()).inode !== HYDFS_INODE;
+    const file = parquetFile(input, isLog ? null : this.#end);
+    return (await ParquetRows.open(file, { columns })).types;
   }
 
   /** Whether the file is text as it is: not packed, and without a byte order mark. */
@@ -199,7 +200,7 @@ export class SourceSample {
   #textIn(encoding: string, skip: SourceSpec['skip']): SourceText {
     return new SourceText({
       input: this.#input,
-      source: { format: this.#source.format, encoding, skip },
+      source: { ...this.#source, encoding, skip },
       extent: { end: this.#end, findEnd: () => Promise.resolve(this.#end) },
     });
   }

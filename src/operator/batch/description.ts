@@ -17,6 +17,9 @@ const sourceOptions = z.object({
   decimal: z.union([text, texts]).nullable().default('auto'),
   /** for a connector: records are whole messages or changes */
   envelope: z.boolean().optional(),
+  typed: z.boolean().optional(),
+  /** of Parquet: the only fields to read */
+  columns: texts.optional(),
 });
 
 const reading = z.object({

@@ -11,7 +11,7 @@ import {
   stageSpecOf,
   type TaskRef,
 } from '../../job/index.ts';
-import { tableForStream } from '../../kernels/index.ts';
+import { fixedCsvLayout } from '../../kernels/index.ts';
 import type { OpenedInput, PartOpening, RecordsFormat } from '../../operator/index.ts';
 import { producerTasks, unreadProducers } from './producers.ts';
 
@@ -89,10 +89,8 @@ function openedInput(plan: JobPlan, part: StagePart, from: TaskRef): OpenedInput
   };
 }
 
-/** A Python file parses the rows of a CSV source itself if it can; everything else comes as lines. */
+/** The format of the batches of a source that have no layout of their own. */
 export function recordsFormat({ spec }: JobPlan, source: number): RecordsFormat {
-  const table = tableForStream(spec, source);
-  if (table === null) return { format: 'lines' };
-  const { delimiter, names, decimals, repeated } = table;
-  return { format: 'csv', delimiter, names, decimals, ...(repeated && { repeated }) };
+  const csv = fixedCsvLayout(spec, source);
+  return csv === null ? { format: 'lines' } : { format: 'csv', ...csv };
 }

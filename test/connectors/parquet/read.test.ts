@@ -25,7 +25,7 @@ async function sample(name: string): Promise<Buffer> {
 
 function textOf(file: Buffer): ParquetText {
   const read = async (into: Uint8Array, at: number): Promise<number> => file.copy(into, 0, at);
-  return new ParquetText({ name: 'in.parquet', read }, file.length);
+  return new ParquetText({ name: 'in.parquet', read }, file.length, {});
 }
 
 async function readFrom(text: ParquetText, offset = 0): Promise<Buffer> {

@@ -85,7 +85,21 @@ export function continuedSource(
   const { name, file, rate, declaredBy, splits } = now;
   const connector = now.connector && { ...now.connector, checked: was?.checked };
   const isUnread = records === 0 && !isExhausted && before.pattern !== true;
-  const source = { ...(isUnread ? now : before), name, file, rate, declaredBy, splits, connector };
+  const { columns, types, key, typed, readAs } = now;
+  const source = {
+    ...(isUnread ? now : before),
+    name,
+    file,
+    rate,
+    declaredBy,
+    splits,
+    connector,
+    columns,
+    types,
+    key,
+    typed,
+    readAs,
+  };
   return JSON.parse(
     JSON.stringify({ ...source, recordsBefore: records, isExhausted: isExhausted || undefined }),
   ); // without undefined members
@@ -104,6 +118,9 @@ export function sourceChange({ saved, origin, job, index }: SourcePair): string 
   const setting = (['format', 'follow'] as const).find((key) => before[key] !== now[key]);
   if (setting !== undefined)
     return `because \`${setting}\` was ${before[setting]} and is now ${now[setting]}; keep it`;
+  if (now.columns !== undefined && before.dataFormat === undefined) {
+    return 'because an earlier release saved its position, which depends on all columns; remove `columns`';
+  }
   if (before.pattern !== true) return null;
   if (storedName(before.file) !== storedName(now.file))
     return 'because it lists files by their paths; keep the pattern';

@@ -96,6 +96,8 @@ export function readAs(source: SourceSpec, wanted: DescribedSource['options']): 
   const open = <T>(value: T, own: T): T => (value === 'auto' ? own : value);
   return {
     ...(wanted.envelope === true ? withEnvelope(source) : source),
+    ...(wanted.typed && { typed: true }),
+    ...(wanted.columns && { columns: wanted.columns }),
     format,
     encoding: open(source.encoding, wanted.encoding),
     skip: wanted.skip === 0 ? source.skip : open(source.skip, wanted.skip),

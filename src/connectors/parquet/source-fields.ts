@@ -1,0 +1,82 @@
+/** The fields that the rows of a Parquet file have as records: its columns, its pandas index and its partition values. */
+import type { FileMetaData } from 'hyparquet';
+import type { DataType, PartitionField } from '../../job/index.ts';
+import { type ByteSink, bytesOf } from '../../kernels/index.ts';
+import { type ColumnBuilder, flatBuilder, JsonBuilder } from './column-builder.ts';
+import type { ColumnCursor } from './column-cursor.ts';
+import { hyparquet } from './hyparquet.ts';
+import { appendAscii } from './json-values.ts';
+import { fileFields } from './row-writer.ts';
+import { NO_METADATA, type RangeIndex, writerMetadata } from './writer-metadata.ts';
+
+export interface FieldChoice {
+  /** Absent: all. One that the file lacks is null in every row. */
+  readonly columns?: readonly string[] | undefined;
+  /** From the names of its folders. */
+  readonly fields?: readonly PartitionField[] | undefined;
+  /** As in data format 3, whose positions count the bytes of the rows as JSON. */
+  readonly ignoresMetadata?: boolean | undefined;
+}
+
+export interface SourceField {
+  readonly name: string;
+  /** Null for one that is not in the file. */
+  readonly type: DataType | null;
+  /** The time zone of its timestamps. */
+  readonly zone?: string | undefined;
+  readonly cursors: readonly ColumnCursor[];
+  /** Appends its next value as JSON. */
+  readonly write: (out: ByteSink) => void;
+  readonly builder: () => ColumnBuilder;
+  /** The next value is that of this row, which starts a row group. */
+  readonly start?: (row: number) => void;
+}
+
+export function sourceFields(file: FileMetaData, choice: FieldChoice): SourceField[] {
+  const { leaves, indexes, zones } = choice.ignoresMetadata ? NO_METADATA : writerMetadata(file);
+  const wanted = fileFields(hyparquet().parquetSchema(file), leaves).filter(
+    ({ name }) => choice.columns?.includes(name) ?? true,
+  );
+  const stored = wanted.map((field): SourceField => {
+    const { name, cursors, flat, reader } = field;
+    const own = new Set(cursors.flatMap(({ number }) => leaves[number]?.zone ?? []));
+    const { type, write } = reader();
+    const builder = () => (flat && flatBuilder(flat, cursors[0])) ?? new JsonBuilder(write);
+    const zone = own.size === 1 ? [...own][0] : zones.get(name);
+    return { name, type, zone, cursors, write, builder };
+  });
+  const byName = new Map<string, SourceField>();
+  for (const field of [
+    ...stored,
+    ...indexes.map(indexField),
+    ...(choice.fields ?? []).map(constantField),
+  ]) {
+    if (!byName.has(field.name)) byName.set(field.name, field);
+  }
+  const names = choice.columns ?? [...byName.keys()];
+  return names.map((name) => byName.get(name) ?? constantField({ name, value: null }));
+}
+
+function indexField({ name, start, step }: RangeIndex): SourceField {
+  let next = start;
+  const write = (out: ByteSink): void => {
+    appendAscii(out, String(next));
+    next += step;
+  };
+  return {
+    ...computedField(name, write),
+    type: { kind: 'int64' },
+    start: (row) => {
+      next = start + BigInt(row) * step;
+    },
+  };
+}
+
+function constantField({ name, value }: PartitionField): SourceField {
+  const json = bytesOf(Buffer.from(JSON.stringify(value)));
+  return computedField(name, (out) => out.append(json, 0, json.bytes.length));
+}
+
+function computedField(name: string, write: SourceField['write']): SourceField {
+  return { name, type: null, cursors: [], write, builder: () => new JsonBuilder(write) };
+}

@@ -1,0 +1,64 @@
+/**
+ * What pandas and Arrow record beside the schema of a file. Tools that rewrite a file often keep metadata that no longer
+ * fits it. Such metadata is ignored, as pyarrow does; the columns are complete without it.
+ */
+import type { FileMetaData } from 'hyparquet';
+import { z } from 'zod';
+import { type ArrowLeaf, arrowLeaves } from './arrow-schema.ts';
+
+/** An index of evenly spaced integers, which pandas stores only here. */
+export interface RangeIndex {
+  readonly name: string;
+  readonly start: bigint;
+  readonly step: bigint;
+}
+
+export interface WriterMetadata {
+  /** By column number; empty without an Arrow schema. */
+  readonly leaves: readonly ArrowLeaf[];
+  /** Only those with a name. pandas gives every other frame one that just counts its rows. */
+  readonly indexes: readonly RangeIndex[];
+  /** By field name. fastparquet writes no Arrow schema. */
+  readonly zones: ReadonlyMap<string, string>;
+}
+
+export const NO_METADATA: WriterMetadata = { leaves: [], indexes: [], zones: new Map() };
+
+export function writerMetadata(file: FileMetaData): WriterMetadata {
+  const stored = <T>(key: string, parse: (text: string) => T): T | undefined => {
+    const text = file.key_value_metadata?.find((entry) => entry.key === key)?.value;
+    try {
+      return text === undefined ? undefined : parse(text);
+    } catch (error) {
+      if (error instanceof RangeError || error instanceof SyntaxError) return undefined;
+      throw error;
+    }
+  };
+  const leaves = stored('ARROW:schema', arrowLeaves) ?? [];
+  const columns = file.schema.filter(({ type }) => type !== undefined).length;
+  const pandas = stored('pandas', (text) => JSON.parse(quoteBounds(text)));
+  const integer = z
+    .string()
+    .regex(/^-?\d+$/)
+    .transform(BigInt);
+  const range = z.object({ name: z.string(), start: integer, stop: integer, step: integer });
+  const zoned = z.object({ name: z.string(), metadata: z.object({ timezone: z.string() }) });
+  const indexes = matching(pandas?.index_columns, range).filter(({ start, stop, step }) => {
+    return step !== 0n && (stop - start + step + (step > 0 ? -1n : 1n)) / step === file.num_rows;
+  });
+  const zones = matching(pandas?.columns, zoned);
+  return {
+    leaves: leaves.length === columns ? leaves : [],
+    indexes,
+    zones: new Map(zones.map(({ name, metadata }) => [name, metadata.timezone])),
+  };
+}
+
+/** An index may consist of 64-bit ids, which `JSON.parse` would round. */
+function quoteBounds(json: string): string {
+  return json.replace(/("(?:start|stop|step)": *)(-?\d+)/g, '$1"$2"');
+}
+
+function matching<T>(list: unknown, shape: z.ZodType<T>): T[] {
+  return Array.isArray(list) ? list.flatMap((item) => shape.safeParse(item).data ?? []) : [];
+}

@@ -1,0 +1,63 @@
+/**
+ * A block of consecutive source records as columns (`columns.ts`), for a Python process.
+ *
+ *   row-block = [ 5, count, id-hi, id-lo, key-prefix: bstr, columns: bstr ]
+ *
+ * It says the same as a text block with a JSON object for each row. That text is made on first access, for example for
+ * a dead letter.
+ */
+import {
+  type Column,
+  columnsAsJson,
+  decodeColumns,
+  encodeColumns,
+  sliceColumns,
+} from './columns.ts';
+import { withoutNotice } from './notice.ts';
+import { decodeRun, encodeRun, type RecordRun, TEXT_BLOCK_HEAD, TextBlock } from './text-block.ts';
+
+const VERSION = 5;
+
+type Take = Parameters<typeof encodeRun>[2];
+
+/** Whether an encoded block, which may have a notice, is a row block. */
+export function isRowBlock(encoded: Uint8Array): boolean {
+  const bytes = withoutNotice(encoded);
+  return bytes[0] === TEXT_BLOCK_HEAD && bytes[1] === VERSION;
+}
+
+/** @param take where its memory comes from */
+export function encodeRowBlock(
+  run: RecordRun,
+  columns: readonly Column[],
+  take?: Take,
+): Uint8Array<ArrayBuffer> {
+  return encodeRun({ ...run, version: VERSION }, encodeColumns(columns), take);
+}
+
+export class RowBlock extends TextBlock {
+  /** The encoded columns. */
+  readonly data: Uint8Array;
+  readonly #run: RecordRun;
+
+  /** @throws fault BLOCK_INVALID */
+  constructor(bytes: Uint8Array) {
+    const { run, data } = decodeRun(bytes, VERSION);
+    let text: Uint8Array | undefined;
+    super({
+      ...run,
+      get text() {
+        text ??= columnsAsJson(decodeColumns(data), run.count);
+        return text;
+      },
+    });
+    this.data = data;
+    this.#run = run;
+  }
+
+  /** An encoded block of its records from `skip` up to `until`. */
+  cut(skip: number, until: number, take?: Take): Uint8Array<ArrayBuffer> {
+    const run = { ...this.#run, first: this.#run.first + skip, count: until - skip };
+    return encodeRowBlock(run, sliceColumns(decodeColumns(this.data), skip, until), take);
+  }
+}
