@@ -63,6 +63,11 @@ export const fileFaults = {
     exit: 1,
     says: '{name} was deleted and recreated while {writer} was writing to it; run the job again with --restart, or choose another output file',
   },
+  FILE_REPLACED: {
+    domain: 'environment',
+    exit: 1,
+    says: 'cannot read {name} to its end: it was replaced meanwhile; read it again',
+  },
   APPEND_UNSURE: {
     domain: 'environment',
     exit: 3,

@@ -132,6 +132,15 @@ export class FileStore {
     });
   }
 
+  /** Removes the file `name`, if there is one, unless `check` throws. */
+  protected async discardIf(name: string, check: (state?: FileState) => void): Promise<void> {
+    checkName(name);
+    await this.#inTurn(name, async () => {
+      check((await this.#load(name))?.state);
+      await this.#drop(name);
+    });
+  }
+
   /**
    * What `read` gives for each file, in no particular order: it gets the directory, and the file where
    * that is open. Null is left out.

@@ -8,6 +8,8 @@
  * H3 A writer's numbers take effect once (see `file-state.ts`), whatever is repeated, and across
  *    restarts.
  * H4 Readers see bytes for which H2 holds, and no others.
+ * H5 A writer replaces a file by removing it with a new epoch, writing it again with that epoch, and
+ *    appending nothing. Readers wait meanwhile (`replacements.ts`), and an older epoch removes nothing.
  */
 
 export interface FileInfo {
@@ -98,6 +100,12 @@ export interface WriterOptions {
   readonly creation?: string;
 }
 
+/** The writer that will write a removed file again (H5). */
+export interface Replacer {
+  readonly writer: string;
+  readonly epoch: number;
+}
+
 /** What is needed to write files and to read them, also from another process. */
 export type WritableFiles = Pick<
   FileSystem,
@@ -129,8 +137,8 @@ export interface FileSystem {
   list(prefix?: string): Promise<readonly string[]>;
   /** What `stat` tells of each file whose name begins with `prefix`, by name; the damaged ones too. */
   statAll(prefix?: string): Promise<readonly FileInfo[]>;
-  /** @throws FILE_MISSING */
-  remove(name: string): Promise<void>;
+  /** @throws FILE_MISSING; with a `replacer`, FENCED instead (H5) */
+  remove(name: string, replacer?: Replacer): Promise<void>;
   /** The bytes of a range; ends early when `signal` aborts. @throws FILE_TRIMMED, FILE_MISSING */
   read(name: string, range?: ReadRange): AsyncIterable<Uint8Array>;
   /** The bytes from `from` on, and then new ones, until `signal` aborts or the file is removed. */

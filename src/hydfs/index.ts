@@ -44,6 +44,7 @@ export type {
   FileSystem,
   FileWriter,
   ReadRange,
+  Replacer,
   WritableFiles,
   WriterEntry,
   WriterOptions,

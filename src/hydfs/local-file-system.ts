@@ -14,12 +14,14 @@ import {
   type FileWriter,
   givenPieces,
   type ReadRange,
+  type Replacer,
   type WriterEntry,
   type WriterOptions,
 } from './file-system.ts';
 import { firstByte } from './first-byte.ts';
 import type { OpenFile } from './open-file.ts';
 import { type FileFacts, peekFile } from './peek-file.ts';
+import { Replacements } from './replacements.ts';
 import type { AppendOutcome, StoredFiles, WriterAppend } from './replication/stored-files.ts';
 
 export interface LocalFileSystemOptions extends FileStoreOptions {
@@ -32,6 +34,7 @@ const NO_META = new Uint8Array(0);
 
 export class LocalFileSystem extends FileStore implements FileSystem, StoredFiles {
   readonly #options: LocalFileSystemOptions;
+  readonly #replacements: Replacements;
 
   /** Opens the file system in `root`, making it if needed, and finishes removals. */
   static async open(options: LocalFileSystemOptions): Promise<LocalFileSystem> {
@@ -43,6 +46,7 @@ export class LocalFileSystem extends FileStore implements FileSystem, StoredFile
   private constructor(options: LocalFileSystemOptions) {
     super(options);
     this.#options = options;
+    this.#replacements = new Replacements(options.clock);
   }
 
   async create(name: string, token = ''): Promise<FileInfo> {
@@ -67,8 +71,10 @@ export class LocalFileSystem extends FileStore implements FileSystem, StoredFile
       throw fault('FILE_REMADE', { name, writer });
     }
     const position = await file.openWriter(writer, epoch);
-    const append = (entry: WriterEntry): Promise<void> =>
-      file.append(requestOf({ writer, epoch, ...entry }), entry.parts, entry.crc);
+    const append = async (entry: WriterEntry): Promise<void> => {
+      await file.append(requestOf({ writer, epoch, ...entry }), entry.parts, entry.crc);
+      this.#replacements.appended(name, entry.parts);
+    };
     return { name, position, append };
   }
 
@@ -91,8 +97,9 @@ export class LocalFileSystem extends FileStore implements FileSystem, StoredFile
     return { length };
   }
 
-  async stat(name: string): Promise<FileInfo> {
-    return this.#infoOf(await this.#committedFile(name));
+  stat(name: string): Promise<FileInfo> {
+    const look = async (): Promise<FileInfo> => this.#infoOf(await this.#committedFile(name));
+    return this.#replacements.outside(name, look);
   }
 
   async list(prefix = ''): Promise<readonly string[]> {
@@ -111,12 +118,20 @@ export class LocalFileSystem extends FileStore implements FileSystem, StoredFile
     return all.sort((a, b) => (a.name < b.name ? -1 : 1));
   }
 
-  remove(name: string): Promise<void> {
-    return this.removeFile(name);
+  remove(name: string, replacer?: Replacer): Promise<void> {
+    if (replacer === undefined) return this.removeFile(name);
+    return this.discardIf(name, (state) =>
+      this.#replacements.begin(name, replacer, state?.writers),
+    );
+  }
+
+  override close(): Promise<void> {
+    this.#replacements.close();
+    return super.close();
   }
 
   async *read(name: string, range: ReadRange = {}): AsyncGenerator<Uint8Array> {
-    const file = await this.#committedFile(name);
+    const file = await this.#replacements.outside(name, () => this.#committedFile(name));
     const from = await this.#firstByte(file, range.from);
     const to = Math.min(range.to ?? file.length, file.length);
     if (from >= to) return;

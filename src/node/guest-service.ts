@@ -33,7 +33,8 @@ function filesOf(service: Service, host: GuestHost): WritableFiles {
     create: (name, token) => host.createFile(name, token),
     stat: (name) => service.stat(name),
     list: async (prefix = '') => (await service.list(prefix)).map(({ name }) => name),
-    remove: (name) => service.remove(name),
+    remove: (name, by) =>
+      by === undefined ? service.remove(name) : host.replaceFile(name, by.writer, by.epoch),
     read: (name, { from, to, signal } = {}) => until(signal, service.read(name, from, to)),
     tail: (name, { from = 0, signal }) => until(signal, service.tail(name, from, signal)),
     async openWriter(name, writer, epoch, options = {}): Promise<FileWriter> {

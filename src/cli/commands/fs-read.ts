@@ -40,13 +40,32 @@ async function cat(line: CommandLine, io: Io): Promise<ExitCode> {
   }
   const name = givenName(line.words[2]);
   const body = async (service: Service): Promise<void> => {
-    for await (const piece of service.read(name, from, to)) {
+    for await (const piece of readOneFile(service, name, from, to)) {
       if (io.closed.aborted) return;
       await write(io.stdout, piece);
     }
   };
   await ask(line, io, body, { again: 'never' });
   return 0;
+}
+
+/** A job may replace its output file at any time. @throws FILE_REPLACED rather than end with a part of one */
+async function* readOneFile(
+  service: Service,
+  name: string,
+  from?: number,
+  to?: number,
+): AsyncGenerator<Uint8Array> {
+  const { createdAt } = await service.stat(name);
+  let failure: unknown = null;
+  try {
+    yield* service.read(name, from, to);
+  } catch (error) {
+    if (!isFault(error, 'FILE_MISSING')) throw error;
+    failure = error;
+  }
+  if ((await service.stat(name)).createdAt !== createdAt) throw fault('FILE_REPLACED', { name });
+  if (failure !== null) throw failure;
 }
 
 async function tail(line: CommandLine, io: Io): Promise<ExitCode> {
@@ -124,7 +143,7 @@ async function get(line: CommandLine, io: Io): Promise<ExitCode> {
     const { length, trimmedTo } = await service.stat(name);
     const shown = { io, quiet: line.flags.quiet, title: `fetching ${name}` };
     const total = length - trimmedTo;
-    return fetchBytes(service.read(name), shown, { path, overwrite, total });
+    return fetchBytes(readOneFile(service, name), shown, { path, overwrite, total });
   });
   const text = visible(`${name} -> ${local} (${humanCount(bytes)} bytes)`);
   await printResult(line, io, { text, json: { name, path, bytes } });

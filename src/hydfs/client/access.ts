@@ -1,5 +1,5 @@
 /** The files of one primary, in this process or another: what a client asks of it. */
-import type { FileEntry, WriterOptions, WriterPosition } from '../file-system.ts';
+import type { FileEntry, Replacer, WriterOptions, WriterPosition } from '../file-system.ts';
 import type {
   CopyRange,
   MergeOutcome,
@@ -12,6 +12,10 @@ import type {
 export interface Asked {
   readonly name: string;
   readonly version: number;
+}
+
+export interface Removal extends Asked {
+  readonly replacer?: Replacer;
 }
 
 export interface Opening extends Asked, WriterOptions {
@@ -37,7 +41,7 @@ export interface FileAccess {
   /** `token`: of this creation; a repeat of one that was done is done. */
   create(file: Asked, token: string, signal: AbortSignal): Promise<PrimaryInfo>;
   stat(file: Asked, signal: AbortSignal): Promise<PrimaryInfo>;
-  remove(file: Asked, signal: AbortSignal): Promise<void>;
+  remove(removal: Removal, signal: AbortSignal): Promise<void>;
   trim(file: Asked, beforeOffset: number, signal: AbortSignal): Promise<void>;
   merge(file: Asked, signal: AbortSignal): Promise<MergeOutcome>;
   open(opening: Opening, signal: AbortSignal): Promise<WriterPosition>;

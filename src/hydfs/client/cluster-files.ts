@@ -26,6 +26,7 @@ import {
   type FileWriter,
   givenPieces,
   type ReadRange,
+  type Replacer,
   type WriterEntry,
   type WriterOptions,
   type WriterPosition,
@@ -129,11 +130,11 @@ export class ClusterFiles implements FileSystem {
     return found.sort((a, b) => (a.name < b.name ? -1 : 1));
   }
 
-  async remove(name: string): Promise<void> {
+  async remove(name: string, replacer?: Replacer): Promise<void> {
     checkName(name);
     await this.#routes.ask(name, async ({ access, asked, signal, ambiguous }) => {
       try {
-        await access.remove(asked, signal);
+        await access.remove({ ...asked, ...(replacer && { replacer }) }, signal);
       } catch (error) {
         if (!ambiguous || !isFault(error, 'FILE_MISSING')) throw error;
       }

@@ -16,6 +16,7 @@ import {
   openSchema,
   partSchema,
   rangeSchema,
+  removeSchema,
   trimSchema,
 } from './messages.ts';
 import { Uploads } from './uploads.ts';
@@ -27,8 +28,8 @@ export function fileMethods(options: LocalAccessOptions): RpcMethods {
   return {
     [FILES.create]: unary(createSchema, ({ token, ...file }) => access.create(file, token)),
     [FILES.stat]: unary(askedSchema, (file) => access.stat(file)),
-    [FILES.remove]: unary(askedSchema, async (file) => {
-      await access.remove(file);
+    [FILES.remove]: unary(removeSchema, async (removal) => {
+      await access.remove(removal);
       return null;
     }),
     [FILES.trim]: unary(trimSchema, async ({ beforeOffset, ...file }) => {

@@ -15,7 +15,7 @@ import type {
   ReplicaPlacement,
   WriterAppend,
 } from '../replication/index.ts';
-import type { Appended, Asked, FileAccess, Opening, Refused } from './access.ts';
+import type { Appended, Asked, FileAccess, Opening, Refused, Removal } from './access.ts';
 import { flat, gathered } from './gather.ts';
 import { FILES } from './messages.ts';
 import { isPassing, notReady } from './passing.ts';
@@ -45,8 +45,8 @@ export class LocalAccess implements FileAccess {
     return this.#noted(FILES.stat, file, () => this.#files.stat(file.name));
   }
 
-  async remove(file: Asked): Promise<void> {
-    await this.#noted(FILES.remove, file, () => this.#files.remove(file.name));
+  async remove(file: Removal): Promise<void> {
+    await this.#noted(FILES.remove, file, () => this.#files.remove(file.name, file.replacer));
   }
 
   async trim(file: Asked, beforeOffset: number): Promise<void> {

@@ -11,7 +11,7 @@ import type {
   ReplicaPeer,
   WriterAppend,
 } from '../replication/index.ts';
-import type { Appended, Asked, FileAccess, Opening } from './access.ts';
+import type { Appended, Asked, FileAccess, Opening, Removal } from './access.ts';
 import { packAppends } from './append-frames.ts';
 import { unpackEntries } from './entry-items.ts';
 import { bulkBytes } from './gather.ts';
@@ -46,8 +46,8 @@ export class RemoteAccess implements FileAccess {
     return checked(FILES.stat, infoSchema, answer);
   }
 
-  async remove(file: Asked, signal: AbortSignal): Promise<void> {
-    await this.#peer.call(FILES.remove, plain(file), signal);
+  async remove({ replacer, ...file }: Removal, signal: AbortSignal): Promise<void> {
+    await this.#peer.call(FILES.remove, { ...plain(file), ...(replacer && { replacer }) }, signal);
   }
 
   async trim(file: Asked, beforeOffset: number, signal: AbortSignal): Promise<void> {

@@ -17,10 +17,12 @@ import {
   type FileWriter,
   givenPieces,
   type ReadRange,
+  type Replacer,
   type WriterEntry,
   type WriterOptions,
 } from '../file-system.ts';
 import type { FileFacts } from '../peek-file.ts';
+import { Replacements } from '../replacements.ts';
 import { isDamage, isDiskFault, type ReplicaContext } from './context.ts';
 import { notReady } from './faults.ts';
 import { KeyedMutex } from './keyed-mutex.ts';
@@ -59,10 +61,12 @@ export class ServedFiles implements PrimaryFiles {
   readonly #options: ServedFilesOptions;
   readonly #context: ReplicaContext;
   readonly #appends = new KeyedMutex<string>();
+  readonly #replacements: Replacements;
 
   constructor(options: ServedFilesOptions) {
     this.#options = options;
     this.#context = options.context;
+    this.#replacements = new Replacements(options.context.clock);
   }
 
   async create(name: string, token = ''): Promise<PrimaryInfo> {
@@ -116,10 +120,15 @@ export class ServedFiles implements PrimaryFiles {
     const { version } = point;
     const length = file.committedLength;
     if (length === null || file.ended.aborted) throw notReady(name, 'its primary has changed');
+    this.#replacements.appended(name, append.parts);
     return { length, version };
   }
 
-  async stat(name: string): Promise<PrimaryInfo> {
+  stat(name: string): Promise<PrimaryInfo> {
+    return this.#replacements.outside(name, () => this.#stat(name));
+  }
+
+  async #stat(name: string): Promise<PrimaryInfo> {
     const served = await this.#file(name);
     const { point, file } = served;
     await this.#stored(served);
@@ -151,8 +160,16 @@ export class ServedFiles implements PrimaryFiles {
     return { points, files };
   }
 
-  async remove(name: string): Promise<void> {
-    const { point, file } = await this.#file(name);
+  async remove(name: string, replacer?: Replacer): Promise<void> {
+    if (replacer !== undefined && !(await this.#point(name)).files.has(name)) {
+      return this.#replacements.begin(name, replacer, undefined);
+    }
+    const served = await this.#file(name);
+    const { point, file } = served;
+    if (replacer !== undefined && file.phase.kind !== 'removing') {
+      const { writers } = (await this.#stored(served)).state;
+      this.#replacements.begin(name, replacer, writers);
+    }
     const { clock, limits } = this.#context;
     const late = (): Fault => notReady(name, 'a replica has not removed it yet');
     await withTimeout(point.remove(file), { clock, ms: limits.commitMs, late });
@@ -242,6 +259,7 @@ export class ServedFiles implements PrimaryFiles {
   }
 
   close(): Promise<void> {
+    this.#replacements.close();
     return this.#options.close();
   }
 

@@ -11,7 +11,7 @@
  */
 
 import type { Payload } from '../../storage/index.ts';
-import type { AppendRequest } from '../file-state.ts';
+import type { AppendRequest, FileState } from '../file-state.ts';
 
 /** Between a file and the replicas of its point. */
 export interface ReplicaGate {
@@ -56,7 +56,7 @@ export interface BlockSum {
 
 /** A file that is open. */
 export interface StoredFile {
-  readonly state: { readonly name: string; readonly createdAt: number; readonly length: number };
+  readonly state: Readonly<Pick<FileState, 'name' | 'createdAt' | 'length' | 'writers'>>;
   /** The oldest entry that is kept. */
   readonly firstIndex: number;
   /** The index of the next entry; those below it have their place. */

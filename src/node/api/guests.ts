@@ -27,6 +27,8 @@ export interface GuestHost {
   submitGuest(request: GuestRequest, signal?: AbortSignal): AsyncIterable<Submitted>;
   /** As `FileSystem.create`. */
   createFile(name: string, token?: string): Promise<FileInfo>;
+  /** As `FileSystem.remove` with a replacer. */
+  replaceFile(name: string, writer: string, epoch: number): Promise<void>;
   /** As `FileSystem.openWriter`; what the writer appends is sent by `write`. */
   openWriter(
     name: string,
@@ -64,6 +66,7 @@ export const guestRequests = {
   readsStdin: answer('guest.reads-stdin', ['spec', jobSpec], ['environment', environment]),
   submitGuest: itemsTo('guest.submit', submitRequest.extend({ environment })),
   createFile: answer('guest.create-file', ['name', text], ['token', text.optional()]),
+  replaceFile: answer('guest.replace-file', ...writerParams),
   openWriter: answer('guest.open-writer', ...writerParams, ['options', writerRequest]),
   write: write('guest.write', ...writerParams, ['seq', count], ['meta', z.instanceof(Uint8Array)]),
 } satisfies Requests<GuestHost>;

@@ -56,6 +56,7 @@ function guestHost(options: GuestHostOptions, holders: Holders): GuestHost {
     readsStdin: (spec, environment) => operators.readsStdin(spec, clock, environment),
     submitGuest: (request, signal) => submitted(options, holders, request, signal),
     createFile: (name, token) => fs.create(name, token),
+    replaceFile: (name, writer, epoch) => fs.remove(name, { writer, epoch }),
     async openWriter(name, writer, epoch, { create = false, creation }) {
       const options = creation === undefined ? { create } : { create, creation };
       const opened = await fs.openWriter(name, writer, epoch, options);

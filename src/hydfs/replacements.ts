@@ -1,0 +1,80 @@
+/**
+ * Files that are being replaced: removed, and written again under the same name (H5).
+ *
+ * Readers wait from the removal until the writer's first empty append, so that they find neither a
+ * missing file nor a partial one. The wait is not durable: it ends when the writer falls silent, and a
+ * new primary does not know of it.
+ */
+import { type Clock, fault, type Timer } from '../core/index.ts';
+import type { WriterState } from './file-state.ts';
+import type { Replacer } from './file-system.ts';
+
+/** How long readers wait for the writer's next append; half of a client's patience. */
+const SILENCE_MS = 15_000;
+
+interface Replacement {
+  readonly ended: PromiseWithResolvers<void>;
+  readonly timer: Timer;
+}
+
+export class Replacements {
+  readonly #clock: Clock;
+  readonly #open = new Map<string, Replacement>();
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /**
+   * Call it in the turn that removes the file.
+   * @param writers of that file; undefined if there is none
+   * @throws FENCED
+   */
+  begin(
+    name: string,
+    { writer, epoch }: Replacer,
+    writers: ReadonlyMap<string, WriterState> | undefined,
+  ): void {
+    const newest = writers?.get(writer)?.epoch ?? 0;
+    if (epoch <= newest) throw fault('FENCED', { writer, name, epoch, newest });
+    this.#extend(name);
+  }
+
+  /** An append to `name` has been committed. */
+  appended(name: string, parts: readonly Uint8Array[]): void {
+    if (!this.#open.has(name)) return;
+    if (parts.length === 0) this.#end(name);
+    else this.#extend(name);
+  }
+
+  /** The outcome of `look` at a moment when `name` is not being replaced. */
+  async outside<T>(name: string, look: () => Promise<T>): Promise<T> {
+    for (;;) {
+      const replacement = this.#open.get(name);
+      if (replacement !== undefined) await replacement.ended.promise;
+      try {
+        const found = await look();
+        if (!this.#open.has(name)) return found;
+      } catch (error) {
+        if (!this.#open.has(name)) throw error;
+      }
+    }
+  }
+
+  close(): void {
+    for (const name of this.#open.keys()) this.#end(name);
+  }
+
+  #extend(name: string): void {
+    const { ended = Promise.withResolvers<void>(), timer } = this.#open.get(name) ?? {};
+    timer?.cancel();
+    this.#open.set(name, { ended, timer: this.#clock.timer(SILENCE_MS, () => this.#end(name)) });
+  }
+
+  #end(name: string): void {
+    const replacement = this.#open.get(name);
+    this.#open.delete(name);
+    replacement?.timer.cancel();
+    replacement?.ended.resolve();
+  }
+}
