@@ -48,7 +48,7 @@ import { Interrupts } from './interrupts.ts';
 import { type Io, write } from './io.ts';
 import type { Flags } from './options.ts';
 import { reportPackages } from './packages-note.ts';
-import { Printed, printResults } from './printed-results.ts';
+import { Printer } from './printed-results.ts';
 import { commandAt } from './reach-words.ts';
 import { type Retry, reportRetry, retriedText } from './retried.ts';
 import { withSavepoint } from './savepoint-upload.ts';
@@ -259,11 +259,11 @@ export async function followInCluster(followed: Followed, job: string): Promise<
   const meet = (members: readonly string[]): void => {
     target = { ...target, addresses: [...new Set([...target.addresses, ...members])] };
   };
-  const printed = new Printed();
+  const printer = new Printer(io);
   for (;;) {
     const since = io.clock.now();
     try {
-      return await followOnce({ ...followed, target }, job, { startedAt, meet, printed });
+      return await followOnce({ ...followed, target }, job, { startedAt, meet, printer });
     } catch (error) {
       const now = io.clock.now();
       if (now - since > RETRY_MS) until = now + PATIENCE_MS;
@@ -291,7 +291,7 @@ function isLoss(error: unknown): boolean {
 
 interface Progressed {
   readonly startedAt: number;
-  readonly printed: Printed;
+  readonly printer: Printer;
   /** Takes the addresses of other nodes, any of which can go on when this one dies. */
   readonly meet: (members: readonly string[]) => void;
 }
@@ -304,7 +304,7 @@ async function livingMembers(cluster: ClusterService): Promise<string[]> {
 async function followOnce(
   { target, io, flags }: Followed,
   job: string,
-  { startedAt, meet, printed }: Progressed,
+  { startedAt, meet, printer }: Progressed,
 ): Promise<ExitCode> {
   const reached = await reachNode(target);
   const { service, cluster, close } = reached;
@@ -327,8 +327,8 @@ async function followOnce(
     const plan = planJob(first.job, spec);
     const output = printedSink(plan, flags);
     const isPrinted = output !== undefined && isPipe(output.sink.file);
-    const fs = clusterFiles(service, io.clock);
-    printing = output === undefined ? null : printResults({ fs, output, io, printed });
+    const fs = clusterFiles(service);
+    printing = output === undefined ? null : printer.open(fs, output);
     const broken = Promise.withResolvers<never>();
     broken.promise.catch(() => undefined); // raced below; finish() throws later failures
     printing?.start(broken.reject);

@@ -30,7 +30,7 @@ import { Following } from './following.ts';
 import { type Io, write } from './io.ts';
 import type { Flags } from './options.ts';
 import { reportPackages } from './packages-note.ts';
-import { Printed, printResults } from './printed-results.ts';
+import { Printer } from './printed-results.ts';
 import { commandHere } from './reach-words.ts';
 import { type Retry, reportRetry, retriedText } from './retried.ts';
 import { withSavepoint } from './savepoint-upload.ts';
@@ -66,7 +66,7 @@ export class LocalRun {
   #piped: number;
   /** Aborted by the first Ctrl-C (L3). */
   readonly #interrupted = new AbortController();
-  readonly #printed = new Printed();
+  readonly #printer: Printer;
   #input: PipedInput | null = null;
   /** Known once it was submitted. */
   #job: string | null = null;
@@ -79,6 +79,7 @@ export class LocalRun {
     this.#spec = spec;
     this.#stored = spec;
     this.#io = io;
+    this.#printer = new Printer(io);
     this.#flags = flags;
     this.#startedAt = io.clock.now();
     this.#piped = retry === null ? spec.sources.findIndex(({ file }) => isPipe(file)) : -1;
@@ -292,10 +293,9 @@ export class LocalRun {
       await fs.create(destinationFileName(output), job).catch((error: unknown) => {
         if (!isFault(error, 'FILE_EXISTS')) throw error;
       });
-      if (kind === 'pipe')
-        printer = printResults({ fs, output, io: this.#io, printed: this.#printed });
+      if (kind === 'pipe') printer = this.#printer.open(fs, output);
     }
-    return openResults(fs, plan, this.#io.clock, printer);
+    return openResults({ fs, plan, clock: this.#io.clock, isLive: true, printer });
   }
 
   /** Resolves when the reader of stdout has exited (L2). */

@@ -77,15 +77,27 @@ export {
   readEarlier,
   storeEarlier,
 } from './results/earlier-results.ts';
-export { outputLog, resultsOf } from './results/job-output.ts';
 export {
-  encodeAll,
+  encodeResults,
+  loggedResults,
+  outputLog,
+  resultsOf,
+  tableResults,
+} from './results/job-output.ts';
+export {
+  type LogBatch,
+  type LogDestination,
+  type LogFiles,
+  OutputDriver,
+  TRANSACTION_BYTES_MAX,
+} from './results/output-driver.ts';
+export {
   type OutputWarning,
   type ResultEncoder,
   resultEncoder,
 } from './results/result-encoder.ts';
 export { earlierTable, tableOf } from './results/result-table.ts';
-export { type Chunks, WholeLines, wholeLines } from './results/whole-lines.ts';
+export type { Chunks } from './results/whole-lines.ts';
 export { isPattern } from './sets/file-pattern.ts';
 export {
   filesRead,

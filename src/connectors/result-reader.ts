@@ -54,10 +54,17 @@ export class ResultReader {
   #partial: Buffer[] = [];
   #from: number;
   #readTo: number;
+  readonly #findsEachLine: boolean;
 
-  constructor(format: LogFormat, { offset, types = '', inTransaction }: LogPosition) {
+  /** @param countsResults false: each piece of a plain log counts as one result, and `before` must not be used */
+  constructor(
+    format: LogFormat,
+    { offset, types = '', inTransaction }: LogPosition,
+    { countsResults = true } = {},
+  ) {
     const transaction = inTransaction === true ? { start: offset, end: null } : null;
     this.#format = format;
+    this.#findsEachLine = countsResults || format !== 'plain';
     this.#states = [{ offset, types, transaction }];
     this.#from = this.#readTo = offset;
   }
@@ -78,8 +85,8 @@ export class ResultReader {
     const mark = this.#format === 'keyed' ? KEYED_MARK : this.#format === 'plain' ? -1 : MARK;
     const startsLine = offset === (ends.at(-1) ?? this.#from);
     let isMarked = startsLine ? piece[0] === mark : this.#partial.length > 0;
-    let start = 0;
-    for (let at = piece.indexOf(LINE_FEED); at >= 0; at = piece.indexOf(LINE_FEED, start)) {
+    let start = this.#findsEachLine ? 0 : Math.max(0, piece.lastIndexOf(LINE_FEED));
+    for (let at = piece.indexOf(LINE_FEED, start); at >= 0; at = piece.indexOf(LINE_FEED, start)) {
       ends.push(offset + at + 1);
       if (isMarked) this.#control(piece.subarray(start, at), mark, offset + at + 1);
       start = at + 1;
@@ -127,11 +134,25 @@ export class ResultReader {
     const [ends, from] = [this.#ends, this.#from];
     const lineFeeds = new Int32Array(this.#linesBefore(to));
     for (let i = 0; i < lineFeeds.length; i++) lineFeeds[i] = ends[i] - from - 1;
-    const bytes = Buffer.concat(this.#pieces, to - from);
-    return ResultBlock.of(bytes, lineFeeds, this.#format, this.#states[0].types);
+    return ResultBlock.of(this.bytesBefore(to), lineFeeds, this.#format, this.#states[0].types);
   }
 
-  /** Forgets the lines before `to`, and returns the position from which another reader can continue (3). */
+  /** The lines before `to`, as the log has them. */
+  bytesBefore(to: number): Buffer {
+    return Buffer.concat(this.#pieces, to - this.#from);
+  }
+
+  /** The position from which another reader can continue at `to` (3). */
+  positionAt(to: number): LogPosition {
+    const { types, transaction } = this.#stateAt(to);
+    return {
+      offset: to,
+      ...(types !== '' && { types }),
+      ...(transaction && { inTransaction: true }),
+    };
+  }
+
+  /** Forgets the lines before `to`, and returns its position. */
   drop(to: number): LogPosition {
     const { types, transaction } = this.#stateAt(to);
     this.#ends = this.#ends.slice(this.#linesBefore(to));
@@ -144,11 +165,7 @@ export class ResultReader {
     this.#pieces.splice(0, whole);
     if (left > 0) this.#pieces[0] = this.#pieces[0].subarray(left);
     this.#from = to;
-    return {
-      offset: to,
-      ...(types !== '' && { types }),
-      ...(transaction && { inTransaction: true }),
-    };
+    return this.positionAt(to);
   }
 
   /** Notes a line that starts with the mark, and that ends with `tail` before `offset`. */

@@ -73,7 +73,7 @@ export class LocalFileSystem extends FileStore implements FileSystem, StoredFile
     const position = await file.openWriter(writer, epoch);
     const append = async (entry: WriterEntry): Promise<void> => {
       await file.append(requestOf({ writer, epoch, ...entry }), entry.parts, entry.crc);
-      this.#replacements.appended(name, entry.parts);
+      this.#replacements.appended(name, writer, entry.parts);
     };
     return { name, position, append };
   }

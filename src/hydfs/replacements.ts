@@ -13,6 +13,7 @@ import type { Replacer } from './file-system.ts';
 const SILENCE_MS = 15_000;
 
 interface Replacement {
+  readonly writer: string;
   readonly ended: PromiseWithResolvers<void>;
   readonly timer: Timer;
 }
@@ -37,14 +38,14 @@ export class Replacements {
   ): void {
     const newest = writers?.get(writer)?.epoch ?? 0;
     if (epoch <= newest) throw fault('FENCED', { writer, name, epoch, newest });
-    this.#extend(name);
+    this.#extend(name, writer);
   }
 
   /** An append to `name` has been committed. */
-  appended(name: string, parts: readonly Uint8Array[]): void {
-    if (!this.#open.has(name)) return;
+  appended(name: string, writer: string, parts: readonly Uint8Array[]): void {
+    if (this.#open.get(name)?.writer !== writer) return;
     if (parts.length === 0) this.#end(name);
-    else this.#extend(name);
+    else this.#extend(name, writer);
   }
 
   /** The outcome of `look` at a moment when `name` is not being replaced. */
@@ -65,10 +66,14 @@ export class Replacements {
     for (const name of this.#open.keys()) this.#end(name);
   }
 
-  #extend(name: string): void {
+  #extend(name: string, writer: string): void {
     const { ended = Promise.withResolvers<void>(), timer } = this.#open.get(name) ?? {};
     timer?.cancel();
-    this.#open.set(name, { ended, timer: this.#clock.timer(SILENCE_MS, () => this.#end(name)) });
+    this.#open.set(name, {
+      writer,
+      ended,
+      timer: this.#clock.timer(SILENCE_MS, () => this.#end(name)),
+    });
   }
 
   #end(name: string): void {

@@ -29,7 +29,12 @@ export const UPDATE_FEATURE = 'job-update';
 export const FORMAT_4_FEATURE = 'dataFormat=4';
 
 /** Features that may be used only when every node of the cluster supports them (F3). */
-const CLUSTER_FEATURES = [CONTROL_LOG_FEATURE, UPDATE_FEATURE, 'savepoints'] as const;
+const CLUSTER_FEATURES = [
+  CONTROL_LOG_FEATURE,
+  UPDATE_FEATURE,
+  'savepoints',
+  'file-replacement',
+] as const;
 
 export type ClusterFeature = (typeof CLUSTER_FEATURES)[number];
 

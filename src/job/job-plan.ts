@@ -255,7 +255,17 @@ export function writerEndFileName(sink: SinkRef, task: number, retries: number):
   return `${sinkFolder(sink)}/writer-end-${task}-${retries}`;
 }
 
-/** The HyDFS name of the warnings about an output file that was written after the job ended (G5). */
+/** The HyDFS name of the file that numbers the writers of a sink's file in HyDFS (G5). */
+export function leaseFileName(sink: SinkRef): string {
+  return `${sinkFolder(sink)}/lease`;
+}
+
+/** The HyDFS name of a copy of the results that a job appends to, without those of a discarded run (G5). */
+export function earlierRowsFileName(sink: SinkRef): string {
+  return `${sinkFolder(sink)}/earlier-rows`;
+}
+
+/** The HyDFS name of the warnings about an output file in HyDFS (G5). */
 export function outputWarningsFileName(sink: SinkRef): string {
   return `${sinkFolder(sink)}/output-warnings`;
 }

@@ -77,7 +77,6 @@ export {
   reachRun,
   reachService,
 } from './reach.ts';
-export type { ResultWriter } from './results/export.ts';
+export { FileDestination, type OutputFile, type ResultWriter } from './results/file-destination.ts';
+export { publishedName } from './results/hydfs-file.ts';
 export { openResults, publishedWarnings } from './results/open-results.ts';
-export { OutputReader } from './results/output-reader.ts';
-export { publishedName } from './results/publish.ts';

@@ -4,11 +4,9 @@ import {
   type Chunks,
   currentEarlier,
   destinationFileName,
-  encodeAll,
   keptLength,
   leftBy,
   locateSink,
-  resultEncoder,
   resultsOf,
 } from '../connectors/index.ts';
 import type { FileSystem } from '../hydfs/index.ts';
@@ -89,11 +87,8 @@ async function expectedOf({ fs, output }: LocalCopyOptions): Promise<Expected> {
   const { sink } = output;
   const earlier = await currentEarlier(fs, output);
   if (sink.keep === 'last') return { base: 0, chunks: resultsOf(fs, output, earlier) };
-  const name = destinationFileName(output);
-  const to = (await cutFile(fs, name))?.length ?? 0;
-  const log = (): Chunks => (to > 0 ? fs.read(name, { from: 0, to }) : []);
-  const base = keptLength(earlier);
-  return { base, chunks: encodeAll(resultEncoder(sink, earlier), log, { header: base === 0 }) };
+  const to = (await cutFile(fs, destinationFileName(output)))?.length ?? 0;
+  return { base: keptLength(earlier), chunks: resultsOf(fs, output, earlier, to) };
 }
 
 async function compare(

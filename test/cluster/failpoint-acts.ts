@@ -89,6 +89,7 @@ export const failpointsAlone: readonly string[] = [
   'export.before-widen',
   'export.before-marker',
   'publish.before-append',
+  'publish.removed',
   'table.before-rename',
   // of a log that is followed, a local file: test/crash/rotation.test.ts
   'source.before-log',

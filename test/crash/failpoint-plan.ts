@@ -96,6 +96,7 @@ export const placesOfLogs: readonly string[] = ['source.before-log', 'source.log
 /** Those that only tables and other results that are put in place at the end pass: `results.test.ts`, `csv-kills.test.ts`. */
 export const placesOfResults: readonly string[] = [
   'publish.before-append',
+  'publish.removed',
   'table.before-rename',
   'export.rewriting',
   'export.before-widen',

@@ -125,6 +125,7 @@ for (const [name, shape] of Object.entries(shapes)) {
 for (const [failpoint, file] of [
   ['table.before-rename', 'out.txt'],
   ['publish.before-append', 'hydfs:out'],
+  ['publish.removed', 'hydfs:out'],
   ['export.before-marker', 'hydfs:out'],
 ] as const) {
   test(`a table in ${file} is completed after a kill at ${failpoint}`, async (t) => {
@@ -188,8 +189,8 @@ async function secondRun(t: ExecutionContext, program: Program): Promise<string>
 
 const plants: Readonly<Record<string, Patch>> = {
   'an append begins where the job found the end of the file': {
-    file: 'node/results/export.ts',
-    from: 'let at = keptLength(this.#earlier);',
+    file: 'node/results/local-file.ts',
+    from: 'let at = keptLength(this.earlier);',
     to: 'let at = (await this.#handle.stat()).size;',
   },
   'what was found is stored before the job begins': {

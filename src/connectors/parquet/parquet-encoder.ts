@@ -1,11 +1,10 @@
 /** Turns a job's output log into one Parquet file. The log is read twice: for the schema, then for the rows. */
 import type { SinkSpec } from '../../job/index.ts';
-import { type Chunks, wholeLines } from '../results/whole-lines.ts';
+import type { ResultBlock } from '../result-block.ts';
 import { OutputSchema } from './output-schema.ts';
 import { type Fields, fieldsOf } from './record-fields.ts';
 import { writeParquet } from './write-parquet.ts';
 
-const LF = 10;
 /** Rows that are handled without yielding to the event loop. */
 const BATCH_ROWS = 2048;
 
@@ -29,7 +28,7 @@ export class ParquetEncoder {
   }
 
   /** @param log yields the same lines each time @throws RESULT_COLUMNS_TOO_MANY */
-  async *file(log: () => Chunks): AsyncGenerator<Uint8Array> {
+  async *file(log: () => AsyncIterable<ResultBlock>): AsyncGenerator<Uint8Array> {
     const schema = new OutputSchema(this.#sink);
     const rows = (): AsyncGenerator<Fields[]> => fieldBatches(recordsOf(log()), this.#sink.columns);
     for await (const batch of rows()) for (const fields of batch) schema.add(fields);
@@ -60,13 +59,6 @@ export async function* fieldBatches(
   }
 }
 
-async function* recordsOf(log: Chunks): AsyncGenerator<Buffer[]> {
-  for await (const { buffer, byteOffset, length } of wholeLines(log)) {
-    const lines = Buffer.from(buffer, byteOffset, length);
-    const records: Buffer[] = [];
-    for (let at = 0, end = lines.indexOf(LF); end >= 0; at = end + 1, end = lines.indexOf(LF, at)) {
-      records.push(lines.subarray(at, end));
-    }
-    yield records;
-  }
+async function* recordsOf(log: AsyncIterable<ResultBlock>): AsyncGenerator<Buffer[]> {
+  for await (const block of log) yield block.records();
 }

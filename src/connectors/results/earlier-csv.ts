@@ -7,7 +7,7 @@
  */
 import { createReadStream, existsSync } from 'node:fs';
 import type { WritableFiles } from '../../hydfs/index.ts';
-import type { JobSink } from '../../job/index.ts';
+import { isUpsert, type JobSink } from '../../job/index.ts';
 import { csvCells, isFormula } from '../../kernels/index.ts';
 import { locateSink } from '../locations.ts';
 import { type EarlierResults, readEarlier } from './earlier-results.ts';
@@ -91,9 +91,10 @@ export async function* widenRows(
 /** What a job found at its sink, as it is now: with the columns that the job has added to it. */
 export async function currentEarlier(fs: WritableFiles, output: JobSink): Promise<EarlierResults> {
   const earlier = await readEarlier(fs, output);
-  const { header, keep, spreadsheet } = output.sink;
+  const { header, spreadsheet } = output.sink;
   const location = locateSink(output);
-  const canWiden = header?.newFields === 'add' && keep === 'all' && location.kind === 'local';
+  const canWiden =
+    header?.newFields === 'add' && !isUpsert(output.sink) && location.kind === 'local';
   if (!canWiden || earlier.kind !== 'append' || earlier.length === 0) return earlier;
   if (!existsSync(location.path)) return earlier;
   const before = earlier.columns ?? header.columns;

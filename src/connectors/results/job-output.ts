@@ -1,40 +1,82 @@
 /** What a job contributes to its output file, derived from its output log. */
 import { isFault } from '../../core/index.ts';
 import type { WritableFiles } from '../../hydfs/index.ts';
-import type { JobSink } from '../../job/index.ts';
+import { isUpsert, type JobSink, logFormat } from '../../job/index.ts';
+import type { LatestLines } from '../../kernels/index.ts';
 import { destinationFileName } from '../locations.ts';
+import type { ResultBlock } from '../result-block.ts';
+import { resultBlocks } from '../result-reader.ts';
 import { type EarlierResults, keptLength } from './earlier-results.ts';
-import { encodeAll, type ResultEncoder, resultEncoder } from './result-encoder.ts';
+import { encodeRows, type ResultEncoder, resultEncoder } from './result-encoder.ts';
 import { tableOf } from './result-table.ts';
+import type { Chunks } from './whole-lines.ts';
 
 type Files = Pick<WritableFiles, 'read'>;
 
-/** The job's output log, or a range of it; empty if the last stage never started. */
+/** The results that a file holds. They can be read several times, in either form. */
+export interface Results {
+  /** The values, each with its line feed. */
+  lines(): Chunks;
+  blocks(): AsyncIterable<ResultBlock>;
+}
+
+/** The job's output log, up to the offset `to`; empty if the last stage never started. */
 export async function* outputLog(
   fs: Files,
   output: JobSink,
-  range?: { readonly from: number; readonly to?: number },
+  to?: number,
 ): AsyncGenerator<Uint8Array> {
   try {
-    yield* fs.read(destinationFileName(output), range);
+    yield* fs.read(destinationFileName(output), to === undefined ? {} : { from: 0, to });
   } catch (error) {
     if (!isFault(error, 'FILE_MISSING')) throw error;
   }
 }
 
+/** The results of an appending sink, up to the offset `to` of its log. */
+export function loggedResults(fs: Files, output: JobSink, to?: number): Results {
+  const format = logFormat(output);
+  const blocks = (): AsyncIterable<ResultBlock> => resultBlocks(outputLog(fs, output, to), format);
+  if (format === 'plain') return { blocks, lines: () => outputLog(fs, output, to) };
+  return {
+    blocks,
+    async *lines() {
+      for await (const block of blocks()) yield block.lines();
+    },
+  };
+}
+
+/** The latest result of each key. */
+export function tableResults(table: LatestLines): Results {
+  return {
+    lines: () => table.pieces(),
+    blocks: () => resultBlocks(table.pieces({ keyed: true }), 'keyed'),
+  };
+}
+
 /**
- * The bytes that follow the `earlier` results: the header, unless they have one, and the job's
- * results. With `keep: last`, the whole file.
+ * The bytes that follow the `earlier` results: the header, unless they have one, and the results.
+ * @param encoder has scanned the results
  */
+export function encodeResults(
+  encoder: ResultEncoder,
+  results: Results,
+  earlier: EarlierResults,
+): AsyncIterable<Uint8Array> {
+  const header = keptLength(earlier) === 0;
+  return encoder.file?.(results.blocks) ?? encodeRows(encoder, results.lines(), { header });
+}
+
+/** The same for the results that a job has logged before the offset `to`. Of an upsert sink, the whole file. */
 export async function* resultsOf(
   fs: Files,
   output: JobSink,
   earlier: EarlierResults,
-  encoder: ResultEncoder = resultEncoder(output.sink, earlier),
+  to?: number,
 ): AsyncGenerator<Uint8Array> {
-  if (output.sink.keep === 'last') {
-    const table = await tableOf(fs, output);
-    return yield* encodeAll(encoder, () => table.pieces());
-  }
-  yield* encodeAll(encoder, () => outputLog(fs, output), { header: keptLength(earlier) === 0 });
+  const isTable = isUpsert(output.sink);
+  const results = isTable ? tableResults(await tableOf(fs, output)) : loggedResults(fs, output, to);
+  const encoder = resultEncoder(output.sink, earlier);
+  await encoder.scan(results.lines);
+  yield* encodeResults(encoder, results, isTable ? { kind: 'none' } : earlier);
 }

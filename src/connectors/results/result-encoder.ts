@@ -8,6 +8,7 @@
 import { type SinkSpec, suggest } from '../../job/index.ts';
 import { ByteSink, CsvRows, TextCells } from '../../kernels/index.ts';
 import { ParquetEncoder } from '../parquet/parquet-encoder.ts';
+import type { ResultBlock } from '../result-block.ts';
 import type { EarlierResults } from './earlier-results.ts';
 import { type Chunks, wholeLines } from './whole-lines.ts';
 
@@ -34,7 +35,7 @@ export interface ResultEncoder {
   /** @param lines complete lines of the log */
   encode(lines: Uint8Array): Uint8Array;
   /** For a format that is not written row by row: the whole file. The other members are then unused. */
-  file?(log: () => Chunks): AsyncGenerator<Uint8Array>;
+  file?(log: () => AsyncIterable<ResultBlock>): AsyncGenerator<Uint8Array>;
   /** What the user should know about the results encoded so far. */
   warnings(): OutputWarning[];
 }
@@ -61,16 +62,14 @@ export function csvHeader(columns: readonly string[], escapesFormulas = false): 
   return new CsvRows({ columns, isSelection: true, inputHeaders: [], escapesFormulas }).header();
 }
 
-/** The header, if wanted, and the rows of a complete log, which is read up to twice. */
-export async function* encodeAll(
+/** The header, if wanted, and the rows of results that `encoder` has scanned. */
+export async function* encodeRows(
   encoder: ResultEncoder,
-  log: () => Chunks,
+  results: Chunks,
   { header = true } = {},
 ): AsyncGenerator<Uint8Array> {
-  if (encoder.file !== undefined) return yield* encoder.file(log);
-  await encoder.scan(log);
   if (header && encoder.width > 0) yield encoder.header();
-  for await (const lines of wholeLines(log())) yield encoder.encode(lines);
+  for await (const lines of wholeLines(results)) yield encoder.encode(lines);
 }
 
 class RecordEncoder implements ResultEncoder {
@@ -160,7 +159,7 @@ class ParquetFileEncoder extends LineEncoder {
     this.#parquet = new ParquetEncoder(sink);
   }
 
-  file(log: () => Chunks): AsyncGenerator<Uint8Array> {
+  file(log: () => AsyncIterable<ResultBlock>): AsyncGenerator<Uint8Array> {
     return this.#parquet.file(log);
   }
 

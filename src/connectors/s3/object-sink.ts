@@ -14,7 +14,7 @@ import { failed, invalid } from '../external/errors.ts';
 import { type OutputColumn, OutputSchema } from '../parquet/output-schema.ts';
 import { fieldBatches } from '../parquet/parquet-encoder.ts';
 import { writeParquet } from '../parquet/write-parquet.ts';
-import { encodeAll, resultEncoder } from '../results/result-encoder.ts';
+import { encodeRows, resultEncoder } from '../results/result-encoder.ts';
 import type { Chunks } from '../results/whole-lines.ts';
 import type { Server } from './aws-settings.ts';
 import { Bucket } from './bucket.ts';
@@ -158,7 +158,8 @@ class ObjectDestination implements Destination {
     const earlier = this.#columns as string[] | null;
     const header = spec.header && { ...spec.header, columns: earlier ?? spec.header.columns };
     const encoder = resultEncoder({ ...spec, header });
-    const text = await joined(encodeAll(encoder, () => linesOf(records)));
+    await encoder.scan(() => linesOf(records));
+    const text = await joined(encodeRows(encoder, linesOf(records)));
     if (header !== undefined) await this.#remember(encoder.columns);
     return options.compression === 'gzip' ? promisify(zlib.gzip)(text) : text;
   }

@@ -61,7 +61,7 @@ export const askedSchema = z.strictObject(asked);
 export const createSchema = z.strictObject({ ...asked, token: text });
 export const removeSchema = z.strictObject({
   ...asked,
-  /** Only nodes of data format 4 accept it. */
+  /** Only nodes with the feature `file-replacement` accept it. */
   replacer: z.strictObject({ writer: text.min(1), epoch: count }).exactOptional(),
 });
 export const trimSchema = z.strictObject({ ...asked, beforeOffset: count });

@@ -120,7 +120,7 @@ export class ServedFiles implements PrimaryFiles {
     const { version } = point;
     const length = file.committedLength;
     if (length === null || file.ended.aborted) throw notReady(name, 'its primary has changed');
-    this.#replacements.appended(name, append.parts);
+    this.#replacements.appended(name, append.writer, append.parts);
     return { length, version };
   }
 

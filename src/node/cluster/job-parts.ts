@@ -9,7 +9,7 @@
  *       one does not wait for an interpreter to say its version.
  */
 import type { Clock, Logger, Random } from '../../core/index.ts';
-import { fault, reasonOf } from '../../core/index.ts';
+import { fault, isFault, reasonOf } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
 import { KernelPool } from '../../kernels/index.ts';
 import type { JobView, Leader } from '../../leader/index.ts';
@@ -119,7 +119,10 @@ export class JobParts {
       beside: () => {
         const cleaner = new JobFileCleaner({ control: control.log, fs, clock, log });
         cleaner.begin();
-        const publisher = new ResultPublisher({ control: control.log, fs, clock, log });
+        const publisher = new ResultPublisher({
+          ...{ control: control.log, fs, clock, log, previous: this.#publisher },
+          isUpgraded: () => this.#isUpgraded(),
+        });
         this.#publisher = publisher;
         const jobs = (): readonly JobView[] => this.#leadership.leader?.jobs() ?? [];
         const history = new JobHistory({ jobs, fs, clock, log });
@@ -178,6 +181,19 @@ export class JobParts {
     await this.#worker.close();
     await this.#jobLog.whenIdle();
     await this.#kernels.close();
+  }
+
+  /** @throws CONTROL_UNAVAILABLE while the release of a node is unknown */
+  #isUpgraded(): boolean {
+    const { leader } = this.#leadership;
+    if (leader === null) throw fault('CONTROL_UNAVAILABLE', { reason: 'this node does not lead' });
+    try {
+      leader.requireFeature('file-replacement', 'replace a file');
+      return true;
+    } catch (error) {
+      if (isFault(error, 'CLUSTER_NOT_UPGRADED')) return false;
+      throw error;
+    }
   }
 
   /** The jobs that are led from here; the same for as long as one leader leads (B1 of `JobManager`). */

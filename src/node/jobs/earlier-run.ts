@@ -28,7 +28,7 @@ import type { JobView } from '../../leader/index.ts';
 import { errorCode } from '../../storage/index.ts';
 import type { SubmitRequest } from '../api/index.ts';
 import { sinkWithFileOf } from '../results/accept-destination.ts';
-import { outputLength } from '../results/export.ts';
+import { outputLength } from '../results/markers.ts';
 import type { AcceptedSinks } from './accept-sinks.ts';
 import { deliveredUrls } from './external-systems.ts';
 import { lastState } from './resume-points.ts';

@@ -22,6 +22,7 @@ import {
   decodeJobSpec,
   deliveryFileName,
   earlierFileName,
+  earlierRowsFileName,
   earlierTableFileName,
   exportedFileName,
   inputsFileName,
@@ -211,7 +212,7 @@ function neededFiles(plan: JobPlan): ReadonlySet<string> {
   if (readsNewFiles(spec)) names.push(seenFileName(id), ...filesOfSources(plan));
   for (const output of sinksOf(plan)) {
     const kept = [earlierFileName, earlierTableFileName, exportedFileName, replacedFileName];
-    names.push(...kept.map((nameOf) => nameOf(output)));
+    names.push(...kept.map((nameOf) => nameOf(output)), earlierRowsFileName(output));
     if (output.sink.connector !== undefined) names.push(deliveryFileName(output));
     else if (!isMadeFromOutput(output) && spec.names !== 'local')
       names.push(outputFileName(output));

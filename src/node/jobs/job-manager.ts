@@ -345,7 +345,7 @@ export class JobManager implements JobService {
     if (record?.state !== 'finished' && record?.state !== 'stopped') return;
     const plan = planJob(record.job, decodeJobSpec(record.spec));
     if ((await incompleteSinks(fs, plan)).length === 0) return;
-    const results = await openResults(fs, plan, clock);
+    const results = await openResults({ fs, plan, clock });
     await closingAfter(
       () => results.close(),
       () => results.finish(true),

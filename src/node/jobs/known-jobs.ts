@@ -14,7 +14,7 @@ import {
 } from '../../job/index.ts';
 import { hadOnlyFailed, type JobView, type Leader } from '../../leader/index.ts';
 import { sinkWithFileOf } from '../results/accept-destination.ts';
-import { hasResults, outputLength } from '../results/export.ts';
+import { hasResults, outputLength } from '../results/markers.ts';
 import { incompleteSinks } from '../results/open-results.ts';
 import { hasOnlyOwnOutput } from '../results/own-output.ts';
 

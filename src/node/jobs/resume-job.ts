@@ -4,7 +4,7 @@ import type { FileSystem } from '../../hydfs/index.ts';
 import type { JobPlan, JobSpec } from '../../job/index.ts';
 import { isResting, type JobView } from '../../leader/index.ts';
 import type { SubmitRequest, Submitted } from '../api/index.ts';
-import { hasResults } from '../results/export.ts';
+import { hasResults } from '../results/markers.ts';
 import { changedSetting, mayChange } from './changed-settings.ts';
 import { checkOperators } from './check-operators.ts';
 import { checkSources } from './checks.ts';

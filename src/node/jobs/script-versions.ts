@@ -25,7 +25,7 @@ import {
 } from '../../job/index.ts';
 import { importedModules, namedEntries } from '../../operator/index.ts';
 import type { PackageManifest } from '../api/index.ts';
-import { hasResults } from '../results/export.ts';
+import { hasResults } from '../results/markers.ts';
 import { goneInput } from './earlier-run.ts';
 import { removeFile } from './job-disk.ts';
 import { scriptOf } from './package-files.ts';

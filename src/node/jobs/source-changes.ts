@@ -6,7 +6,7 @@ import { isPipe, type JobPlan, taskName, walFileName } from '../../job/index.ts'
 import { KernelPool } from '../../kernels/index.ts';
 import type { JobView } from '../../leader/index.ts';
 import { readSourceLog, SourceRoutes, type SourceState } from '../../worker/index.ts';
-import { hasResults } from '../results/export.ts';
+import { hasResults } from '../results/markers.ts';
 import { lastState } from './resume-points.ts';
 import { streamReader } from './streams/source-readers.ts';
 

@@ -8,6 +8,7 @@ import {
   destinationFileName,
   type EarlierResults,
   earlierTable,
+  type FoundFile,
   leftBy,
   locateSink,
   readEarlier,
@@ -15,10 +16,12 @@ import {
   tableOf,
 } from '../../connectors/index.ts';
 import { fault, isFault } from '../../core/index.ts';
-import type { FileSystem } from '../../hydfs/index.ts';
+import { type FileSystem, lengthOf } from '../../hydfs/index.ts';
 import {
+  earlierRowsFileName,
   earlierTableFileName,
   formatLocation,
+  isUpsert,
   type JobPlan,
   type JobSink,
   type SinkAgain,
@@ -28,7 +31,9 @@ import {
 } from '../../job/index.ts';
 import type { LatestLines } from '../../kernels/index.ts';
 import { checkWritable, findDestination } from '../jobs/checks.ts';
+import { keepEarlierRows } from './hydfs-file.ts';
 import { type LeftResults, storeLeft } from './left-results.ts';
+import { isFollowed } from './open-results.ts';
 
 export interface DestinationQuestion {
   readonly fs: FileSystem;
@@ -51,6 +56,8 @@ export interface AcceptedDestination {
   readonly tableSink?: SinkSpec | undefined;
   /** A HyDFS file that the job's tasks are to make anew. */
   readonly remove: string | null;
+  /** A discarded run that may have appended to the HyDFS file. */
+  readonly discarded?: JobSink | undefined;
   readonly left: readonly LeftResults[] | null;
 }
 
@@ -59,7 +66,8 @@ export async function acceptDestination(
   question: DestinationQuestion,
 ): Promise<AcceptedDestination> {
   const { fs, output, again } = question;
-  const found = await findDestination(output, fs);
+  const copied = await copiedRows(question);
+  const found = copied ?? (await findDestination(output, fs));
   const dropped = found === null ? null : await leftAtDestination(question);
   const earlier = decideEarlier(found, again, dropped);
   const location = locateSink(output);
@@ -72,10 +80,17 @@ export async function acceptDestination(
   const continued =
     earlier.kind === 'append' ? await tableToContinue(question, dropped !== null) : null;
   const isMadeByTasks = location.kind === 'hydfs' && destinationFileName(output) === location.name;
+  const before = sinkWithFileOf(question.dropped, output);
+  const mayHaveRows =
+    location.kind === 'hydfs' &&
+    before !== null &&
+    dropped?.kind === 'append' &&
+    (isFollowed(before) || found.length > dropped.length || copied !== null);
   return {
     earlier,
     table: null,
     ...continued,
+    ...(mayHaveRows && earlier.kind === 'append' && continued === null && { discarded: before }),
     remove: isMadeByTasks ? location.name : null,
     left: question.left,
   };
@@ -85,7 +100,7 @@ export async function acceptDestination(
 export async function prepareDestination(
   fs: FileSystem,
   output: SinkRef,
-  { earlier, table, remove, left }: AcceptedDestination,
+  { earlier, table, remove, left, discarded }: AcceptedDestination,
 ): Promise<void> {
   if (left !== null) await storeLeft(fs, output.id, left);
   if (remove !== null) {
@@ -94,6 +109,7 @@ export async function prepareDestination(
     });
     return;
   }
+  if (discarded !== undefined) await keepEarlierRows(fs, output, discarded);
   if (table !== null) {
     const writer = await fs.openWriter(earlierTableFileName(output), 'submit', 1, { create: true });
     let seq = 0;
@@ -118,9 +134,18 @@ async function leftAtDestination({
     const left = await leftBy(fs, dropped);
     return left.kind === 'append' ? currentEarlier(fs, dropped) : left;
   }
-  if (await isMadeBy(fs, location.name, dropped.id)) return { kind: 'none' };
   const earlier = await readEarlier(fs, dropped);
+  if (earlier.kind === 'append') return earlier;
+  if (await isMadeBy(fs, location.name, dropped.id)) return { kind: 'none' };
   return earlier.kind === 'none' ? null : earlier;
+}
+
+/** The earlier results of which the discarded run has a copy. It may have died while it was writing them again. */
+async function copiedRows(question: DestinationQuestion): Promise<FoundFile | null> {
+  const { fs, output, again } = question;
+  const dropped = again === 'append' ? sinkWithFileOf(question.dropped, output) : null;
+  const length = dropped === null ? null : await lengthOf(fs, earlierRowsFileName(dropped));
+  return length === null ? null : { length, endsLine: true };
 }
 
 /** A creation that is repeated with its token succeeds, another one does not. */
@@ -140,16 +165,14 @@ async function tableToContinue(
   isLeft: boolean,
 ): Promise<Pick<AcceptedDestination, 'table' | 'tableSink'> | null> {
   const { fs, output } = question;
-  if (output.sink.keep !== 'last') return null;
+  if (!isUpsert(output.sink)) return null;
   const dropped = sinkWithFileOf(question.dropped, output);
   const finished = sinkWithFileOf(question.finished, output);
   if (dropped !== null && isLeft) {
     return { table: await earlierTable(fs, dropped), tableSink: dropped.sink };
   }
   const known =
-    finished !== null &&
-    finished.sink.keep === 'last' &&
-    finished.sink.format === output.sink.format;
+    finished !== null && isUpsert(finished.sink) && finished.sink.format === output.sink.format;
   if (!known) throw fault('DESTINATION_UNKNOWN', { destination: output.sink.file });
   return { table: await tableOf(fs, finished), tableSink: finished.sink };
 }

@@ -3,7 +3,7 @@ import { createReadStream } from 'node:fs';
 import { type Chunks, locateSink, readCsvHeader } from '../../connectors/index.ts';
 import { fault } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
-import type { JobSink, SinkHeader, SinkSpec } from '../../job/index.ts';
+import { isUpsert, type JobSink, type SinkHeader, type SinkSpec } from '../../job/index.ts';
 import { csvCells, LatestLines } from '../../kernels/index.ts';
 import type { AcceptedDestination } from './accept-destination.ts';
 
@@ -35,7 +35,7 @@ export async function fitToEarlierCsv(
   }
   const start = startOf(fs, output, Math.min(earlier.length, HEADER_BYTES_MAX));
   const { line, columns } = await readCsvHeader(start, sink.spreadsheet);
-  const canGrow = locateSink(output).kind === 'local' || sink.keep === 'last';
+  const canGrow = locateSink(output).kind === 'local' || isUpsert(sink);
   if (columns === null || !fits(sink.header, columns)) {
     const wanted = sink.header.columns.join(',') || 'a header that RainStorm wrote';
     const found = line.slice(0, HEADER_CHARS_SHOWN);

@@ -1,75 +1,80 @@
-/** Which way the results of a job get to where they are wanted. */
-
+/** Chooses the file that each sink of a job is written to. */
 import { locateSink, type OutputWarning } from '../../connectors/index.ts';
 import type { Clock } from '../../core/index.ts';
 import type { WritableFiles } from '../../hydfs/index.ts';
 import { type JobPlan, type JobSink, sinksOf } from '../../job/index.ts';
-import { Exporter, isExported, type ResultWriter } from './export.ts';
+import { nodeDisk } from '../../storage/index.ts';
+import { FileDestination, isSnapshot, type ResultWriter } from './file-destination.ts';
+import { HydfsFile, publishedName } from './hydfs-file.ts';
+import { LocalFile } from './local-file.ts';
+import { isExported } from './markers.ts';
 import { readOutputWarnings } from './output-warnings.ts';
-import { publishedName, publishResults } from './publish.ts';
-import { TableExport } from './table-export.ts';
+import { openLocalSnapshot } from './replace-file.ts';
+
+export interface ResultOptions {
+  readonly fs: WritableFiles;
+  readonly plan: JobPlan;
+  readonly clock: Clock;
+  /** The caller is the one process that writes the HyDFS files of the job while it runs. */
+  readonly isLive?: boolean;
+  /** Of the cluster's leader. Default: 1. */
+  readonly term?: number;
+  /** Writes the sink on stdout, if there is one. */
+  readonly printer?: ResultWriter | null;
+}
 
 /**
- * Opens what writes the results of a job to those of its output files that its tasks do not write.
- * @param printer writes the sink on stdout, if there is one
+ * Opens the output files of a job that are not complete, and that its tasks do not write themselves.
  * @throws DESTINATION_UNWRITABLE, DESTINATION_CUT
  */
-export async function openResults(
-  fs: WritableFiles,
-  plan: JobPlan,
-  clock: Clock,
-  printer: ResultWriter | null = null,
-): Promise<ResultWriter> {
+export async function openResults(options: ResultOptions): Promise<ResultWriter> {
+  const { fs, plan, clock, term = 1, printer = null } = options;
+  const isLive = options.isLive === true && isFollowed(plan);
   // The printer comes before any marker: a job whose files are all complete is not printed again.
-  const writers = printer === null ? [] : [printer];
-  const all: ResultWriter = {
-    start: (broken) => {
-      for (const writer of writers) writer.start(broken);
-    },
-    // One after the other, because they append to one list of what the job has left.
-    finish: async (complete) => {
-      for (const writer of writers) await writer.finish(complete);
-    },
-    warnings: () => writers.flatMap((writer) => writer.warnings()),
-    close: async () => {
-      await Promise.all(writers.map((writer) => writer.close()));
-    },
-  };
+  const local = printer === null ? [] : [printer];
+  // These come last, because an append to a HyDFS file cannot be undone if another sink fails.
+  const published: ResultWriter[] = [];
+  const files: HydfsFile[] = [];
+  const all = (): ResultWriter[] => [...local, ...published];
+  const close = async (): Promise<void> => void (await Promise.all(all().map((w) => w.close())));
   try {
-    for (const output of sinksOf(plan)) {
+    for (const output of await incompleteSinks(fs, plan)) {
       const location = locateSink(output);
-      // A complete file is the user's, even if a crash has left the other sinks incomplete.
-      if (location.kind !== 'local' || (await isExported(fs, output))) continue;
-      const { path } = location;
-      const writer = await (output.sink.keep === 'last' || output.sink.format === 'parquet'
-        ? TableExport.open({ fs, output, path, clock })
-        : Exporter.open(fs, output, path));
-      writers.push(writer);
+      if (location.kind === 'local') {
+        const open = isSnapshot(output.sink) ? openLocalSnapshot : LocalFile.open;
+        const file = await open({ fs, output, path: location.path, disk: nodeDisk });
+        local.push(new FileDestination({ fs, output, file, clock }));
+      } else {
+        const file = await HydfsFile.open({ fs, output, term, isLive });
+        files.push(file);
+        published.push(new FileDestination({ fs, output, file, clock }));
+      }
     }
   } catch (error) {
-    await all.close();
+    await close();
     throw error;
   }
-  // Last, because an append to a HyDFS file cannot be undone if another sink fails.
-  writers.push(publisher(fs, plan));
-  return all;
-}
-
-function publisher(fs: WritableFiles, plan: JobPlan): ResultWriter {
-  let warnings: readonly OutputWarning[] = [];
   return {
-    start: () => undefined,
-    finish: async (complete) => {
-      if (!complete) return;
-      await publishResults(fs, plan, 1);
-      warnings = await publishedWarnings(fs, plan);
+    start(broken) {
+      for (const writer of all()) writer.start(broken);
     },
-    warnings: () => warnings,
-    close: async () => undefined,
+    // One after the other, because they append to one list of what the job has left.
+    async finish(isComplete) {
+      for (const writer of local) await writer.finish(isComplete);
+      if (isComplete) for (const file of files.slice(1)) await file.check();
+      for (const writer of published) await writer.finish(isComplete);
+    },
+    warnings: () => all().flatMap((writer) => writer.warnings()),
+    close,
   };
 }
 
-/** The warnings about the HyDFS files that were written after the job ended. */
+/** Whether a job reads until it is stopped. */
+export function isFollowed({ spec }: Pick<JobPlan, 'spec'>): boolean {
+  return spec.sources.some(({ follow }) => follow);
+}
+
+/** The warnings about the HyDFS files that the leader has completed. */
 export async function publishedWarnings(
   fs: Pick<WritableFiles, 'read'>,
   plan: JobPlan,
@@ -78,7 +83,7 @@ export async function publishedWarnings(
   return (await Promise.all(published.map((output) => readOutputWarnings(fs, output)))).flat();
 }
 
-/** The sinks of an ended job whose files are not complete yet. */
+/** The sinks whose files are not complete. A complete one is the user's, whatever became of the others. */
 export async function incompleteSinks(fs: WritableFiles, plan: JobPlan): Promise<JobSink[]> {
   const incomplete: JobSink[] = [];
   for (const output of sinksOf(plan).filter(isMadeFromOutput)) {
@@ -87,7 +92,7 @@ export async function incompleteSinks(fs: WritableFiles, plan: JobPlan): Promise
   return incomplete;
 }
 
-/** True when the destination of `output` is completed after its tasks have ended, and a marker says so. */
+/** True when the file of `output` is made from its log, and a marker says when it is complete. */
 export function isMadeFromOutput(output: JobSink): boolean {
   const { kind } = locateSink(output);
   return kind === 'local' || publishedName(output) !== null;

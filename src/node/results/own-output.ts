@@ -2,8 +2,8 @@
 import { open, stat } from 'node:fs/promises';
 import { currentEarlier, keptLength, locateSink, resultsOf } from '../../connectors/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
-import { type JobPlan, type JobSink, sinksOf } from '../../job/index.ts';
-import { isExported } from './export.ts';
+import { isUpsert, type JobPlan, type JobSink, sinksOf } from '../../job/index.ts';
+import { isExported } from './markers.ts';
 
 /**
  * True when the local destination of `output` has what the job has written, behind what stays of earlier runs,
@@ -18,7 +18,7 @@ export async function hasOnlyOwnOutput(fs: FileSystem, output: JobSink): Promise
   const handle = await open(destination.path, 'r');
   try {
     const earlier = await currentEarlier(fs, output);
-    const isTable = output.sink.keep === 'last';
+    const isTable = isUpsert(output.sink);
     let at = isTable ? 0 : keptLength(earlier);
     for await (const expected of resultsOf(fs, output, earlier)) {
       const here = Buffer.alloc(expected.length);

@@ -4,13 +4,46 @@
  */
 import { type FileHandle, open, realpath, rename, rm, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { type Chunks, locateSink } from '../../connectors/index.ts';
-import { isFault } from '../../core/index.ts';
-import type { JobSink, SinkRef } from '../../job/index.ts';
+import { type Chunks, claimDestination, locateSink, readEarlier } from '../../connectors/index.ts';
+import { failpoint, isFault } from '../../core/index.ts';
+import type { WritableFiles } from '../../hydfs/index.ts';
+import { isPipe, isUpsert, type JobSink, type SinkRef } from '../../job/index.ts';
 import type { Disk } from '../../storage/index.ts';
 import { destinationFault, writeFault } from './destination-fault.ts';
+import { isSnapshot, type OutputFile, SNAPSHOT_MS } from './file-destination.ts';
+import { markExported } from './markers.ts';
 
 const MODE_BITS = 0o7777;
+
+export interface LocalOptions {
+  readonly fs: WritableFiles;
+  readonly output: JobSink;
+  readonly path: string;
+  readonly disk: Pick<Disk, 'syncDir'>;
+}
+
+/** A local file that is replaced as a whole each time. A link is followed. @throws DESTINATION_UNWRITABLE */
+export async function openLocalSnapshot(options: LocalOptions): Promise<OutputFile> {
+  const { fs, output, disk } = options;
+  const path = await realpath(options.path).catch((error: NodeJS.ErrnoException) => {
+    if (error.code === 'ENOENT') return options.path;
+    throw destinationFault(options.path, error);
+  });
+  const beforeRename = async (): Promise<void> => {
+    failpoint('table.before-rename');
+    if ((await readEarlier(fs, output)).kind === 'replace') await claimDestination(fs, output);
+  };
+  // Parquet encodes the whole log each time, which is wasted on a job that will end by itself.
+  const isEndless = output.spec.sources.some(({ file, follow }) => follow || isPipe(file));
+  return {
+    earlier: { kind: 'none' },
+    delay: isUpsert(output.sink) || isEndless ? SNAPSHOT_MS : 'end-of-job',
+    write: (content) => replaceFile({ path, output, content, disk, beforeRename }),
+    async finish(isComplete) {
+      if (isComplete) await markExported(fs, output);
+    },
+  };
+}
 
 export interface Replacement {
   /** With all links resolved. */
@@ -47,7 +80,7 @@ export async function replaceFile(replacement: Replacement): Promise<void> {
 /** Removes the temporary file that a crash left beside the output of an abandoned job. */
 export async function removeTemporaryOutput(output: JobSink): Promise<void> {
   const location = locateSink(output);
-  const mayReplace = output.sink.keep === 'last' || output.sink.header !== undefined;
+  const mayReplace = isSnapshot(output.sink) || output.sink.header !== undefined;
   if (location.kind !== 'local' || !mayReplace) return;
   const path = await realpath(location.path).catch(() => location.path); // it may not be there yet
   await rm(temporaryName(path, output), { force: true });

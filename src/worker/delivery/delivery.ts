@@ -1,6 +1,6 @@
 /**
- * Passes a sink's output log to its external destination, exactly once. It runs in the first task of
- * the writing stage and has that task's epoch.
+ * Stands between the output driver and an external destination, and makes each batch arrive exactly once.
+ * It runs in the first task of the writing stage and has that task's epoch.
  *
  * Invariants
  *   D1  The delivery log is opened, which fences older attempts, before the destination is.
@@ -10,6 +10,8 @@
  *       shows that after a timeout. The exception is a destination that `allowsDuplicates`.
  *   D4  Rejected results are logged, then written as dead letters, and only then left out.
  *   D5  The output log is trimmed only behind what the delivery log says has arrived.
+ *   D6  A destination that commits its progress gets a source transaction in one append. If it rejects that
+ *       without naming a culprit, all results of the transaction are rejected.
  */
 import {
   asRetryable,
@@ -21,19 +23,21 @@ import {
   type DeliveryBatch,
   type Destination,
   failed,
+  type LogBatch,
   Outage,
+  OutputDriver,
   REASON_CHARS_MAX,
   RejectedRecords,
-  type Rejection,
   type ResultBlock,
+  TRANSACTION_BYTES_MAX,
 } from '../../connectors/index.ts';
-import { assert, failpoint, orAborted, sleep, truncate } from '../../core/index.ts';
+import { assert, failpoint, truncate } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
-import { type JobSink, logFormat, outputFileName } from '../../job/index.ts';
+import { type JobSink, type JobWarning, outputFileName } from '../../job/index.ts';
 import { textOfBytes } from '../../kernels/index.ts';
+import { storeWarnings } from '../tasks/store-warnings.ts';
 import { BatchSize } from './batch-size.ts';
-import type { DeliveryLog } from './delivery-log.ts';
-import { Undelivered } from './undelivered.ts';
+import type { DeliveryLog, DeliveryState } from './delivery-log.ts';
 
 /** Rejections that one log entry holds. */
 const REJECTIONS_MAX = 2000;
@@ -54,14 +58,12 @@ export interface DeliveryOptions {
 }
 
 export class Delivery {
+  /** Hurried and flushed by the task. */
+  readonly driver: OutputDriver;
   readonly #options: DeliveryOptions;
   readonly #log: DeliveryLog;
-  readonly #undelivered: Undelivered;
   readonly #letters: RejectedRecords;
   readonly #outage: Outage;
-  #mode: 'batching' | 'hurrying' | 'flushing' = 'batching';
-  /** Ends the current wait for results. */
-  #wake = new AbortController();
   readonly #size: BatchSize;
   /** How often the pending batch has timed out. */
   #timeouts = 0;
@@ -70,41 +72,24 @@ export class Delivery {
   constructor(options: DeliveryOptions) {
     const { output, bound, limits, epoch, deliveryLog, fs, host, signal } = options;
     const { clock } = host;
+    const from = { ...deliveryLog.state, offset: deliveryLog.state.delivered };
+    this.driver = new OutputDriver({ fs, output, from, countsResults: true, clock, signal });
     this.#options = options;
     this.#log = deliveryLog;
-    this.#undelivered = new Undelivered(
-      fs,
-      { name: outputFileName(output), format: logFormat(output) },
-      { ...deliveryLog.state, offset: deliveryLog.state.delivered },
-      signal,
-    );
     const writer = { job: output.id, id: bound.id, epoch };
     this.#letters = new RejectedRecords({ fs, clock, stage: 'sink', ...writer });
     this.#outage = new Outage({ ...host, url: bound.endpoint.url, signal });
     this.#size = new BatchSize(limits.records);
   }
 
-  /** Makes `run` resolve once the output log, as it is by then, has been delivered. */
-  flush(): void {
-    this.#mode = 'flushing';
-    this.#wake.abort();
-  }
-
-  /** From now on, no batch waits for more results. */
-  hurry(): void {
-    if (this.#mode !== 'batching') return;
-    this.#mode = 'hurrying';
-    this.#wake.abort();
-  }
-
-  /** Delivers until it is flushed, through any outage. @throws FENCED, CONNECTOR_FAILED, CONNECTOR_STALLED */
+  /** Delivers until the driver is flushed, through any outage. @throws FENCED, CONNECTOR_FAILED, CONNECTOR_STALLED */
   async run(): Promise<void> {
     try {
-      await this.#undelivered.reach(this.#log.state.pending ?? 0);
-      await this.#writeLetters();
+      const batch = await this.#pendingBatch();
+      if (batch !== null) await this.#writeLetters(batch.block());
       await this.#deliverThroughOutages();
     } finally {
-      await this.#undelivered.close();
+      await this.driver.close();
     }
   }
 
@@ -136,22 +121,39 @@ export class Delivery {
 
   async #deliverTo(destination: Destination): Promise<void> {
     await this.#recover(destination.delivered);
+    const batch = await this.#pendingBatch();
+    if (batch === null) this.#outage.end();
+    else if (this.#shouldSplit(destination)) await this.#split(destination, batch, 'timeout');
+    const [log, size, { limits }] = [this.#log, this.#size, this.#options];
+    await this.driver.run({
+      get delivered() {
+        return log.state.delivered;
+      },
+      get pending() {
+        return log.state.pending;
+      },
+      get limits() {
+        return { ...limits, records: size.records };
+      },
+      append: async (next) => {
+        await this.#append(destination, next);
+        this.#outage.end();
+      },
+    });
+    await destination.confirm?.(log.state.delivered);
+  }
+
+  async #pendingBatch(): Promise<LogBatch | null> {
     const { pending } = this.#log.state;
-    if (pending === null) this.#outage.end();
-    else if (this.#shouldSplit(destination)) await this.#split(pending, 'timeout');
-    for (;;) {
-      const to = this.#log.state.pending ?? (await this.#nextBatch());
-      if (to === null) return destination.confirm?.(this.#log.state.delivered);
-      await this.#append(destination, to);
-      this.#outage.end();
-    }
+    return pending === null ? null : this.driver.batchTo(pending);
   }
 
   /** D2. */
   async #recover(held: number | null): Promise<void> {
-    const { delivered, pending } = this.#log.state;
+    const { delivered } = this.#log.state;
     if (held === null || held === delivered) return;
-    if (held === pending) return this.#arrived(pending);
+    const batch = await this.#pendingBatch();
+    if (held === batch?.to) return this.#arrived(batch, batch.block().count);
     await this.#log.write({}); // a successor may have got further: then this throws FENCED
     throw failed(
       this.#options.bound.endpoint,
@@ -165,78 +167,51 @@ export class Delivery {
     return allowsDuplicates && this.#timeouts >= TIMEOUTS_BEFORE_DUPLICATES;
   }
 
-  /** Replaces the pending batch, which ends at `to`, with its first half. A single record stays. */
-  async #split(to: number, why: 'rejection' | 'timeout'): Promise<void> {
-    const count = this.#undelivered.countBefore(to);
+  /** Replaces the pending batch with its first half. False if it cannot be divided (D6). */
+  async #split(
+    destination: Destination,
+    batch: LogBatch,
+    why: 'rejection' | 'timeout',
+  ): Promise<boolean> {
+    const { count } = batch.block();
+    const pending = halfOf(batch, count, destination);
     this.#timeouts = 0;
-    if (count === 1) return;
+    if (pending === null) return false;
     this.#size.halve(count, why);
-    const bytes = to - this.#log.state.delivered;
-    await this.#log.write({
-      pending: this.#undelivered.cutAnywhere({ bytes, records: this.#size.records }),
-    });
+    await this.#log.write({ pending });
+    return true;
   }
 
-  /** Waits for results, and logs the next batch; null when delivery is flushed. */
-  async #nextBatch(): Promise<number | null> {
-    const { limits, host, signal } = this.#options;
-    let deadline: number | null = null;
-    for (;;) {
-      signal.throwIfAborted();
-      const mode = this.#mode;
-      this.#wake = new AbortController();
-      const wanted = { bytes: limits.bytes, records: this.#size.records };
-      await this.#undelivered.fill(wanted);
-      const isFull = this.#undelivered.isFull(wanted);
-      const isEmpty = this.#undelivered.cut(wanted) === null;
-      if (!isEmpty) deadline ??= host.clock.now() + limits.waitMs;
-      const left = deadline === null ? null : deadline - host.clock.now();
-      const isDue = left !== null && (left <= 0 || mode === 'hurrying');
-      if (isFull || isDue || mode === 'flushing') {
-        const pending = this.#undelivered.cut(wanted) ?? this.#undelivered.cutAnywhere(wanted);
-        if (pending !== null) await this.#log.write({ pending });
-        return pending;
-      }
-      await this.#moreOutput(left);
-    }
-  }
-
-  /** Resolves when the output log grows, when the mode changes, at the end of the attempt, or after `ms`. */
-  async #moreOutput(ms: number | null): Promise<void> {
-    const { host, signal: attempt } = this.#options;
-    const done = new AbortController();
-    const late = ms === null ? [] : [sleep(host.clock, ms, done.signal)];
-    const event = Promise.race([this.#undelivered.more(), ...late]);
-    try {
-      await orAborted(orAborted(event, this.#wake.signal), attempt);
-    } finally {
-      done.abort();
-    }
-  }
-
-  async #append(destination: Destination, to: number): Promise<void> {
-    const from = this.#log.state.delivered;
-    const lines = this.#undelivered.before(to);
-    const batch = this.#batchOf(lines, from, to);
+  async #append(destination: Destination, next: LogBatch): Promise<void> {
+    if (this.#log.state.pending === null) await this.#log.write({ pending: next.to }); // D2
+    const block = next.block();
+    const batch = this.#withoutSkipped(next, block);
     this.#options.signal.throwIfAborted();
     failpoint('delivery.before-append');
     const rejections = await destination.append(batch).catch((error: unknown) => {
       if (asRetryable(error)?.kind === 'timeout') this.#timeouts += 1;
       // The next try is smaller, and a batch can be halved only so often.
-      if (lines.count > 1 && this.#shouldSplit(destination)) this.#outage.restart();
+      const canSplit = halfOf(next, block.count, destination) !== null;
+      if (canSplit && this.#shouldSplit(destination)) this.#outage.restart();
       throw error;
     });
     failpoint('delivery.appended-not-logged');
-    if (rejections.length === 0) return this.#arrived(to);
-    const numbers = this.#numbersIn(lines);
+    if (rejections.length === 0) return this.#arrived(next, block.count);
+    const numbers = this.#numbersIn(block);
     assert(numbers.length > 0, 'a destination accepts an empty batch');
-    const known = numbers.length === 1 ? rejections : rejections.filter((r) => r.index !== null);
-    return known.length > 0 ? this.#reject(known, numbers) : this.#split(to, 'rejection');
+    const known = rejections.flatMap(({ index, reason }) =>
+      index === null ? [] : [{ result: numbers[index], reason }],
+    );
+    if (known.length > 0) return this.#reject(known, block);
+    if (numbers.length > 1 && (await this.#split(destination, next, 'rejection'))) return;
+    const why = numbers.length > 1 ? 'its whole transaction was rejected: ' : ''; // D6
+    const all = numbers.map((result) => ({ result, reason: why + rejections[0].reason }));
+    return this.#reject(all, block);
   }
 
-  #batchOf(lines: ResultBlock, from: number, to: number): DeliveryBatch {
+  #withoutSkipped({ from, to }: LogBatch, all: ResultBlock): DeliveryBatch {
     const { skipped, results } = this.#log.state;
-    const block = lines.without(new Set(skipped.map((number) => number - results)));
+    const block = all.without(new Set(skipped.map((number) => number - results)));
     let records: Buffer[] | null = null;
     return {
       from,
@@ -257,8 +232,8 @@ export class Delivery {
   }
 
   /** D4. */
-  async #reject(rejections: readonly Rejection[], numbers: readonly number[]): Promise<void> {
-    const reasons = new Map(rejections.map(({ index, reason }) => [numbers[index ?? 0], reason]));
+  async #reject(rejections: DeliveryState['letters'], block: ResultBlock): Promise<void> {
+    const reasons = new Map(rejections.map(({ result, reason }) => [result, reason]));
     const all = [...reasons].map(([result, reason]) => {
       assert(result !== undefined, 'a rejection names a record of its batch');
       return { result, reason: truncate(reason, REASON_CHARS_MAX) };
@@ -272,29 +247,31 @@ export class Delivery {
         letters,
       });
       failpoint('delivery.rejected-not-written');
-      await this.#writeLetters();
+      await this.#writeLetters(block);
     }
   }
 
-  async #writeLetters(): Promise<void> {
-    const { letters, rejected, pending, results } = this.#log.state;
-    if (letters.length === 0 || pending === null) return;
-    const lines = this.#undelivered.before(pending);
+  /** @param block the pending batch */
+  async #writeLetters(block: ResultBlock): Promise<void> {
+    const { letters, rejected, results } = this.#log.state;
+    if (letters.length === 0) return;
     const { url } = this.#options.bound.endpoint;
     const records = letters.map(({ result, reason }) => {
-      const value = textOfBytes(lines.at(result - results));
+      const value = textOfBytes(block.at(result - results));
       return { id: `${url}:${result}`, value, reason };
     });
     await this.#letters.write(records, rejected);
     await this.#log.write({ letters: [] });
   }
 
-  async #arrived(to: number): Promise<void> {
-    const { fs, output } = this.#options;
-    const count = this.#undelivered.countBefore(to);
+  async #arrived({ to, end }: LogBatch, count: number): Promise<void> {
+    const { fs, output, bound } = this.#options;
+    const { types, inTransaction } = end;
+    if (inTransaction === true && this.#log.state.inTransaction !== true) {
+      await storeWarnings(fs, output.id, [partialTransactionWarning(bound.endpoint.url)]);
+    }
     const results = this.#log.state.results + count;
     const skipped = this.#log.state.skipped.filter((number) => number >= results);
-    const { types, inTransaction } = this.#undelivered.drop(to);
     await this.#log.write({ delivered: to, results, types, inTransaction, pending: null, skipped });
     this.#size.arrived();
     this.#timeouts = 0;
@@ -302,4 +279,16 @@ export class Delivery {
     this.#trimmedTo = to;
     await fs.trim(outputFileName(output), to); // D5
   }
+}
+
+/** The end of about the first half of a batch of `count` results; null if it cannot be divided (D6). */
+function halfOf(batch: LogBatch, count: number, { delivered }: Destination): number | null {
+  const splitsTransaction = delivered === null;
+  return count <= 1 ? null : batch.shorten(Math.ceil(count / 2), { splitsTransaction });
+}
+
+function partialTransactionWarning(url: string): JobWarning {
+  const most = `${TRANSACTION_BYTES_MAX / 1024 / 1024} MiB`;
+  const message = `${url} has received only a part of a source transaction at once, because its results exceed ${most}, the job ended in it, or the sink refused it as one request`;
+  return { topic: `partial transaction ${url}`, message };
 }

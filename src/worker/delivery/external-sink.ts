@@ -3,19 +3,22 @@
  *
  * 1. The first task runs the delivery. It finishes only when the other tasks have left their end
  *    markers and everything has been delivered, so the job ends when delivery does.
- * 2. Every task stops taking input while too much is undelivered, which bounds disk use in an outage.
+ * 2. Every task stops taking input while too much is undelivered, which bounds disk use in an outage. An open
+ *    transaction does not count, because only more input can end it.
  */
 import {
   type BatchLimits,
   type BoundSink,
   boundSink,
   DEFAULT_BATCH,
+  TRANSACTION_BYTES_MAX,
 } from '../../connectors/index.ts';
 import { isFault, processEnvironment, sleep } from '../../core/index.ts';
 import { lengthOf } from '../../hydfs/index.ts';
 import {
   isLastStage,
   isPipe,
+  isUpsert,
   type JobSink,
   outputFileName,
   readRetries,
@@ -96,7 +99,7 @@ export class ExternalSink {
 
   /** The same for a pause, which delivers what the output log has, for as long as the pause may take. */
   pause(): boolean {
-    this.#delivery?.hurry();
+    this.#delivery?.driver.hurry();
     if (this.#pause === 'ahead') this.#pause = 'begun';
     return this.#delivery === null || this.#pause === 'done';
   }
@@ -136,15 +139,18 @@ export class ExternalSink {
     const { fs, clock } = this.#context.services;
     const { signal } = this.#stop;
     const most = BACKLOG_BYTES + 2 * this.#limits.bytes;
+    // Only the first task knows whether a transaction is open.
+    const unseen = isUpsert(this.#output.sink) ? TRANSACTION_BYTES_MAX : 0;
     for (let delivered = 0; !signal.aborted; await sleep(clock, BACKLOG_MS, signal)) {
       const isPausing = this.#pause === 'begun';
       const { length } = await fs.stat(outputFileName(this.#output));
       if (this.#log !== null) delivered = this.#log.state.delivered;
       else if (length - delivered > most) ({ delivered } = await readDelivery(fs, this.#output));
-      const isBacklogged = length - delivered > most;
+      const waiting = length - delivered - (this.#delivery?.driver.openBytes ?? unseen);
+      const isBacklogged = waiting > most;
       const hasChanged = isBacklogged !== this.isBacklogged;
       this.isBacklogged = isBacklogged;
-      if (isPausing && length <= delivered) this.#pause = 'done';
+      if (isPausing && waiting <= 0) this.#pause = 'done';
       if (hasChanged || isPausing) this.#events.progressed();
     }
   }
@@ -164,7 +170,7 @@ export class ExternalSink {
           signal.throwIfAborted();
         }
       }
-      this.#delivery.flush();
+      this.#delivery.driver.flush({ isComplete: true });
       await this.#delivered;
     }
     this.#end = 'done';

@@ -5,6 +5,7 @@ import test from 'ava';
 import { OutputSchema } from '../../../src/connectors/parquet/output-schema.ts';
 import { ParquetEncoder } from '../../../src/connectors/parquet/parquet-encoder.ts';
 import { type Fields, fieldsOf } from '../../../src/connectors/parquet/record-fields.ts';
+import { resultBlocks } from '../../../src/connectors/result-reader.ts';
 import type { SinkSpec } from '../../../src/job/index.ts';
 import { testUnless } from '../../helpers/skip.ts';
 import { tmpDir } from '../../helpers/tmp-dir.ts';
@@ -128,7 +129,12 @@ async function write(
   const encoder = new ParquetEncoder({ ...SINK, ...sink });
   await writeFile(
     path,
-    encoder.file(() => lines.map((line) => Buffer.from(`${line}\n`))),
+    encoder.file(() =>
+      resultBlocks(
+        lines.map((line) => Buffer.from(`${line}\n`)),
+        'plain',
+      ),
+    ),
   );
   return encoder.warnings().map(({ message }) => message);
 }

@@ -1,7 +1,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
-import { encodeAll, resultEncoder } from '../../../src/connectors/index.ts';
+import { encodeRows, resultEncoder } from '../../../src/connectors/results/result-encoder.ts';
 import { LatestLines } from '../../../src/kernels/index.ts';
 import { fitToEarlierCsv } from '../../../src/node/results/append-to-csv.ts';
 import { sinkOf } from '../../helpers/only-sink.ts';
@@ -33,6 +33,6 @@ test('a `keep: last` table of data format 2 is continued with the same rows', as
       left: null,
     },
   );
-  const rows = encodeAll(resultEncoder(fitted), () => destination.table?.pieces() ?? []);
+  const rows = encodeRows(resultEncoder(fitted), destination.table?.pieces() ?? []);
   t.is(Buffer.concat(await Array.fromAsync(rows)).toString(), csv);
 });

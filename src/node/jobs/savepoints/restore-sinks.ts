@@ -2,10 +2,11 @@
  * What a job that starts from a savepoint does with the results that its sinks already have.
  *
  * 1. A file that has the length that it had at the savepoint is continued. One of another length is refused.
- * 2. A file whose results are in the savepoint is written again as a whole.
+ * 2. A file whose results are in the savepoint is written again as a whole. In HyDFS, it takes the place of what the
+ *    saved job, or an unfinished one after it, has written.
  * 3. An external system is refused if the newest job of this name has sent it results since the savepoint.
  */
-import { destinationFileName, locateSink } from '../../../connectors/index.ts';
+import { destinationFileName, locateSink, readEarlier } from '../../../connectors/index.ts';
 import { fault } from '../../../core/index.ts';
 import type { FileSystem } from '../../../hydfs/index.ts';
 import {
@@ -20,8 +21,11 @@ import {
   type AcceptedDestination,
   acceptDestination,
   isMadeBy,
+  sinkWithFileOf,
 } from '../../results/accept-destination.ts';
+import { publishedName } from '../../results/hydfs-file.ts';
 import { readLeft } from '../../results/left-results.ts';
+import { isExported } from '../../results/markers.ts';
 import { findDestination } from '../checks.ts';
 import type { SavedSink, SavepointHeader } from './savepoint-file.ts';
 
@@ -114,12 +118,12 @@ async function acceptSink(
   saved: SavedSink | null,
 ): Promise<Omit<RestoredSink, 'continues'>> {
   const left = (newest && (await readLeft(fs, newest.id))) ?? [];
-  const accept = async (again: SinkAgain) => ({
+  const accept = async (again: SinkAgain, dropped: JobPlan | null = null) => ({
     destination: await acceptDestination({
       fs,
       output,
       again,
-      dropped: null,
+      dropped,
       finished: null,
       left,
     }),
@@ -142,6 +146,14 @@ async function acceptSink(
   const isRewritten =
     saved !== null && isCarried(saved) && location.kind === 'local' && newest?.id === header.job;
   if (overwrite || isRewritten) return accept('replace');
+  const writer = saved !== null && isCarried(saved) ? sinkWithFileOf(newest, output) : null;
+  const name = writer === null ? null : publishedName(writer);
+  if (writer !== null && name !== null && !isDirect) {
+    const isDropped = writer.id === header.job || !(await isExported(fs, writer));
+    const before = await readEarlier(fs, writer);
+    if (isDropped && before.kind === 'append' && keep === 'all') return accept('append', newest);
+    if (isDropped && (await isMadeBy(fs, name, writer.id))) return accept('replace');
+  }
   if (saved?.kind === 'file' && found.length !== saved.bytes) {
     const cut = found.length > saved.bytes && location.kind === 'local';
     throw refused(

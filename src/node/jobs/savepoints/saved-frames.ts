@@ -23,7 +23,7 @@ import {
 } from '../../../job/index.ts';
 import { encodeCbor } from '../../../wire/index.ts';
 import { arrivedStates, storedState } from '../../../worker/index.ts';
-import { publishedName } from '../../results/publish.ts';
+import { publishedName } from '../../results/hydfs-file.ts';
 import type { Cut } from './cut.ts';
 import type { SavedSink, SavepointFrame, SavepointHeader } from './savepoint-file.ts';
 

@@ -201,7 +201,8 @@ class Taking {
 
   /** No run is writing the local files of the job. */
   async #export(): Promise<void> {
-    const results = await openResults(this.#options.fs, this.#plan, this.#options.clock);
+    const { fs, clock } = this.#options;
+    const results = await openResults({ fs, plan: this.#plan, clock });
     await closingAfter(
       () => results.close(),
       () => results.finish(false),

@@ -13,8 +13,10 @@ import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import type { FileSystem } from '../../../src/hydfs/index.ts';
 import { type JobPlan, type JobSink, outputFileName, planJob } from '../../../src/job/index.ts';
-import { isExported } from '../../../src/node/results/export.ts';
-import { TableExport } from '../../../src/node/results/table-export.ts';
+import { FileDestination } from '../../../src/node/results/file-destination.ts';
+import { isExported } from '../../../src/node/results/markers.ts';
+import { openLocalSnapshot } from '../../../src/node/results/replace-file.ts';
+import { nodeDisk } from '../../../src/storage/index.ts';
 import { sinkOf } from '../../helpers/only-sink.ts';
 import { until } from '../../helpers/poll.ts';
 import { tmpDir } from '../../helpers/tmp-dir.ts';
@@ -48,11 +50,30 @@ async function open(t: ExecutionContext): Promise<Exported> {
   return { fs, plan, output: sinkOf(plan), clock: new ManualClock(), dir, path, append };
 }
 
+async function openTable(exported: Exported): Promise<FileDestination> {
+  const file = await openLocalSnapshot({ ...exported, disk: nodeDisk });
+  return new FileDestination({ ...exported, file });
+}
+
+test('a table loses deleted and truncated lines, and never shows a part of a transaction', async (t) => {
+  const exported = await open(t);
+  const { path, append } = exported;
+  const tableAfter = async (changes: string, isComplete: boolean): Promise<string> => {
+    await append(changes);
+    await (await openTable(exported)).finish(isComplete);
+    return readFileSync(path, 'utf8');
+  };
+  t.is(await tableAfter('a\t1\nb\t2\n\\Da\t{}\n', false), '2\n');
+  t.is(await tableAfter('\\B\n\\X\nc\t3\n', false), '2\n');
+  t.is(await tableAfter('d\t4\n\\E\n', false), '3\n4\n');
+  t.is(await tableAfter('\\X\n', true), '');
+});
+
 test('a table is renewed as a whole while its job runs, and complete at its end', async (t) => {
   const exported = await open(t);
   const { fs, plan, clock, path, dir, append } = exported;
   const broken = (error: unknown): void => t.fail(String(error));
-  const table = await TableExport.open(exported);
+  const table = await openTable(exported);
   table.start(broken);
   await append('b\tb: 1\na\ta: 1\n');
   await until(() => clock.waiting === 1, { what: 'a table that is due' });
@@ -86,7 +107,7 @@ test('another process makes the same table from the log, whatever the one before
   await append('b\t1\na\t2\n');
   writeFileSync(join(dir, `.rainstorm-${plan.id}`), 'half a table, and the process is dead');
   writeFileSync(path, 'anything');
-  await (await TableExport.open(exported)).finish(true);
+  await (await openTable(exported)).finish(true);
   t.is(readFileSync(path, 'utf8'), '2\n1\n');
   t.deepEqual(readdirSync(dir), ['table']);
 });
@@ -99,7 +120,7 @@ test('the file behind a link is renewed, and keeps its mode', async (t) => {
   chmodSync(real, 0o640);
   symlinkSync('big/real', exported.path);
   await exported.append('a\t1\n');
-  await (await TableExport.open(exported)).finish(true);
+  await (await openTable(exported)).finish(true);
   t.is(readFileSync(real, 'utf8'), '1\n');
   t.is(readlinkSync(exported.path), 'big/real');
   t.is(statSync(real).mode & 0o777, 0o640);
@@ -108,6 +129,6 @@ test('the file behind a link is renewed, and keeps its mode', async (t) => {
 test('a job that gave nothing and has not ended leaves the table that is there', async (t) => {
   const exported = await open(t);
   writeFileSync(exported.path, 'yesterday\n');
-  await (await TableExport.open(exported)).finish(false);
+  await (await openTable(exported)).finish(false);
   t.is(readFileSync(exported.path, 'utf8'), 'yesterday\n');
 });

@@ -11,15 +11,29 @@ import {
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { leftBy, storeEarlier } from '../../../src/connectors/index.ts';
+import { systemClock } from '../../../src/core/index.ts';
 import type { LocalFileSystem } from '../../../src/hydfs/index.ts';
-import { outputFileName, planJob } from '../../../src/job/index.ts';
-import { Exporter, isExported } from '../../../src/node/results/export.ts';
+import { type JobSink, outputFileName, planJob } from '../../../src/job/index.ts';
+import { FileDestination } from '../../../src/node/results/file-destination.ts';
+import { LocalFile } from '../../../src/node/results/local-file.ts';
+import { isExported } from '../../../src/node/results/markers.ts';
+import { type Disk, nodeDisk } from '../../../src/storage/index.ts';
 import { sinkOf } from '../../helpers/only-sink.ts';
 import { tmpDir } from '../../helpers/tmp-dir.ts';
 import { openFiles, simDisk } from '../../hydfs/helpers.ts';
 import { specOf } from '../../leader/helpers/specs.ts';
 
 const plan = planJob('0af3', specOf(1, [1]));
+
+async function openFile(
+  fs: LocalFileSystem,
+  output: JobSink,
+  path: string,
+  disk: Pick<Disk, 'syncDir'> = nodeDisk,
+): Promise<FileDestination> {
+  const file = await LocalFile.open({ fs, output, path, disk });
+  return new FileDestination({ fs, output, file, clock: systemClock });
+}
 
 async function filesWithOutput(t: ExecutionContext): Promise<LocalFileSystem> {
   const files = await openFiles(simDisk().mount());
@@ -40,7 +54,7 @@ test('the folder of a local destination is synced, with the file in it, before t
     t.false(await isExported(files, sinkOf(plan)));
     synced.push(path);
   };
-  const exporter = await Exporter.open(files, sinkOf(plan), join(dir, 'link'), { syncDir });
+  const exporter = await openFile(files, sinkOf(plan), join(dir, 'link'), { syncDir });
   t.deepEqual(synced, [join(dir, 'real')]);
   await exporter.finish(true);
   t.true(await isExported(files, sinkOf(plan)));
@@ -50,7 +64,7 @@ test('the folder of a local destination is synced, with the file in it, before t
 test('a local destination whose folder cannot be synced is refused, and nothing is marked', async (t) => {
   const files = await filesWithOutput(t);
   const syncDir = (): Promise<void> => Promise.reject(new Error('EIO'));
-  const opening = Exporter.open(files, sinkOf(plan), join(tmpDir(t), 'out'), { syncDir });
+  const opening = openFile(files, sinkOf(plan), join(tmpDir(t), 'out'), { syncDir });
   await t.throwsAsync(opening, { code: 'DESTINATION_UNWRITABLE' });
   t.false(await isExported(files, sinkOf(plan)));
 });
@@ -66,11 +80,11 @@ for (const [how, edit] of Object.entries(edits)) {
   test(`a local destination that was ${how} before it was marked comes out right`, async (t) => {
     const files = await filesWithOutput(t);
     const out = join(tmpDir(t), 'out');
-    await (await Exporter.open(files, sinkOf(plan), out)).finish(false);
+    await (await openFile(files, sinkOf(plan), out)).finish(false);
     t.is(readFileSync(out, 'utf8'), 'k: v\n');
     edit(out);
     await files.append(outputFileName(sinkOf(plan)), Buffer.from('l: w\n'));
-    await (await Exporter.open(files, sinkOf(plan), out)).finish(true);
+    await (await openFile(files, sinkOf(plan), out)).finish(true);
     t.is(readFileSync(out, 'utf8'), 'k: v\nl: w\n');
   });
 }
@@ -82,11 +96,11 @@ test('results that are to be replaced stay until there is something in their pla
   writeFileSync(out, 'yesterday, in more bytes than today\n');
   await storeEarlier(files, sinkOf(plan), { kind: 'replace' });
   await files.create(outputFileName(sinkOf(plan)));
-  await (await Exporter.open(files, sinkOf(plan), out)).finish(false);
+  await (await openFile(files, sinkOf(plan), out)).finish(false);
   t.is(readFileSync(out, 'utf8'), 'yesterday, in more bytes than today\n');
   t.deepEqual(await leftBy(files, sinkOf(plan)), { kind: 'replace' });
   await files.append(outputFileName(sinkOf(plan)), Buffer.from('today\n'));
-  await (await Exporter.open(files, sinkOf(plan), out)).finish(false);
+  await (await openFile(files, sinkOf(plan), out)).finish(false);
   t.is(readFileSync(out, 'utf8'), 'today\n');
   t.deepEqual(await leftBy(files, sinkOf(plan)), { kind: 'none' });
 });
@@ -97,7 +111,7 @@ test('a job that ends without results leaves an empty file, not the results befo
   const out = join(tmpDir(t), 'out');
   writeFileSync(out, 'yesterday\n');
   await files.create(outputFileName(sinkOf(plan)));
-  await (await Exporter.open(files, sinkOf(plan), out)).finish(true);
+  await (await openFile(files, sinkOf(plan), out)).finish(true);
   t.is(readFileSync(out, 'utf8'), '');
 });
 
@@ -108,12 +122,12 @@ test('a table has one header, whatever a crash has left, and none behind earlier
   const out = join(tmpDir(t), 'out');
   for (const torn of ['', 'k,', 'k,"a ""b"""\nk: ', 'k: v\n', 'k,"a ""b"""\nk: v\nmore']) {
     writeFileSync(out, torn);
-    await (await Exporter.open(files, sinkOf(table), out)).finish(false);
+    await (await openFile(files, sinkOf(table), out)).finish(false);
     t.is(readFileSync(out, 'utf8'), 'k,"a ""b"""\nk: v\n', JSON.stringify(torn));
   }
   const { length } = readFileSync(out);
   await storeEarlier(files, sinkOf(plan), { kind: 'append', length, endsLine: true });
-  await (await Exporter.open(files, sinkOf(table), out)).finish(true);
+  await (await openFile(files, sinkOf(table), out)).finish(true);
   t.is(readFileSync(out, 'utf8'), 'k,"a ""b"""\nk: v\nk: v\n');
 });
 
@@ -131,10 +145,10 @@ test('an append begins at the same byte always, whatever a crash has left behind
     await storeEarlier(files, sinkOf(other), { kind: 'append', length: before.length, endsLine });
     for (const torn of ['', '\n', 'k: v', 'k: v\nk\0\0\0', '\nk: v\nk: w\nmore than there is']) {
       writeFileSync(out, before + torn);
-      await (await Exporter.open(files, sinkOf(other), out)).finish(true);
+      await (await openFile(files, sinkOf(other), out)).finish(true);
       t.is(readFileSync(out, 'utf8'), 'one\nk: v\nk: w\n', JSON.stringify(torn));
     }
     writeFileSync(out, 'o');
-    await t.throwsAsync(Exporter.open(files, sinkOf(other), out), { code: 'DESTINATION_CUT' });
+    await t.throwsAsync(openFile(files, sinkOf(other), out), { code: 'DESTINATION_CUT' });
   }
 });

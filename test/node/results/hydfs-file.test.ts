@@ -1,10 +1,10 @@
 import test, { type ExecutionContext } from 'ava';
 import { storeEarlier } from '../../../src/connectors/index.ts';
-import { between, type Random, seededRandom } from '../../../src/core/index.ts';
+import { between, type Random, seededRandom, systemClock } from '../../../src/core/index.ts';
 import type { FileSystem } from '../../../src/hydfs/index.ts';
 import { type JobPlan, outputFileName, planJob, type SinkSpec } from '../../../src/job/index.ts';
-import { isExported } from '../../../src/node/results/export.ts';
-import { publishResults } from '../../../src/node/results/publish.ts';
+import { isExported } from '../../../src/node/results/markers.ts';
+import { openResults } from '../../../src/node/results/open-results.ts';
 import { sinkOf } from '../../helpers/only-sink.ts';
 import { openFiles, simDisk } from '../../hydfs/helpers.ts';
 import { specOf } from '../../leader/helpers/specs.ts';
@@ -33,6 +33,10 @@ async function text(fs: FileSystem): Promise<string> {
   const pieces: Uint8Array[] = [];
   for await (const piece of fs.read(NAME)) pieces.push(piece);
   return Buffer.concat(pieces).toString();
+}
+
+async function publishResults(fs: FileSystem, plan: JobPlan, term: number): Promise<void> {
+  await (await openResults({ fs, plan, term, clock: systemClock })).finish(true);
 }
 
 /** `fs` for somebody who dies before or behind one of his next appends. */

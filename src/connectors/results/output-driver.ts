@@ -1,0 +1,225 @@
+/**
+ * Follows a sink's output log and passes it to a destination, one batch at a time. Every sink is written this way,
+ * except a HyDFS file that is the log itself.
+ *
+ *   const driver = new OutputDriver({ fs, output, from: { offset: 0 }, clock, signal });
+ *   const running = driver.run(destination);
+ *   driver.flush({ isComplete: true });      // the job has ended
+ *   await running;
+ *
+ * 1. Batches are consecutive, and each starts where the destination says that it is.
+ * 2. A batch ends between two transactions. The exceptions are a transaction of more than `TRANSACTION_BYTES_MAX`,
+ *    and one that the job has ended in.
+ * 3. One call to the destination is in progress at a time, so the log is read no faster than it is taken.
+ */
+import { type Clock, isFault, orAborted, sleep } from '../../core/index.ts';
+import { lengthOf, type WritableFiles } from '../../hydfs/index.ts';
+import { type JobSink, logFormat } from '../../job/index.ts';
+import type { BatchLimits } from '../destination.ts';
+import { destinationFileName } from '../locations.ts';
+import type { ResultBlock } from '../result-block.ts';
+import { type LogPosition, ResultReader } from '../result-reader.ts';
+
+/** A batch is held in memory several times over. */
+export const TRANSACTION_BYTES_MAX = 64 * 1024 * 1024;
+/** Between two looks for a log that the writing stage has not created yet. */
+const MISSING_LOG_MS = 500;
+
+export type LogFiles = Pick<WritableFiles, 'stat' | 'read' | 'tail'>;
+
+/** A destination that knows its place in the log. `worker/delivery` makes one of an external `Destination`. */
+export interface LogDestination {
+  /** The offset up to which the log has arrived. */
+  readonly delivered: number;
+  readonly limits: BatchLimits;
+  /** The end of the next batch, if the destination has fixed it. */
+  readonly pending?: number | null;
+  /** When to call `refresh`, even if no results come; null for never. */
+  readonly refreshAt?: number | null;
+  /** Advances `delivered` to the end of the batch, or leaves it where it is. */
+  append(batch: LogBatch): Promise<void>;
+  refresh?(): Promise<void>;
+}
+
+/** A range of the log. Valid until the destination has taken it. */
+export interface LogBatch {
+  readonly from: number;
+  readonly to: number;
+  /** Where another driver can continue after this batch. */
+  readonly end: LogPosition;
+  /** The lines of the log, with their keys and control lines. */
+  bytes(): Buffer;
+  /** Only if the driver `countsResults`. */
+  block(): ResultBlock;
+  /** The end of a shorter batch, with at most so many results if it can; null if there is none. */
+  shorten(records: number, options: { readonly splitsTransaction: boolean }): number | null;
+}
+
+export interface OutputDriverOptions {
+  readonly fs: LogFiles;
+  readonly output: JobSink;
+  readonly from: LogPosition;
+  /** False saves finding each line of a plain log. Limits then count the log's appends as records. */
+  readonly countsResults: boolean;
+  readonly clock: Clock;
+  /** Makes `run` throw its reason. */
+  readonly signal: AbortSignal;
+}
+
+type Mode = 'batching' | 'hurrying' | 'flushing' | 'completing';
+
+export class OutputDriver {
+  readonly #options: OutputDriverOptions;
+  readonly #name: string;
+  readonly #reader: ResultReader;
+  readonly #stop = new AbortController();
+  /** One tail serves throughout: a new one would scan a segment from its start for each batch. */
+  readonly #pieces: AsyncGenerator<Uint8Array>;
+  #reading: Promise<void> | null = null;
+  #from: number;
+  #mode: Mode = 'batching';
+  /** Ends the current wait for results. */
+  #wake = new AbortController();
+
+  constructor(options: OutputDriverOptions) {
+    const { output, from, countsResults, signal } = options;
+    this.#options = options;
+    this.#name = destinationFileName(output);
+    this.#reader = new ResultReader(logFormat(output), from, { countsResults });
+    this.#from = from.offset;
+    this.#pieces = this.#follow(AbortSignal.any([signal, this.#stop.signal]));
+  }
+
+  /** The bytes that are held back because their transaction has not ended. */
+  get openBytes(): number {
+    const reader = this.#reader;
+    const isAll = reader.openBytes > 0 && reader.cut() === null;
+    return isAll ? reader.readTo - this.#from : reader.openBytes;
+  }
+
+  /** From now on, no batch waits for more results. */
+  hurry(): void {
+    if (this.#mode === 'batching') this.#enter('hurrying');
+  }
+
+  /**
+   * Makes `run` resolve once the log, as it is by then, has been passed on.
+   * @param isComplete the job has ended, so an open transaction never will
+   */
+  flush({ isComplete }: { readonly isComplete: boolean }): void {
+    this.#enter(isComplete ? 'completing' : 'flushing');
+  }
+
+  /** Runs until it is flushed. After an error it can be called again, and continues. */
+  async run(destination: LogDestination): Promise<void> {
+    for (;;) {
+      this.#drop(destination.delivered);
+      const to = destination.pending ?? (await this.#nextEnd(destination));
+      if (to === null) return;
+      await destination.append(await this.batchTo(to));
+    }
+  }
+
+  /** The next batch, if it is to end at an offset that the log has reached. */
+  async batchTo(to: number): Promise<LogBatch> {
+    const [reader, from] = [this.#reader, this.#from];
+    while (reader.readTo < to) await this.#more();
+    return {
+      from,
+      to,
+      end: reader.positionAt(to),
+      bytes: () => reader.bytesBefore(to),
+      block: () => reader.before(to),
+      shorten(records, { splitsTransaction }) {
+        const limits = { bytes: to - from, records };
+        const boundary = reader.cut(limits) ?? Number.POSITIVE_INFINITY;
+        if (boundary === to && !splitsTransaction) return null;
+        const end = boundary < to ? boundary : reader.cutAnywhere(limits);
+        return end !== null && end < to ? end : null;
+      },
+    };
+  }
+
+  async close(): Promise<void> {
+    this.#stop.abort();
+    await this.#pieces.return(undefined);
+  }
+
+  #enter(mode: Mode): void {
+    this.#mode = mode;
+    this.#wake.abort();
+  }
+
+  #drop(delivered: number): void {
+    if (delivered > this.#from) this.#reader.drop(delivered);
+    this.#from = delivered;
+  }
+
+  /** Waits for the next batch, and returns its end; null when the driver is flushed. */
+  async #nextEnd(destination: LogDestination): Promise<number | null> {
+    const { clock, signal } = this.#options;
+    let deadline = Number.POSITIVE_INFINITY;
+    for (;;) {
+      signal.throwIfAborted();
+      const { limits } = destination;
+      const mode = this.#mode;
+      const isFlushed = mode === 'flushing' || mode === 'completing';
+      this.#wake = new AbortController();
+      const refreshAt = destination.refreshAt ?? Number.POSITIVE_INFINITY;
+      if (!isFlushed && refreshAt <= clock.now()) {
+        await destination.refresh?.();
+        continue;
+      }
+      const isFull = await this.#fill(limits);
+      const to = this.#reader.cut(limits); // 2
+      if (isFull || mode === 'completing') return to ?? this.#reader.cutAnywhere();
+      if (isFlushed) return to;
+      if (to !== null) deadline = Math.min(deadline, clock.now() + limits.waitMs);
+      if (to !== null && (mode === 'hurrying' || deadline <= clock.now())) return to;
+      await this.#wait(Math.min(deadline, refreshAt) - clock.now());
+    }
+  }
+
+  /** Reads until a batch is full, and then returns true, or until the log has no more. */
+  async #fill(limits: BatchLimits): Promise<boolean> {
+    const reader = this.#reader;
+    const isFull = (): boolean => reader.isFull(limits) || reader.openBytes > TRANSACTION_BYTES_MAX;
+    const length = isFull() ? 0 : ((await lengthOf(this.#options.fs, this.#name)) ?? 0);
+    while (reader.readTo < length && !isFull()) await this.#more();
+    return isFull();
+  }
+
+  /** Resolves when the log grows, the mode changes or the signal aborts, or after `ms`. */
+  async #wait(ms: number): Promise<void> {
+    const { clock, signal } = this.#options;
+    const done = new AbortController();
+    const late = Number.isFinite(ms) ? [sleep(clock, Math.max(0, ms), done.signal)] : [];
+    try {
+      await orAborted(orAborted(Promise.race([this.#more(), ...late]), this.#wake.signal), signal);
+    } finally {
+      done.abort();
+    }
+  }
+
+  /** Resolves when more of the log has been read, however long that takes. */
+  #more(): Promise<void> {
+    this.#reading ??= this.#pieces.next().then(({ done, value }) => {
+      if (done === true) throw this.#options.signal.reason ?? this.#stop.signal.reason;
+      this.#reader.add(Buffer.from(value)); // a copy, because the piece may be a view of the file's cache
+      this.#reading = null;
+    });
+    return this.#reading;
+  }
+
+  async *#follow(signal: AbortSignal): AsyncGenerator<Uint8Array> {
+    const { fs, clock } = this.#options;
+    for (; !signal.aborted; await sleep(clock, MISSING_LOG_MS, signal)) {
+      try {
+        yield* fs.tail(this.#name, { from: this.#reader.readTo, signal });
+      } catch (error) {
+        const isAwaited = isFault(error, 'FILE_MISSING') && this.#reader.readTo === 0;
+        if (!isAwaited && !signal.aborted) throw error;
+      }
+    }
+  }
+}

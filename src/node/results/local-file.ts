@@ -1,0 +1,163 @@
+/**
+ * A local output file that grows by rows.
+ *
+ * Invariants
+ *   X1  What the file had before the job (`earlier-results.ts`) stays, and the job's bytes follow it.
+ *   X2  The file is compared with its content before anything is added. What differs (a torn write after
+ *       a power cut, results that are replaced) is cut off.
+ *   X3  The marker is made after the last byte is synced, and the file's name before any byte, so a power cut
+ *       leaves no marker without its file.
+ *   X4  When a result adds a CSV column, the job's rows are rewritten in place, and a crash in the
+ *       middle is repaired by X2. Rows of earlier runs are widened first (`earlier-csv.ts`).
+ */
+import { createReadStream } from 'node:fs';
+import { type FileHandle, open, realpath } from 'node:fs/promises';
+import { dirname } from 'node:path';
+import {
+  type Chunks,
+  claimDestination,
+  currentEarlier,
+  type EarlierResults,
+  keptLength,
+  type ResultEncoder,
+  resultEncoder,
+  widenRows,
+} from '../../connectors/index.ts';
+import { failpoint, fault, present } from '../../core/index.ts';
+import type { JobSink } from '../../job/index.ts';
+import type { Disk } from '../../storage/index.ts';
+import { destinationFault, writeFault } from './destination-fault.ts';
+import type { OutputFile } from './file-destination.ts';
+import { markExported } from './markers.ts';
+import { type LocalOptions, replaceFile } from './replace-file.ts';
+
+export class LocalFile implements OutputFile {
+  readonly delay = 0;
+  earlier: EarlierResults;
+  readonly #options: LocalOptions;
+  #handle: FileHandle;
+  /** Columns that the file has. */
+  #width: number;
+  /** Where the next row goes; null until the file has been compared (X2). */
+  #end: number | null = null;
+
+  private constructor(options: LocalOptions, handle: FileHandle, earlier: EarlierResults) {
+    this.#options = options;
+    this.#handle = handle;
+    this.earlier = earlier;
+    this.#width = resultEncoder(options.output.sink, earlier).width;
+  }
+
+  /** Creates the file if needed. @throws DESTINATION_UNWRITABLE, DESTINATION_CUT */
+  static async open(options: LocalOptions): Promise<LocalFile> {
+    const { fs, output, path, disk } = options;
+    const earlier = await currentEarlier(fs, output);
+    const size = await makeFile(path, disk).catch((error: unknown) => {
+      throw destinationFault(path, error);
+    });
+    if (earlier.kind === 'append' && size < earlier.length) {
+      throw fault('DESTINATION_CUT', { destination: path, before: earlier.length, now: size });
+    }
+    return new LocalFile(options, await open(path, 'r+'), earlier);
+  }
+
+  /** Writes only from the first difference on (X2, X4). */
+  async write(content: Chunks, encoder: ResultEncoder): Promise<void> {
+    await this.#prepareEarlier(encoder);
+    let at = keptLength(this.earlier);
+    let isSame = true;
+    for await (const chunk of content) {
+      const same: number = isSame ? await this.#commonLength(chunk, at) : 0;
+      if (isSame && same < chunk.length) await this.#handle.truncate(at + same);
+      isSame &&= same === chunk.length;
+      await this.#put(chunk.subarray(same), at + same);
+      at += chunk.length;
+      if (this.#end !== null) failpoint('export.rewriting');
+    }
+    await this.#handle.truncate(at);
+    this.#end = at;
+    this.#width = encoder.width;
+  }
+
+  async append(rows: Uint8Array): Promise<void> {
+    const at = present(this.#end, 'rows are appended to a file that has been written');
+    await this.#put(rows, at);
+    this.#end = at + rows.length;
+  }
+
+  async finish(isComplete: boolean): Promise<void> {
+    await this.#handle.sync();
+    await this.close();
+    if (isComplete) await markExported(this.#options.fs, this.#options.output); // X3
+  }
+
+  close(): Promise<void> {
+    return this.#handle.close();
+  }
+
+  async #prepareEarlier(encoder: ResultEncoder): Promise<void> {
+    const { fs, output } = this.#options;
+    const { earlier } = this;
+    if (earlier.kind === 'replace' && this.#end === null) await claimDestination(fs, output);
+    if (earlier.kind !== 'append' || earlier.length === 0) return;
+    if (encoder.width > this.#width) await this.#widenEarlier(encoder, earlier.length);
+    else if (!earlier.endsLine) await this.#put(Buffer.from('\n'), earlier.length);
+  }
+
+  /** The earlier rows exist nowhere else, so they are never rewritten in place (X4). */
+  async #widenEarlier(encoder: ResultEncoder, length: number): Promise<void> {
+    const { output, disk } = this.#options;
+    checkRelated(output, encoder, this.#width);
+    const path = await realpath(this.#options.path);
+    const rows = createReadStream(path, { end: length - 1 });
+    const content = widenRows(rows, encoder.header(), encoder.width - this.#width);
+    const beforeRename = (): void => failpoint('export.before-widen');
+    await replaceFile({ path, output, content, disk, beforeRename });
+    await this.#handle.close();
+    this.#handle = await open(path, 'r+');
+    const { size } = await this.#handle.stat();
+    this.earlier = { kind: 'append', length: size, endsLine: true, columns: encoder.columns };
+  }
+
+  /** How many bytes of `expected` the file has at `place`. */
+  async #commonLength(expected: Uint8Array, place: number): Promise<number> {
+    const buffer = Buffer.alloc(expected.length);
+    const { bytesRead } = await this.#handle.read(buffer, 0, buffer.length, place);
+    if (bytesRead === expected.length && buffer.equals(expected)) return bytesRead;
+    let same = 0;
+    while (same < bytesRead && buffer[same] === expected[same]) same++;
+    return same;
+  }
+
+  async #put(bytes: Uint8Array, place: number): Promise<void> {
+    const { path } = this.#options;
+    for (let at = 0; at < bytes.length; ) {
+      const { bytesWritten } = await this.#handle
+        .write(bytes, at, bytes.length - at, place + at)
+        .catch((error: unknown) => {
+          throw writeFault(path, error);
+        });
+      if (bytesWritten === 0) throw fault('DISK_FULL', { path });
+      at += bytesWritten;
+    }
+  }
+}
+
+/**
+ * Refuses to add columns to a file that has none of the results' fields: it holds something else.
+ * @throws DESTINATION_COLUMNS
+ */
+function checkRelated({ sink }: JobSink, { columns, fields }: ResultEncoder, width: number): void {
+  const found = columns.slice(0, width);
+  if (found.some((name) => fields.includes(name))) return;
+  const names = { found: found.join(','), columns: fields.join(',') };
+  throw fault('DESTINATION_COLUMNS', { destination: sink.file, ...names });
+}
+
+/** Makes the file unless it is there, with a name that a power cut does not take away; returns its size. */
+async function makeFile(path: string, disk: Pick<Disk, 'syncDir'>): Promise<number> {
+  const handle = await open(path, 'a+');
+  const { size } = await handle.stat().finally(() => handle.close());
+  await disk.syncDir(dirname(await realpath(path))); // `path` may be a link into another folder
+  return size;
+}
