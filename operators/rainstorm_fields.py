@@ -64,13 +64,12 @@ def text(record, name, missing=''):
 def find(record, name):
     if isinstance(name, int):
         return (list(record.values()) if isinstance(record, dict) else record)[name]
-    if isinstance(record, dict) and name in record:
-        return record[name]
-    for part in name.split('.'):
-        if not isinstance(record, dict):
-            raise KeyError(name)
-        record = record[part]
-    return record
+    while isinstance(record, dict):
+        if name in record or '.' not in name:
+            return record[name]
+        outer, name = name.split('.', 1)
+        record = record[outer]
+    raise KeyError(name)
 
 
 def compact(value):

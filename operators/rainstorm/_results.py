@@ -38,6 +38,38 @@ def text_of(result: Any, writer: JsonWriter | None = None) -> str:
     return (writer or json_writer()).text(result)
 
 
+def plain_lines(results: Sequence[Any], has_rows: bool) -> bytes | None:
+    """The lines of results that are all texts, or all dictionaries of JSON's own types; None for any others."""
+    kinds = set(map(type, results))
+    if kinds == {str}:
+        text = '\n'.join(results)
+        is_plain = text.count('\n') == len(results) - 1 and '\\n' not in text
+    elif kinds <= DICTIONARIES and not (
+        (has_rows or MISWRITTEN) and any(not FLAT.issuperset(map(type, one.values())) for one in results)
+    ):
+        text, is_plain = objects_of(results)
+    else:
+        return None
+    try:
+        return text.encode() + b'\n' if is_plain else None
+    except UnicodeEncodeError:
+        return None
+
+
+def typed_lines_of(
+    results: Sequence[Any], has_rows: bool, failed: Callable[[Exception, Any], None]
+) -> list[tuple[int, bytes, str]]:
+    """Like `lines_of`, in runs that also have the JSON text of their field types."""
+    if not results:
+        return []
+    if plain := plain_lines(results, has_rows):
+        return [(len(results), plain, '')]
+    with kept_bytecode():
+        from .formats.value_types import typed_runs
+
+    return [(*lines_of(run, has_rows, failed), types) for run, types in typed_runs(results)]
+
+
 def lines_of(results: Sequence[Any], has_rows: bool, failed: Callable[[Exception, Any], None]) -> tuple[int, bytes]:
     """How many results there are, and their lines; those without a form in JSON go to `failed`.
 
@@ -45,22 +77,11 @@ def lines_of(results: Sequence[Any], has_rows: bool, failed: Callable[[Exception
     """
     if not results:
         return 0, b''
-    kinds = set(map(type, results))
+    if plain := plain_lines(results, has_rows):
+        return len(results), plain
     has_rows = has_rows or bool(MISWRITTEN)  # these need the same care
-    if kinds == {str}:
-        text = '\n'.join(results)
-        is_plain = text.count('\n') == len(results) - 1 and '\\n' not in text
-    elif kinds <= DICTIONARIES and not (has_rows and any(not FLAT.issuperset(map(type, one.values())) for one in results)):
-        text, is_plain = objects_of(results)
-    else:
-        text, is_plain = '', False
-    if is_plain:
-        try:
-            return len(results), text.encode() + b'\n'
-        except UnicodeEncodeError:
-            pass
     lines = []
-    writer = None if kinds == {str} else json_writer()
+    writer = None if set(map(type, results)) == {str} else json_writer()
     for result in results:
         try:
             # A result has the same form whichever results it is written with.

@@ -90,9 +90,12 @@ def find(record: Any, name: str) -> Any:
     """`geo.country`: the member of that very name, otherwise `country` inside `geo`."""
     if name in record:
         return record[name]
-    for part in name.split('.'):
-        record = record[part]
-    return record
+    while '.' in name:
+        outer, name = name.split('.', 1)
+        record = record[outer]
+        if isinstance(record, dict) and name in record:
+            break
+    return record[name]
 
 
 def write_fields(loop: Loop, target: str, names: Sequence[str], is_row: bool, role: str) -> None:

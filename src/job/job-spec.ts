@@ -240,8 +240,10 @@ export interface SinkSpec {
   readonly spreadsheet?: boolean | undefined;
   /** With `parquet`: the declared types of columns, by name (`data-types.ts`). */
   readonly types?: Readonly<Record<string, string>> | undefined;
-  /** With `parquet`: the types of the decimal columns of Parquet sources. Set when the job is accepted. */
+  /** The types of the columns of the job's sources, for a sink that stores types. Set when the job is accepted. */
   readonly sourceTypes?: Readonly<Record<string, string>> | undefined;
+  /** With `sourceTypes`: no step replaces the records that reach this sink. */
+  readonly keepsRecords?: boolean | undefined;
   /** Set when a job is accepted whose `csv` sink follows a Python stream, and for `parquet`. */
   readonly header?: SinkHeader | undefined;
   /** The earlier job whose HyDFS file this one continues after a savepoint. */

@@ -49,7 +49,8 @@ const connector = z
   .optional();
 
 const storedSink = sink.extend({
-  sourceTypes: sink.shape.types,
+  sourceTypes: z.record(z.string(), z.string()).optional(),
+  keepsRecords: z.boolean().optional(),
   createdBy: z.string().optional(),
   apply: z.boolean().optional(),
   mirrored: z.strictObject({ columns: z.array(z.tuple([z.string(), z.string()])) }).optional(),

@@ -5,7 +5,7 @@
  *    compact JSON. null and a missing field are empty cells.
  * 2. A field that is not a column yet becomes the last one, unless the columns were selected. Rows
  *    returned before that are too short: the caller compares `width` and starts over.
- * 3. A selected column such as `geo.country` is a path if the record has no field of that name.
+ * 3. A selected column such as `geo.country` is a path (`fields.ts`).
  * 4. A row is never blank, because CSV readers skip blank lines: its only cell is quoted.
  * 5. If the first record contains the header of an input file, as `{**row, 'x': 1}` does, the input
  *    columns stay together and in the order of the files, whichever file is read first.
@@ -15,9 +15,10 @@
 import { assert, fault } from '../core/index.ts';
 import { TextCells } from './csv-cell.ts';
 import { appendCsv } from './csv-field.ts';
+import { appendCompact, FieldCursor, FieldPath, hasEscape } from './fields.ts';
 import { ByteSink, type Bytes, bytesOf } from './growable.ts';
-import { findMember, member, opensJson, skipSpace, skipString, skipValue } from './json-member.ts';
-import { appendEscaped, appendUnescaped } from './json-text.ts';
+import { member, opensJson } from './json-member.ts';
+import { appendUnescaped } from './json-text.ts';
 
 /** As many as a spreadsheet has, and as a CSV source may have. */
 const COLUMNS_MAX = 16_384;
@@ -29,9 +30,7 @@ const LF = 10;
 const SPACE = 32;
 const QUOTE = 34;
 const COMMA = 44;
-const BACKSLASH = 92;
 const LETTER_N = 110;
-const CLOSE_OBJECT = 125;
 
 export interface CsvRowsOptions {
   /** The columns that are known before the first record. */
@@ -45,8 +44,8 @@ export interface CsvRowsOptions {
 
 interface Column {
   readonly name: Buffer;
-  /** The parts of a selected name with dots (3). */
-  readonly path: readonly Buffer[];
+  /** Of a selected name with dots (3). */
+  readonly path: FieldPath | null;
   /** Some record has this field. */
   isSeen: boolean;
   /** Where its value is in the current record; -1 if there is none. */
@@ -69,6 +68,7 @@ export class CsvRows {
   readonly #expected: Field[] = [];
   readonly #otherFields = new Set<string>();
   readonly #cells: TextCells;
+  readonly #cursor = new FieldCursor();
   readonly #out = new ByteSink(1024);
   readonly #text = new ByteSink(256);
   readonly #json = new ByteSink(256);
@@ -82,8 +82,7 @@ export class CsvRows {
     this.#byName = new Map();
     this.#columns = options.columns.map((text) => {
       const name = Buffer.from(text);
-      const parts = options.isSelection && text.includes('.') ? text.split('.') : [];
-      const path = parts.map((part) => Buffer.from(part));
+      const path = options.isSelection && text.includes('.') ? new FieldPath(text) : null;
       const key = name.toString('latin1');
       const column = this.#byName.get(key) ?? { name, path, isSeen: false, at: -1, end: -1 };
       this.#byName.set(key, column);
@@ -157,19 +156,18 @@ export class CsvRows {
   #readRecord(bytes: Buffer, at: number): number {
     const end = bytes.indexOf(LF, at);
     for (const column of this.#columns) column.at = -1;
-    let i = skipSpace(bytes, at + 1, end);
-    for (let place = 0; bytes[i] !== CLOSE_OBJECT; place++) {
-      const { spelling, column } = this.#fieldAt(bytes, i, end, place);
-      const valueAt = skipSpace(bytes, skipSpace(bytes, i + spelling.length, end) + 1, end);
-      const valueEnd = skipValue(bytes, valueAt, end, 1);
-      assert(valueEnd >= 0, 'the results of a CSV sink are JSON objects');
-      if (column !== null) locate(column, valueAt, valueEnd);
-      i = skipSpace(bytes, valueEnd, end);
-      if (bytes[i] === COMMA) i = skipSpace(bytes, i + 1, end);
+    const cursor = this.#cursor.open(bytes, at, end);
+    const expected = this.#expected;
+    for (let place = 0; cursor.next(expected[place]?.spelling); place++) {
+      if (!cursor.isExpected) expected[place] = this.#fieldAt(bytes, cursor.nameAt, cursor.nameEnd);
+      const { column } = expected[place];
+      if (column !== null) locate(column, cursor.at, cursor.end);
     }
+    assert(cursor.isClosed, 'the results of a CSV sink are JSON objects');
     if (this.#options.isSelection) {
       for (const column of this.#columns) {
-        if (column.at < 0 && column.path.length > 0) followPath(column, bytes, at, end);
+        const isNested = column.at < 0 && column.path?.find(bytes, at, end) && member.at >= 0;
+        if (isNested) locate(column, member.at, member.end);
       }
     }
     if (!this.#hasRecords) this.#groupInputColumns();
@@ -177,18 +175,12 @@ export class CsvRows {
     return end + 1;
   }
 
-  #fieldAt(bytes: Buffer, at: number, end: number, place: number): Field {
-    const known = place < this.#expected.length ? this.#expected[place] : null;
-    if (known !== null && startsWith(bytes, at, known.spelling)) return known;
-    const close = skipString(bytes, at, end);
-    assert(close >= 0, 'the results of a CSV sink are JSON objects');
+  #fieldAt(bytes: Buffer, at: number, close: number): Field {
     this.#text.reset(SCRATCH_BYTES_KEPT);
     appendUnescaped(this.#text, bytes, at + 1, close - 1);
     const name = this.#text.bytes.toString('latin1', 0, this.#text.length);
     const column = this.#byName.get(name) ?? this.#addField(Buffer.from(name, 'latin1'));
-    const field = { spelling: Buffer.from(bytes.subarray(at, close)), column };
-    this.#expected[place] = field;
-    return field;
+    return { spelling: Buffer.from(bytes.subarray(at, close)), column };
   }
 
   #addField(name: Buffer): Column | null {
@@ -197,7 +189,7 @@ export class CsvRows {
       return null;
     }
     if (this.width >= COLUMNS_MAX) throw fault('RESULT_COLUMNS_TOO_MANY', { most: COLUMNS_MAX });
-    const column = { name, path: [], isSeen: false, at: -1, end: -1 };
+    const column = { name, path: null, isSeen: false, at: -1, end: -1 };
     this.#columns.splice(this.#placeOf(name.toString()), 0, column);
     this.#byName.set(name.toString('latin1'), column);
     return column;
@@ -233,7 +225,7 @@ export class CsvRows {
     const { bytes } = from;
     const out = this.#out;
     if (bytes[at] === QUOTE) {
-      if (!hasBackslash(bytes, at, end)) {
+      if (!hasEscape(bytes, at, end)) {
         this.#cells.append(out, from, at + 1, end - 1);
         return;
       }
@@ -241,27 +233,10 @@ export class CsvRows {
       appendUnescaped(this.#text, bytes, at + 1, end - 1);
       this.#cells.append(out, this.#text, 0, this.#text.length);
     } else if (opensJson(bytes[at])) {
-      this.#compact(bytes, at, end);
+      this.#json.reset(SCRATCH_BYTES_KEPT);
+      appendCompact(this.#json, bytes, at, end);
       appendCsv(out, this.#json, 0, this.#json.length);
     } else if (bytes[at] !== LETTER_N) out.append(from, at, end - at);
-  }
-
-  /** Puts the JSON `bytes[at, end)` into `#json`, without whitespace and needless escapes. */
-  #compact(bytes: Buffer, at: number, end: number): void {
-    const [json, text] = [this.#json, this.#text];
-    json.reset(SCRATCH_BYTES_KEPT);
-    for (let i = at; i < end; ) {
-      if (bytes[i] === QUOTE) {
-        const close = skipString(bytes, i, end);
-        text.reset(SCRATCH_BYTES_KEPT);
-        appendUnescaped(text, bytes, i + 1, close - 1);
-        appendEscaped(json, text.bytes, 0, text.length);
-        i = close;
-      } else {
-        if (bytes[i] > SPACE) appendByte(json, bytes[i]);
-        i += 1;
-      }
-    }
   }
 
   /** Ends the row that starts at `start`, and quotes it if it is blank (4). */
@@ -285,26 +260,7 @@ function locate(column: Column, at: number, end: number): void {
   column.isSeen = true;
 }
 
-function followPath(column: Column, bytes: Buffer, at: number, end: number): void {
-  member.at = at;
-  member.end = end;
-  for (const name of column.path) {
-    if (!findMember(bytes, member.at, member.end, { name, index: -1 }) || member.at < 0) return;
-  }
-  locate(column, member.at, member.end);
-}
-
 function appendByte(to: ByteSink, byte: number): void {
   to.reserve(1);
   to.bytes[to.length++] = byte;
-}
-
-function startsWith(bytes: Buffer, at: number, start: Buffer): boolean {
-  for (let i = 0; i < start.length; i++) if (bytes[at + i] !== start[i]) return false;
-  return true;
-}
-
-function hasBackslash(bytes: Buffer, at: number, end: number): boolean {
-  for (let i = at; i < end; i++) if (bytes[i] === BACKSLASH) return true;
-  return false;
 }

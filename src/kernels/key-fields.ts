@@ -5,9 +5,8 @@
  *   fields.take(value, at, end);                          // bytes[at, end) of `value`
  *   writer.addKey(fields.from, fields.at, fields.end);    // until the next `take`
  *
- * 1. A value that is a JSON object or array has members: a name finds one of that very name, else the
- *    one that the path leads to (`geo.country`), a number the one at that place. Any other value is a
- *    line of CSV, whose columns have numbers only.
+ * 1. A value that is a JSON object or array has members, by name, path or index (`fields.ts`). Any
+ *    other value is a line of CSV, whose columns have indexes only.
  * 2. The key is the field's text without its quotes and escapes. Numbers, true, false and null keep
  *    the text they have, objects and arrays are written without blanks.
  * 3. A key is one line. So a text with a line break is written as a JSON string, `"a\nb"`, and so is a
@@ -28,8 +27,9 @@ import {
   isPlainQuoted,
   isQuoted,
 } from './csv-field.ts';
+import { appendCompact, FieldPath, hasEscape } from './fields.ts';
 import { ByteSink, type Bytes, bytesOf } from './growable.ts';
-import { findMember, type MemberRef, member, opensJson, skipString } from './json-member.ts';
+import { member, opensJson } from './json-member.ts';
 import { appendEscaped, appendUnescaped } from './json-text.ts';
 import { pythonNumber } from './python-number.ts';
 
@@ -37,14 +37,7 @@ const SCRATCH_BYTES_KEPT = 64 * 1024;
 const LF = 10;
 const QUOTE = 34;
 const COMMA = 44;
-const BACKSLASH = 92;
 const comma = { bytes: Buffer.from(','), view: new DataView(new ArrayBuffer(1)) };
-
-/** A field as it is looked for. */
-interface Wanted extends MemberRef {
-  /** the parts of a name with dots; empty when there are none */
-  readonly path: readonly MemberRef[];
-}
 
 /** What gives each value its key. */
 export interface TupleKey {
@@ -63,7 +56,8 @@ export class KeyFields implements TupleKey {
   end = 0;
   /** for each field, how many values lacked it */
   readonly missing: number[];
-  readonly #wanted: readonly Wanted[];
+  readonly #fields: readonly FieldRef[];
+  readonly #wanted: readonly FieldPath[];
   readonly #delimiter: number;
   readonly #isPython: boolean;
   readonly #joined = new ByteSink(256);
@@ -78,13 +72,14 @@ export class KeyFields implements TupleKey {
     this.#isPython = isPython;
     this.from = this.#joined;
     this.missing = fields.map(() => 0);
-    this.#wanted = fields.map(wantedOf);
+    this.#fields = fields;
+    this.#wanted = fields.map((field) => new FieldPath(field));
     this.#delimiter = delimiter;
   }
 
   take(value: Bytes, at: number, end: number): void {
     const { bytes } = value;
-    const isJson = at < end && opensJson(bytes[at]) && findMember(bytes, at, end, this.#wanted[0]);
+    const isJson = this.#wanted[0].find(bytes, at, end);
     if (this.#wanted.length === 1) {
       this.#find(0, isJson, value, at, end);
       return;
@@ -92,7 +87,7 @@ export class KeyFields implements TupleKey {
     this.#joined.reset(SCRATCH_BYTES_KEPT);
     for (let i = 0; i < this.#wanted.length; i++) {
       if (i > 0) this.#joined.append(comma, 0, 1);
-      if (i > 0 && isJson) findMember(bytes, at, end, this.#wanted[i]);
+      if (i > 0 && isJson) this.#wanted[i].find(bytes, at, end);
       this.#find(i, isJson, value, at, end);
       appendCsv(this.#joined, this.from, this.at, this.end);
     }
@@ -103,16 +98,16 @@ export class KeyFields implements TupleKey {
     return slotOf(this.from.bytes, this.at, this.end);
   }
 
-  /** Finds field `i`; in JSON, `member` says where it is unless a path leads to it. */
+  /** Finds field `i`; in JSON, `member` says where it is. */
   #find(i: number, isJson: boolean, value: Bytes, at: number, end: number): void {
-    const { path, index } = this.#wanted[i];
     if (isJson) {
-      if (member.at < 0 && path.length > 0) follow(path, value.bytes, at, end);
       if (member.at >= 0) this.#takeMember(value, member.at, member.end);
       else this.#lack(i, value);
       return;
     }
-    const from = index < 0 ? -1 : columnAt(value.bytes, at, end, index, this.#delimiter);
+    const index = this.#fields[i];
+    const from =
+      typeof index === 'string' ? -1 : columnAt(value.bytes, at, end, index, this.#delimiter);
     if (from < 0) this.#lack(i, value);
     else this.#takeColumn(value, from, columnEnd(value.bytes, from, end, this.#delimiter));
   }
@@ -139,7 +134,7 @@ export class KeyFields implements TupleKey {
       this.#placeText();
     } else if (opensJson(bytes[at])) {
       this.#line.reset(SCRATCH_BYTES_KEPT);
-      this.#appendCompact(bytes, at, end);
+      appendCompact(this.#line, bytes, at, end);
       this.#place(this.#line, 0, this.#line.length);
     } else if (this.#isPython) {
       const text = Buffer.from(pythonNumber(bytes.toString('latin1', at, end)));
@@ -159,24 +154,6 @@ export class KeyFields implements TupleKey {
     this.#place(this.#line, 0, this.#line.length);
   }
 
-  /** The valid JSON `bytes[at, end)` without blanks, each text with the escapes it needs. */
-  #appendCompact(bytes: Buffer, at: number, end: number): void {
-    const line = this.#line;
-    for (let i = at; i < end; ) {
-      if (bytes[i] === QUOTE) {
-        const close = skipString(bytes, i, end);
-        this.#text.reset(SCRATCH_BYTES_KEPT);
-        appendUnescaped(this.#text, bytes, i + 1, close - 1);
-        appendEscaped(line, this.#text.bytes, 0, this.#text.length);
-        i = close;
-      } else {
-        line.reserve(1);
-        if (bytes[i] > 0x20) line.bytes[line.length++] = bytes[i];
-        i += 1;
-      }
-    }
-  }
-
   #lack(i: number, value: Bytes): void {
     this.missing[i] += 1;
     this.#place(value, 0, 0);
@@ -189,36 +166,10 @@ export class KeyFields implements TupleKey {
   }
 }
 
-function wantedOf(field: FieldRef): Wanted {
-  if (typeof field === 'number') return { name: null, index: field, path: [] };
-  const parts = field.split('.');
-  const path = parts.length === 1 ? [] : parts.map(named);
-  return { ...named(field), path };
-}
-
-function named(name: string): MemberRef {
-  return { name: Buffer.from(name), index: -1 };
-}
-
-/** Puts into `member` where `path` leads from the object `bytes[at, end)`. */
-function follow(path: readonly MemberRef[], bytes: Buffer, at: number, end: number): void {
-  member.at = at;
-  member.end = end;
-  for (const part of path) {
-    if (findMember(bytes, member.at, member.end, part) && member.at >= 0) continue;
-    member.at = -1;
-    return;
-  }
-}
-
 /** True for a text in quotes with `\n` in it: what `#placeText` makes of a text with a line break. */
 function looksEscaped(bytes: Buffer, length: number): boolean {
   if (length < 2 || bytes[0] !== QUOTE || bytes[length - 1] !== QUOTE) return false;
   return bytes.subarray(0, length).includes('\\n');
-}
-
-function hasEscape(bytes: Buffer, at: number, end: number): boolean {
-  return holds(bytes, at, end, BACKSLASH);
 }
 
 function holds(bytes: Buffer, at: number, end: number, wanted: number): boolean {

@@ -28,7 +28,7 @@ for (const [value, fields, key] of [
   [json, ['id'], '7'],
   [json, ['geo.country'], 'Köln'],
   [json, ['geo.city'], 'x'],
-  [json, ['geo.a.b'], ''],
+  [json, ['geo.a.b'], '1'],
   [json, ['geo'], '{"country":"Köln","a.b":1}'],
   [json, ['n', 't'], '1.50,[]'],
   [json, [3], '1.50'],

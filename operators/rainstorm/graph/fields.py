@@ -39,12 +39,12 @@ class NamedField:
         if self.name in record:
             return record[self.name]
         try:
-            for part in self.name.split('.'):
-                if record is None:
-                    break
-                record = record[part]
-            else:
-                return record
+            name = self.name
+            while '.' in name and record is not None and not (isinstance(record, dict) and name in record):
+                outer, name = name.split('.', 1)
+                record = record[outer]
+            if record is not None:
+                return record[name]
         except KeyError:
             pass
         return self._absent()

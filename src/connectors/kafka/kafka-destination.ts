@@ -259,7 +259,7 @@ export class KafkaDestination implements Destination {
       try {
         const { key, value, headers, time } =
           operation === 'put'
-            ? this.#encoder.encode(record, now)
+            ? this.#encoder.encode(record, now, block?.typesAt(index))
             : this.#encoder.tombstone(record, now);
         messages.push({ key, value, headers, time, index });
         if (key !== null) live?.apply(partitionOf(key, partitions), { key, value });

@@ -8,6 +8,7 @@ import { NO_FIELD, type SinkSpec } from '../../job/index.ts';
 import { bytesOf, bytesOfText, KeyFields } from '../../kernels/index.ts';
 import type { ConnectorContext } from '../connector.ts';
 import type { ResultBlock } from '../result-block.ts';
+import { RowReader } from '../types/row.ts';
 import { BadData, fromBase64, within } from './bad-data.ts';
 import { isJson, memberOf } from './json-bytes.ts';
 import { type DataFormat, formatsOf, type KafkaSinkOptions, parseTime } from './options.ts';
@@ -20,6 +21,12 @@ const QUOTE = 34;
 const DOLLAR = 36;
 const NO_HEADERS: readonly Header[] = [];
 
+/** The types of a result, and where in it a value is. */
+interface Place {
+  readonly types: string;
+  readonly path: readonly string[];
+}
+
 export class MessageEncoder {
   readonly #spec: SinkSpec;
   readonly #isEnvelope: boolean;
@@ -28,12 +35,14 @@ export class MessageEncoder {
   readonly #keyFields: KeyFields | null;
   /** A header that was copied from another message would override the schema id that is written. */
   readonly #staleHeaders: readonly string[];
+  readonly #reader: RowReader;
 
   constructor({ options, spec }: ConnectorContext<KafkaSinkOptions, SinkSpec>, schemas: Schemas) {
     this.#spec = spec;
     this.#isEnvelope = options.envelope === true;
     this.#formats = formatsOf(options, 'text');
     this.#schemas = schemas;
+    this.#reader = new RowReader(spec);
     this.#staleHeaders = (Object.keys(schemas) as Part[]).map(schemaHeader);
     this.#keyFields = spec.keyBy.length === 0 ? null : new KeyFields(spec.keyBy);
   }
@@ -46,14 +55,22 @@ export class MessageEncoder {
     return true;
   }
 
-  /** @param now the time of a message that has none @throws BadData */
-  encode(result: Buffer, now: number): Message {
+  /**
+   * @param now the time of a message that has none
+   * @param types as the output log has them
+   * @throws BadData
+   */
+  encode(result: Buffer, now: number, types = ''): Message {
     const isWrapped =
       result[2] === DOLLAR && result.toString('latin1', 0, WRAPPED.length) === WRAPPED;
-    if (isWrapped) return this.#fromEnvelope(memberOf(result, '$message') ?? result, now);
-    if (this.#isEnvelope) return this.#fromEnvelope(result, now);
+    if (isWrapped)
+      return this.#fromEnvelope(memberOf(result, '$message') ?? result, now, {
+        types,
+        path: ['$message'],
+      });
+    if (this.#isEnvelope) return this.#fromEnvelope(result, now, { types, path: [] });
     const isText = this.#formats.value === 'text';
-    const value = isText ? result : within('value', () => this.#plainValue(result));
+    const value = isText ? result : within('value', () => this.#plainValue(result, types));
     return { key: this.#keyOf(result), value, headers: NO_HEADERS, time: now };
   }
 
@@ -62,39 +79,40 @@ export class MessageEncoder {
     return { key: this.#keyOf(key), value: null, headers: NO_HEADERS, time: now };
   }
 
-  #plainValue(line: Buffer): Buffer {
+  #plainValue(line: Buffer, types: string): Buffer {
     const format = this.#formats.value;
-    if (format === 'schema') return this.#framed('value', line);
+    if (format === 'schema') return this.#framed('value', line, { types, path: [] });
     if (format === 'base64') return fromBase64(line.toString());
     if (format === 'json' && !isJson(line)) throw new BadData('is not valid JSON');
     return line;
   }
 
-  #fromEnvelope(envelope: Buffer, now: number): Message {
+  #fromEnvelope(envelope: Buffer, now: number, place: Place): Message {
     const value = memberOf(envelope, 'value');
     if (value === undefined)
       throw new BadData('an envelope must be a JSON object with the field value');
-    const key = this.#bytes('key', memberOf(envelope, 'key'));
+    const key = this.#bytes('key', memberOf(envelope, 'key'), place);
     const headers = within('headers', () => headersOf(parsed(memberOf(envelope, 'headers'))));
     return {
       key: key ?? this.#keyOf(value),
-      value: this.#bytes('value', value),
+      value: this.#bytes('value', value, place),
       headers: headers.filter(([name]) => !this.#staleHeaders.includes(name)),
       time: within('time', () => timeOf(parsed(memberOf(envelope, 'time')) ?? null)) ?? now,
     };
   }
 
-  #bytes(part: Part, json: Buffer | undefined): Buffer | null {
+  #bytes(part: Part, json: Buffer | undefined, { types, path }: Place): Buffer | null {
     if (json === undefined || (json.length === 4 && json.toString() === 'null')) return null;
     const format = this.#formats[part];
-    if (format === 'schema') return within(part, () => this.#framed(part, json));
+    if (format === 'schema')
+      return within(part, () => this.#framed(part, json, { types, path: [...path, part] }));
     if (format === 'base64') return within(part, () => fromBase64(parsed(json)));
     return format === 'text' && json[0] === QUOTE ? textBytes(parsed(json)) : json;
   }
 
-  #framed(part: Part, json: Buffer): Buffer {
+  #framed(part: Part, json: Buffer, { types, path }: Place): Buffer {
     const { id, schema } = present(this.#schemas[part], 'the schema was loaded');
-    return frame(id, schema.fromJson(json.toString()));
+    return frame(id, schema.fromJson(json.toString(), this.#reader.typingAt(types, path)));
   }
 
   #keyOf(value: Buffer): Buffer | null {

@@ -1,23 +1,22 @@
 /**
- * Decides the columns of a Parquet file from all of its rows, so that no field is dropped and no value
- * is rounded. A column gets the first of these types that holds each of its values:
+ * Decides the columns of a Parquet file from all of its rows, so that no field is dropped and no value is rounded. A
+ * column gets the type that it has in earlier files, or that the sink declares in `types`, if that holds each of its
+ * values. Otherwise it gets the inferred type.
  *
- * 1. the type that it has in earlier files of the job, or that the sink declares in `types`;
- * 2. the decimal type of the source column of the same name;
- * 3. the inferred type.
- *
- * Where several files must agree, the caller leaves out the rows that `misfit` names, so (1) always holds.
+ * Where several files must agree, the caller leaves out the rows that `misfit` names, so a fixed type always holds.
  */
-import { fault, truncate } from '../../core/index.ts';
-import type { SinkSpec } from '../../job/index.ts';
-import { type ColumnType, columnType } from './column-types.ts';
-import type { Fields } from './record-fields.ts';
+import { fault, present, truncate } from '../../core/index.ts';
+import { type DataType, formatType, parseType, type SinkSpec } from '../../job/index.ts';
+import { type Field, jsonOf, type Row } from '../types/row.ts';
+import { isEmptyCell } from '../types/values.ts';
+import { type ColumnType, columnType, physical } from './column-types.ts';
 import { TypeInference } from './type-inference.ts';
 
 /** As many as a CSV output may have. */
 const COLUMNS_MAX = 16_384;
 const VALUE_CHARS_SHOWN = 60;
 
+/** Jobs store this. */
 export interface OutputColumn {
   readonly name: string;
   readonly type: string;
@@ -25,10 +24,10 @@ export interface OutputColumn {
   readonly isInferred: boolean;
 }
 
-export type SchemaSettings = Pick<SinkSpec, 'columns' | 'header' | 'types' | 'sourceTypes'>;
+export type SchemaSettings = Pick<SinkSpec, 'columns' | 'header' | 'types'>;
 
 interface FixedType {
-  readonly type: ColumnType;
+  readonly column: ColumnType;
   readonly isInferred: boolean;
 }
 
@@ -36,77 +35,95 @@ interface Column {
   readonly inference: TypeInference;
   readonly fixed: FixedType | null;
   /** The first value that `fixed` cannot hold. */
-  misfit: string | null;
-  /** Null once a value does not fit it. */
-  ofSource: ColumnType | null;
+  misfit: Field | null;
   isSeen: boolean;
+}
+
+export function storedType(text: string, isInferred = false): ColumnType {
+  return columnType(present(parseType(text), `${text} is a type`), isInferred);
+}
+
+/** The physical value of a cell; undefined if the column cannot hold it. */
+export function cellOf(column: ColumnType, field: Field | undefined): unknown {
+  const value = physical(column, field);
+  return value === undefined && field !== undefined && isEmptyCell(field) ? null : value;
 }
 
 export class OutputSchema {
   readonly #columns = new Map<string, Column>();
   readonly #fixed = new Map<string, FixedType>();
-  readonly #sourceTypes: ReadonlyMap<string, string>;
+  readonly #isOnlyFile: boolean;
   #hasRows = false;
 
-  /** @param earlier the columns of the job's previous file */
-  constructor(sink: SchemaSettings, earlier: readonly OutputColumn[] = []) {
+  /** @param earlier the columns of the sink's previous files; null if it writes only one */
+  constructor(sink: SchemaSettings, earlier: readonly OutputColumn[] | null = null) {
+    this.#isOnlyFile = earlier === null;
     for (const [name, type] of Object.entries(sink.types ?? {})) {
-      this.#fixed.set(name, { type: columnType(type), isInferred: false });
+      this.#fixed.set(name, { column: storedType(type), isInferred: false });
     }
-    for (const { name, type, isInferred } of earlier) {
-      if (type !== 'null') this.#fixed.set(name, { type: columnType(type), isInferred });
+    for (const { name, type, isInferred } of earlier ?? []) {
+      if (type === 'null') continue;
+      this.#fixed.set(name, { column: storedType(type, isInferred), isInferred });
     }
-    this.#sourceTypes = new Map(Object.entries(sink.sourceTypes ?? {}));
     const known = sink.header?.columns ?? sink.columns;
-    for (const name of [...earlier.map((column) => column.name), ...known]) this.#column(name);
+    for (const name of [...(earlier ?? []).map((column) => column.name), ...known])
+      this.#column(name);
   }
 
   /** Why a row does not fit the types that are already fixed; null if it does. */
-  misfit(fields: Fields): string | null {
-    for (const [name, json] of fields) {
-      const fixed = this.#fixed.get(name) ?? null;
-      if (json === 'null' || fixed === null || holds(fixed, json)) continue;
-      const origin = fixed.isInferred ? ', as inferred from earlier results' : '';
-      return `${misfitOf(name, fixed.type, json)}${origin}; declare a type that holds it with --types (\`types\` in a job file), or convert the value`;
+  misfit(row: Row): string | null {
+    for (const [name, field] of row) {
+      const fixed = this.#fixed.get(name);
+      if (fixed === undefined || cellOf(fixed.column, field) !== undefined) continue;
+      const problem = misfitOf(name, fixed.column.type, field);
+      return fixed.isInferred
+        ? `${problem}, as inferred from earlier results; convert the value, or write to a new folder and declare the type with --types (\`types\` in a job file)`
+        : `${problem}; declare a type that holds it with --types (\`types\` in a job file), or convert the value`;
     }
     return null;
   }
 
   /** @throws RESULT_COLUMNS_TOO_MANY */
-  add(fields: Fields): void {
+  add(row: Row): void {
     this.#hasRows = true;
-    for (const [name, json] of fields) {
+    for (const [name, field] of row) {
       const column = this.#column(name);
       column.isSeen = true;
-      if (json === 'null') continue;
-      column.inference.add(json);
-      if (column.fixed !== null && !holds(column.fixed, json)) column.misfit ??= json;
-      if (column.ofSource?.convert(json) === undefined) column.ofSource = null;
+      if (column.fixed === null || this.#isOnlyFile) column.inference.add(field);
+      if (column.fixed === null || !this.#isOnlyFile) continue;
+      if (cellOf(column.fixed.column, field) === undefined) column.misfit ??= field;
     }
   }
 
   get columns(): OutputColumn[] {
     // Without rows, the declared columns are all that is known.
     if (!this.#hasRows) for (const name of this.#fixed.keys()) this.#column(name);
-    return Array.from(this.#columns, ([name, { fixed, misfit, ofSource, inference }]) => {
+    return Array.from(this.#columns, ([name, { fixed, misfit, inference }]) => {
       if (fixed !== null && misfit === null) {
-        return { name, type: fixed.type.name, isInferred: fixed.isInferred };
+        return { name, type: formatType(fixed.column.type), isInferred: fixed.isInferred };
       }
-      return { name, type: (ofSource ?? inference.type).name, isInferred: ofSource === null };
+      return { name, type: formatType(inference.type), isInferred: true };
     });
   }
 
   /** What the user should know about the columns, by name. */
   warnings(): Map<string, string> {
     const warnings = new Map<string, string>();
-    for (const { name, type, isInferred } of this.columns) {
+    for (const { name, type } of this.columns) {
       const { fixed, misfit, inference } = this.#column(name);
-      if (fixed !== null && misfit !== null) {
-        warnings.set(name, `${misfitOf(name, fixed.type, misfit)}, so it was written as ${type}`);
-      } else if (isInferred && fixed === null && inference.isMixed) {
+      const written = `the Parquet column '${name}' was written as`;
+      if (fixed !== null) {
+        if (misfit === null) continue;
         warnings.set(
           name,
-          `the Parquet column '${name}' was written as JSON, because no other type holds all of its values`,
+          `${misfitOf(name, fixed.column.type, misfit)}, so it was written as ${type}`,
+        );
+      } else if (inference.isMixed) {
+        warnings.set(name, `${written} JSON, because no other type holds all of its values`);
+      } else if (inference.lostType !== null) {
+        warnings.set(
+          name,
+          `${written} ${type}, because not all of its values fit ${inference.lostType.kind}`,
         );
       }
     }
@@ -126,12 +143,10 @@ export class OutputSchema {
     if (known !== undefined) return known;
     if (this.#columns.size >= COLUMNS_MAX)
       throw fault('RESULT_COLUMNS_TOO_MANY', { most: COLUMNS_MAX });
-    const ofSource = this.#sourceTypes.get(name);
     const column = {
-      inference: new TypeInference(),
+      inference: new TypeInference(this.#isOnlyFile),
       fixed: this.#fixed.get(name) ?? null,
       misfit: null,
-      ofSource: ofSource === undefined ? null : columnType(ofSource),
       isSeen: false,
     };
     this.#columns.set(name, column);
@@ -139,10 +154,6 @@ export class OutputSchema {
   }
 }
 
-function holds({ type, isInferred }: FixedType, json: string): boolean {
-  return (!isInferred || type.isNatural(json)) && type.convert(json) !== undefined;
-}
-
-function misfitOf(name: string, type: ColumnType, json: string): string {
-  return `the value ${truncate(json, VALUE_CHARS_SHOWN)} does not fit the Parquet column '${name}' of type ${type.name}`;
+function misfitOf(name: string, type: DataType, field: Field): string {
+  return `the value ${truncate(jsonOf(field), VALUE_CHARS_SHOWN)} does not fit the Parquet column '${name}' of type ${formatType(type)}`;
 }

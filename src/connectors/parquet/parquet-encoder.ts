@@ -1,12 +1,14 @@
 /** Turns a job's output log into one Parquet file. The log is read twice: for the schema, then for the rows. */
 import type { SinkSpec } from '../../job/index.ts';
 import type { ResultBlock } from '../result-block.ts';
+import { type Row, RowReader } from '../types/row.ts';
 import { OutputSchema } from './output-schema.ts';
-import { type Fields, fieldsOf } from './record-fields.ts';
 import { writeParquet } from './write-parquet.ts';
 
 /** Rows that are handled without yielding to the event loop. */
 const BATCH_ROWS = 2048;
+
+export type Results = Pick<ResultBlock, 'count' | 'at' | 'typesAt'>;
 
 export interface ParquetWarning {
   readonly topic: string;
@@ -27,11 +29,11 @@ export class ParquetEncoder {
     this.#sink = sink;
   }
 
-  /** @param log yields the same lines each time @throws RESULT_COLUMNS_TOO_MANY */
+  /** @param log yields the same results each time @throws RESULT_COLUMNS_TOO_MANY */
   async *file(log: () => AsyncIterable<ResultBlock>): AsyncGenerator<Uint8Array> {
     const schema = new OutputSchema(this.#sink);
-    const rows = (): AsyncGenerator<Fields[]> => fieldBatches(recordsOf(log()), this.#sink.columns);
-    for await (const batch of rows()) for (const fields of batch) schema.add(fields);
+    const rows = (): AsyncGenerator<Row[]> => rowBatches(log(), this.#sink);
+    for await (const batch of rows()) for (const row of batch) schema.add(row);
     const { columns } = schema;
     this.#warnings = [
       ...Array.from(schema.warnings(), ([name, message]) => ({ topic: `column ${name}`, message })),
@@ -46,19 +48,17 @@ export class ParquetEncoder {
   }
 }
 
-/** The fields of all records, in batches between which other work can run. */
-export async function* fieldBatches(
-  lists: AsyncIterable<readonly Buffer[]> | Iterable<readonly Buffer[]>,
-  selection: readonly string[],
-): AsyncGenerator<Fields[]> {
-  for await (const records of lists) {
-    for (let at = 0; at < records.length; at += BATCH_ROWS) {
-      yield records.slice(at, at + BATCH_ROWS).map((record) => fieldsOf(record, selection));
+/** The rows of all results, in batches between which other work can run. The sink kernel has checked their JSON. */
+export async function* rowBatches(
+  blocks: AsyncIterable<Results> | Iterable<Results>,
+  sink: SinkSpec,
+): AsyncGenerator<Row[]> {
+  const reader = new RowReader(sink);
+  for await (const block of blocks) {
+    for (let at = 0; at < block.count; at += BATCH_ROWS) {
+      const length = Math.min(BATCH_ROWS, block.count - at);
+      yield Array.from({ length }, (_, i) => reader.read(block.at(at + i), block.typesAt(at + i)));
       await new Promise((resolve) => setImmediate(resolve));
     }
   }
-}
-
-async function* recordsOf(log: AsyncIterable<ResultBlock>): AsyncGenerator<Buffer[]> {
-  for await (const block of log) yield block.records();
 }

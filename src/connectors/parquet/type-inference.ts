@@ -1,46 +1,192 @@
-/** Finds the first type that holds every value of a column exactly. `json` holds them all. */
-import { DECIMAL_DIGITS_MAX } from '../../job/index.ts';
-import { type ColumnType, columnType, exactNumber } from './column-types.ts';
+/**
+ * Finds a type that holds every value of a column exactly: the one that the values have, or else the first of a fixed
+ * list. `json` holds them all.
+ */
+import { type DataType, DECIMAL_DIGITS_MAX, parseType } from '../../job/index.ts';
+import { isInteger } from '../types/forms.ts';
+import { elementsOf, type Field, membersOf } from '../types/row.ts';
+import { exactNumber } from '../types/values.ts';
+import {
+  type ColumnType,
+  columnType,
+  DEFAULT_SCALE,
+  keyField,
+  STORED_DIGITS_MAX,
+} from './column-types.ts';
 
 const INFERRED =
-  'null boolean int64 double date timestamp timestamptz timestamp_ns timestamptz_ns string';
+  'boolean duration(us) duration(ns) interval int64 double binary uuid time time_ns date timestamp timestamptz timestamp_ns timestamptz_ns string'
+    .split(' ')
+    .flatMap((text) => parseType(text) ?? []);
+/** No plain JSON value is taken for one of these. */
+const ONLY_TYPED = /^(?:duration|interval|binary|uuid|time|time_ns)$/;
+const JSON_TYPE: DataType = { kind: 'json' };
+const DEPTH_MAX = 16;
+const STRUCT_FIELDS_MAX = 1000;
 
 export class TypeInference {
-  #candidates = INFERRED.split(' ').map(columnType);
+  readonly #isFinal: boolean;
+  readonly #depth: number;
+  #shape: 'none' | 'scalar' | 'list' | 'map' | 'struct' | 'json' = 'none';
+  #hasScalars = false;
+  /** What the source or step said about the column, even if it has no values. */
+  #declared: DataType | undefined;
+  /** The type of the first value, while it holds all of them. */
+  #first: ColumnType | null = null;
+  #candidates: readonly ColumnType[] = [];
   /** The most digits before and after the point; null once a value is not a number. */
   #digits: { whole: number; scale: number } | null = { whole: 0, scale: 0 };
-  #hasScalars = false;
   #hasFloats = false;
+  #hasDecimals = false;
+  /** The fields of a struct; `item` for a list; `key` and `value` for a map. */
+  readonly #inner = new Map<string, TypeInference>();
 
-  /** @param json not null */
-  add(json: string): void {
-    const fits = (type: ColumnType): boolean =>
-      type.isNatural(json) && type.convert(json) !== undefined;
+  /** @param isFinal false if later files must have the same type, for values that are not known yet */
+  constructor(isFinal: boolean, depth = 0) {
+    this.#isFinal = isFinal;
+    this.#depth = depth;
+  }
+
+  add(field: Field): void {
+    if (field.kind === 'null') {
+      if (this.#shape === 'none') this.#declared ??= field.type ?? field.hint;
+      return;
+    }
+    const shape = shapeOf(field);
+    const isFirst = this.#shape === 'none';
+    if (isFirst || this.#declared === undefined) this.#declared = field.type;
+    this.#hasScalars ||= shape === 'scalar';
+    this.#shape = (isFirst || this.#shape === shape) && this.#depth < DEPTH_MAX ? shape : 'json';
+    if (this.#shape === 'scalar') this.#addScalar(field, isFirst);
+    else if (this.#shape === 'struct') this.#addStruct(field, isFirst);
+    else if (this.#shape === 'list') {
+      const items = this.#child('item', field.type?.kind === 'list' ? field.type.item : undefined);
+      for (const element of elementsOf(field)) items.add(element);
+    } else if (this.#shape === 'map' && field.type?.kind === 'map') {
+      const [keys, values] = [
+        this.#child('key', field.type.key),
+        this.#child('value', field.type.value),
+      ];
+      for (const [name, member] of membersOf(field)) {
+        keys.add(keyField(name, field.type.key));
+        values.add(member);
+      }
+    }
+  }
+
+  get type(): DataType {
+    const shape = this.#shape;
+    if (shape === 'none') return columnType(this.#declared ?? { kind: 'null' }).type;
+    if (shape === 'scalar') return this.#scalarType();
+    const fields = new Map([...this.#inner].map(([name, { type }]) => [name, type]));
+    // Later values of plain JSON may have any shape.
+    const isOpen = this.#declared === undefined && this.#depth === 0;
+    const isUnknown = isOpen || [...fields.values()].some(({ kind }) => kind === 'null');
+    const isMixed = [...this.#inner.values()].some((inner) => inner.isMixed);
+    if (shape === 'json' || isMixed || fields.size === 0 || (isUnknown && !this.#isFinal)) {
+      return JSON_TYPE;
+    }
+    if (shape === 'struct') return { kind: shape, fields };
+    const [first, value] = fields.values();
+    if (shape === 'list') return { kind: shape, item: first };
+    return first.kind === 'null' || first.kind === 'json'
+      ? JSON_TYPE
+      : { kind: shape, key: first, value };
+  }
+
+  /** True if the column is JSON because no other type holds all of its scalars. */
+  get isMixed(): boolean {
+    return this.#hasScalars && this.type.kind === 'json';
+  }
+
+  /** The type that some values have and the column does not keep; null if nothing is lost. */
+  get lostType(): DataType | null {
+    const [declared, { kind }] = [this.#declared, this.type];
+    if (declared === undefined || declared.kind === kind || isInteger(declared)) return null;
+    const isPlain = /^(?:null|json|float)$/.test(declared.kind);
+    return !isPlain && /^(?:string|json|double)$/.test(kind) ? declared : null;
+  }
+
+  #child(name: string, declared: DataType | undefined): TypeInference {
+    const child = this.#inner.get(name) ?? new TypeInference(this.#isFinal, this.#depth + 1);
+    this.#inner.set(name, child);
+    if (child.#shape === 'none') child.#declared ??= declared;
+    return child;
+  }
+
+  /** Plain objects with different keys stay JSON: a struct would give each of them the keys of all. */
+  #addStruct(field: Field, isFirst: boolean): void {
+    const members = membersOf(field);
+    const known = this.#inner.size;
+    for (const [name, member] of members) {
+      if (!name.isWellFormed() || this.#inner.size > STRUCT_FIELDS_MAX) this.#shape = 'json';
+      if (this.#shape === 'json') return;
+      this.#child(name, undefined).add(member);
+    }
+    const isSame = isFirst || (members.size === known && this.#inner.size === known);
+    if (!isSame && this.#declared === undefined) this.#shape = 'json';
+  }
+
+  #addScalar(field: Field, isFirst: boolean): void {
+    const { text, type } = field;
+    if (isFirst) {
+      const possible = INFERRED.filter(
+        ({ kind }) => !ONLY_TYPED.test(kind) || isOfFamily(type, kind),
+      );
+      this.#candidates = possible.map((each) => columnType(each, true));
+      this.#first = type !== undefined && isComplete(field, type) ? columnType(type, true) : null;
+    }
+    const fits = (column: ColumnType): boolean => column.convert(field) !== undefined;
+    if (this.#first !== null && !fits(this.#first)) this.#first = null;
     if (!this.#candidates.every(fits)) this.#candidates = this.#candidates.filter(fits);
-    this.#hasScalars ||= json[0] !== '{' && json[0] !== '[';
     if (this.#digits === null) return;
-    const number = json[0] === '"' ? null : exactNumber(json);
+    const number = field.kind === 'number' || type?.kind === 'decimal' ? exactNumber(text) : null;
     if (number === null) {
       this.#digits = null;
       return;
     }
-    this.#hasFloats ||= /[.eE]/.test(json);
+    this.#hasFloats ||= /[.eE]/.test(text);
+    this.#hasDecimals ||= type?.kind === 'decimal';
+    const scale = type?.kind === 'decimal' && type.precision === null ? (type.scale ?? 0) : 0;
     this.#digits.whole = Math.max(this.#digits.whole, number.digits.length - number.scale);
-    this.#digits.scale = Math.max(this.#digits.scale, number.scale);
+    this.#digits.scale = Math.max(this.#digits.scale, number.scale, scale);
   }
 
-  get type(): ColumnType {
+  #scalarType(): DataType {
+    if (this.#first !== null) return this.#first.type;
+    const { whole, scale } = this.#digits ?? { whole: Number.POSITIVE_INFINITY, scale: 0 };
+    const room =
+      this.#isFinal || !this.#hasDecimals ? 0 : Math.min(DEFAULT_SCALE, DECIMAL_DIGITS_MAX - whole);
+    const most =
+      this.#hasDecimals && whole + scale > DECIMAL_DIGITS_MAX
+        ? STORED_DIGITS_MAX
+        : DECIMAL_DIGITS_MAX;
+    const decimal: DataType | null =
+      whole + scale > most
+        ? null
+        : { kind: 'decimal', precision: most, scale: Math.max(scale, room) };
+    if (decimal !== null && this.#hasDecimals) return decimal;
     // 3.0 fits an integer column, but suggests a float; 2 ** 70 fits a double, but is an integer.
     const unwanted = this.#hasFloats ? 'int64' : this.#digits === null ? '' : 'double';
-    const first = this.#candidates.find(({ name }) => name !== unwanted);
-    if (first !== undefined) return first;
-    const { whole, scale } = this.#digits ?? { whole: Number.POSITIVE_INFINITY, scale: 0 };
-    const isDecimal = whole + scale <= DECIMAL_DIGITS_MAX;
-    return columnType(isDecimal ? `decimal(${DECIMAL_DIGITS_MAX},${scale})` : 'json');
+    return (
+      this.#candidates.find(({ type }) => type.kind !== unwanted)?.type ?? decimal ?? JSON_TYPE
+    );
   }
+}
 
-  /** True if the column is JSON for another reason than that it has only lists and objects. */
-  get isMixed(): boolean {
-    return this.#hasScalars && this.type.name === 'json';
-  }
+function shapeOf({ kind, text, type }: Field): 'scalar' | 'list' | 'map' | 'struct' | 'json' {
+  if (type?.kind === 'json') return 'json';
+  if (kind !== 'nested' || type?.kind === 'interval') return 'scalar';
+  return text[0] === '[' ? 'list' : type?.kind === 'map' ? 'map' : 'struct';
+}
+
+function isOfFamily(type: DataType | undefined, kind: string): boolean {
+  const family = (name: string): string => name.replace('interval', 'duration').replace('_ns', '');
+  return type !== undefined && family(type.kind) === family(kind);
+}
+
+/** Whether the type says how to store the value. PostgreSQL's intervals are stored as durations where they are ones. */
+function isComplete({ kind }: Field, type: DataType): boolean {
+  if (type.kind === 'decimal') return type.precision !== null;
+  return type.kind === 'interval' ? kind === 'nested' : type.kind !== 'integer';
 }

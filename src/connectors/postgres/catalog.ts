@@ -7,7 +7,10 @@ export interface TableColumn {
   readonly type: number;
   /** The type's name; for a domain, that of its base type. Arrays start with an underscore. */
   readonly typeName: string;
-  readonly isArray: boolean;
+  /** As `format_type` spells it, such as `numeric(9,2)`. */
+  readonly sqlType: string;
+  /** `typcategory`: `A` for arrays, `S` for strings, `U` for most extensions. */
+  readonly category: string;
   readonly hasDefault: boolean;
   readonly isGenerated: boolean;
   /** `GENERATED ALWAYS AS IDENTITY`: an insert can override its value, but an update cannot. */
@@ -37,7 +40,8 @@ export async function describeTable(
          SELECT json_build_object(
            'name', attname, 'type', atttypid::bigint, 'typeName', coalesce(base.typname, t.typname),
            'comment', col_description(c.oid, attnum),
-           'isArray', t.typcategory = 'A', 'isGenerated', attgenerated <> '',
+           'sqlType', format_type(atttypid, atttypmod),
+           'category', t.typcategory, 'isGenerated', attgenerated <> '',
            'isAlwaysIdentity', attidentity = 'a',
            'hasDefault', atthasdef OR attidentity <> '' OR t.typdefault IS NOT NULL)
          FROM pg_attribute JOIN pg_type t ON t.oid = atttypid

@@ -1,5 +1,5 @@
 /** Turns values in PostgreSQL's text format into JSON, for snapshots and changes alike. */
-import { JSON_NUMBER } from '../sql/row.ts';
+import { JSON_NUMBER } from '../types/row.ts';
 import type { Connection } from './connection.ts';
 
 export type ValueEncoder = (text: string) => string;

@@ -1,11 +1,19 @@
 /** Creates a sink's table from its first rows, and adapts it to later ones. */
-import { type Field, type Row, RowRejected } from '../sql/row.ts';
+import type { DataType } from '../../job/index.ts';
 import { nameList, quoteName } from '../sql/statements.ts';
 import { OWN_TABLE_MARK } from '../sql/table-settings.ts';
+import { NULL, type Row, RowRejected } from '../types/row.ts';
 import { nameProblem, quoteTable, type TableName } from './address.ts';
-import { describeTable, type TableDefinition } from './catalog.ts';
-import { COLUMN_TYPES } from './column-input.ts';
+import { describeTable, holds, type TableDefinition } from './catalog.ts';
 import type { Connection } from './connection.ts';
+import {
+  columnComment,
+  commonType,
+  createdType,
+  NUMERIC,
+  outgrows,
+  sqlType,
+} from './sink-types.ts';
 import { BEGIN } from './write-transaction.ts';
 
 const SYSTEM_COLUMNS = ['tableoid', 'xmin', 'cmin', 'xmax', 'cmax', 'ctid'];
@@ -47,8 +55,7 @@ export async function adaptTable(
   known: TableDefinition | null,
   rows: readonly Row[],
 ): Promise<TableDefinition | null> {
-  const kinds = firstKinds(rows);
-  if (known !== null && changesFor(known, kinds).length === 0) return known;
+  if (known !== null && changesFor(known, rows).length === 0) return known;
   await lockDefinition(connection, target);
   const current = await describeTable(connection, target);
   if (!isOwnTable(current)) return current;
@@ -59,14 +66,21 @@ export async function adaptTable(
   if (current === null) {
     await run(`CREATE TABLE ${table} (); COMMENT ON TABLE ${table} IS '${OWN_TABLE_MARK}'`);
   }
-  for (const { name, kind, exists } of changesFor(current, kinds)) {
-    const [column, type] = [quoteName(name), COLUMN_TYPES[kind]];
-    if (!exists) await run(`ALTER TABLE ${table} ADD COLUMN ${column} ${type}`);
-    else if (type !== 'text' && (await canChangeType(connection, table, name))) {
-      await run(`ALTER TABLE ${table} ALTER COLUMN ${column} TYPE ${type} USING NULL`);
-    }
-    const comment = kind === 'null' ? `'${UNTYPED_MARK}'` : 'NULL';
-    await run(`COMMENT ON COLUMN ${table}.${column} IS ${comment}`);
+  for (const { name, type, kind } of changesFor(current, rows)) {
+    const column = quoteName(name);
+    const alter = `ALTER TABLE ${table} ALTER COLUMN ${column} TYPE ${sqlType(type)} USING`;
+    let comment = type.kind === 'null' ? UNTYPED_MARK : columnComment(type);
+    if (kind === 'add') await run(`ALTER TABLE ${table} ADD COLUMN ${column} ${sqlType(type)}`);
+    else if (kind === 'widen') {
+      if (await isInView(connection, table, name)) continue;
+      // A direct cast would round a double to 15 digits.
+      await run(`SET LOCAL extra_float_digits = 3; ${alter} ${column}::text::numeric`);
+    } else if (sqlType(type) !== 'text' && (await canChangeType(connection, table, name))) {
+      await run(`${alter} NULL`);
+    } else comment = null;
+    await run(
+      `COMMENT ON COLUMN ${table}.${column} IS ${comment === null ? 'NULL' : `'${comment}'`}`,
+    );
   }
   if (current === null && target.keys.length > 0) {
     await run(`ALTER TABLE ${table} ADD PRIMARY KEY (${nameList(target.keys)})`);
@@ -75,28 +89,31 @@ export async function adaptTable(
   return describeTable(connection, target);
 }
 
-/** For each field, the kind of its first value that is not null. */
-function firstKinds(rows: readonly Row[]): Map<string, Field['kind']> {
-  const kinds = new Map<string, Field['kind']>();
-  for (const row of rows) {
-    for (const [name, { kind }] of row) {
-      if ((kinds.get(name) ?? 'null') === 'null') kinds.set(name, kind);
-    }
-  }
-  return kinds;
+interface Change {
+  /** `retype` is for a column that gets its first value, and `widen` for a number that its column cannot hold. */
+  readonly kind: 'add' | 'retype' | 'widen';
+  readonly name: string;
+  readonly type: DataType;
 }
 
-/** The columns to add, and those that get their first value. */
-function changesFor(table: TableDefinition | null, kinds: ReadonlyMap<string, Field['kind']>) {
+function changesFor(table: TableDefinition | null, rows: readonly Row[]): Change[] {
   const columns = new Map(table?.columns.map((column) => [column.name, column]));
-  return [...kinds].flatMap(([name, kind]) => {
+  const names = new Set<string>();
+  for (const row of rows) for (const name of row.keys()) names.add(name);
+  return [...names].flatMap((name): Change[] => {
     const column = columns.get(name);
+    const fields = () => rows.map((row) => row.get(name) ?? NULL);
     if (column === undefined) {
       checkColumnName(name);
-      return [{ name, kind, exists: false }];
+      return [{ kind: 'add', name, type: commonType(fields()) }];
     }
-    const isUntyped = column.comment === UNTYPED_MARK && column.typeName === 'text';
-    return isUntyped && kind !== 'null' ? [{ name, kind, exists: true }] : [];
+    if (column.comment === UNTYPED_MARK && column.typeName === 'text') {
+      const type = commonType(fields());
+      return type.kind === 'null' ? [] : [{ kind: 'retype', name, type }];
+    }
+    const created = createdType(column);
+    const isNarrow = created !== null && fields().some((field) => outgrows(field, created));
+    return isNarrow ? [{ kind: 'widen', name, type: NUMERIC }] : [];
   });
 }
 
@@ -117,4 +134,16 @@ async function canChangeType(connection: Connection, table: string, name: string
     null,
   );
   return used === 'f';
+}
+
+/** Whether anything uses the column that PostgreSQL does not rebuild for a new type, as it does indexes and constraints. */
+async function isInView(connection: Connection, table: string, name: string): Promise<boolean> {
+  await connection.query(`LOCK TABLE ${table}`);
+  return holds(
+    connection,
+    `EXISTS (SELECT FROM pg_depend JOIN pg_attribute ON attrelid = refobjid AND attnum = refobjsubid
+             WHERE refobjid = $1::regclass AND attname = $2
+               AND classid NOT IN ('pg_class'::regclass, 'pg_constraint'::regclass))`,
+    [table, name],
+  );
 }

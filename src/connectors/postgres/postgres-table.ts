@@ -1,14 +1,14 @@
 /** Writes rows to a PostgreSQL table: inserts with COPY, upserts with INSERT, and deletions. */
 import { present, reasonOf } from '../../core/index.ts';
 import type { MirroredColumns } from '../../job/index.ts';
-import { NULL, type Row, RowRejected } from '../sql/row.ts';
 import { type SelfReference, type SqlTable, TransactionRejected } from '../sql/sql-table.ts';
 import { groupRows, nameList } from '../sql/statements.ts';
 import { TABLE_BATCH } from '../sql/table-destination.ts';
 import { PROGRESS_TABLE } from '../sql/table-settings.ts';
+import { jsonOf, NULL, type Row, RowRejected } from '../types/row.ts';
 import { quoteTable, type TableName } from './address.ts';
 import { describeTable, type TableColumn, type TableDefinition } from './catalog.ts';
-import { columnInput, copyLine } from './column-input.ts';
+import { copyLine, rowInputs } from './column-input.ts';
 import { type Connection, serverError } from './connection.ts';
 import type { CrashMarker } from './crash-marker.ts';
 import { deleteAll, deleteRows, type KeyedTable, moveRow } from './delete-rows.ts';
@@ -159,9 +159,7 @@ export class PostgresTable implements SqlTable {
       return column;
     });
     const isOwn = this.#isReplaced(table);
-    return rows.map((row) =>
-      columns.map((column) => columnInput(row.get(column.name) ?? NULL, column, isOwn)),
-    );
+    return rowInputs(rows, columns, isOwn);
   }
 
   /** Whether the results alone decide the columns, their types and their values. */
@@ -181,9 +179,7 @@ export class PostgresTable implements SqlTable {
       keys.length === 0 ? rows : latestPerKey(rows, keys, writable.filter(isAlwaysSet));
     for (const group of groupRows(latest, writable, isAlwaysSet)) {
       const columns = writable.filter(({ name }) => group.columns.includes(name));
-      const values = group.rows.map((row) =>
-        columns.map((column) => columnInput(row.get(column.name) ?? NULL, column, isOwn)),
-      );
+      const values = rowInputs(group.rows, columns, isOwn);
       if (columns.length === 0) throw new RowRejected('no field of the record has a column');
       if (keys.length > 0 || !isTable || table.hasRowSecurity) {
         await upsert(this.#connection, { table, columns, keys }, values);
@@ -213,7 +209,7 @@ function latestPerKey(
   const replacedNames = new Set(replaced.map(({ name }) => name));
   const latest = new Map<string, Row>();
   for (const row of rows) {
-    const key = JSON.stringify(keys.map((name) => row.get(name)));
+    const key = JSON.stringify(keys.map((name) => jsonOf(row.get(name) ?? NULL)));
     const earlier = [...(latest.get(key) ?? [])];
     const kept = earlier.filter(([name]) => !row.has(name) && !replacedNames.has(name));
     latest.delete(key);

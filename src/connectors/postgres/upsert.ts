@@ -1,6 +1,7 @@
 /** Inserts and upserts with parameters. These have no casts, because a cast would truncate a string that is too long. */
-import { RowRejected } from '../sql/row.ts';
+
 import { conflictClause, nameList, quoteName } from '../sql/statements.ts';
+import { RowRejected } from '../types/row.ts';
 import { quoteTable } from './address.ts';
 import type { TableColumn, TableDefinition } from './catalog.ts';
 import type { Connection } from './connection.ts';

@@ -12,7 +12,7 @@ import type { CheckedContext, SinkConnector } from '../connector.ts';
 import type { DeliveryBatch, Destination, DestinationOptions, Rejection } from '../destination.ts';
 import { failed, invalid } from '../external/errors.ts';
 import { type OutputColumn, OutputSchema } from '../parquet/output-schema.ts';
-import { fieldBatches } from '../parquet/parquet-encoder.ts';
+import { type Results, rowBatches } from '../parquet/parquet-encoder.ts';
 import { writeParquet } from '../parquet/write-parquet.ts';
 import { encodeRows, resultEncoder } from '../results/result-encoder.ts';
 import type { Chunks } from '../results/whole-lines.ts';
@@ -116,7 +116,7 @@ class ObjectDestination implements Destination {
     this.#columns = writer.remembered;
   }
 
-  async append({ from, records }: DeliveryBatch): Promise<readonly Rejection[]> {
+  async append({ from, records, block }: DeliveryBatch): Promise<readonly Rejection[]> {
     if (records.length === 0) return [];
     const { spec } = this.#context;
     if (spec.format !== 'parquet') {
@@ -124,14 +124,16 @@ class ObjectDestination implements Destination {
       return [];
     }
     const schema = new OutputSchema(spec, (this.#columns ?? []) as OutputColumn[]);
-    const rejections = await this.#scan(schema, records);
+    const results: Results = block ?? {
+      count: records.length,
+      at: (i) => records[i],
+      typesAt: () => '',
+    };
+    const rejections = await this.#scan(schema, results);
     if (rejections.length > 0) return rejections;
     const { columns } = schema;
     await this.#remember(columns);
-    await this.#store(
-      from,
-      await joined(writeParquet(columns, fieldBatches([records], spec.columns))),
-    );
+    await this.#store(from, await joined(writeParquet(columns, rowBatches([results], spec))));
     return [];
   }
 
@@ -139,13 +141,13 @@ class ObjectDestination implements Destination {
     this.#bucket.close();
   }
 
-  async #scan(schema: OutputSchema, records: readonly Buffer[]): Promise<Rejection[]> {
+  async #scan(schema: OutputSchema, results: Results): Promise<Rejection[]> {
     const rejections: Rejection[] = [];
     let index = 0;
-    for await (const batch of fieldBatches([records], this.#context.spec.columns)) {
-      for (const fields of batch) {
-        const reason = schema.misfit(fields);
-        if (reason === null) schema.add(fields);
+    for await (const batch of rowBatches([results], this.#context.spec)) {
+      for (const row of batch) {
+        const reason = schema.misfit(row);
+        if (reason === null) schema.add(row);
         else if (rejections.push({ index, reason }) === REJECTIONS_MAX) return rejections;
         index += 1;
       }

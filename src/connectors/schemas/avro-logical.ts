@@ -86,8 +86,13 @@ function timestamp(digits: number, zone: string): LogicalType {
     parse(text) {
       const ms = parseTime(text.replace(/\.\d+/, ''));
       if (ms === null) throw new BadData('expected a time such as 2026-01-31T12:00:00Z');
-      const fraction = (/\.(\d+)/.exec(text)?.[1] ?? '').padEnd(digits, '0').slice(0, digits);
-      return BigInt(ms / 1000) * perSecond + BigInt(fraction);
+      const fraction = (/\.(\d+)/.exec(text)?.[1] ?? '').padEnd(digits, '0');
+      if (/[1-9]/.test(fraction.slice(digits))) {
+        throw new BadData(
+          `${text} has more than the ${digits} decimals that the schema stores; round it`,
+        );
+      }
+      return BigInt(ms / 1000) * perSecond + BigInt(fraction.slice(0, digits));
     },
   };
 }

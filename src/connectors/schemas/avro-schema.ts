@@ -5,6 +5,7 @@
  * In the registry's wire format, the data of the schema `bytes` has no length before it.
  */
 import type { DataType } from '../../job/index.ts';
+import type { Typing } from '../types/row.ts';
 import { dataTypeOf } from './avro-field-types.ts';
 import { avroToJson, binaryJson } from './avro-reader.ts';
 import { type AvroType, parseAvroType } from './avro-types.ts';
@@ -34,8 +35,10 @@ export class AvroSchema implements DataSchema {
     return type.kind === 'bytes' ? binaryJson(type, data) : avroToJson(type, data);
   }
 
-  fromJson(json: string): Buffer {
+  fromJson(json: string, typing?: Typing): Buffer {
     const [type, value] = [this.#type, parseExactly(json)];
-    return type.kind === 'bytes' ? binaryOf(type, value) : avroFromJson(type, value);
+    return type.kind === 'bytes'
+      ? binaryOf(type, value, typing)
+      : avroFromJson(type, value, typing);
   }
 }

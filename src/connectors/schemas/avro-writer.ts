@@ -1,5 +1,7 @@
 /** Turns parsed JSON (`exact-json.ts`) into Avro's binary encoding. */
 import { BadData, fromBase64, within } from '../kafka/bad-data.ts';
+import { type Field, innerTyping, type Typing, typed } from '../types/row.ts';
+import { bytesIn, doubleOf, intervalBytes } from '../types/values.ts';
 import type { AvroField, AvroType } from './avro-types.ts';
 import { checkDepth } from './data-schema.ts';
 import { Digits, isObject, type Members } from './exact-json.ts';
@@ -12,17 +14,21 @@ interface Place {
   readonly depth: number;
   /** A default is in Avro's own JSON encoding: bytes are Latin-1, and logical types do not apply. */
   readonly isDefault: boolean;
+  readonly typing?: Typing | undefined;
 }
 
 /** @throws BadData */
-export function avroFromJson(type: AvroType, json: unknown): Buffer {
+export function avroFromJson(type: AvroType, json: unknown, typing?: Typing): Buffer {
   const parts: Buffer[] = [];
-  write(parts, type, json, { depth: 0, isDefault: false });
+  write(parts, type, json, { depth: 0, isDefault: false, typing });
   return Buffer.concat(parts);
 }
 
 /** The content of a `bytes` or `fixed` value. @throws BadData */
-export function binaryOf(type: AvroType, json: unknown): Buffer {
+export function binaryOf(type: AvroType, json: unknown, typing?: Typing): Buffer {
+  const field = typedField(json, typing);
+  const bytes = field && (bytesIn(field) ?? fixedBytes(type, field));
+  if (bytes) return Buffer.from(bytes);
   const text = type.logical && json instanceof Digits ? json.text : json;
   if (typeof text !== 'string') throw expected(type);
   return (type.logical?.parse(text) as Buffer | undefined) ?? fromBase64(text);
@@ -30,21 +36,20 @@ export function binaryOf(type: AvroType, json: unknown): Buffer {
 
 function write(parts: Buffer[], type: AvroType, json: unknown, place: Place): void {
   checkDepth(place.depth);
-  const inner = { ...place, depth: place.depth + 1 };
   if (type.kind === 'union') {
     writeUnion(parts, type.branches, json, place);
   } else if (type.kind === 'record' && isObject(json)) {
-    writeRecord(parts, type.fields, json, inner);
+    writeRecord(parts, type.fields, json, place);
   } else if (type.kind === 'array' && Array.isArray(json)) {
     if (json.length > 0) parts.push(long(json.length));
-    for (const item of json) write(parts, type.items, item, inner);
+    for (const item of json) write(parts, type.items, item, inside(place, ''));
     parts.push(long(0));
   } else if (type.kind === 'map' && isObject(json)) {
     const entries = Object.entries(json);
     if (entries.length > 0) parts.push(long(entries.length));
     for (const [key, value] of entries) {
       parts.push(withLength(Buffer.from(key)));
-      write(parts, type.items, value, inner);
+      write(parts, type.items, value, inside(place, key));
     }
     parts.push(long(0));
   } else {
@@ -52,6 +57,49 @@ function write(parts: Buffer[], type: AvroType, json: unknown, place: Place): vo
     if (bytes === null) throw expected(type);
     parts.push(bytes);
   }
+}
+
+function inside({ depth, isDefault, typing }: Place, name: string): Place {
+  return { depth: depth + 1, isDefault, typing: typing && innerTyping(typing, name) };
+}
+
+/** Null unless the value is a scalar that has a type or a hint. */
+function typedField(json: unknown, typing: Typing | undefined): Field | null {
+  if (typing === undefined) return null;
+  const plain: Field | null =
+    json instanceof Digits
+      ? { kind: 'number', text: json.text }
+      : typeof json === 'string'
+        ? { kind: 'string', text: json }
+        : null;
+  const field = plain && typed(plain, typing);
+  return field?.type || field?.hint ? field : null;
+}
+
+/** A UUID or a duration as Avro's `fixed` stores it. @throws BadData */
+function fixedBytes({ annotation }: AvroType, field: Field): Buffer | undefined {
+  const { kind } = field.type ?? field.hint ?? {};
+  if (annotation?.logicalType === 'uuid' && kind === 'uuid') {
+    return Buffer.from(field.text.replaceAll('-', ''), 'hex');
+  }
+  if (annotation?.logicalType !== 'duration' || (kind !== 'duration' && kind !== 'interval'))
+    return undefined;
+  const bytes = intervalBytes(field);
+  if (bytes !== undefined) return bytes;
+  throw new BadData("Avro's duration holds only whole milliseconds, and nothing negative");
+}
+
+/** Whether the schema's type is the one for a value of this kind, and not just one that takes its JSON. */
+function isNative({ kind, annotation }: AvroType, field: Field): boolean {
+  const logical = annotation?.logicalType.replace(/-[a-z]+$/, '');
+  const type = field.type?.kind.replace('_ns', '');
+  if (type === 'binary') return logical === undefined && (kind === 'bytes' || kind === 'fixed');
+  const names: Record<string, string> = {
+    timestamp: 'local-timestamp',
+    timestamptz: 'timestamp',
+    interval: 'duration',
+  };
+  return type !== undefined && logical === (names[type] ?? type);
 }
 
 function writeRecord(
@@ -66,17 +114,17 @@ function writeRecord(
   }
   for (const { name, type, default: fallback } of fields) {
     if (Object.hasOwn(json, name)) {
-      within(name, () => write(parts, type, json[name], place));
+      within(name, () => write(parts, type, json[name], inside(place, name)));
     } else if (fallback === undefined) {
       throw new BadData(`the field ${name} is missing`);
     } else {
-      const asDefault = { ...place, isDefault: true };
+      const asDefault = { depth: place.depth + 1, isDefault: true };
       within(`the default of ${name}`, () => write(parts, type, fallback, asDefault));
     }
   }
 }
 
-/** Takes the first branch that the value fits. */
+/** Takes the first branch that the value fits, and prefers one of the value's own type. An empty CSV cell may be null. */
 function writeUnion(
   parts: Buffer[],
   branches: readonly AvroType[],
@@ -85,7 +133,10 @@ function writeUnion(
 ): void {
   const start = parts.length;
   const problems: string[] = [];
-  for (const [index, branch] of branches.entries()) {
+  const field = typedField(json, place.typing);
+  const order = [...branches.entries()];
+  if (field) order.sort(([, a], [, b]) => Number(isNative(b, field)) - Number(isNative(a, field)));
+  for (const [index, branch] of order) {
     if (branch.kind === 'null' && json !== null) continue;
     if (branch.kind !== 'null' && json === null) {
       problems.push(expected(branch).message);
@@ -101,11 +152,14 @@ function writeUnion(
       parts.length = start;
     }
   }
-  throw new BadData(problems.join(', or ') || 'expected null');
+  const nullAt = json === '' ? branches.findIndex(({ kind }) => kind === 'null') : -1;
+  if (nullAt >= 0) parts.push(long(nullAt));
+  else throw new BadData(problems.join(', or ') || 'expected null');
 }
 
 /** Null if the value has another type. */
-function scalar(type: AvroType, json: unknown, { isDefault }: Place): Buffer | null {
+function scalar(type: AvroType, json: unknown, { isDefault, typing }: Place): Buffer | null {
+  const field = typedField(json, typing);
   switch (type.kind) {
     case 'null':
       return json === null ? Buffer.alloc(0) : null;
@@ -119,7 +173,11 @@ function scalar(type: AvroType, json: unknown, { isDefault }: Place): Buffer | n
     }
     case 'float':
     case 'double': {
-      if (!(json instanceof Digits) && !(isDefault && NOT_FINITE.includes(json))) return null;
+      const isTypedNumber = /^(?:decimal|double|float)$/.test(field?.type?.kind ?? '');
+      if (field && isTypedNumber && field.kind === 'string' && doubleOf(field) === undefined)
+        return null;
+      if (!(json instanceof Digits || isTypedNumber || (isDefault && NOT_FINITE.includes(json))))
+        return null;
       const value = Number(json instanceof Digits ? json.text : json);
       const bytes = Buffer.allocUnsafe(type.kind === 'float' ? 4 : 8);
       if (type.kind === 'float') bytes.writeFloatLE(value);
@@ -127,6 +185,8 @@ function scalar(type: AvroType, json: unknown, { isDefault }: Place): Buffer | n
       return bytes;
     }
     case 'string':
+      if (field?.type?.kind === 'decimal') return withLength(Buffer.from(field.text));
+      if (typeof json === 'string' && !json.isWellFormed()) throw new BadData('is not valid UTF-8');
       return typeof json === 'string' ? withLength(Buffer.from(json)) : null;
     case 'enum':
       return type.symbols.includes(json as string)
@@ -135,7 +195,7 @@ function scalar(type: AvroType, json: unknown, { isDefault }: Place): Buffer | n
     case 'bytes':
     case 'fixed': {
       const isLatin1 = isDefault && typeof json === 'string';
-      const bytes = isLatin1 ? Buffer.from(json, 'latin1') : binaryOf(type, json);
+      const bytes = isLatin1 ? Buffer.from(json, 'latin1') : binaryOf(type, json, typing);
       if (type.kind !== 'fixed') return withLength(bytes);
       return bytes.length === type.size ? bytes : null;
     }

@@ -1,13 +1,14 @@
 /** What the schemas of Avro, Protobuf and JSON Schema have in common. */
 import { LINE_BYTES_MAX } from '../../tuples/index.ts';
 import { BadData } from '../kafka/bad-data.ts';
+import type { Typing } from '../types/row.ts';
 
 /** Converts between JSON and the data that follows a schema id in Confluent's wire format. */
 export interface DataSchema {
   /** One line. @throws BadData */
   toJson(data: Buffer): string;
-  /** @throws BadData */
-  fromJson(json: string): Buffer;
+  /** @param typing only Avro uses it @throws BadData */
+  fromJson(json: string, typing?: Typing): Buffer;
 }
 
 /** A schema that another one uses, under the name by which it is imported. */

@@ -4,13 +4,12 @@
  */
 import type { DeliveryBatch, Rejection } from '../destination.ts';
 import type { ResultOperation } from '../result-block.ts';
+import { type Row, type RowReader, RowRejected } from '../types/row.ts';
 import { parentsFirst } from './parents-first.ts';
-import { parseRow, type Row, RowRejected, selectFields } from './row.ts';
 import type { SelfReference, SqlTable } from './sql-table.ts';
 
 export interface RowRules {
-  /** The fields to write; none means all. */
-  readonly columns: readonly string[];
+  readonly reader: RowReader;
   readonly keys: readonly string[];
 }
 
@@ -96,15 +95,16 @@ export class BatchWriter {
 
   /** @throws RowRejected */
   #rowAt(index: number): Row {
-    const record = this.#batch.block?.at(index) ?? this.#batch.records[index];
-    const { columns, keys } = this.#rules;
-    const row = columns.length === 0 ? parseRow(record) : selectFields(parseRow(record), columns);
+    const { reader, keys } = this.#rules;
+    const { block } = this.#batch;
+    const row = reader.read(block?.at(index) ?? this.#batch.records[index], block?.typesAt(index));
     if (row.size === 0) throw new RowRejected('the record has no fields to write');
     for (const key of keys) {
       const kind = row.get(key)?.kind ?? 'null';
       if (kind === 'null') throw new RowRejected(`the key field '${key}' is missing or null`);
     }
     for (const [name, { kind }] of row) {
+      if (!name.isWellFormed()) throw new RowRejected('a field name is not valid UTF-8');
       if (kind === 'null' || this.#table.accepts(name)) continue;
       throw new RowRejected(
         `the table has no column '${name}'; add it, or select the fields to write with \`columns\``,

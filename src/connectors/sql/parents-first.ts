@@ -1,5 +1,5 @@
 /** Orders the rows of a table that refers to itself, so that bisection does not separate a row from its parent. */
-import type { Row } from './row.ts';
+import type { Row } from '../types/row.ts';
 import type { SelfReference } from './sql-table.ts';
 
 /**

@@ -1,6 +1,6 @@
 /** What `table-destination.ts` needs from a database. */
 import type { MirroredColumns } from '../../job/index.ts';
-import type { Row } from './row.ts';
+import type { Row } from '../types/row.ts';
 
 /** A foreign key from a table to itself. */
 export interface SelfReference {

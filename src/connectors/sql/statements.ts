@@ -1,5 +1,5 @@
 /** The SQL that PostgreSQL and SQLite share. Values are always parameters, and names are quoted. */
-import type { Row } from './row.ts';
+import type { Row } from '../types/row.ts';
 
 /** Consecutive rows that set the same columns, so that one statement can write them. */
 export interface RowGroup {

@@ -16,8 +16,8 @@ import type { ConnectorContext } from '../connector.ts';
 import type { BatchLimits, DeliveryBatch, Destination, Rejection } from '../destination.ts';
 import { failed, fenced, temporary } from '../external/errors.ts';
 import { changeRejected } from '../external/mirror-errors.ts';
+import { RowReader, RowRejected } from '../types/row.ts';
 import { BatchWriter, type RowRules } from './batch-writer.ts';
-import { RowRejected } from './row.ts';
 import type { SinkMemory } from './sink-memory.ts';
 import { type SqlTable, TransactionRejected } from './sql-table.ts';
 import { keyColumns, PROGRESS_TABLE } from './table-settings.ts';
@@ -95,7 +95,7 @@ class TableDestination implements Destination {
     this.#epoch = claimed.epoch;
     this.#memory = claimed.memory;
     this.delivered = claimed.delivered;
-    this.#rules = { columns: context.spec.columns, keys: keyColumns(context) };
+    this.#rules = { reader: new RowReader(context.spec), keys: keyColumns(context) };
   }
 
   async append(batch: DeliveryBatch): Promise<readonly Rejection[]> {

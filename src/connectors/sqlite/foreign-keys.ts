@@ -1,7 +1,8 @@
 /** Reads the foreign keys of a SQLite table, and checks deferred ones before the commit. */
-import { RowRejected } from '../sql/row.ts';
+
 import type { SelfReference, SqlTable } from '../sql/sql-table.ts';
 import { nameList, quoteName } from '../sql/statements.ts';
+import { RowRejected } from '../types/row.ts';
 
 type Database = Pick<SqlTable, 'query'>;
 

@@ -1,19 +1,22 @@
-/**
- * Writes rows to a SQLite table. A table that it creates has columns without a type, because those
- * store every value as it is given.
- */
+/** Writes rows to a SQLite table, and adds columns to one that it has created. */
 import type { MirroredColumns, SinkSpec } from '../../job/index.ts';
 import type { ConnectorContext } from '../connector.ts';
 import { failed, temporary } from '../external/errors.ts';
-import { type Field, NULL, type Row, RowRejected } from '../sql/row.ts';
 import { type SelfReference, type SqlTable, TransactionRejected } from '../sql/sql-table.ts';
 import { conflictClause, groupRows, nameList, quoteName } from '../sql/statements.ts';
 import { PROGRESS_COLUMNS } from '../sql/table-destination.ts';
 import { keyColumns, OWN_TABLE_MARK, PROGRESS_TABLE } from '../sql/table-settings.ts';
+import { type Field, NULL, type Row, RowReader, RowRejected } from '../types/row.ts';
 import { fileIdentity } from './file-identity.ts';
 import { foreignKeysOf, watchForeignKeys } from './foreign-keys.ts';
 import { SqliteError, type SqliteRow, SqliteThread } from './sqlite-thread.ts';
-import { type Affinity, affinityOf, type SqliteValue, sqliteValue } from './sqlite-value.ts';
+import {
+  affinityOf,
+  declaredType,
+  type SqliteValue,
+  sqliteValue,
+  type ValueColumn,
+} from './sqlite-value.ts';
 
 const COLUMNS_MAX = 2000;
 /** In `pragma_table_xinfo`, the values of `hidden` for virtual and stored generated columns. */
@@ -27,9 +30,7 @@ interface Address {
   readonly table: string;
 }
 
-interface Column {
-  readonly name: string;
-  readonly affinity: Affinity;
+interface Column extends ValueColumn {
   readonly hasDefault: boolean;
   readonly isGenerated: boolean;
 }
@@ -146,6 +147,7 @@ export class SqliteTable implements SqlTable {
     for (const { name, type, dflt_value: byDefault, pk, hidden } of columns) {
       this.#columns.set(folded(String(name)), {
         name: String(name),
+        type: String(type),
         affinity: affinityOf(String(type)),
         hasDefault: byDefault !== null || pk !== 0,
         isGenerated: GENERATED.includes(hidden),
@@ -172,6 +174,11 @@ export class SqliteTable implements SqlTable {
       const runs = group.rows.map((row) =>
         set.map((column) => sqliteValue(row.get(column.name) ?? NULL, column)),
       );
+      // SQLite would generate a key, or store a row that no upsert finds.
+      const keys = this.#keys.map((key) => group.columns.map(folded).indexOf(folded(key)));
+      if (runs.some((run) => keys.some((place) => run[place] === null))) {
+        throw new RowRejected('a key field is empty, and its column cannot hold text');
+      }
       const isPartial = set.length < columns.length;
       const rest = isPartial ? await this.#updateExisting(group.columns, runs) : runs;
       if (rest.length > 0) await this.#writeRows(this.#insert(group.columns), rest);
@@ -200,7 +207,9 @@ export class SqliteTable implements SqlTable {
   }
 
   create({ columns }: MirroredColumns): Promise<void> {
-    return this.#addColumns([new Map(columns.map(([name]) => [name, NULL]))]);
+    const nulls = JSON.stringify(Object.fromEntries(columns.map(([name]) => [name, null])));
+    const reader = new RowReader({ ...this.#context.spec, columns: columns.map(([name]) => name) });
+    return this.#addColumns([reader.read(Buffer.from(nulls))]);
   }
 
   async deferConstraints(): Promise<void> {
@@ -308,14 +317,18 @@ export class SqliteTable implements SqlTable {
       throw new RowRejected(`the table would have more than ${COLUMNS_MAX} columns`);
     }
     const table = quoteName(this.#name);
+    const columns = Array.from(added.values(), (name) => {
+      const type = rows.find((row) => row.get(name)?.type)?.get(name)?.type;
+      const { keepsRecords = false } = this.#context.spec;
+      return `${quoteName(name)} ${declaredType(type, keepsRecords)}`.trimEnd();
+    });
     if (this.#columns.size === 0) {
       const key = this.#keys.length === 0 ? '' : `, PRIMARY KEY (${nameList(this.#keys)})`;
-      const columns = nameList([...added.values()]);
-      await this.query(`CREATE TABLE ${table} (/* ${OWN_TABLE_MARK} */ ${columns}${key})`);
+      await this.query(
+        `CREATE TABLE ${table} (/* ${OWN_TABLE_MARK} */ ${columns.join(', ')}${key})`,
+      );
     } else {
-      for (const name of added.values()) {
-        await this.query(`ALTER TABLE ${table} ADD COLUMN ${quoteName(name)}`);
-      }
+      for (const column of columns) await this.query(`ALTER TABLE ${table} ADD COLUMN ${column}`);
     }
     await this.describe();
   }

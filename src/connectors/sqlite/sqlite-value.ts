@@ -2,14 +2,52 @@
  * Chooses how SQLite stores a field. SQLite has only 64-bit integers and doubles, so a number that
  * neither can hold is stored as text, and rejected where the column would round it.
  */
-import { type Field, JSON_NUMBER, RowRejected } from '../sql/row.ts';
+import type { DataType } from '../../job/index.ts';
+import { type Field, JSON_NUMBER, RowRejected } from '../types/row.ts';
+import { bytesIn, doubleOf, isEmptyCell, signed, unicodeOf } from '../types/values.ts';
 
-export type SqliteValue = null | bigint | number | string;
+export type SqliteValue = null | bigint | number | string | Uint8Array;
 /** `numeric` includes INTEGER affinity, which converts values in the same way. */
 export type Affinity = 'none' | 'text' | 'numeric' | 'real';
 
 const INTEGER = /^-?\d{1,19}$/;
-const NUMBER_PARTS = /^-?(\d+)(?:\.(\d+))?(?:e([+-]?\d+))?$/i;
+
+/** Decimals are TEXT, because any other type would round them. */
+const DECLARED_TYPES: Partial<Record<DataType['kind'], string>> = {
+  boolean: 'BOOLEAN',
+  int8: 'INTEGER',
+  int16: 'INTEGER',
+  int32: 'INTEGER',
+  int64: 'INTEGER',
+  float: 'REAL',
+  double: 'REAL',
+  string: 'TEXT',
+  decimal: 'TEXT',
+  uuid: 'TEXT',
+  date: 'DATE',
+  time: 'TIME',
+  time_ns: 'TIME',
+  timestamp: 'TIMESTAMP',
+  timestamp_ns: 'TIMESTAMP',
+  timestamptz: 'TIMESTAMP',
+  timestamptz_ns: 'TIMESTAMP',
+};
+
+export interface ValueColumn {
+  readonly name: string;
+  /** As declared; may be empty. */
+  readonly type: string;
+  readonly affinity: Affinity;
+}
+
+/**
+ * The type of a new column. Every type but BLOB makes SQLite convert other values, so it is declared only if the source
+ * guarantees that all values have it.
+ */
+export function declaredType(type: DataType | undefined, isGuaranteed: boolean): string {
+  if (type?.kind === 'binary') return 'BLOB';
+  return type !== undefined && isGuaranteed ? (DECLARED_TYPES[type.kind] ?? '') : '';
+}
 
 /** The rules of "Determination Of Column Affinity" in SQLite's manual. */
 export function affinityOf(declaredType: string): Affinity {
@@ -20,12 +58,15 @@ export function affinityOf(declaredType: string): Affinity {
 }
 
 /** @throws RowRejected if the column would lose digits of the value */
-export function sqliteValue(
-  { kind, text }: Field,
-  column: { readonly name: string; readonly affinity: Affinity },
-): SqliteValue {
-  if (kind === 'null') return null;
-  if (kind === 'boolean') return text === 'true' ? 1n : 0n;
+export function sqliteValue(field: Field, column: ValueColumn): SqliteValue {
+  const { kind } = field;
+  if (kind === 'null' || (isEmptyCell(field) && !holdsText(column))) return null;
+  if (kind === 'boolean') return field.text === 'true' ? 1n : 0n;
+  const isBinary = field.type?.kind === 'binary' || (field.hint && /BLOB/i.test(column.type));
+  const bytes = isBinary && column.affinity !== 'text' ? bytesIn(field) : undefined;
+  // A copy, because a view would take its whole buffer to the database thread.
+  if (bytes !== undefined) return new Uint8Array(bytes);
+  const text = unicodeOf(field, column.name);
   if (kind === 'nested' || column.affinity === 'text') return text;
   if (kind === 'string' && (column.affinity !== 'numeric' || !JSON_NUMBER.test(text))) return text;
   const number = exactNumber(text);
@@ -35,27 +76,13 @@ export function sqliteValue(
   );
 }
 
-/** The integer or double that prints as the same number, if there is one. */
-function exactNumber(text: string): bigint | number | null {
-  if (INTEGER.test(text)) {
-    const integer = BigInt(text);
-    return BigInt.asIntN(64, integer) === integer ? integer : null;
-  }
-  if (!/[.e]/i.test(text)) return null;
-  const double = Number(text);
-  const printed = String(double);
-  const isExact =
-    printed === text || (Number.isFinite(double) && canonical(printed) === canonical(text));
-  return isExact ? double : null;
+/** SQLite gives numeric affinity to every type that it does not know. */
+function holdsText({ affinity, type }: ValueColumn): boolean {
+  return affinity === 'text' || affinity === 'none' || /STRING|JSON|BINARY|BYTEA/i.test(type);
 }
 
-/** Significant digits and exponent, without the sign. */
-function canonical(text: string): string {
-  const [, whole, fraction = '', exponent = '0'] = NUMBER_PARTS.exec(text) ?? [];
-  const digits = `${whole}${fraction}`;
-  const first = digits.search(/[1-9]/);
-  if (first < 0) return '0';
-  let end = digits.length;
-  while (digits[end - 1] === '0') end -= 1;
-  return `${digits.slice(first, end)}e${Number(exponent) + whole.length - first}`;
+/** The integer or double that prints as the same number, if there is one. */
+function exactNumber(text: string): bigint | number | null {
+  if (INTEGER.test(text)) return signed(64, BigInt(text)) ?? null;
+  return /[.e]/i.test(text) ? (doubleOf({ kind: 'number', text }) ?? null) : null;
 }

@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import test from 'ava';
 import { OutputSchema } from '../../../src/connectors/parquet/output-schema.ts';
 import { ParquetEncoder } from '../../../src/connectors/parquet/parquet-encoder.ts';
-import { type Fields, fieldsOf } from '../../../src/connectors/parquet/record-fields.ts';
 import { resultBlocks } from '../../../src/connectors/result-reader.ts';
+import { type Row, RowReader } from '../../../src/connectors/types/row.ts';
 import type { SinkSpec } from '../../../src/job/index.ts';
 import { testUnless } from '../../helpers/skip.ts';
 import { tmpDir } from '../../helpers/tmp-dir.ts';
@@ -139,7 +139,7 @@ async function write(
   return encoder.warnings().map(({ message }) => message);
 }
 
-const fields = (json: string): Fields => fieldsOf(Buffer.from(json));
+const fields = (json: string): Row => new RowReader(SINK).read(Buffer.from(json));
 
 testUnless(toolsMissing, 'each Parquet column gets a type that holds its values', async (t) => {
   const dir = tmpDir(t);
@@ -176,7 +176,7 @@ testUnless(toolsMissing, 'each Parquet column gets a type that holds its values'
 });
 
 test('a later Parquet file keeps the types of earlier ones and may add columns', (t) => {
-  const first = new OutputSchema(SINK);
+  const first = new OutputSchema(SINK, []);
   first.add(fields('{"n":1,"later":null}'));
   const second = new OutputSchema(SINK, first.columns);
   t.regex(
@@ -195,7 +195,7 @@ test('a later Parquet file keeps the types of earlier ones and may add columns',
 
 test('text that is not valid Unicode is kept in a JSON column of a Parquet file', (t) => {
   const schema = new OutputSchema(SINK);
-  schema.add(fieldsOf(Buffer.from('{"raw":"\xff","escaped":"\\udcff"}', 'latin1')));
+  schema.add(new RowReader(SINK).read(Buffer.from('{"raw":"\xff","escaped":"\\udcff"}', 'latin1')));
   t.deepEqual(
     schema.columns.map(({ type }) => type),
     ['json', 'json'],

@@ -1,0 +1,181 @@
+/** How each type that is no container is stored in Parquet, and which values it can hold exactly. */
+import type { ParquetWriter } from 'hyparquet-writer';
+import { type DataType, DECIMAL_DIGITS_MAX } from '../../job/index.ts';
+import { hasForm, UUID } from '../types/forms.ts';
+import { type Field, jsonOf } from '../types/row.ts';
+import {
+  bytesIn,
+  doubleOf,
+  floatOf,
+  integerOf,
+  intervalBytes,
+  nanosOf,
+  signed,
+  unscaled,
+} from '../types/values.ts';
+import { parseDate, parseTime, parseTimestamp } from './calendar.ts';
+
+export type SchemaElement = ParquetWriter['schema'][number];
+
+interface Scalar {
+  readonly element: Omit<SchemaElement, 'name'>;
+  /** Whether the value is of a kind that this type is inferred from. A declared type also parses strings. */
+  isNatural(field: Field): boolean;
+  convert(field: Field): unknown;
+}
+
+const LOCAL_OR_UTC = /^[\d-]{10}T[\d:.]+(?:Z|\+00:00)?$/;
+const UNIT_NANOS = { s: 1_000_000_000n, ms: 1_000_000n, us: 1000n, ns: 1n } as const;
+
+const isString = ({ kind }: Field): boolean => kind === 'string';
+const isPeriod = ({ type, hint }: Field): boolean =>
+  /^(?:duration|interval)$/.test((type ?? hint)?.kind ?? '');
+const isNumber = ({ kind, type }: Field): boolean =>
+  kind === 'number' ||
+  type?.kind === 'decimal' ||
+  type?.kind === 'double' ||
+  type?.kind === 'float';
+
+const JSON_TEXT: Scalar = {
+  element: { type: 'BYTE_ARRAY', converted_type: 'JSON', logical_type: { type: 'JSON' } },
+  isNatural: () => true,
+  convert: (field) =>
+    jsonOf(field).replace(/\p{Surrogate}/gu, (half) => JSON.stringify(half).slice(1, -1)),
+};
+
+const SCALARS: Partial<Record<DataType['kind'], Scalar>> = {
+  null: {
+    element: { type: 'INT32', logical_type: { type: 'NULL' } },
+    isNatural: () => false,
+    convert: () => undefined,
+  },
+  boolean: {
+    element: { type: 'BOOLEAN' },
+    isNatural: ({ kind }) => kind === 'boolean',
+    convert: ({ text }) => (/^(?:true|false)$/i.test(text) ? text.length === 4 : undefined),
+  },
+  int8: smallInteger(8),
+  int16: smallInteger(16),
+  int32: smallInteger(32),
+  int64: number({ type: 'INT64' }, ({ text }) => signed(64, integerOf(text))),
+  uint64: number(
+    {
+      type: 'INT64',
+      converted_type: 'UINT_64',
+      logical_type: { type: 'INTEGER', bitWidth: 64, isSigned: false },
+    },
+    ({ text }) => {
+      const value = integerOf(text);
+      return value !== undefined && BigInt.asUintN(64, value) === value ? value : undefined;
+    },
+  ),
+  float: number({ type: 'FLOAT' }, floatOf),
+  double: number({ type: 'DOUBLE' }, doubleOf),
+  date: {
+    element: { type: 'INT32', converted_type: 'DATE', logical_type: { type: 'DATE' } },
+    isNatural: isString,
+    convert: ({ text }) => parseDate(text) ?? undefined,
+  },
+  time: time('MICROS'),
+  time_ns: time('NANOS'),
+  timestamp: timestamp(false, 'MICROS'),
+  timestamp_ns: timestamp(false, 'NANOS'),
+  timestamptz: timestamp(true, 'MICROS'),
+  timestamptz_ns: timestamp(true, 'NANOS'),
+  interval: {
+    element: { type: 'FIXED_LEN_BYTE_ARRAY', type_length: 12, converted_type: 'INTERVAL' },
+    isNatural: isPeriod,
+    convert: intervalBytes,
+  },
+  uuid: {
+    element: { type: 'FIXED_LEN_BYTE_ARRAY', type_length: 16, logical_type: { type: 'UUID' } },
+    isNatural: isString,
+    convert: ({ text }) =>
+      UUID.test(text) ? Buffer.from(text.replaceAll('-', ''), 'hex') : undefined,
+  },
+  string: {
+    element: { type: 'BYTE_ARRAY', converted_type: 'UTF8', logical_type: { type: 'STRING' } },
+    isNatural: isString,
+    convert: ({ text }) => (text.isWellFormed() ? text : undefined),
+  },
+};
+
+export function scalarOf(type: DataType): Scalar {
+  if (type.kind === 'decimal')
+    return decimal(type.precision ?? DECIMAL_DIGITS_MAX, type.scale ?? 0);
+  if (type.kind === 'duration') return duration(type);
+  if (type.kind !== 'binary') return SCALARS[type.kind] ?? JSON_TEXT;
+  return {
+    element: { type: 'BYTE_ARRAY' },
+    isNatural: (field) => (field.type ?? field.hint)?.kind === 'binary',
+    convert: (field) =>
+      bytesIn(field) ?? (hasForm(field, type) ? bytesIn({ ...field, type }) : undefined),
+  };
+}
+
+function number(element: Scalar['element'], convert: Scalar['convert']): Scalar {
+  return { element, isNatural: isNumber, convert };
+}
+
+function smallInteger(bitWidth: number): Scalar {
+  const annotation = {
+    converted_type: bitWidth === 8 ? 'INT_8' : 'INT_16',
+    logical_type: { type: 'INTEGER', bitWidth, isSigned: true },
+  } as const;
+  return number({ type: 'INT32', ...(bitWidth < 32 && annotation) }, ({ text }) => {
+    const value = signed(bitWidth, integerOf(text));
+    return value === undefined ? undefined : Number(value);
+  });
+}
+
+function decimal(precision: number, scale: number): Scalar {
+  const type_length = precision <= DECIMAL_DIGITS_MAX ? 16 : 32;
+  const stored =
+    precision <= 18
+      ? ({ type: 'INT64' } as const)
+      : ({ type: 'FIXED_LEN_BYTE_ARRAY', type_length } as const);
+  const logical_type = { type: 'DECIMAL', precision, scale } as const;
+  return number(
+    { ...stored, converted_type: 'DECIMAL', precision, scale, logical_type },
+    ({ text }) => unscaled(text, scale, precision),
+  );
+}
+
+function time(unit: 'MICROS' | 'NANOS'): Scalar {
+  const step = unit === 'MICROS' ? 1000 : 1;
+  return {
+    element: { type: 'INT64', logical_type: { type: 'TIME', isAdjustedToUTC: false, unit } },
+    isNatural: isString,
+    convert: ({ text }) => {
+      const nanos = parseTime(text);
+      return nanos === null || nanos % step !== 0 ? undefined : BigInt(nanos / step);
+    },
+  };
+}
+
+/** Parquet stores no offset, so a plain string with another one than UTC stays a string. */
+function timestamp(isAdjustedToUTC: boolean, unit: 'MICROS' | 'NANOS'): Scalar {
+  const step = unit === 'MICROS' ? 1000n : 1n;
+  return {
+    element: { type: 'INT64', logical_type: { type: 'TIMESTAMP', isAdjustedToUTC, unit } },
+    isNatural: ({ text, type }) => type?.kind.startsWith('timestamp') || LOCAL_OR_UTC.test(text),
+    convert: ({ text }) => {
+      const time = parseTimestamp(text);
+      if (time === null || (time.offset !== null) !== isAdjustedToUTC) return undefined;
+      return time.nanos % step === 0n ? signed(64, time.nanos / step) : undefined;
+    },
+  };
+}
+
+/** Parquet has no such type. Arrow stores a count, and names the unit in its own schema (`arrow-schema.ts`). */
+function duration(type: DataType & { kind: 'duration' }): Scalar {
+  const step = UNIT_NANOS[type.unit ?? 'us'];
+  return {
+    element: { type: 'INT64' },
+    isNatural: isPeriod,
+    convert: (field) => {
+      const nanos = nanosOf(isPeriod(field) ? field : { ...field, type });
+      return nanos !== undefined && nanos % step === 0n ? signed(64, nanos / step) : undefined;
+    },
+  };
+}

@@ -1,0 +1,242 @@
+/**
+ * A result as typed fields, for the sinks that store types. A field gets its type by these rules, in this order:
+ *
+ * 1. The type that the step reported for the value.
+ * 2. The type of the source column with the same name, if the value has the form in which such a column is read.
+ * 3. None: the value is what its JSON says.
+ *
+ * Base64 looks like any text, and a count of milliseconds like any number. So where a step may have replaced the value,
+ * (2) does not give these two types, and the source's type is only the field's `hint`.
+ */
+import { isAscii } from 'node:buffer';
+import { present } from '../../core/index.ts';
+import { type DataType, type FieldTypes, parseType, type SinkSpec } from '../../job/index.ts';
+import {
+  bytesOfText,
+  FieldCursor,
+  FieldPath,
+  member,
+  skipSpace,
+  textOfBytes,
+} from '../../kernels/index.ts';
+import { hasForm, type JsonValue, refined, unambiguous } from './forms.ts';
+
+export interface Field extends JsonValue {
+  readonly type?: DataType;
+  /** The type of the source column of this name, which the value does not prove. */
+  readonly hint?: DataType;
+}
+
+/** Fields by name, in the order of the record. */
+export type Row = ReadonlyMap<string, Field>;
+
+/** The sink cannot store a row. Other rows may be fine. */
+export class RowRejected extends Error {}
+
+export const NULL: Field = { kind: 'null', text: 'null' };
+export const JSON_NUMBER = /^-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?$/;
+
+export type RowSettings = Pick<SinkSpec, 'columns' | 'sourceTypes' | 'keepsRecords'>;
+
+/** What is known about a value before it is read. */
+export type Typing = Pick<Field, 'type' | 'hint'>;
+type Types = ReadonlyMap<string, DataType>;
+
+const QUOTE = 0x22;
+const OPEN_OBJECT = 0x7b;
+/** Runs of results mostly alternate between a few sets of types. */
+const TYPINGS_KEPT = 64;
+const KINDS: Readonly<Record<string, Field['kind']>> = {
+  n: 'null',
+  t: 'boolean',
+  f: 'boolean',
+  '{': 'nested',
+  '[': 'nested',
+};
+
+const cursor = new FieldCursor();
+
+export class RowReader {
+  readonly #paths: ReadonlyMap<string, FieldPath>;
+  readonly #source: Types;
+  readonly #keepsRecords: boolean;
+  readonly #typings = new Map<string, ReadonlyMap<string, Typing>>();
+  readonly #wholes = new Map<string, Typing>();
+
+  constructor({ columns, sourceTypes = {}, keepsRecords = false }: RowSettings) {
+    this.#paths = new Map(columns.map((name) => [name, new FieldPath(name)]));
+    this.#source = parseTypes(sourceTypes);
+    this.#keepsRecords = keepsRecords;
+  }
+
+  /**
+   * The sink's columns of a result; all fields if it selects none.
+   * @param reported the `FieldTypes` of the result's run, as JSON; empty if there are none
+   * @throws RowRejected unless `json` is an object
+   */
+  read(json: Buffer, reported = ''): Row {
+    const typing =
+      this.#typings.get(reported) ??
+      remember(this.#typings, reported, this.#combine(reportedTypes(reported)));
+    const row = readObject(json, typing);
+    if (this.#paths.size === 0) return row;
+    const selected = new Map<string, Field>();
+    for (const [name, path] of this.#paths) {
+      const field = row.get(name);
+      if (field !== undefined) selected.set(name, field);
+      else if (
+        name.includes('.') &&
+        path.find(json, skipSpace(json, 0, json.length), json.length)
+      ) {
+        if (member.at < 0) continue;
+        selected.set(name, typed(fieldAt(json, null, member.at, member.end), typing.get(name)));
+      }
+    }
+    return selected;
+  }
+
+  /** For a writer that parses the JSON itself: the typing of a whole result, or of the value at `path` in it. */
+  typingAt(reported: string, path: readonly string[]): Typing {
+    const key = `${path}:${reported}`;
+    const known = this.#wholes.get(key);
+    if (known !== undefined) return known;
+    let outer: Typing | undefined = { type: { kind: 'struct', fields: reportedTypes(reported) } };
+    for (const name of path) outer = outer && innerTyping(outer, name);
+    const type = outer?.type ?? { kind: 'struct', fields: new Map() };
+    if (type.kind !== 'struct') return { type };
+    const fields = [...this.#combine(type.fields)];
+    const struct = (part: keyof Typing): DataType => ({
+      kind: 'struct',
+      fields: new Map(fields.flatMap(([name, { [part]: type }]) => (type ? [[name, type]] : []))),
+    });
+    return remember(this.#wholes, key, { type: struct('type'), hint: struct('hint') });
+  }
+
+  #combine(reported: Types): ReadonlyMap<string, Typing> {
+    const typing = new Map<string, Typing>();
+    for (const name of [...reported.keys(), ...this.#source.keys(), ...this.#paths.keys()]) {
+      const [ofStep, ofSource] = [typeAt(reported, name), typeAt(this.#source, name)];
+      if (ofSource === undefined) {
+        if (ofStep !== undefined) typing.set(name, { type: ofStep });
+        continue;
+      }
+      const known = this.#keepsRecords ? ofSource : unambiguous(ofSource);
+      if (ofStep !== undefined) typing.set(name, { type: refined(ofStep, known) });
+      else typing.set(name, { type: known, ...(!this.#keepsRecords && { hint: ofSource }) });
+    }
+    return typing;
+  }
+}
+
+function remember<T>(cache: Map<string, T>, key: string, value: T): T {
+  if (cache.size >= TYPINGS_KEPT) cache.clear();
+  cache.set(key, value);
+  return value;
+}
+
+function reportedTypes(json: string): Types {
+  return parseTypes(json === '' ? {} : JSON.parse(json));
+}
+
+function parseTypes(types: FieldTypes): Types {
+  const entries = Object.entries(types);
+  return new Map(entries.map(([name, text]) => [name, present(parseType(text), `type ${text}`)]));
+}
+
+/** Follows a path as `FieldPath` does. */
+function typeAt(types: Types, path: string): DataType | undefined {
+  const dot = path.indexOf('.');
+  if (dot < 0 || types.has(path)) return types.get(path);
+  const outer = types.get(path.slice(0, dot));
+  if (outer?.kind === 'map') return path.includes('.', dot + 1) ? undefined : outer.value;
+  return outer?.kind === 'struct' ? typeAt(outer.fields, path.slice(dot + 1)) : undefined;
+}
+
+function readObject(bytes: Buffer, typing: ReadonlyMap<string, Typing> | null): Map<string, Field> {
+  const start = skipSpace(bytes, 0, bytes.length);
+  // Decoding a record once and slicing it is several times faster than decoding each field.
+  const ascii = isAscii(bytes) ? bytes.toString('latin1') : null;
+  const row = new Map<string, Field>();
+  const isTyped = typing !== null && typing.size > 0;
+  cursor.open(bytes, start, bytes.length);
+  while (bytes[start] === OPEN_OBJECT && cursor.next()) {
+    const name = unescaped(textAt(bytes, ascii, cursor.nameAt + 1, cursor.nameEnd - 1));
+    const field = fieldAt(bytes, ascii, cursor.at, cursor.end);
+    row.set(name, isTyped ? typed(field, typing.get(name)) : field);
+  }
+  if (bytes[start] === OPEN_OBJECT && cursor.isClosed) return row;
+  throw new RowRejected('a table row must be a JSON object; return a dictionary');
+}
+
+/** The elements of a field that holds a JSON array. */
+export function elementsOf(array: Field): Field[] {
+  const bytes = bufferOf(array.text);
+  const ascii = bytes.length === array.text.length ? array.text : null;
+  const typing = innerTyping(array, '');
+  const elements: Field[] = [];
+  for (cursor.open(bytes, 0, bytes.length); cursor.next(); ) {
+    elements.push(typed(fieldAt(bytes, ascii, cursor.at, cursor.end), typing));
+  }
+  return elements;
+}
+
+/** The members of a field that holds a JSON object. */
+export function membersOf(object: Field): Row {
+  const members = readObject(bufferOf(object.text), null);
+  if (object.type === undefined) return members;
+  for (const [name, field] of members) members.set(name, typed(field, innerTyping(object, name)));
+  return members;
+}
+
+/** The typing of a member, or of an element. */
+export function innerTyping(outer: Typing, name: string): Typing | undefined {
+  const [type, hint] = [outer.type, outer.hint].map((container) => {
+    if (container?.kind === 'list') return container.item;
+    if (container?.kind === 'map') return container.value;
+    return container?.kind === 'struct' ? container.fields.get(name) : undefined;
+  });
+  return type && { type, ...(hint && { hint }) };
+}
+
+/** The field as JSON. */
+export function jsonOf({ kind, text }: Field): string {
+  return kind === 'string' ? JSON.stringify(text) : text;
+}
+
+/** The field with as much of `typing` as its value allows. */
+export function typed(field: Field, typing: Typing | undefined): Field {
+  if (typing?.type === undefined) return field;
+  const { kind, text } = field;
+  const { type, hint } = typing;
+  // A null proves nothing about a column that a step may have replaced.
+  if (kind === 'null') return hint === undefined ? { kind, text, type } : { kind, text, hint };
+  if (hasForm(field, type))
+    return hint === undefined || hint === type ? { kind, text, type } : { kind, text, type, hint };
+  // pandas writes its missing time as a string.
+  if (text === 'NaT' && type.kind.startsWith('timestamp')) return NULL;
+  return hint !== undefined && hasForm(field, hint) ? { kind, text, hint } : field;
+}
+
+function bufferOf(text: string): Buffer {
+  const bytes = bytesOfText(text);
+  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
+}
+
+/** @param ascii all of `bytes` as a string, if each is one character */
+function textAt(bytes: Buffer, ascii: string | null, at: number, end: number): string {
+  if (ascii !== null) return ascii.slice(at, end);
+  const text = bytes.toString('utf8', at, end);
+  return text.includes('\ufffd') ? textOfBytes(bytes.subarray(at, end)) : text;
+}
+
+function fieldAt(bytes: Buffer, ascii: string | null, at: number, end: number): Field {
+  if (bytes[at] === QUOTE) {
+    return { kind: 'string', text: unescaped(textAt(bytes, ascii, at + 1, end - 1)) };
+  }
+  const text = textAt(bytes, ascii, at, end);
+  return { kind: KINDS[text[0]] ?? 'number', text };
+}
+
+function unescaped(raw: string): string {
+  return raw.includes('\\') ? JSON.parse(`"${raw}"`) : raw;
+}
