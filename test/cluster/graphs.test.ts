@@ -1,6 +1,7 @@
 /** A job that branches and merges, on three nodes, one of which is killed. */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
 import test from 'ava';
 import type { TaskView } from '../../src/leader/index.ts';
 import { graphFiles, graphJob, graphOracle, graphResults } from '../helpers/graph-job.ts';
@@ -9,7 +10,7 @@ import { Cluster, LONG_MS } from './cluster.ts';
 
 const LINES = 900;
 
-test('each sink of a graph is exact on three nodes, although the leader is killed', async (t) => {
+test('each sink of a graph is exact on three nodes while it runs, although the leader is killed', async (t) => {
   t.timeout(600_000);
   const cluster = await Cluster.make();
   t.teardown(() => cluster.close());
@@ -56,16 +57,23 @@ test('each sink of a graph is exact on three nodes, although the leader is kille
     };
     return until(look, { what: `the results of ${lines} lines`, deadlineMs: LONG_MS });
   };
+  const whenPublished = (lines: number): Promise<true> => {
+    const read = async (file: string): Promise<string> => (await run('fs', 'cat', file)).stdout;
+    const look = async () => isDeepStrictEqual(await graphResults(read), graphOracle(lines));
+    return until(look, { what: `the files of ${lines} lines`, deadlineMs: LONG_MS });
+  };
   await store('create', 0, LINES / 2);
-  const job = local('job.yaml', JSON.stringify(graphJob({ follow: true })));
+  const job = local('job.yaml', JSON.stringify(graphJob({ follow: true }, { again: 'replace' })));
   t.regex((await run('run', job, '--print')).stderr, /--print cannot choose among the 3 sinks/);
 
   await done('run', job, '--detach');
   const tasks = await whenWritten(LINES / 2);
   t.is(new Set(tasks.map(({ vm }) => vm)).size, 3);
+  await whenPublished(LINES / 2);
   await leader.kill();
   await store('append', LINES / 2, LINES);
   await whenWritten(LINES);
+  await whenPublished(LINES);
   await done('stop', 'job');
   await done('attach', 'job', '--quiet');
   t.deepEqual(await graphResults((file) => done('fs', 'cat', file)), graphOracle(LINES));
