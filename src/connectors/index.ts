@@ -127,3 +127,4 @@ export { SourceText, type TextExtent } from './text/source-text.ts';
 export { extentOf } from './text/text-extent.ts';
 export { hasCrc, type TextPosition } from './text/text-identity.ts';
 export { hasUnclosedArray } from './text/unclosed-array.ts';
+export { mapLeaves, unambiguous } from './types/forms.ts';

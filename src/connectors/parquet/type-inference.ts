@@ -137,7 +137,10 @@ export class TypeInference {
       this.#first = type !== undefined && isComplete(field, type) ? columnType(type, true) : null;
     }
     const fits = (column: ColumnType): boolean => column.convert(field) !== undefined;
-    if (this.#first !== null && !fits(this.#first)) this.#first = null;
+    const isFloat = field.kind === 'number' && type === undefined && /[.eE]/.test(text);
+    if (this.#first !== null && (!fits(this.#first) || (isFloat && isInteger(this.#first.type)))) {
+      this.#first = null;
+    }
     if (!this.#candidates.every(fits)) this.#candidates = this.#candidates.filter(fits);
     if (this.#digits === null) return;
     const number = field.kind === 'number' || type?.kind === 'decimal' ? exactNumber(text) : null;

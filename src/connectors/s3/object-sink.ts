@@ -18,6 +18,7 @@ import { encodeRows, resultEncoder } from '../results/result-encoder.ts';
 import type { Chunks } from '../results/whole-lines.ts';
 import type { Server } from './aws-settings.ts';
 import { Bucket } from './bucket.ts';
+import { earlierColumns } from './earlier-columns.ts';
 import { bytesOf, keyProblem, parseS3Url, type S3SinkOptions, sinkOptions } from './options.ts';
 
 /** Each result of a batch is an object in memory. */
@@ -40,7 +41,10 @@ const FILE_TYPES: Readonly<Record<SinkFormat, readonly [extension: string, conte
     parquet: ['parquet', 'application/vnd.apache.parquet'],
   };
 
-export const s3Sink: SinkConnector<S3SinkOptions, Server> = {
+/** `columns` are those of the Parquet objects of earlier runs. */
+type Checked = Server & { readonly columns?: readonly OutputColumn[] };
+
+export const s3Sink: SinkConnector<S3SinkOptions, Checked> = {
   options: sinkOptions,
   writesFiles: true,
 
@@ -83,7 +87,9 @@ export const s3Sink: SinkConnector<S3SinkOptions, Server> = {
     }
     // Readers of a folder skip this name, in case a server does store it.
     await bucket.checkWritable(`${folderOf(context.url)}_write-check`);
-    return bucket.server;
+    if (!appends || context.spec.format !== 'parquet') return bucket.server;
+    const columns = await earlierColumns(context, bucket, namePrefix(context.url));
+    return { ...bucket.server, columns };
   },
 
   open: async (context, writer) => new ObjectDestination(context, writer),
@@ -99,7 +105,7 @@ function namePrefix(url: string): string {
   return `${folderOf(url)}part-`;
 }
 
-type Context = CheckedContext<S3SinkOptions, SinkSpec, Server>;
+type Context = CheckedContext<S3SinkOptions, SinkSpec, Checked>;
 
 class ObjectDestination implements Destination {
   readonly delivered = null;
@@ -123,7 +129,10 @@ class ObjectDestination implements Destination {
       await this.#store(from, await this.#text(records));
       return [];
     }
-    const schema = new OutputSchema(spec, (this.#columns ?? []) as OutputColumn[]);
+    const schema = new OutputSchema(
+      spec,
+      (this.#columns ?? this.#context.checked.columns ?? []) as OutputColumn[],
+    );
     const results: Results = block ?? {
       count: records.length,
       at: (i) => records[i],

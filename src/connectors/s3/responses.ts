@@ -9,6 +9,8 @@ export interface S3Object {
   readonly size: number;
   /** With its quotes. */
   readonly etag: string;
+  /** Only in a listing. */
+  readonly modifiedMs?: number;
 }
 
 export interface ListingPage {
@@ -54,7 +56,13 @@ export function parseListing(xml: string): ListingPage | null {
   const entries = (name: string): string[] => xml.split(`<${name}>`).slice(1);
   const objects = entries('Contents').map((entry) => {
     const [key, size, etag] = ['Key', 'Size', 'ETag'].map((name) => textIn(entry, name) ?? '');
-    return { key: decoded(key), size: Number(size), etag: quoted(etag) };
+    const modifiedMs = Date.parse(textIn(entry, 'LastModified') ?? '');
+    return {
+      key: decoded(key),
+      size: Number(size),
+      etag: quoted(etag),
+      ...(modifiedMs > 0 && { modifiedMs }),
+    };
   });
   const folders = entries('CommonPrefixes').map((entry) => decoded(textIn(entry, 'Prefix') ?? ''));
   if (textIn(xml, 'IsTruncated') !== 'true') return { objects, folders, next: null };

@@ -38,6 +38,7 @@ import {
   resolveSource,
 } from './resolve-source.ts';
 import { withSharedNames } from './shared-names.ts';
+import { withSourceTypes } from './source-types.ts';
 import { type DescribedJob, describeJob } from './streams/describe-job.ts';
 import { type InputFacts, planStreams } from './streams/plan-streams.ts';
 import { withoutPartitions } from './streams/source-readers.ts';
@@ -134,7 +135,10 @@ export async function resolveJob(
   const withSinks = await resolveSinks({ ...spec, ...found }, streams, (numbers) =>
     readColumns(optionsOf, found.sources, numbers),
   );
-  const resolved = resolveParquetSinks(withSinks, sources);
+  const { spec: resolved, notes: typeNotes } = withSourceTypes(
+    resolveParquetSinks(withSinks),
+    bundled,
+  );
   const fieldNotes = await checkFields(
     { id, spec: resolved, fs, host },
     bundled,
@@ -149,6 +153,7 @@ export async function resolveJob(
       ...keys.notes,
       ...deliveryNotes,
       ...fieldNotes,
+      ...typeNotes,
     ],
   };
 }
@@ -207,13 +212,16 @@ export async function resolveStages(
   const { exactlyOnce, notes: deliveryNotes } = resolveDelivery(spec);
   const withSinks = await resolveSinks({ ...spec, stages, exactlyOnce }, streams, async () => null);
   return {
-    spec: resolveParquetSinks(withSinks, []),
+    spec: resolveParquetSinks(withSinks),
     notes: [...notes, ...keyNotes, ...deliveryNotes],
   };
 }
 
 /** By stage, the name of its bundled operator. */
-function bundledOf({ stages }: JobSpec, commands: readonly OperatorCommand[]): (string | null)[] {
+export function bundledOf(
+  { stages }: JobSpec,
+  commands: readonly OperatorCommand[],
+): (string | null)[] {
   return stages.map((_, i) => commands.at(writtenStage(stages, i + 1) - 1)?.bundled ?? null);
 }
 

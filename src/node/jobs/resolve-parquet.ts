@@ -1,7 +1,6 @@
 /** Completes and checks the sinks that write Parquet. */
 import { fault } from '../../core/index.ts';
 import {
-  isColumnType,
   isPipe,
   type JobSpec,
   type SinkSpec,
@@ -9,20 +8,9 @@ import {
   urlScheme,
   withSinks,
 } from '../../job/index.ts';
-import type { ResolvedSource } from './resolve-source.ts';
 
-/** Decimal columns of the sources that the stored job may hold. */
-const SOURCE_TYPES_MAX = 1000;
-
-/**
- * Decimals reach operators as strings, so a Parquet sink has to learn their types from the sources.
- * @throws PARQUET_SINK_INVALID, USAGE
- */
-export function resolveParquetSinks(spec: JobSpec, sources: readonly ResolvedSource[]): JobSpec {
-  const types = sources
-    .flatMap((source) => Object.entries(source.types ?? {}))
-    .filter(([, type]) => type.startsWith('decimal(') && isColumnType(type));
-  const sourceTypes = Object.fromEntries(types.slice(0, SOURCE_TYPES_MAX));
+/** @throws PARQUET_SINK_INVALID, USAGE */
+export function resolveParquetSinks(spec: JobSpec): JobSpec {
   const sinks = sinkSpecs(spec).map((sink): SinkSpec => {
     if (sink.format !== 'parquet' && sink.types !== undefined) {
       const problem = `column types apply only to Parquet; remove them from ${sink.file}, or write Parquet`;
@@ -32,7 +20,7 @@ export function resolveParquetSinks(spec: JobSpec, sources: readonly ResolvedSou
     checkSink(sink);
     const newFields = sink.columns.length > 0 ? 'ignore' : 'add';
     const header = sink.header ?? { columns: sink.columns, newFields };
-    return { ...sink, header, ...(types.length > 0 && { sourceTypes }) };
+    return { ...sink, header };
   });
   return withSinks(spec, sinks);
 }

@@ -13,9 +13,11 @@ import {
   type SourceSpec,
   type StageSpec,
   sinkSpecs,
+  sinksOf,
 } from '../../../job/index.ts';
 import { changedFiles } from '../changed-settings.ts';
-import { resolveStages } from '../resolve-job.ts';
+import { bundledOf, resolveStages } from '../resolve-job.ts';
+import { ambiguousColumns, keepsRecords } from '../source-types.ts';
 import type { DescribedJob } from '../streams/describe-job.ts';
 import { oneTask } from '../streams/part-settings.ts';
 import { storedFacts } from '../streams/plan-streams.ts';
@@ -65,7 +67,17 @@ export async function replan(
     return { ...source, splits };
   });
   const stages = stored.stages.map((stage, i) => withSteps(stage, planned.stages[i]));
-  return { ...stored, sources, stages };
+  const updated = { ...stored, sources, stages };
+  for (const output of sinksOf({ id: '', spec: updated })) {
+    const { file, sourceTypes, keepsRecords: kept } = output.sink;
+    const [column] =
+      kept && !sources.every(({ typed }) => typed) ? ambiguousColumns(sourceTypes) : [];
+    if (column === undefined || keepsRecords(output, bundledOf(updated, job.commands))) continue;
+    refuse(
+      `a step could now replace '${column}', which ${file} takes for the source's bytes or duration`,
+    );
+  }
+  return updated;
 }
 
 /** A file that had to run in one process stays there, even if it could now use several. */

@@ -1,0 +1,125 @@
+/** Gives each sink that stores types the column types of its sources. `connectors/types/row.ts` applies them by name. */
+import { mapLeaves, unambiguous } from '../../connectors/index.ts';
+import {
+  type DataType,
+  DECIMAL_DIGITS_MAX,
+  formatType,
+  type JobSink,
+  type JobSpec,
+  namesTable,
+  parseType,
+  type SinkSpec,
+  type SourceSpec,
+  sinksOf,
+  sourcesReaching,
+  upstreamOf,
+  urlScheme,
+  withSinks,
+} from '../../job/index.ts';
+
+/** Columns whose types the stored job may hold. */
+const SOURCE_TYPES_MAX = 2000;
+const KEEPING_STEPS = ['filter', 'timed', 'union', 'unique'];
+const KEEPING_OPERATORS: readonly unknown[] = ['identity', 'filter'];
+const WIDER: Partial<Record<DataType['kind'], DataType>> = {
+  int8: { kind: 'int64' },
+  int16: { kind: 'int64' },
+  int32: { kind: 'int64' },
+  float: { kind: 'double' },
+};
+
+/** @param bundled by stage, the name of its bundled operator */
+export function withSourceTypes(
+  spec: JobSpec,
+  bundled: readonly (string | null)[],
+): { readonly spec: JobSpec; readonly notes: string[] } {
+  const notes = new Set<string>();
+  const sinks = sinksOf({ id: '', spec }).map((output): SinkSpec => {
+    const { sink } = output;
+    const isTable = sink.format === 'parquet' || namesTable(sink.file);
+    if (!isTable && sink.connector?.kind !== 'kafka') return sink;
+    const sources = sourcesReaching(spec, output.stage).map((i) => spec.sources[i]);
+    const types = commonTypes(sources);
+    if (spec.dataFormat === undefined) return withDecimals(sink, types);
+    if (types.size === 0) return sink;
+    const hasOnlyRows = sources.every(
+      (source) => source.types !== undefined && (sink.apply || !source.connector?.options.envelope),
+    );
+    if (hasOnlyRows && keepsRecords(output, bundled)) {
+      return { ...sink, sourceTypes: formatted(types), keepsRecords: true };
+    }
+    const note = isTable ? noteOnAmbiguous(sink, sources) : null;
+    if (note !== null) notes.add(note);
+    // A step may compute larger numbers later, and objects that are stored cannot be widened.
+    const isRolling = sink.format === 'parquet' && urlScheme(sink.file) !== null;
+    for (const [name, type] of isRolling ? types : []) {
+      types.set(
+        name,
+        mapLeaves(type, (leaf) => WIDER[leaf.kind] ?? leaf),
+      );
+    }
+    return { ...sink, sourceTypes: formatted(types) };
+  });
+  return { spec: withSinks(spec, sinks), notes: [...notes] };
+}
+
+/** Whether every stage before the sink is declared to pass records on as they are. */
+export function keepsRecords(
+  { spec, stage }: JobSink,
+  bundled: readonly (string | null)[],
+): boolean {
+  return [...upstreamOf(spec.stages, stage), stage].every((number) => {
+    if (number < 1) return true;
+    const { protocol, type, part } = spec.stages[number - 1];
+    if (protocol === 'none' || KEEPING_OPERATORS.includes(bundled[number - 1])) return true;
+    if (protocol === 'text') return type === 'filter';
+    return part?.details?.every(({ kind }) => KEEPING_STEPS.includes(kind)) === true;
+  });
+}
+
+/** The columns whose types a step that replaces records would hide. */
+export function ambiguousColumns(types: SourceSpec['types']): string[] {
+  return [...commonTypes([{ types }])].flatMap(([name, type]) =>
+    unambiguous(type) === type ? [] : [name],
+  );
+}
+
+/** A name that has different types in two sources has none. */
+function commonTypes(sources: readonly Pick<SourceSpec, 'types'>[]): Map<string, DataType> {
+  const texts = new Map<string, string>();
+  for (const [name, text] of sources.flatMap(({ types = {} }) => Object.entries(types))) {
+    texts.set(name, (texts.get(name) ?? text) === text ? text : '');
+  }
+  const types = [...texts].flatMap(([name, text]) => {
+    const type = parseType(text);
+    return type === null ? [] : [[name, type] as const];
+  });
+  return new Map(types.slice(0, SOURCE_TYPES_MAX));
+}
+
+function formatted(types: Iterable<readonly [string, DataType]>): Record<string, string> {
+  return Object.fromEntries(Array.from(types, ([name, type]) => [name, formatType(type)]));
+}
+
+/** Nodes of data format 3 know only these. */
+function withDecimals(sink: SinkSpec, types: ReadonlyMap<string, DataType>): SinkSpec {
+  const decimals = [...types].filter(
+    ([, type]) => type.kind === 'decimal' && (type.precision ?? Infinity) <= DECIMAL_DIGITS_MAX,
+  );
+  const applies = sink.format === 'parquet' && decimals.length > 0;
+  return applies ? { ...sink, sourceTypes: formatted(decimals) } : sink;
+}
+
+function noteOnAmbiguous(
+  { columns, types = {} }: SinkSpec,
+  sources: readonly SourceSpec[],
+): string | null {
+  const names = sources
+    .flatMap((source) => (source.typed ? [] : ambiguousColumns(source.types)))
+    .filter(
+      (name) => !Object.hasOwn(types, name) && (columns.length === 0 || columns.includes(name)),
+    );
+  if (names.length === 0) return null;
+  const listed = [...new Set(names)].map((name) => `'${name}'`).join(', ');
+  return `the steps get the bytes or durations in ${listed} as base64 text or integers, which a new output column stores as such; to keep their types, read the source with typed=True`;
+}
