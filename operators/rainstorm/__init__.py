@@ -58,11 +58,12 @@ if TYPE_CHECKING:
     from typing import Any
 
     from . import agg
+    from ._changes import Delete
 
     log: Logger
 
-__all__ = ['ARRIVAL', 'Message', 'Record', 'Row', 'Stream', 'Timer', 'agg', 'changes', 'count', 'csv', 'jsonl', 'lines',
-           'log', 'run', 'source', 'timer', 'union', 'unwatched']
+__all__ = ['ARRIVAL', 'Delete', 'Message', 'Record', 'Row', 'Stream', 'Timer', 'agg', 'changes', 'count', 'csv', 'jsonl',
+           'lines', 'log', 'run', 'source', 'timer', 'union', 'unwatched']
 
 
 def __getattr__(name: str) -> Any:
@@ -71,6 +72,12 @@ def __getattr__(name: str) -> Any:
 
         with kept_bytecode():
             return import_module('.agg', __name__)
+    if name == 'Delete':
+        with kept_bytecode():
+            from ._changes import Delete
+
+        globals()['Delete'] = Delete
+        return Delete
     if name != 'log':
         raise AttributeError(f'module {__name__!r} has no attribute {name!r}')
     from ._log import log

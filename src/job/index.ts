@@ -147,6 +147,7 @@ export {
   sourceSettings,
   TASKS_MAX,
 } from './job-schema.ts';
+export { type SinkFeed, sinkFeeds, takesControlLines } from './sink-feeds.ts';
 export {
   isUpsert,
   type JobSink,

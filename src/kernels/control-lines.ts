@@ -15,6 +15,7 @@
  * 3. "M" deletes a row whose key has changed: the next put is the same row.
  * 4. A transaction may span appends, and "B" and "E" may be repeated. Each append ends without types in force, so
  *    several tasks can share a log.
+ * 5. Answers have no keys. On its way through a pass-through stage, a line carries its own types: `mark "T" types TAB line`.
  */
 
 export const MARK = 0xff;

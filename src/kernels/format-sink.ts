@@ -11,16 +11,17 @@
  * `tsv` as a single field. A CSV sink logs them as they are, too (`objectsOnly`; see `csv-rows.ts`), except
  * for a job of data format 2, which logs rows of its `columns`.
  *
- * With `keyed`, each line stands behind its key (escaped as for tsv) and a TAB, so that the key of a line
- * can be told in every format.
+ * In a `keyed` log, each line follows its key (escaped as for tsv) and a TAB. The control lines of a Python process
+ * (`control-lines.ts`) get the form that the log has for them, and a plain log drops them.
  *
  * One line per output, in the order of the answers; keys and values hold no newline, because answers
  * cannot. The json line is what `JSON.stringify` gives for the decoded strings.
  */
-import { unsetBytes } from '../core/index.ts';
-import type { FieldRef, SinkFormat } from '../job/index.ts';
+import { assert, unsetBytes } from '../core/index.ts';
+import type { FieldRef, LogFormat, SinkFormat } from '../job/index.ts';
 import { columns, type GivenAnswers, parseAnswers } from './answers.ts';
 import { type AnswerFault, answerFault } from './commit.ts';
+import { CONTROL, controlAt, isResult, KEYED_MARK, MARK, PUT } from './control-lines.ts';
 import { appendCsv } from './csv-field.ts';
 import { ByteSink, type Bytes, bytesOf } from './growable.ts';
 import { findMember } from './json-member.ts';
@@ -35,14 +36,18 @@ export interface FormatSinkArgs extends GivenAnswers, TupleSelection {
   readonly columns?: readonly string[];
   /** every record must be a JSON object */
   readonly objectsOnly?: boolean;
-  readonly keyed?: boolean;
-  /** With `keyed`: the fields of a value that are its key; none: the key of the answer. */
+  /** Default: plain. */
+  readonly log?: LogFormat;
+  /** The answers are records that may have control lines. */
+  readonly controls?: boolean;
+  /** In a keyed log: the fields of a value that are its key; none: the key of the answer. */
   readonly keyBy?: readonly FieldRef[];
 }
 
 export interface SinkLines {
   readonly kind: 'ok';
   readonly bytes: Uint8Array<ArrayBuffer>;
+  /** results, including deletions and truncations */
   readonly lines: number;
   /** inputs without an output */
   readonly filtered: number;
@@ -80,11 +85,12 @@ const PLAIN: ReadonlySet<SinkFormat> = new Set(['kv', 'value', 'json']);
 
 const SCRATCH_BYTES_KEPT = 1024 * 1024;
 const TAB = 9;
+const LF = 10;
 const CR = 13;
 const BACKSLASH = 92;
 const OPEN_OBJECT = 123;
 const NO_MEMBER = { name: null, index: -1 };
-const TAB_BYTES = bytesOf(Uint8Array.of(TAB));
+const NO_TYPES: Buffer = Buffer.alloc(0);
 
 const out = new ByteSink(64 * 1024);
 
@@ -93,14 +99,27 @@ export function formatSink(args: FormatSinkArgs): SinkLines | AnswerFault {
   const answers = bytesOf(args.answers);
   const bad = parseAnswers(args);
   if (bad !== null) return answerFault(args, bad.answer, bad.line);
-  const isRecord = args.form === 'records';
-  const other = args.objectsOnly === true ? firstNonObject(answers.bytes) : null;
-  if (other !== null) return { ...answerFault(args, 0, other), lacksFields: true };
-  if (isRecord && args.keyed !== true && PLAIN.has(args.format)) {
-    const bytes = unsetBytes(args.answers.length);
-    bytes.set(args.answers);
-    return { kind: 'ok', bytes, lines: columns.count, filtered: columns.filtered, missing: [] };
+  const { log = 'plain', controls = false } = args;
+  const hasMarks = (controls || log === 'controlled') && answers.bytes.includes(MARK);
+  if (hasMarks || args.form !== 'records' || log === 'keyed' || !PLAIN.has(args.format)) {
+    return formatEach(args, answers, new LogWriter(log), hasMarks && controls);
   }
+  const { count, filtered, valueAt, valueEnd } = columns;
+  for (let i = 0; args.objectsOnly === true && i < count; i++) {
+    if (!isObject(answers, valueAt[i], valueEnd[i])) return withoutFields(args, answers, i);
+  }
+  const bytes = unsetBytes(args.answers.length);
+  bytes.set(args.answers);
+  return { kind: 'ok', bytes, lines: count, filtered, missing: [] };
+}
+
+function formatEach(
+  args: FormatSinkArgs,
+  answers: Bytes,
+  writer: LogWriter,
+  hasControls: boolean,
+): SinkLines | AnswerFault {
+  const isRecord = args.form === 'records';
   const { field, hasKey, ...layout } = isRecord ? bare(args.format) : layouts[args.format];
   const before = bytesOf(Buffer.from(layout.before));
   const between = bytesOf(Buffer.from(layout.between));
@@ -108,37 +127,113 @@ export function formatSink(args: FormatSinkArgs): SinkLines | AnswerFault {
   const c = columns;
   const fields = args.keyBy?.length ? new KeyFields(args.keyBy) : null;
   const row = isRecord && args.columns?.length ? new RecordRow(args.columns) : null;
+  let lines = 0;
   out.reset(SCRATCH_BYTES_KEPT);
   for (let i = 0; i < c.count; i++) {
-    if (args.keyed === true) {
-      fields?.take(answers, c.valueAt[i], c.valueEnd[i]);
+    const code = hasControls ? writer.takeControl(answers.bytes, i) : PUT;
+    if (code !== PUT && isResult(code)) lines += 1;
+    if (code !== PUT && code !== CONTROL.delete && code !== CONTROL.move) continue;
+    const [at, end] = [c.valueAt[i], c.valueEnd[i]];
+    if (args.log === 'keyed') {
+      fields?.take(answers, at, end);
       if (fields === null) appendTsv(out, answers, c.keyAt[i], c.keyEnd[i]);
       else appendTsv(out, fields.from, fields.at, fields.end);
-      out.append(TAB_BYTES, 0, 1);
+      appendByte(TAB);
     }
+    if (code !== PUT) {
+      out.append(answers, at, end + 1 - at);
+      continue;
+    }
+    if (args.objectsOnly === true && !isObject(answers, at, end)) {
+      return withoutFields(args, answers, i);
+    }
+    const start = out.length;
     out.append(before, 0, before.bytes.length);
     if (hasKey) field(out, answers, c.keyAt[i], c.keyEnd[i]);
     out.append(between, 0, between.bytes.length);
-    if (row === null) field(out, answers, c.valueAt[i], c.valueEnd[i]);
-    else if (!row.append(out, answers, c.valueAt[i], c.valueEnd[i])) {
-      const line = answers.bytes.toString('utf8', c.valueAt[i], c.valueEnd[i]);
-      return { ...answerFault(args, 0, line), lacksFields: true };
-    }
+    if (row === null) field(out, answers, at, end);
+    else if (!row.append(out, answers, at, end)) return withoutFields(args, answers, i);
     out.append(after, 0, after.bytes.length);
+    if (args.log === 'controlled' && out.bytes[start] === MARK) {
+      appendByte(LF);
+      out.bytes.copyWithin(start + 1, start, out.length - 1);
+    }
+    lines += 1;
   }
-  const missing = fields?.missing ?? [];
-  return { kind: 'ok', bytes: out.take(), lines: c.count, filtered: c.filtered, missing };
+  writer.declare(NO_TYPES);
+  const filtered = hasControls ? Math.max(0, args.count - lines) : c.filtered;
+  return { kind: 'ok', bytes: out.take(), lines, filtered, missing: fields?.missing ?? [] };
 }
 
-/** The first of the parsed answers that is not a JSON object. */
-function firstNonObject(bytes: Buffer): string | null {
-  const { count, valueAt, valueEnd } = columns;
-  for (let i = 0; i < count; i++) {
-    const [at, end] = [valueAt[i], valueEnd[i]];
-    const isObject = bytes[at] === OPEN_OBJECT && findMember(bytes, at, end, NO_MEMBER);
-    if (!isObject) return bytes.toString('utf8', at, end);
+/** Writes the control lines of a log. It declares types only before a result, and only if they change. */
+class LogWriter {
+  /** Null if the log has no control lines. */
+  readonly #mark: number | null;
+  /** The types that the answers have in force, and those that the log has. */
+  #given = NO_TYPES;
+  #declared = NO_TYPES;
+
+  constructor(log: LogFormat) {
+    this.#mark = log === 'plain' ? null : log === 'keyed' ? KEYED_MARK : MARK;
   }
-  return null;
+
+  /**
+   * Writes what precedes the key of answer `i`, or all of it if it has no record, and moves the start of its value to
+   * that record. Returns `PUT` or its `CONTROL` code.
+   */
+  takeControl(bytes: Buffer, i: number): number {
+    const end = columns.valueEnd[i];
+    let at = columns.valueAt[i];
+    let types = this.#given;
+    if (controlAt(bytes, at, MARK) === CONTROL.types) {
+      const tab = bytes.subarray(at, end).indexOf(TAB);
+      types = bytes.subarray(at + 2, tab < 0 ? end : at + tab);
+      if (tab < 0) {
+        this.#given = types;
+        return CONTROL.types;
+      }
+      at += tab + 1;
+    }
+    const code = controlAt(bytes, at, MARK);
+    const hasRecord = code === PUT || code === CONTROL.delete || code === CONTROL.move;
+    if (hasRecord) this.declare(types);
+    if (code !== PUT) this.#begin(code);
+    if (!hasRecord && this.#mark !== null) appendByte(LF);
+    columns.keyAt[i] = columns.valueAt[i] = code !== PUT ? at + 2 : bytes[at] === MARK ? at + 1 : at;
+    return code;
+  }
+
+  declare(types: Buffer): void {
+    if (types === this.#declared || this.#mark === null) return;
+    const isSame = types.equals(this.#declared);
+    this.#declared = types;
+    if (isSame) return;
+    this.#begin(CONTROL.types);
+    out.append(bytesOf(types), 0, types.length);
+    appendByte(LF);
+  }
+
+  #begin(code: number): void {
+    assert(this.#mark === KEYED_MARK || !isResult(code), 'only an upsert sink gets deletions');
+    if (this.#mark === null) return;
+    appendByte(this.#mark);
+    appendByte(code);
+  }
+}
+
+function appendByte(byte: number): void {
+  out.reserve(1);
+  out.bytes[out.length++] = byte;
+}
+
+function isObject({ bytes }: Bytes, at: number, end: number): boolean {
+  return bytes[at] === OPEN_OBJECT && findMember(bytes, at, end, NO_MEMBER);
+}
+
+/** The fault for answer `i`, which has no fields for the columns of a table. */
+function withoutFields(args: FormatSinkArgs, { bytes }: Bytes, i: number): AnswerFault {
+  const line = bytes.toString('utf8', columns.valueAt[i], columns.valueEnd[i]);
+  return { ...answerFault(args, 0, line), lacksFields: true };
 }
 
 /** A layout without a key. */

@@ -125,7 +125,7 @@ test('the key of a table is taken from the value, in every format', (t) => {
     'forward\nkey: 0\nvalue: {"city":"a\\tb","n":1}\nforward\nkey: 1\nvalue: {"n":2}\n',
   );
   for (const format of ['kv', 'value', 'tsv', 'csv', 'json'] as const) {
-    const args = { answers, count: 2, skip: 0, format, keyed: true };
+    const args = { answers, count: 2, skip: 0, format, log: 'keyed' } as const;
     const result = formatSink({ ...args, keyBy: ['city'] });
     if (result.kind !== 'ok') return t.fail(result.line);
     const plain = linesOf(

@@ -15,7 +15,7 @@ const output: fc.Arbitrary<Output> = fc.record({ key, value: lineBytes(40) });
 function changes(outputs: readonly Output[], format: (typeof SINK_FORMATS)[number]): Buffer {
   const answers = Buffer.concat(outputs.map((last) => answerText({ emits: [], last })));
   const args = { answers, count: outputs.length, skip: 0, format } as const;
-  const log = formatSink({ ...args, keyed: true });
+  const log = formatSink({ ...args, log: 'keyed' });
   if (log.kind !== 'ok') throw new Error(log.line);
   return Buffer.from(log.bytes);
 }

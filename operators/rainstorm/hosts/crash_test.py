@@ -1,6 +1,7 @@
 """The Python side of `rainstorm crash-test`. src/cli/crash-test/trial.ts writes the settings and reads the files.
 
-1. Every sink becomes a file in the folder of the run, and followed files are read only to their present end.
+1. Every sink becomes a file in the folder of the run, in which a deletion is a line like any other. Followed files are
+   read only to their present end.
 2. Each answer has a checksum of each step's output. The engine commits it with the results, so it is exact although
    records are processed again after a kill. The files in `steps/` have those repeats, and only provide examples.
 3. A kill belongs to an input position. The batch is answered up to there, so even a tiny input is interrupted.
@@ -15,8 +16,10 @@ import signal
 import sys
 from hashlib import blake2b
 
+from .._changes import TRUNCATE, Delete
 from .._results import json_writer, text_of
 from ..graph.description import describe
+from ..runtime.sinks import LineSink
 from ..runtime.tap import Tap
 from ..variables.user_code import is_user_module
 from .worker import Worker
@@ -29,6 +32,7 @@ if TYPE_CHECKING:
 
     from ..graph.graph import Graph
     from ..graph.nodes import Node
+    from ..runtime.chunk import Chunk
     from .worker import Connection, Head
 
 # The engine adds checksums as floats, which stay exact for 2^29 records of this size.
@@ -54,7 +58,21 @@ def redirect(graph: Graph, settings_text: str) -> None:
             json.dump(describe(graph), file)
 
 
+class DeletionsAsLines(LineSink):
+    def push(self, side: int, chunk: Chunk) -> None:
+        chunk.values = list(map(_as_record, chunk.values))
+        super().push(side, chunk)
+
+
+def _as_record(result: Any) -> Any:
+    if isinstance(result, Delete):
+        return {'$delete': result.key}
+    return {'$truncate': True} if result is TRUNCATE else result
+
+
 class CrashTestWorker(Worker):
+    line_sink = DeletionsAsLines
+
     def __init__(self, graph: Graph, connection: Connection, settings_text: str) -> None:
         super().__init__(graph, connection)
         self._settings = json.loads(settings_text)
@@ -86,7 +104,7 @@ class CrashTestWorker(Worker):
 
     def _text(self, record: Any) -> str:
         """Records between steps need no JSON form. Addresses differ between processes, so they are left out."""
-        for form in (lambda: text_of(record, self._writer), lambda: text_of(vars(record)), lambda: repr(record)):
+        for form in (lambda: text_of(_as_record(record), self._writer), lambda: text_of(vars(record)), lambda: repr(record)):
             try:
                 return re.sub(r' at 0x[0-9a-f]+>', '>', form()).replace('\n', ' ')  # type: ignore[no-untyped-call]
             except Exception:

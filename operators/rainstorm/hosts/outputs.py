@@ -15,6 +15,7 @@ if TYPE_CHECKING:
     from typing import Any
 
     from ..graph.nodes import Sink
+    from .latest import LatestLines
 
 
 class OutputFile:
@@ -26,9 +27,14 @@ class OutputFile:
         self.format = sink.options.get('format') or ('csv' if extension == '.csv' else 'json')
         self.columns: list[str] | None = sink.options.get('columns')
         is_other = 'format' not in sink.options and extension in ('.gz', '.zst', '.bz2', '.xz', '.zip', '.xlsx', '.tsv')
-        is_simple = sink.options.keys() <= {'format', 'columns'} and self.format in ('csv', 'json', 'jsonl')
+        is_simple = sink.options.keys() <= {'format', 'columns', 'keep', 'keyBy'} and self.format in ('csv', 'json', 'jsonl')
         if needs_engine(path) or is_other or not is_simple:
             raise Unreadable(f'cannot write {path} this way under plain Python; use `rainstorm run {sys.argv[0]}`')
+        self.table: LatestLines | None = None
+        if sink.options.get('keep') == 'last':
+            from . import latest
+
+            self.table = latest.LatestLines(sink)
         self._partial = f'{path}.{os.getpid()}.partial'
         try:
             os.makedirs(os.path.dirname(path) or '.', exist_ok=True)
@@ -37,6 +43,8 @@ class OutputFile:
             raise Unreadable(f'cannot write {path}: {error.strerror}') from None
 
     def commit(self) -> None:
+        if self.table is not None:
+            self.file.writelines(self.table.sorted())
         if self.format != 'csv':
             self.file.close()
             os.replace(self._partial, self.path)

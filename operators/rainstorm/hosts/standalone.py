@@ -58,7 +58,7 @@ def run(graph: Graph, files: Sequence[str]) -> None:
         for sink in graph.sinks:
             if sink.path is not None and sink.function is None:
                 outputs[sink] = _open_output(sink, [path for _, path in paths])
-        has_only_failed = _process(graph, paths, _Writer({sink: one.file for sink, one in outputs.items()}, out))
+        has_only_failed = _process(graph, paths, _Writer(outputs, out))
         for output in outputs.values() if not has_only_failed else ():
             output.commit()
         out.close()
@@ -86,7 +86,7 @@ def collect(graph: Graph, files: Sequence[str]) -> list[Any]:
 
 
 class _Writer:
-    def __init__(self, files: dict[Sink, BinaryIO], out: BinaryIO) -> None:
+    def __init__(self, files: dict[Sink, OutputFile], out: BinaryIO) -> None:
         self._files, self._out = files, out
         self._written = 0
 
@@ -94,7 +94,9 @@ class _Writer:
         return self._written
 
     def sink(self, context: Context, node: Sink) -> Operator:
-        send: Callable[[bytes], object] = self._files.get(node, self._out).write
+        output = self._files.get(node)
+        table = output and output.table
+        send: Callable[[bytes], object] = table.add if table else (output.file if output else self._out).write
         if node.function is not None:
             from .functions import sink_writer
 
@@ -105,7 +107,10 @@ class _Writer:
             send(lines)
             self._out.flush()
 
-        return LineSink(context, node, write)
+        sink = LineSink(context, node, write)
+        if table:
+            sink.key, sink.has_controls = table.key, True
+        return sink
 
 
 class _Collector:

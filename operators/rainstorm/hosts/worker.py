@@ -72,6 +72,8 @@ LAST_POSITION = 1 << 68
 
 
 class Worker:
+    line_sink = LineSink
+
     def __init__(self, graph: Graph, connection: Connection, does_more: Callable[[], bool] = lambda: False) -> None:
         self.graph = graph
         self.connection = connection
@@ -128,6 +130,7 @@ class Worker:
     def on_open(self, head: Head, _: bytes) -> None:
         graph, self.codec = self.graph, Codec()
         is_current = 'part' in head
+        self._feeds: dict[str, Head] = head.get('sinks', {})
         self._arrays = [] if head.get('arrays') else None
         if is_current:
             builder = open_part(graph, head, self._failed, self._sink)
@@ -342,8 +345,10 @@ class Worker:
             self._arrays.append(len(self._lines.get(node, ())))
             write(number, array)
 
-        sink = LineSink(context, node, write)
+        sink = self.line_sink(context, node, write)
         sink.write_array = None if self._arrays is None else write_array
+        if feed := self._feeds.get(self.graph.names[node]):
+            sink.key, sink.has_controls, sink.is_forwarded = feed['key'], feed['controls'], feed['forwarded']
         return sink
 
     def _failed(self, failure: Failure) -> None:

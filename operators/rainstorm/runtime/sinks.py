@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import sys
+
 from .._results import lines_of
 from .operator import Operator
 
@@ -13,6 +15,12 @@ if TYPE_CHECKING:
     from ..graph.nodes import Node
     from .chunk import Chunk
     from .context import Context
+
+    Failed = Callable[[Exception, Any], None]
+    Run = tuple[int, bytes, str]  # the number of lines, the lines, and the JSON text of their field types or ''
+
+CHANGES = __name__.replace('runtime.sinks', '_changes')
+APPENDS_ONLY = "the sink only appends; write to a file or table with keep='last', or filter the deletions out"
 
 
 class Entry(Operator):
@@ -30,12 +38,18 @@ class Entry(Operator):
 
 
 class LineSink(Operator):
-    """Formats results at once, so that their memory is reused. `write` gets the number of lines and their bytes."""
+    """Formats results at once, so that their memory is reused. `write` gets the number of lines and their bytes.
+
+    The host sets the attributes that describe the sink; native-proto/batch.md has their meaning.
+    """
 
     only_reads = True
 
     def __init__(self, context: Context, node: Node, write: Callable[[int, bytes], None]) -> None:
         super().__init__(context, node)
+        self.key: Sequence[str | int] | str = APPENDS_ONLY
+        self.has_controls = False
+        self.is_forwarded = False
         self.name = f'sink {self.name}'
         self.write = write
         self.write_array: Callable[[int, bytes], None] | None = None  # takes a JSON array instead of lines
@@ -50,14 +64,63 @@ class LineSink(Operator):
                 (self.write_array or self.write)(len(results), data)
                 return
         errors: dict[int, Exception] = {}
-        written = lines_of(results, self.has_rows, lambda error, result: errors.update({id(result): error}))
+        count, data = self._lines(results, lambda error, result: errors.update({id(result): error}))
         if errors:
             failed = [(index, errors[id(one)], one) for index, one in enumerate(results) if id(one) in errors]
             kept = self.report(chunk, failed, {0: 'the result'}, chunk)
-            results = results if kept is None else [results[index] for index in kept]
-            written = lines_of([one for one in results if id(one) not in errors], self.has_rows, _reraise)
-        if written[0]:
-            self.write(*written)
+            if kept is not None:
+                results = [results[index] for index in sorted({*kept, *_boundaries_in(results)})]
+            count, data = self._lines([one for one in results if id(one) not in errors], _reraise)
+        if data:
+            self.write(count, data)
+
+    def _encode(self, records: Sequence[Any], failed: Failed) -> list[Run]:
+        """The lines of records. Their types are needed only if the sink `has_controls`."""
+        return [(*lines_of(records, self.has_rows, failed), '')]
+
+    def _lines(self, results: Sequence[Any], failed: Failed) -> tuple[int, bytes]:
+        """What to write, unless `failed` is called."""
+        if CHANGES in sys.modules:
+            from .sink_changes import has_changes
+
+            if has_changes(results):
+                return self._changes(results, failed)
+        runs = self._encode(results, failed)
+        return sum(run[0] for run in runs), b''.join([self._typed(self._escaped(data), types) for _, data, types in runs])
+
+    def _changes(self, results: Sequence[Any], failed: Failed) -> tuple[int, bytes]:
+        from .sink_changes import NOTHING, control_of, is_boundary, records_of, without_repeats
+
+        results = without_repeats(results, self.has_controls)
+        records = records_of(results, self.key, failed)
+        result_of = dict(zip(map(id, records), results))
+        runs = self._encode(
+            [record for record in records if record is not NOTHING],
+            lambda error, record: failed(error, result_of[id(record)]),
+        )
+        encoded = ((line, types) for _, data, types in runs for line in self._escaped(data).split(b'\n')[:-1])
+        lines = [(b'', None) if record is NOTHING else next(encoded, (b'', '')) for record in records]
+        parts: list[tuple[str, list[bytes]]] = [('', [])]
+        for result, (line, types) in zip(results, lines):
+            if types is not None and types != parts[-1][0]:
+                parts.append((types, []))
+            parts[-1][1].append(b'%s%s\n' % (control_of(result), line))
+        # A pass-through stage numbers every line.
+        count = len(results) - (0 if self.is_forwarded else sum(map(is_boundary, results)))
+        return count, b''.join([self._typed(b''.join(part), types) for types, part in parts])
+
+    def _escaped(self, data: bytes) -> bytes:
+        if not (self.has_controls and b'\xff' in data):
+            return data
+        return (b'\n' + data).replace(b'\n\xff', b'\n\xff\xff')[1:]
+
+    def _typed(self, data: bytes, types: str) -> bytes:
+        if not (types and data and self.has_controls):
+            return data
+        declared = b'\xffT' + types.encode()
+        if self.is_forwarded:
+            return declared + b'\t' + data[:-1].replace(b'\n', b'\n' + declared + b'\t') + b'\n'
+        return b'%s\n%s\xffT\n' % (declared, data)
 
 
 class ListSink(Operator):
@@ -66,7 +129,16 @@ class ListSink(Operator):
         self.results = results
 
     def push(self, side: int, chunk: Chunk) -> None:
-        self.results += chunk.values
+        boundaries = set(_boundaries_in(chunk.values))
+        self.results += [one for at, one in enumerate(chunk.values) if at not in boundaries] if boundaries else chunk.values
+
+
+def _boundaries_in(results: Sequence[Any]) -> list[int]:
+    if CHANGES not in sys.modules:
+        return []
+    from .sink_changes import is_boundary
+
+    return [index for index, result in enumerate(results) if is_boundary(result)]
 
 
 def _reraise(error: Exception, _: Any) -> None:

@@ -171,7 +171,9 @@ class Task:
             self.summary.counts['results', self.graph.names[sink]] += number
             self._rows.append((self.part.outputs.index(sink), lines))
 
-        return LineSink(context, sink, write)
+        made = LineSink(context, sink, write)
+        made.key = 'Spark has no sink that deletes; use `rainstorm run`, or filter the deletions out'
+        return made
 
     def _output(self, is_last: bool = False) -> list[Row]:
         self._steps += 1

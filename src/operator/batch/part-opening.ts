@@ -1,5 +1,5 @@
 /** What the `open` frame tells a process about the part that it runs. */
-import type { PlanRequest } from '../../job/index.ts';
+import type { PlanRequest, SinkFeed } from '../../job/index.ts';
 import type { BatchTags } from '../batch-tags.ts';
 import type { RecordsFormat } from './records.ts';
 
@@ -28,6 +28,8 @@ export interface PartOpening {
   };
   /** By producer index. */
   readonly inputs: readonly OpenedInput[];
+  /** By the name of the output; a sink that is not listed only appends. */
+  readonly sinks?: Readonly<Record<string, SinkFeed>>;
   /** The file's sources that are followed or read a pipe, whichever part reads them. */
   readonly unbounded: readonly string[];
   /** Those of them that are followed. */

@@ -284,7 +284,7 @@ export class BatchWork {
       const result = await this.#kernels.run('sink', { ...input, ...shape });
       if (result.kind === 'mismatch') throw await this.#mismatch(block, result);
       const { bytes, lines, filtered, missing } = result;
-      const outputs = lines === 0 ? [] : [{ port: 0, count: lines, bytes }];
+      const outputs = bytes.length === 0 ? [] : [{ port: 0, count: lines, bytes }];
       return { outputs, out: lines, filtered, missing };
     }
     const { stage, index } = this.#context.attempt;

@@ -1,4 +1,4 @@
-import type { FieldRef, SinkFormat } from '../../job/index.ts';
+import type { FieldRef, LogFormat, SinkFormat } from '../../job/index.ts';
 import type { TupleRoutes } from '../../kernels/index.ts';
 
 /** Where outputs go: partitioned over the tasks that consume them, or as lines into the destination. */
@@ -9,6 +9,7 @@ export type OutputShape =
       readonly format: SinkFormat;
       readonly columns: readonly string[];
       readonly objectsOnly?: boolean;
-      readonly keyed: boolean;
+      readonly log: LogFormat;
+      readonly controls: boolean;
       readonly keyBy: readonly FieldRef[];
     };

@@ -5,6 +5,7 @@ import {
   type JobPlan,
   type SourceSpec,
   type StagePart,
+  sinkFeeds,
   sourcesReaching,
   stageNamed,
   stageOf,
@@ -34,6 +35,7 @@ export function partOpening(plan: JobPlan, stage: number): PartOpening | undefin
     ...(pythonApi && { pythonApi }),
     ...(dataFormat && { dataFormat }),
     inputs,
+    sinks: sinkFeeds(plan.spec, stage),
     unbounded: sourcesFedBy(plan, part, isUnbounded),
     followed: sourcesFedBy(plan, part, ({ follow }) => follow),
   };

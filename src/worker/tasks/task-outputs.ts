@@ -11,7 +11,9 @@ import {
   deadLettersFileName,
   isLastStage,
   isStateful,
+  logFormat,
   replayFileName,
+  takesControlLines,
   sinkAt,
   stageOf,
   type TaskRetries,
@@ -286,6 +288,7 @@ function makeOutputs(
   own: Pick<TaskOutputs, 'recovered' | 'rebuildsFrom' | 'redeliver' | 'slots'> &
     Partial<Pick<TaskOutputs, 'states' | 'moves'>>,
 ): TaskOutputs {
+  let lines: OutputShape | null = null;
   return {
     recovered: own.recovered,
     rebuildsFrom: own.rebuildsFrom,
@@ -300,8 +303,10 @@ function makeOutputs(
     strategy,
     ports,
     slots: own.slots,
-    get shape() {
-      return outputShape(context, own.slots);
+    get shape(): OutputShape {
+      if (own.slots !== null) return { kind: 'partition', routes: own.slots.routes };
+      lines ??= sinkShape(context);
+      return lines;
     },
     get isFlushed() {
       return deadLetters.isFlushed && ports.every((port) => port.isFlushed);
@@ -312,10 +317,11 @@ function makeOutputs(
   };
 }
 
-function outputShape({ plan, attempt }: TaskContext, slots: OutputSlots | null): OutputShape {
-  if (slots !== null) return { kind: 'partition', routes: slots.routes };
-  const { format, columns, header, keep, keyBy } = sinkAt(plan, attempt.stage).sink;
-  const lines = { kind: 'lines', keyed: keep === 'last', keyBy } as const;
+function sinkShape({ plan, attempt }: TaskContext): OutputShape {
+  const output = sinkAt(plan, attempt.stage);
+  const { format, columns, header, keyBy } = output.sink;
+  const controls = takesControlLines(output);
+  const lines = { kind: 'lines', log: logFormat(output), controls, keyBy } as const;
   if (header === undefined) return { ...lines, format, columns };
   return { ...lines, format: 'value', columns: [], objectsOnly: true };
 }

@@ -1,0 +1,93 @@
+/**
+ * What the sink output of a Python part may send besides records: the control lines of `kernels/control-lines.ts`.
+ *
+ * Outputs and the writing stages that they feed form groups, because an output can feed several pass-through stages,
+ * and one of those can merge several outputs. A group uses control lines only if all of its members understand them.
+ */
+import { inputsOf } from './job-graph.ts';
+import { isUpsert, type JobSink, logFormat, sinksOf } from './job-sinks.ts';
+import { type FieldRef, type JobSpec, NO_FIELD } from './job-spec.ts';
+
+/** As the `open` frame has it. */
+export interface SinkFeed {
+  /** It may send control lines, and must escape a result that starts with their mark. */
+  readonly controls: boolean;
+  /** Its lines cross a pass-through stage, which may cut and interleave them anywhere. */
+  readonly forwarded: boolean;
+  /** The fields that identify the record to delete, or the reason why it cannot delete. */
+  readonly key: readonly FieldRef[] | string;
+}
+
+/** The `open` frame's `sinks` for the part that `stage` runs, by the name of the output. */
+export function sinkFeeds(spec: JobSpec, stage: number): Record<string, SinkFeed> {
+  const feeds = outputsOf(spec)
+    .filter((output) => output.stage === stage)
+    .map(({ name, sinks }): [string, SinkFeed] => {
+      const controls = sinks !== null && takesControlLines(sinks[0]);
+      const forwarded = sinks?.[0].stage !== stage;
+      return [name, { controls, forwarded, key: keyOf(spec, sinks, controls) }];
+    });
+  return Object.fromEntries(feeds);
+}
+
+/** Whether the answers that the writing stage of a sink formats may have control lines. */
+export function takesControlLines({ spec, stage }: Pick<JobSink, 'spec' | 'stage'>): boolean {
+  if (spec.dataFormat === undefined) return false;
+  const outputs = outputsOf(spec);
+  const group = new Set([stage]);
+  let isNeeded = false;
+  for (const writer of group) {
+    const isPassThrough = spec.stages[writer - 1].protocol === 'none';
+    for (const maker of isPassThrough ? inputsOf(spec.stages, writer) : [writer]) {
+      const output = outputs.find(
+        (each) => each.stage === maker && each.sinks?.some((sink) => sink.stage === writer),
+      );
+      if (!output?.sinks) return false;
+      for (const sink of output.sinks) group.add(sink.stage);
+      isNeeded ||= output.sinks.some((sink) => logFormat(sink) !== 'plain');
+    }
+  }
+  return isNeeded;
+}
+
+interface Output {
+  readonly stage: number;
+  readonly name: string;
+  /** Null if a stage with an operator reads it. */
+  readonly sinks: readonly JobSink[] | null;
+}
+
+function outputsOf(spec: JobSpec): Output[] {
+  const all = sinksOf({ id: '', spec });
+  const passedOn = all.filter(({ stage }) => spec.stages[stage - 1].protocol === 'none');
+  return spec.stages.flatMap(({ part }, index) =>
+    (part?.outputs ?? []).flatMap(({ kind, name, stages: readers }) => {
+      if (kind !== 'sink') return [];
+      const stage = index + 1;
+      const own = all.filter((sink) => sink.stage === stage);
+      const fed = passedOn.filter((sink) => readers.includes(spec.stages[sink.stage - 1].name));
+      const isComplete = fed.length > 0 && fed.length === readers.length;
+      return [{ stage, name, sinks: own.length > 0 ? own : isComplete ? fed : null }];
+    }),
+  );
+}
+
+function keyOf(spec: JobSpec, sinks: Output['sinks'], controls: boolean): SinkFeed['key'] {
+  if (sinks === null) {
+    return 'another stage reads these results, but only a sink can delete; delete in the last stage';
+  }
+  const appending = sinks.find(({ sink }) => !isUpsert(sink));
+  if (appending !== undefined) {
+    const name = appending.sink.file === '-' ? 'standard output' : appending.sink.file;
+    return `${name} only appends; give the sink a key and keep='last' (--keep last), or filter the deletions out`;
+  }
+  if (spec.dataFormat === undefined) {
+    return 'the job has the data format of an earlier release, which has no deletions; restore a savepoint of it as a new job, or use --restart';
+  }
+  if (!controls) {
+    return 'the sink also takes the results of a stage that is no Python stream; give the stream a sink of its own';
+  }
+  const keys = new Set(sinks.map(({ sink }) => JSON.stringify(sink.keyBy)));
+  if (keys.size > 1) return 'the sinks of this stage have different keys; give them the same `keyBy`';
+  return sinks[0].sink.keyBy.filter((field) => field !== NO_FIELD);
+}
