@@ -1,7 +1,7 @@
 import { open } from 'node:fs/promises';
-import { destinationFileName, locateSink } from '../connectors/index.ts';
+import { destinationFileName, locateSink, resultBlocks } from '../connectors/index.ts';
 import { isFault } from '../core/index.ts';
-import type { JobSink } from '../job/index.ts';
+import { isUpsert, type JobSink, logFormat } from '../job/index.ts';
 import type { Service } from '../node/index.ts';
 
 /** The beginning of a job's results at its destination; empty if they were printed. */
@@ -14,12 +14,21 @@ export async function resultExcerpt(
   const location = locateSink(output);
   if (location.kind === 'pipe' || location.kind === 'url') return Buffer.alloc(0);
   const isText = sink.format !== 'parquet';
-  const differsFromLog = sink.keep === 'last' || sink.format === 'csv';
+  const differsFromLog = isUpsert(sink) || sink.format === 'csv';
   if (location.kind === 'local' && differsFromLog && isText)
     return beginningOf(location.path, most);
   const name = location.kind === 'hydfs' && isText ? location.name : destinationFileName(output);
   const pieces: Uint8Array[] = [];
-  for await (const piece of readDestination(service, name, { most })) pieces.push(piece);
+  const read = readDestination(service, name, { most });
+  if (isText) {
+    for await (const piece of read) pieces.push(piece);
+    return Buffer.concat(pieces);
+  }
+  for await (const block of resultBlocks(read, logFormat(output))) {
+    for (let i = 0; i < block.count; i++) {
+      if (block.operationAt(i) === 'put') pieces.push(block.lines(i, i + 1));
+    }
+  }
   return Buffer.concat(pieces);
 }
 

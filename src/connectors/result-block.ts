@@ -7,9 +7,12 @@ import {
   CONTROL,
   controlAt,
   isResult,
-  KEYED_MARK,
   MARK,
+  markOf,
   PUT,
+  SHOWN_TRUNCATION,
+  shownDeletion,
+  textOfBytes,
 } from '../kernels/index.ts';
 
 const TAB = 9;
@@ -64,7 +67,7 @@ export class ResultBlock {
    */
   static of(bytes: Buffer, lineFeeds: Int32Array, format: LogFormat, types = ''): ResultBlock {
     const isPlain = format === 'plain' || (format === 'controlled' && !bytes.includes(MARK));
-    if (!isPlain) return new ResultBlock(parse(bytes, lineFeeds, format === 'keyed', types));
+    if (!isPlain) return new ResultBlock(parse(bytes, lineFeeds, format, types));
     const count = lineFeeds.length;
     const starts = new Int32Array(count);
     for (let i = 1; i < count; i++) starts[i] = lineFeeds[i - 1] + 1;
@@ -124,6 +127,15 @@ export class ResultBlock {
     return this.text.bytes.subarray(this.starts[index], this.ends[index]);
   }
 
+  /** What the dead letter of a result holds. */
+  letterAt(index: number): { readonly value: string; readonly types?: string } {
+    const [operation, value] = [this.operationAt(index), textOfBytes(this.at(index))];
+    if (operation === 'truncate') return { value: SHOWN_TRUNCATION };
+    if (operation === 'delete') return { value: shownDeletion(value) };
+    const types = this.typesAt(index);
+    return types === '' ? { value } : { value, types };
+  }
+
   records(): Buffer[] {
     const records: Buffer[] = [];
     for (let index = 0; index < this.count; index++) records.push(this.at(index));
@@ -166,8 +178,8 @@ export class ResultBlock {
   }
 }
 
-function parse(bytes: Buffer, ends: Int32Array, isKeyed: boolean, initial: string): Columns {
-  const mark = isKeyed ? KEYED_MARK : MARK;
+function parse(bytes: Buffer, ends: Int32Array, format: LogFormat, initial: string): Columns {
+  const [mark, isKeyed] = [markOf(format), format === 'keyed'];
   const starts = new Int32Array(ends.length);
   const keyStarts = isKeyed ? new Int32Array(ends.length) : null;
   const typeRuns: TypeRun[] = [];

@@ -12,7 +12,7 @@
  */
 import { assert } from '../core/index.ts';
 import type { LogFormat } from '../job/index.ts';
-import { CONTROL, controlAt, isResult, KEYED_MARK, MARK } from '../kernels/index.ts';
+import { CONTROL, controlAt, isResult, markOf } from '../kernels/index.ts';
 import type { BatchLimits } from './destination.ts';
 import { ResultBlock } from './result-block.ts';
 
@@ -82,7 +82,7 @@ export class ResultReader {
   /** Takes the next bytes of the log, and keeps a reference to them. */
   add(piece: Buffer): void {
     const [ends, offset] = [this.#ends, this.#readTo];
-    const mark = this.#format === 'keyed' ? KEYED_MARK : this.#format === 'plain' ? -1 : MARK;
+    const mark = markOf(this.#format);
     const startsLine = offset === (ends.at(-1) ?? this.#from);
     let isMarked = startsLine ? piece[0] === mark : this.#partial.length > 0;
     let start = this.#findsEachLine ? 0 : Math.max(0, piece.lastIndexOf(LINE_FEED));

@@ -39,6 +39,8 @@ export interface Resend {
   readonly line?: string | undefined;
   /** An opaque line that retries only what failed. */
   readonly payload?: string | undefined;
+  /** The field types of a result that a sink rejected. */
+  readonly types?: string | undefined;
 }
 
 /** The id of a letter that is no source record: `revenue[2]:1500-0`. `place` starts with a position in the task's input. */

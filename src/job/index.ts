@@ -147,7 +147,6 @@ export {
   sourceSettings,
   TASKS_MAX,
 } from './job-schema.ts';
-export { type SinkFeed, sinkFeeds, takesControlLines } from './sink-feeds.ts';
 export {
   isUpsert,
   type JobSink,
@@ -252,6 +251,7 @@ export {
 } from './retries.ts';
 export { COLUMNS_MAX } from './schema-fields.ts';
 export { joinShellWords, type ShellWords, splitShellWords } from './shell-words.ts';
+export { type SinkFeed, sinkFeeds, takesControlLines } from './sink-feeds.ts';
 export {
   PART_MODES,
   type PartInput,

@@ -88,6 +88,7 @@ function keyOf(spec: JobSpec, sinks: Output['sinks'], controls: boolean): SinkFe
     return 'the sink also takes the results of a stage that is no Python stream; give the stream a sink of its own';
   }
   const keys = new Set(sinks.map(({ sink }) => JSON.stringify(sink.keyBy)));
-  if (keys.size > 1) return 'the sinks of this stage have different keys; give them the same `keyBy`';
+  if (keys.size > 1)
+    return 'the sinks of this stage have different keys; give them the same `keyBy`';
   return sinks[0].sink.keyBy.filter((field) => field !== NO_FIELD);
 }

@@ -17,6 +17,9 @@
  *    several tasks can share a log.
  * 5. Answers have no keys. On its way through a pass-through stage, a line carries its own types: `mark "T" types TAB line`.
  */
+import type { LogFormat } from '../job/index.ts';
+
+const LF = 10;
 
 export const MARK = 0xff;
 export const KEYED_MARK = 0x5c;
@@ -43,4 +46,54 @@ export function controlAt(bytes: Uint8Array, at: number, mark: number): number {
 /** Whether a line with this code is a result, rather than a statement about other lines. */
 export function isResult(code: number): boolean {
   return code !== CONTROL.types && code !== CONTROL.begin && code !== CONTROL.end;
+}
+
+/** -1, which is no byte, for a plain log. */
+export function markOf(format: LogFormat): number {
+  return format === 'plain' ? -1 : format === 'keyed' ? KEYED_MARK : MARK;
+}
+
+/** The append that puts one result into a log without keys. */
+export function putLine(result: Uint8Array, format: LogFormat, types: string): Uint8Array {
+  const declared = (text: string): Uint8Array[] =>
+    types === '' ? [] : [Uint8Array.of(MARK, CONTROL.types), Buffer.from(`${text}\n`)];
+  const doubled = result[0] === markOf(format) ? [Uint8Array.of(MARK)] : [];
+  return Buffer.concat([...declared(types), ...doubled, result, Uint8Array.of(LF), ...declared('')]);
+}
+
+/** The puts, deletions and truncations among whole lines of a log. */
+export function countResults(bytes: Uint8Array, format: LogFormat): number {
+  const mark = markOf(format);
+  let results = 0;
+  for (let at = 0, end = bytes.indexOf(LF); end >= 0; at = end + 1, end = bytes.indexOf(LF, at)) {
+    if (isResult(controlAt(bytes, at, mark))) results += 1;
+  }
+  return results;
+}
+
+/** The first results among whole lines of a log, as a sample shows them. Each is cut after `most` bytes. */
+export function shownResults(
+  bytes: Uint8Array,
+  format: LogFormat,
+  { count, most }: { readonly count: number; readonly most: number },
+): string[] {
+  const text = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
+  const shown: string[] = [];
+  for (let at = 0, end = 0; shown.length < count && at < text.length; at = end + 1) {
+    end = text.indexOf(LF, at);
+    if (end < 0) end = text.length;
+    const code = controlAt(text, at, markOf(format));
+    const line = text.toString('utf8', at, Math.min(end, at + most));
+    if (code === PUT) shown.push(line);
+    else if (code === CONTROL.truncate) shown.push(SHOWN_TRUNCATION);
+    else if (isResult(code)) shown.push(shownDeletion(line.slice(line.indexOf('\t') + 1)));
+  }
+  return shown;
+}
+
+export const SHOWN_TRUNCATION = 'Truncate()';
+
+/** @param key the JSON object of the key fields */
+export function shownDeletion(key: string): string {
+  return `Delete(${key})`;
 }

@@ -21,7 +21,7 @@ import { assert, unsetBytes } from '../core/index.ts';
 import type { FieldRef, LogFormat, SinkFormat } from '../job/index.ts';
 import { columns, type GivenAnswers, parseAnswers } from './answers.ts';
 import { type AnswerFault, answerFault } from './commit.ts';
-import { CONTROL, controlAt, isResult, KEYED_MARK, MARK, PUT } from './control-lines.ts';
+import { CONTROL, controlAt, isResult, KEYED_MARK, MARK, markOf, PUT } from './control-lines.ts';
 import { appendCsv } from './csv-field.ts';
 import { ByteSink, type Bytes, bytesOf } from './growable.ts';
 import { findMember } from './json-member.ts';
@@ -167,14 +167,14 @@ function formatEach(
 
 /** Writes the control lines of a log. It declares types only before a result, and only if they change. */
 class LogWriter {
-  /** Null if the log has no control lines. */
-  readonly #mark: number | null;
+  /** Negative if the log has no control lines. */
+  readonly #mark: number;
   /** The types that the answers have in force, and those that the log has. */
   #given = NO_TYPES;
   #declared = NO_TYPES;
 
   constructor(log: LogFormat) {
-    this.#mark = log === 'plain' ? null : log === 'keyed' ? KEYED_MARK : MARK;
+    this.#mark = markOf(log);
   }
 
   /**
@@ -198,13 +198,14 @@ class LogWriter {
     const hasRecord = code === PUT || code === CONTROL.delete || code === CONTROL.move;
     if (hasRecord) this.declare(types);
     if (code !== PUT) this.#begin(code);
-    if (!hasRecord && this.#mark !== null) appendByte(LF);
-    columns.keyAt[i] = columns.valueAt[i] = code !== PUT ? at + 2 : bytes[at] === MARK ? at + 1 : at;
+    if (!hasRecord && this.#mark >= 0) appendByte(LF);
+    columns.keyAt[i] = columns.valueAt[i] =
+      code !== PUT ? at + 2 : bytes[at] === MARK ? at + 1 : at;
     return code;
   }
 
   declare(types: Buffer): void {
-    if (types === this.#declared || this.#mark === null) return;
+    if (types === this.#declared || this.#mark < 0) return;
     const isSame = types.equals(this.#declared);
     this.#declared = types;
     if (isSame) return;
@@ -215,7 +216,7 @@ class LogWriter {
 
   #begin(code: number): void {
     assert(this.#mark === KEYED_MARK || !isResult(code), 'only an upsert sink gets deletions');
-    if (this.#mark === null) return;
+    if (this.#mark < 0) return;
     appendByte(this.#mark);
     appendByte(code);
   }

@@ -20,7 +20,19 @@ export { bytesOfText, textOfBytes } from './byte-text.ts';
 export type { KernelArgs, KernelName, KernelResult } from './calls.ts';
 export type { AnswerFault, CommitArgs, Committed } from './commit.ts';
 export { commit } from './commit.ts';
-export { CONTROL, controlAt, isResult, KEYED_MARK, MARK, PUT } from './control-lines.ts';
+export {
+  CONTROL,
+  controlAt,
+  countResults,
+  isResult,
+  MARK,
+  markOf,
+  PUT,
+  putLine,
+  SHOWN_TRUNCATION,
+  shownDeletion,
+  shownResults,
+} from './control-lines.ts';
 export { isFormula, TextCells } from './csv-cell.ts';
 export { csvCells } from './csv-field.ts';
 export { CsvRows } from './csv-rows.ts';

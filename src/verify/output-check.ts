@@ -7,7 +7,8 @@
  */
 import { crc32 } from '../core/index.ts';
 import type { FileEntry, FileSystem } from '../hydfs/index.ts';
-import { isRejectedWriter } from '../job/index.ts';
+import { isRejectedWriter, type LogFormat } from '../job/index.ts';
+import { countResults } from '../kernels/index.ts';
 import { decodeSinkMeta } from '../worker/index.ts';
 import { type CutFile, eachEntry } from './cut.ts';
 import type { Findings } from './findings.ts';
@@ -20,6 +21,8 @@ export type LastCommit = 'append' | 'log' | 'relay';
 export interface OutputCheckOptions {
   readonly findings: Findings;
   readonly name: string;
+  /** Default: plain. */
+  readonly format?: LogFormat;
   readonly commit: LastCommit;
   /** The log of an external sink is trimmed behind delivery; then only its entries are checked. */
   readonly isTrimmed?: boolean;
@@ -80,7 +83,7 @@ export class OutputCheck {
     if (commit === 'log') this.#keep(entry);
   }
 
-  /** Lines that `writer` appended. */
+  /** Results that `writer` appended. */
   lines(writer: string): number {
     return this.#lines.get(writer) ?? 0;
   }
@@ -121,7 +124,7 @@ export class OutputCheck {
 
   #linesOf({ data, writer, seq }: FileEntry): number {
     const { findings, name } = this.#options;
-    const lines = countLines(data);
+    const lines = countResults(data, this.#options.format ?? 'plain');
     findings.examined('sink', 'appends');
     findings.examined('sink', 'lines', lines);
     findings.expect('sink', data.length === 0 || data[data.length - 1] === NEWLINE, () => {
@@ -160,13 +163,6 @@ export class OutputCheck {
 }
 
 const NEWLINE = 10;
-
-/** How many newlines there are in `bytes`. */
-export function countLines(bytes: Uint8Array): number {
-  let lines = 0;
-  for (let at = bytes.indexOf(NEWLINE); at >= 0; at = bytes.indexOf(NEWLINE, at + 1)) lines += 1;
-  return lines;
-}
 
 function hex(crc: number): string {
   return (crc >>> 0).toString(16).padStart(8, '0');

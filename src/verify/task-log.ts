@@ -1,11 +1,11 @@
 /** The write-ahead log of one stage task, read into `TaskRules`. */
 import type { FileEntry, FileSystem } from '../hydfs/index.ts';
-import { decodeRecord, type WalOutput, type WalRecord } from '../kernels/index.ts';
+import type { LogFormat } from '../job/index.ts';
+import { countResults, decodeRecord, type WalOutput, type WalRecord } from '../kernels/index.ts';
 import { decodeBinaryBlock, decodeBlock, isBinaryBlock } from '../tuples/index.ts';
 import { recordState } from '../worker/index.ts';
 import { type CutFile, eachEntry } from './cut.ts';
 import type { Findings } from './findings.ts';
-import { countLines } from './output-check.ts';
 import type { Batch, PlacedOutput, TaskRules } from './task-rules.ts';
 import { type Standing, WriterRules } from './writers.ts';
 
@@ -13,8 +13,8 @@ export interface TaskLogOptions {
   readonly findings: Findings;
   readonly file: CutFile;
   readonly rules: TaskRules;
-  /** the last stage: outputs are appends of lines */
-  readonly toFile: boolean;
+  /** in the last stage, outputs are appends to an output log of this format; else null */
+  readonly output: LogFormat | null;
   /** the newest epoch given out to the task; null when it is not looked at */
   readonly newest: number | null;
   /** takes every record, with the number of its first dead letter */
@@ -47,20 +47,20 @@ export class TaskLog {
     const standing: Standing = this.#writers.take(entry);
     if (entry.kind === 'open' || standing === 'repeat') return;
     if (standing === 'after-hole') this.incomplete = true;
-    const { rules, recorded, toFile, file } = this.#options;
+    const { rules, recorded, output, file } = this.#options;
     const record = decodeRecord(entry.data);
     const where = `${file.name}: record ${entry.seq}`;
-    rules.take(batchOf(record, { where, continues: standing === 'next', toFile }));
+    rules.take(batchOf(record, { where, continues: standing === 'next', output }));
     recorded(record, recordState(record).counts.dead - record.dead.length + 1);
   }
 }
 
 function batchOf(
   record: WalRecord,
-  about: { readonly where: string; readonly continues: boolean; readonly toFile: boolean },
+  about: { readonly where: string; readonly continues: boolean; readonly output: LogFormat | null },
 ): Batch {
   const { ended, counts, acked, full, last = false } = recordState(record);
-  const placed = record.outputs.map((output) => placedOutput(output, about.toFile));
+  const placed = record.outputs.map((output) => placedOutput(output, about.output));
   return {
     where: about.where,
     continues: about.continues,
@@ -80,9 +80,13 @@ function batchOf(
   };
 }
 
-function placedOutput(output: WalOutput, toFile: boolean): PlacedOutput & { fanOut: boolean } {
+function placedOutput(
+  output: WalOutput,
+  log: LogFormat | null,
+): PlacedOutput & { fanOut: boolean } {
   const { consumer: port, firstSeq, count: numbers, block: bytes } = output;
-  if (toFile) return { port, firstSeq, numbers, tuples: countLines(bytes), fanOut: true };
+  if (log !== null)
+    return { port, firstSeq, numbers, tuples: countResults(bytes, log), fanOut: true };
   if (isBinaryBlock(bytes)) {
     return { port, firstSeq, numbers, tuples: decodeBinaryBlock(bytes).count, fanOut: false };
   }

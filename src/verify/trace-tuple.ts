@@ -19,6 +19,8 @@ import {
   isPipe,
   isStateful,
   type JobPlan,
+  type LogFormat,
+  logFormat,
   planJob,
   producersOf,
   sinkAt,
@@ -30,9 +32,8 @@ import {
   taskWriterName,
   walFileName,
 } from '../job/index.ts';
-import { type DeadLetter, decodeRecord, type WalRecord } from '../kernels/index.ts';
+import { countResults, type DeadLetter, decodeRecord, type WalRecord } from '../kernels/index.ts';
 import { decodeSinkMeta, recordState } from '../worker/index.ts';
-import { countLines } from './output-check.ts';
 import {
   type Arrival,
   arrivalsIn,
@@ -159,7 +160,7 @@ class Trace {
       const { full } = recordState(record);
       const isBefore = batch === null && full !== null && this.#hasTaken(full.committedSeqs, own);
       if (isBefore && record.inputs.length === 0) isOlder = true;
-      if (batch !== null) linesSince += linesOf(record);
+      if (batch !== null) linesSince += linesOf(record, logFormat(sinkAt(this.#plan, task.stage)));
       if (batch === null && this.#hasTaken(committedSeqsOf(record), own)) batch = record;
     }
     const name = this.#nameOf(task);
@@ -174,7 +175,7 @@ class Trace {
       return null;
     } else if (batch === null) this.#say(name, 'has not processed it yet');
     else if (isLastStage(this.#plan, task.stage)) {
-      this.#aggregated(task, linesOf(batch), linesSince);
+      this.#aggregated(task, linesOf(batch, logFormat(sinkAt(this.#plan, task.stage))), linesSince);
     } else if (this.#isStream(task.stage)) {
       this.#say(name, 'processed it; a Python stream does not link results to input records');
     } else if (isStateful(this.#plan, task.stage)) {
@@ -209,7 +210,7 @@ class Trace {
         return this.#say(name, `dead letter: its operator ${headlineOf(death.reason)}`);
       if (!this.#hasTaken(committedSeqs, own)) continue;
       this.#say(name, 'processed it');
-      const lines = countLines(entry.data);
+      const lines = countResults(entry.data, logFormat(sinkAt(this.#plan, task.stage)));
       const place = `${linesText(lines)} for its batch, starting at byte ${humanCount(entry.offset)}`;
       return this.#say(
         sinkAt(this.#plan, task.stage).sink.file,
@@ -254,8 +255,8 @@ function committedSeqsOf({ inputs }: WalRecord): readonly number[] {
 }
 
 /** Lines that a task of the last stage gave in one commit. */
-function linesOf({ outputs }: WalRecord): number {
-  return outputs.reduce((sum, { block }) => sum + countLines(block), 0);
+function linesOf({ outputs }: WalRecord, format: LogFormat): number {
+  return outputs.reduce((sum, { block }) => sum + countResults(block, format), 0);
 }
 
 function linesText(count: number): string {

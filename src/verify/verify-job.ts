@@ -22,6 +22,8 @@ import {
   isStateful,
   type JobPlan,
   type JobSink,
+  logFormat,
+  sinkAt,
   planJob,
   producersOf,
   type RetryEntry,
@@ -164,6 +166,7 @@ class Verification {
     return new OutputCheck({
       findings: this.#findings,
       name: destinationFileName(sink),
+      format: logFormat(sink),
       commit: this.#lastCommit(sink.stage),
       isTrimmed,
       newest: (writer) => this.#newestAmong(writer, tasks),
@@ -280,7 +283,7 @@ class Verification {
       findings: this.#findings,
       file,
       rules: this.#rulesOf(task, file.trimmedTo === 0),
-      toFile,
+      output: toFile ? logFormat(sinkAt(this.#plan, task.stage)) : null,
       newest: this.#newest(task),
       recorded: (record, firstLetter) => {
         this.#groupsOf(task.stage)?.take(task.index, record);

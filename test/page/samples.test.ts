@@ -7,7 +7,7 @@ function setUp() {
   const samples = new OutputSamples({ now: () => time.now, wall: () => time.now });
   const commit = (...lines: string[]): void => {
     const bytes = Buffer.from(`${lines.join('\n')}\n`);
-    samples.addOutputs([{ port: 0, count: lines.length, bytes }], 'lines');
+    samples.addOutputs([{ port: 0, count: lines.length, bytes }], 'plain');
   };
   return { time, samples, commit, request: () => samples.request().map(({ text }) => text) };
 }

@@ -114,7 +114,7 @@ test('outputs are sampled, or all of them are written, or none', (t) => {
   t.deepEqual(sampled.lines(), new Array(SAMPLE_LINES).fill('output "k": "v"'));
   const all = open(t, 'all');
   const lines = Buffer.from('a: 1\nb: 2\n');
-  all.journal.emitted([{ port: 0, count: 2, bytes: lines }], 'lines');
+  all.journal.emitted([{ port: 0, count: 2, bytes: lines }], 'plain');
   all.journal.emitted([{ port: 0, count: 2, bytes: blockOf(2) }], 'partition');
   t.deepEqual(all.lines(), [
     'output "a: 1"',
@@ -123,6 +123,6 @@ test('outputs are sampled, or all of them are written, or none', (t) => {
     'output "k": "v"',
   ]);
   const none = open(t, 'none');
-  none.journal.emitted([{ port: 0, count: 2, bytes: lines }], 'lines');
+  none.journal.emitted([{ port: 0, count: 2, bytes: lines }], 'plain');
   t.throws(() => none.lines(), { code: 'ENOENT' });
 });

@@ -28,16 +28,20 @@ export class RejectedRecords {
    * Repeating a call is harmless, because the file drops numbers that it has.
    * @param total how many records were ever rejected, ending with these
    */
-  async write(records: readonly RejectedRecord[], total: number): Promise<void> {
+  async write(
+    records: readonly (RejectedRecord & { readonly types?: string })[],
+    total: number,
+  ): Promise<void> {
     if (records.length === 0) return;
     const { fs, clock, job, id, epoch, stage } = this.#options;
     const name = deadLettersFileName(job);
     this.#writer ??= await fs.openWriter(name, rejectedWriterName(id), epoch, { create: true });
     const writer = this.#writer;
-    const appends = records.map(({ id, value, reason }, i) => {
+    const appends = records.map(({ id, value, reason, types }, i) => {
       const letter: DeadLetterLine = {
         ...{ id, stage, task: 0, reason: truncate(reason, REASON_CHARS_MAX) },
         ...{ key: id, value, trace: '', at: Math.floor(clock.wall()) },
+        ...(types !== undefined && { resend: { input: 0, types } }),
       };
       const parts = [Buffer.from(`${JSON.stringify(letter)}\n`)];
       return writer.append({ seq: total - records.length + i + 1, parts });

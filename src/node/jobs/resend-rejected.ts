@@ -1,9 +1,12 @@
 /** Appends the results that a sink rejected, and that a retry has chosen, to its output log again. */
 import type { FileSystem } from '../../hydfs/index.ts';
 import {
+  type DeadLetterLine,
   deadLettersFileName,
   isRetried,
   type JobPlan,
+  type JobSink,
+  logFormat,
   outputFileName,
   type RetryEntry,
   readDeadLetters,
@@ -11,11 +14,10 @@ import {
   rejectingSink,
   sinksOf,
 } from '../../job/index.ts';
-import { bytesOfText } from '../../kernels/index.ts';
+import { bytesOfText, putLine } from '../../kernels/index.ts';
 
 /** Appends on their way to the disk. */
 const APPENDS = 256;
-const LINE_FEED = Buffer.from('\n');
 
 /**
  * Does so for the last of `entries`. Repeating it adds nothing: the results of all entries are numbered
@@ -34,16 +36,18 @@ export async function resendRejected(
     let number = 0;
     const lines: Uint8Array[] = [];
     const flush = (): Promise<unknown> =>
-      Promise.all(
-        lines.splice(0).map((line) => writer.append({ seq: ++seq, parts: [line, LINE_FEED] })),
-      );
+      Promise.all(lines.splice(0).map((line) => writer.append({ seq: ++seq, parts: [line] })));
     for await (const letter of readDeadLetters(fs.read(deadLettersFileName(plan.id)))) {
       number += 1;
       if (!isRetried([entry], number) || rejectingSink(plan, letter)?.stage !== output.stage) {
         continue;
       }
-      if (lines.push(bytesOfText(letter.value)) === APPENDS) await flush();
+      if (lines.push(loggedAgain(letter, output)) === APPENDS) await flush();
     }
     await flush();
   }
+}
+
+function loggedAgain({ value, resend }: DeadLetterLine, output: JobSink): Uint8Array {
+  return putLine(bytesOfText(value), logFormat(output), resend?.types ?? '');
 }

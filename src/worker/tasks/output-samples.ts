@@ -4,6 +4,8 @@
  * Sampling runs only for a few seconds after each request. Samples stay in memory and are dropped when it ends.
  */
 import type { Clock } from '../../core/index.ts';
+import type { LogFormat } from '../../job/index.ts';
+import { shownResults } from '../../kernels/index.ts';
 import { decodeBlock } from '../../tuples/index.ts';
 import type { StagedOutput } from '../commits/staged-batch.ts';
 
@@ -65,13 +67,17 @@ export class OutputSamples {
   }
 
   /** Samples the committed outputs of any other operator: blocks, or lines for the sink. */
-  addOutputs(outputs: readonly StagedOutput[], shape: 'partition' | 'lines'): void {
+  addOutputs(outputs: readonly StagedOutput[], shape: 'partition' | LogFormat): void {
     if (this.round === undefined) return;
     for (const { bytes, count } of outputs) {
       if (this.#wanted === 0) return;
       const taken = Math.min(count, this.#wanted);
       this.#wanted -= taken;
-      this.#add(null, shape === 'lines' ? firstLines(bytes, taken) : firstRecords(bytes, taken));
+      const limits = { count: taken, most: RECORD_BYTES };
+      this.#add(
+        null,
+        shape === 'partition' ? firstRecords(bytes, taken) : shownResults(bytes, shape, limits),
+      );
     }
   }
 
@@ -88,17 +94,6 @@ function shortened(text: string): string {
 
 function decode(bytes: Uint8Array, from: number, to: number): string {
   return Buffer.from(bytes.subarray(from, Math.min(to, from + RECORD_BYTES))).toString();
-}
-
-function firstLines(bytes: Uint8Array, count: number): string[] {
-  const lines: string[] = [];
-  for (let from = 0; lines.length < count && from < bytes.length; ) {
-    const newline = bytes.indexOf(10, from);
-    const to = newline < 0 ? bytes.length : newline;
-    lines.push(decode(bytes, from, to));
-    from = to + 1;
-  }
-  return lines;
 }
 
 function firstRecords(bytes: Uint8Array, count: number): string[] {

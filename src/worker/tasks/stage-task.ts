@@ -309,8 +309,10 @@ export class StageTask implements Task {
       },
       committed: (inputs, staged) => {
         opened.committed(inputs);
-        this.#context.journal.emitted(staged, outputs.shape.kind);
-        if (!hasSteps) this.#samples.addOutputs(staged, outputs.shape.kind);
+        const { shape } = outputs;
+        const form = shape.kind === 'lines' ? shape.log : shape.kind;
+        this.#context.journal.emitted(staged, form);
+        if (!hasSteps) this.#samples.addOutputs(staged, form);
         outputs.states?.progressed({ operator, between: (change) => pipeline?.between(change) });
         failpoint('task.acked-not-sent');
         this.#resume();

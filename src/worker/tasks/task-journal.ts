@@ -13,8 +13,10 @@
  *       all (`logOutputs`), and never a part of the outputs of a batch that did not take effect.
  *   Y3  Nothing here makes a task fail or wait (see `TaskLog`).
  */
+
 import type { Clock, Logger, Timer } from '../../core/index.ts';
-import type { OutputLogging } from '../../job/index.ts';
+import type { LogFormat, OutputLogging } from '../../job/index.ts';
+import { shownResults } from '../../kernels/index.ts';
 import { type OperatorEvent, TaskLog, type TaskLogSink } from '../../operator/index.ts';
 import { type Block, decodeBlock, formatTupleId, isBinaryBlock } from '../../tuples/index.ts';
 import type { StagedOutput } from '../commits/staged-batch.ts';
@@ -104,7 +106,7 @@ export class TaskJournal implements TaskLogSink {
   }
 
   /** Outputs are durable (Y2); as blocks, or as lines of the destination. */
-  emitted(staged: readonly StagedOutput[], shape: 'partition' | 'lines'): void {
+  emitted(staged: readonly StagedOutput[], shape: 'partition' | LogFormat): void {
     const { outputs: wanted } = this.#options;
     const outputs = staged.filter(({ isOpaque }) => isOpaque !== true);
     if (wanted === 'none' || outputs.length === 0) return;
@@ -125,26 +127,16 @@ export class TaskJournal implements TaskLogSink {
     this.#log.close();
   }
 
-  #show(bytes: Uint8Array, count: number, shape: 'partition' | 'lines'): void {
-    if (shape === 'lines') {
-      for (const text of firstLines(bytes, count)) this.line(`output ${shown(text)}`);
+  #show(bytes: Uint8Array, count: number, shape: 'partition' | LogFormat): void {
+    if (shape !== 'partition') {
+      const most = 4 * (SHOWN_CHARS + 1);
+      for (const text of shownResults(bytes, shape, { count, most }))
+        this.line(`output ${shown(text)}`);
       return;
     }
     const block = decodeBlock(bytes);
     for (let i = 0; i < count; i++) this.line(`output ${tupleText(block, i)}`);
   }
-}
-
-function firstLines(bytes: Uint8Array, count: number): string[] {
-  const text = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
-  const lines: string[] = [];
-  for (let at = 0; lines.length < count && at < text.length; ) {
-    const newline = text.indexOf(10, at);
-    const end = newline < 0 ? text.length : newline;
-    lines.push(text.toString('utf8', at, end));
-    at = end + 1;
-  }
-  return lines;
 }
 
 function tupleText({ keys, keyEnds, values, valueEnds }: Block, i: number): string {

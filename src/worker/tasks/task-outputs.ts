@@ -13,10 +13,10 @@ import {
   isStateful,
   logFormat,
   replayFileName,
-  takesControlLines,
   sinkAt,
   stageOf,
   type TaskRetries,
+  takesControlLines,
   taskWriterName,
   walFileName,
 } from '../../job/index.ts';
