@@ -2,6 +2,7 @@ import { isAbsolute, join } from 'node:path';
 import { assert } from '../core/index.ts';
 import {
   type FileLocation,
+  isUpsert,
   type JobPlan,
   type JobSink,
   type JobSpec,
@@ -19,9 +20,9 @@ import {
  */
 export function destinationFileName(output: JobSink): string {
   const location = locateSink(output);
-  const { keep, again, format, columns, header, spreadsheet } = output.sink;
+  const { again, format, columns, header, spreadsheet } = output.sink;
   const isPlain =
-    keep !== 'last' &&
+    !isUpsert(output.sink) &&
     columns.length === 0 &&
     header === undefined &&
     !spreadsheet &&

@@ -58,7 +58,13 @@ export function putLine(result: Uint8Array, format: LogFormat, types: string): U
   const declared = (text: string): Uint8Array[] =>
     types === '' ? [] : [Uint8Array.of(MARK, CONTROL.types), Buffer.from(`${text}\n`)];
   const doubled = result[0] === markOf(format) ? [Uint8Array.of(MARK)] : [];
-  return Buffer.concat([...declared(types), ...doubled, result, Uint8Array.of(LF), ...declared('')]);
+  return Buffer.concat([
+    ...declared(types),
+    ...doubled,
+    result,
+    Uint8Array.of(LF),
+    ...declared(''),
+  ]);
 }
 
 /** The puts, deletions and truncations among whole lines of a log. */

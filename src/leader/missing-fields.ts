@@ -10,6 +10,7 @@ import { truncate } from '../core/index.ts';
 import {
   consumersOf,
   type FieldRef,
+  isUpsert,
   type JobPlan,
   NO_FIELD,
   senderTasks,
@@ -80,7 +81,7 @@ function missingFields(job: Job): MissingField[] {
     return lackedBy(job, i + 1, senderTasks(plan, i + 1), keyBy);
   });
   const ofSinks = sinksOf(plan).flatMap(({ name, sink, stage }) => {
-    if (sink.keep !== 'last' || sink.keyBy[0] === NO_FIELD) return [];
+    if (!isUpsert(sink) || sink.keyBy[0] === NO_FIELD) return [];
     const lacking = lackedBy(job, null, tasksOf(plan, stage), sink.keyBy);
     return name === null ? lacking : lacking.map((each) => ({ ...each, sink: name }));
   });

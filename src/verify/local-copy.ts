@@ -10,7 +10,7 @@ import {
   resultsOf,
 } from '../connectors/index.ts';
 import type { FileSystem } from '../hydfs/index.ts';
-import { exportedFileName, type JobSink } from '../job/index.ts';
+import { exportedFileName, isUpsert, type JobSink } from '../job/index.ts';
 import { cutFile } from './cut.ts';
 import type { Findings } from './findings.ts';
 
@@ -57,7 +57,7 @@ export async function checkLocalCopies(
  */
 async function checkLocalCopy(options: LocalCopyOptions): Promise<string | null> {
   const { findings, fs, path, exported, output } = options;
-  if (output.sink.keep === 'last' && !exported) {
+  if (isUpsert(output.sink) && !exported) {
     return 'the latest results are rewritten until the job ends';
   }
   if (output.sink.format === 'parquet' && !exported) {
@@ -86,7 +86,7 @@ async function checkLocalCopy(options: LocalCopyOptions): Promise<string | null>
 async function expectedOf({ fs, output }: LocalCopyOptions): Promise<Expected> {
   const { sink } = output;
   const earlier = await currentEarlier(fs, output);
-  if (sink.keep === 'last') return { base: 0, chunks: resultsOf(fs, output, earlier) };
+  if (isUpsert(sink)) return { base: 0, chunks: resultsOf(fs, output, earlier) };
   const to = (await cutFile(fs, destinationFileName(output)))?.length ?? 0;
   return { base: keptLength(earlier), chunks: resultsOf(fs, output, earlier, to) };
 }

@@ -160,7 +160,8 @@ class Trace {
       const { full } = recordState(record);
       const isBefore = batch === null && full !== null && this.#hasTaken(full.committedSeqs, own);
       if (isBefore && record.inputs.length === 0) isOlder = true;
-      if (batch !== null) linesSince += linesOf(record, logFormat(sinkAt(this.#plan, task.stage)));
+      if (batch !== null && isLastStage(this.#plan, task.stage))
+        linesSince += linesOf(record, logFormat(sinkAt(this.#plan, task.stage)));
       if (batch === null && this.#hasTaken(committedSeqsOf(record), own)) batch = record;
     }
     const name = this.#nameOf(task);

@@ -1,6 +1,6 @@
 /** HTTP: a download or a listener as a source, and a webhook as a sink. */
 import { isFault } from '../../core/index.ts';
-import type { SourceSpec } from '../../job/index.ts';
+import { isUpsert, type SourceSpec } from '../../job/index.ts';
 import type { Connector, Endpoint, SinkConnector, SourceConnector } from '../connector.ts';
 import { failed, invalid } from '../external/errors.ts';
 import { isLoopback } from '../external/proxy-settings.ts';
@@ -85,9 +85,9 @@ const sink: SinkConnector<HttpSinkOptions, null> = {
   guarantee(endpoint) {
     parseUrl(endpoint);
     checkHeaders(endpoint);
-    const { format, keep } = endpoint.spec;
+    const { format } = endpoint.spec;
     if (format === 'csv') throw invalid(endpoint, 'a webhook cannot receive CSV; send JSON');
-    if (keep === 'last') {
+    if (isUpsert(endpoint.spec)) {
       throw invalid(endpoint, 'a request cannot replace an earlier one; remove `keep: last`');
     }
     return endpoint.options.idempotent

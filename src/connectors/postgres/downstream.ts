@@ -1,5 +1,5 @@
 /** What the job does with the records of a source, as far as its graph declares it. */
-import { type JobPlan, type JobSpec, sinksOf, sourcesReaching } from '../../job/index.ts';
+import { isUpsert, type JobPlan, type JobSpec, sinksOf, sourcesReaching } from '../../job/index.ts';
 
 /** The kinds of Python steps whose results depend on earlier records. */
 const STATEFUL_KINDS = ['aggregate', 'process', 'unique', 'join'];
@@ -18,7 +18,7 @@ export function downstreamOf(job: Pick<JobPlan, 'id' | 'spec'>, source: number):
   const sinks = sinksOf(job).filter(({ stage }) =>
     sourcesReaching(job.spec, stage).includes(source),
   );
-  const onlyUpserts = statefulStep === null && sinks.every(({ sink }) => sink.keep === 'last');
+  const onlyUpserts = statefulStep === null && sinks.every(({ sink }) => isUpsert(sink));
   const applying = sinks.filter(({ sink }) => sink.apply === true).length;
   const mirrors = applying === 0 ? 'none' : applying < sinks.length ? 'some' : 'all';
   return { statefulStep, onlyUpserts, mirrors };

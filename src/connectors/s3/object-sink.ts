@@ -7,7 +7,7 @@
 import { promisify } from 'node:util';
 import zlib from 'node:zlib';
 import { present } from '../../core/index.ts';
-import { parseDuration, type SinkFormat, type SinkSpec } from '../../job/index.ts';
+import { isUpsert, parseDuration, type SinkFormat, type SinkSpec } from '../../job/index.ts';
 import type { CheckedContext, SinkConnector } from '../connector.ts';
 import type { DeliveryBatch, Destination, DestinationOptions, Rejection } from '../destination.ts';
 import { failed, invalid } from '../external/errors.ts';
@@ -53,7 +53,7 @@ export const s3Sink: SinkConnector<S3SinkOptions, Checked> = {
     const problem = keyProblem(namePrefix(url) + 'x'.repeat(NAME_BYTES));
     if (problem !== null)
       throw invalid(endpoint, `the key of an object in it ${problem}; shorten it`);
-    if (spec.keep === 'last') {
+    if (isUpsert(spec)) {
       throw invalid(
         endpoint,
         'objects are never rewritten, so it cannot keep only the last results; remove `keep: last`',

@@ -1,5 +1,5 @@
 /** What the settings that all sinks have mean for a table. */
-import { NO_FIELD, type SinkSpec } from '../../job/index.ts';
+import { isUpsert, NO_FIELD, type SinkSpec } from '../../job/index.ts';
 import type { Endpoint } from '../connector.ts';
 import { invalid } from '../external/errors.ts';
 
@@ -24,8 +24,8 @@ export function checkTableSink(sink: TableSink, table: string): void {
 
 /** The columns that identify a row in an upsert; none for inserts. @throws CONNECTOR_INVALID */
 export function keyColumns(sink: TableSink): readonly string[] {
-  const { keep, keyBy, format, columns } = sink.spec;
-  if (keep !== 'last') return [];
+  const { keyBy, format, columns } = sink.spec;
+  if (!isUpsert(sink.spec)) return [];
   if (format === 'json' && keyBy.length === 0) return ['key'];
   const names = keyBy.filter((field) => typeof field === 'string');
   if (names.length === 0 || names.length < keyBy.length || names.includes(NO_FIELD)) {

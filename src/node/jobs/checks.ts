@@ -4,7 +4,13 @@ import { basename, dirname } from 'node:path';
 import { type FoundFile, listFiles, locate, locateSink } from '../../connectors/index.ts';
 import { fault, isFault, randomId, reasonOf, systemRandom } from '../../core/index.ts';
 import { type FileSystem, lengthOf } from '../../hydfs/index.ts';
-import { formatLocation, type JobSpec, type Location, sinkSpecs } from '../../job/index.ts';
+import {
+  formatLocation,
+  isUpsert,
+  type JobSpec,
+  type Location,
+  sinkSpecs,
+} from '../../job/index.ts';
 import { destinationFault } from '../results/destination-fault.ts';
 
 const NEWLINE = 10;
@@ -129,7 +135,7 @@ export async function checkWritable(output: Destination): Promise<void> {
   const location = locateSink(output);
   if (location.kind !== 'local') return;
   const { path } = location;
-  const isReplaced = output.sink.keep === 'last' || output.sink.format === 'parquet';
+  const isReplaced = isUpsert(output.sink) || output.sink.format === 'parquet';
   if (isReplaced) return tryToMake(await realpath(path)); // the new file is made beside it
   await access(path, constants.W_OK).catch((error: unknown) => {
     throw destinationFault(path, error);

@@ -15,6 +15,7 @@ import { fault, reasonOf } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
 import {
   isPipe,
+  isUpsert,
   type JobPlan,
   type JobSink,
   type JobSpec,
@@ -63,19 +64,19 @@ export async function checkEarlierRun(
   const lost: JobSink[] = [];
   const warnings: string[] = [];
   for (const [i, output] of sinksOf({ id, spec }).entries()) {
-    const { file, connector, keep, again } = output.sink;
+    const { file, connector, again } = output.sink;
     const before = isPipe(file) ? null : sinkWithFileOf(plan, output);
     if (before === null || !(await outputLength(fs, before))) continue;
     const stays = connector
       ? delivered.includes(file)
       : hasEnded && destinations[i].earlier.kind === 'append';
     if (!stays && !connector && gone !== null) lost.push(before);
-    if (stays && keep === 'last' && gone !== null) {
+    if (stays && isUpsert(output.sink) && gone !== null) {
       warnings.push(
         `${gone}, so this run overwrites the results in ${file} with ones that lack those records`,
       );
     }
-    if (!stays || keep === 'last' || reread === null) continue;
+    if (!stays || isUpsert(output.sink) || reread === null) continue;
     const isUnasked = !hasEnded && view.state !== 'cancelled' && before.sink.again === again;
     if (isUnasked && !request.overwrite)
       throw fault('RESTART_SENDS_AGAIN', { name: spec.name, url: file });
@@ -164,7 +165,7 @@ export function warningsOfNewFiles({ spec, streams }: DescribedJob): string[] {
   if (!readsNewFiles(spec)) return [];
   const windows = streams.flatMap((stream) => stream?.steps ?? []).find(({ window }) => window);
   const name = windows?.name ?? spec.stages.find(({ type }) => type === 'aggregate')?.name;
-  const table = sinkSpecs(spec).find(({ keep }) => keep === 'last');
+  const table = sinkSpecs(spec).find(isUpsert);
   if (name === undefined || (windows === undefined && table === undefined)) return [];
   const what = windows === undefined ? 'a key' : 'a window';
   const effect =

@@ -9,7 +9,14 @@
 import { boundSink, boundSource, type ConnectorHost, release } from '../../connectors/index.ts';
 import { type Clock, fault, processEnvironment, silentLog } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
-import { type JobPlan, type JobSpec, leftFileName, sinkSpecs, sinksOf } from '../../job/index.ts';
+import {
+  isUpsert,
+  type JobPlan,
+  type JobSpec,
+  leftFileName,
+  sinkSpecs,
+  sinksOf,
+} from '../../job/index.ts';
 import { readDelivery } from '../../worker/index.ts';
 import { readLeft } from '../results/left-results.ts';
 import type { JobOperators } from './operators.ts';
@@ -39,8 +46,9 @@ export async function deliveredUrls(fs: FileSystem, job: Job | null): Promise<st
 
 /** 1. @throws DESTINATION_DELIVERED */
 export function refuseRedelivery(spec: JobSpec, delivered: readonly string[]): void {
-  const again = sinkSpecs(spec).find(({ file, keep, again }) => {
-    const isIntended = keep === 'last' || again === 'append' || again === 'new-files';
+  const again = sinkSpecs(spec).find((sink) => {
+    const { file, again } = sink;
+    const isIntended = isUpsert(sink) || again === 'append' || again === 'new-files';
     return delivered.includes(file) && !isIntended;
   });
   if (again !== undefined)

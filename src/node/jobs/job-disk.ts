@@ -27,6 +27,7 @@ import {
   exportedFileName,
   inputsFileName,
   isStateful,
+  isUpsert,
   type JobPlan,
   jobOfFile,
   KEPT_UNTIL_FILE,
@@ -174,7 +175,7 @@ export class JobDisk {
     if (record.state === 'cancelled') return;
     for (const output of sinksOf(plan)) {
       const hasOutput = (await lengthOf(fs, outputFileName(output))) !== null;
-      if (output.sink.keep !== 'last' || !hasOutput || output.sink.connector) continue;
+      if (!isUpsert(output.sink) || !hasOutput || output.sink.connector) continue;
       const table = await tableOf(fs, output);
       const name = earlierTableFileName(output);
       await createFile(fs, name);

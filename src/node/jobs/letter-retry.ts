@@ -28,6 +28,7 @@ import {
   exportedFileName,
   isRejected,
   isRetried,
+  isUpsert,
   type JobPlan,
   makeRetry,
   type NumberedLetter,
@@ -255,7 +256,7 @@ export class LetterRetry {
 /** With `keep: last`, an old result could replace a newer one. */
 function canResend(plan: JobPlan, letter: DeadLetterLine): boolean {
   const output = rejectingSink(plan, letter);
-  return output !== undefined && output.sink.keep !== 'last';
+  return output !== undefined && !isUpsert(output.sink);
 }
 
 function taken(letters: number): Retried {

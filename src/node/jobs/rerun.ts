@@ -15,6 +15,7 @@ import {
   isOfEnd,
   isPipe,
   isStateful,
+  isUpsert,
   type JobPlan,
   type NumberedLetter,
   pipedEndFileName,
@@ -162,9 +163,7 @@ export async function acceptRerun({
   const changed = (await whatChanged(fs, plan)) ?? (await modifiedOutput(fs, plan));
   if (changed !== null) throw fault('RETRY_REFUSED', { ...about, reason: changed });
   const delivered = await deliveredUrls(fs, plan);
-  const added = sinksOf(plan).find(
-    ({ sink }) => sink.keep !== 'last' && delivered.includes(sink.file),
-  );
+  const added = sinksOf(plan).find(({ sink }) => !isUpsert(sink) && delivered.includes(sink.file));
   if (added !== undefined) {
     const reason = `it would have to start over and send its results to ${added.sink.file} a second time`;
     throw fault('RETRY_REFUSED', { ...about, reason });

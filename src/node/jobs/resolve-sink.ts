@@ -5,6 +5,7 @@ import {
   inputsOf,
   isElastic,
   isPipe,
+  isUpsert,
   type JobSink,
   type JobSpec,
   NO_FIELD,
@@ -87,7 +88,7 @@ function makersOf({ spec, stage: writer }: JobSink, streams: Streams): Maker[] {
 
 /** When a key moves to another task, its new results could overtake those that still wait for a pass-through stage. */
 function checkOrder({ spec, sink, stage: writer }: JobSink, makers: readonly Maker[]): void {
-  if (sink.keep !== 'last' || spec.stages[writer - 1].protocol !== 'none') return;
+  if (!isUpsert(sink) || spec.stages[writer - 1].protocol !== 'none') return;
   const plan = planJob('unsubmitted', spec);
   const elastic = makers.find(({ stage }) => isElastic(plan, stage));
   if (elastic === undefined) return;
@@ -190,7 +191,7 @@ function hasColumnsOfSources({ format }: SinkSpec, { stream, sources }: Maker): 
 
 /** The fields by which `keep: last` identifies a result; an aggregate declares them. */
 function keyOfResults(sink: SinkSpec, stage: string, { steps }: Stream): SinkSpec['keyBy'] {
-  if (sink.keep === 'all' || sink.keyBy.length > 0) return sink.keyBy;
+  if (!isUpsert(sink) || sink.keyBy.length > 0) return sink.keyBy;
   const last = steps.at(-1);
   if (last?.kind !== 'aggregate') throw fault('RESULTS_WITHOUT_KEY', { stage });
   // The end of a running session moves with each record; it is the last of the names.

@@ -15,6 +15,7 @@ import { normalize, relative, resolve } from 'node:path';
 import { type FileSystem, lengthOf } from '../../hydfs/index.ts';
 import {
   canonicalJson,
+  isUpsert,
   type JobPlan,
   type JobSpec,
   jsonLines,
@@ -73,7 +74,7 @@ export async function noteOnScripts(
 
 /** Recommends `--restart` only where it gives the same results again, once. */
 async function restartAdvice(fs: FileSystem, plan: JobPlan): Promise<string> {
-  if (sinkSpecs(plan.spec).some(({ connector, keep }) => connector && keep === 'all')) return '';
+  if (sinkSpecs(plan.spec).some((sink) => sink.connector && !isUpsert(sink))) return '';
   const gone = await goneInput(fs, plan);
   return gone === null
     ? '; use --restart to recompute them'

@@ -11,6 +11,7 @@ import { fault } from '../../../core/index.ts';
 import type { FileSystem } from '../../../hydfs/index.ts';
 import {
   canonicalJson,
+  isUpsert,
   type JobPlan,
   type JobSink,
   type SinkAgain,
@@ -94,12 +95,7 @@ async function refuseRepeats(
   { fs, header, newest, refused }: SinkRestoreOptions,
   { sink }: JobSink,
 ): Promise<void> {
-  if (
-    newest === null ||
-    sink.connector === undefined ||
-    sink.keep === 'last' ||
-    sink.again === 'append'
-  )
+  if (newest === null || sink.connector === undefined || isUpsert(sink) || sink.again === 'append')
     return;
   for (const [i, output] of sinksOf(newest).entries()) {
     if (output.sink.file !== sink.file) continue;
@@ -129,7 +125,7 @@ async function acceptSink(
     }),
   });
   const found = await findDestination(output, fs);
-  const { file, again, keep } = output.sink;
+  const { file, again } = output.sink;
   if (found === null) return accept(again);
   const location = locateSink(output);
   const isDirect = location.kind === 'hydfs' && destinationFileName(output) === location.name;
@@ -160,6 +156,7 @@ async function acceptSink(
       `${file} has ${found.length} bytes, but had ${saved.bytes} at the savepoint, so results would be repeated or missing; ${cut ? `cut it back with \`truncate -s ${saved.bytes}\`, or ` : ''}move it away so that a new file gets the later results`,
     );
   }
-  if (again === 'append' && keep === 'all' && saved?.kind !== 'file') return accept('append');
+  if (again === 'append' && !isUpsert(output.sink) && saved?.kind !== 'file')
+    return accept('append');
   throw fault('DESTINATION_OCCUPIED', { destination: file });
 }

@@ -15,6 +15,7 @@ import {
   inputsFileName,
   isPipe,
   isStateful,
+  isUpsert,
   type JobPlan,
   type JobSink,
   requestKeysFileName,
@@ -65,8 +66,8 @@ export async function savedSinks(fs: FileSystem, plan: JobPlan, cut: Cut): Promi
   const saved = sinksOf(plan).map(async (output, i): Promise<SavedSink> => {
     const delivery = cut.deliveries[i];
     if (delivery !== null) return { kind: 'url', results: delivery.results };
-    const { file, keep, format } = output.sink;
-    if (keep === 'last') return { kind: 'table' };
+    const { file, format } = output.sink;
+    if (isUpsert(output.sink)) return { kind: 'table' };
     if (isPipe(file) || format === 'parquet' || publishedName(output) !== null)
       return { kind: 'log' };
     const isDirect = locateSink(output).kind === 'hydfs';
