@@ -5,6 +5,8 @@ The module is imported only by jobs that use one, so the sinks of other jobs do 
 
 from __future__ import annotations
 
+from ._unfinished import ALWAYS_TRUE, UNFINISHED
+
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from typing import Any, NoReturn
@@ -57,6 +59,10 @@ class Delete:
 
         def __getattr__(self, name: str) -> NoReturn:
             raise AttributeError(_ADVICE)
+
+
+UNFINISHED.add(Delete)
+ALWAYS_TRUE.add(Delete)
 
 
 class Moved(Delete):

@@ -19,7 +19,7 @@ from .formats.record import Record
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Sequence, Set
     from typing import Any
 
     from ._inlined import Form, Inliner
@@ -96,7 +96,7 @@ class Loop:
         """The record is still a line of the source."""
         return self.has_lines and self.form == 'r'
 
-    def call(self, fn: Any, *others: str, refused: frozenset[type] = UNFINISHED) -> str:
+    def call(self, fn: Any, *others: str, refused: Set[type] = UNFINISHED) -> str:
         """What `fn` makes of the record and others, for the line that is added next. A `refused` type ends the run."""
         if inlined := self.inlined(fn, others):
             return inlined
@@ -111,7 +111,7 @@ class Loop:
         self.exposes_records = True
         return f"(given := {self.bind(fn)}({self.record})) is True or given and {self.checked('given', fn, ALWAYS_TRUE)}"
 
-    def checked(self, value: str, fn: Any, refused: frozenset[type]) -> str:
+    def checked(self, value: str, fn: Any, refused: Set[type]) -> str:
         """`value` must leave itself in the variable `given`."""
         is_fine = f'{self.bind(type)}({value}) not in {self.bind(refused)}'
         return f'(given if {is_fine} else {self.bind(refuse_unfinished)}(given, {self.bind(fn)}))'

@@ -13,10 +13,12 @@ from ._errors import UnsupportedError
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
+    from collections.abc import Set
     from typing import Any, NoReturn
 
 UNAWAITED = frozenset((CoroutineType, AsyncGeneratorType))
-UNFINISHED = UNAWAITED | {GeneratorType}
+# `_changes.py` adds `Delete` to these two when a job first uses it: only a result can delete.
+UNFINISHED: set[type] = {*UNAWAITED, GeneratorType}
 # As a condition, these are true whatever they would give.
 ALWAYS_TRUE = UNFINISHED | {filter, map}
 
@@ -41,7 +43,7 @@ def needs_check(fn: Any) -> bool:
     )
 
 
-def finished(value: Any, fn: Any, kinds: frozenset[type] = UNFINISHED) -> Any:
+def finished(value: Any, fn: Any, kinds: Set[type] = UNFINISHED) -> Any:
     """Return `value`, which `fn` has returned, unless it is of one of these kinds."""
     if type(value) in kinds:
         refuse_unfinished(value, fn)
@@ -57,6 +59,11 @@ def refuse_unfinished(value: Any, fn: Any, step: str | None = None) -> NoReturn:
     place = '' if code is None else f'{os.path.basename(code.co_filename)}, line {code.co_firstlineno}: '
     if type(value) in (filter, map):
         raise UnsupportedError(f'{place}{name} returned {type(value).__name__}(), which is always true; use any()')
+    if type(value).__name__ == 'Delete':
+        raise UnsupportedError(
+            f'{place}{name} returned {value!r} as a state, key or condition, where it deletes nothing; '
+            'yield it from a process function, or return it from a transform'
+        )
     called = f'{value.__name__}()'
     if type(value) is CoroutineType:
         value.close()  # Python would add a warning of its own

@@ -3,7 +3,6 @@ import { execFileSync } from 'node:child_process';
 import { appendFileSync, renameSync } from 'node:fs';
 import { resolve } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
-import type { JobView } from '../../src/leader/index.ts';
 import { until } from '../helpers/poll.ts';
 import { Place, range } from './helpers/place.ts';
 
@@ -79,7 +78,7 @@ rainstorm.run()
     place.write('in.jsonl', visits.map((visit) => `${JSON.stringify(visit)}\n`).join(''));
     await place.done(t, ['run', 'j.py', 'in.jsonl', '--tasks', '2']);
     t.deepEqual(place.lines('out.csv'), ['user,seen', '0,2', '1,2']);
-    const { stdout } = await place.run(['cat', 'out']);
+    const { stdout } = await place.run(['fs', 'cat', 'out']);
     t.is(stdout, '{"user": 0, "seen": 2}\n{"user": 1, "seen": 2}\n');
     await place.done(t, ['verify', 'j']);
   },
@@ -102,16 +101,15 @@ test.serial('a restored job deletes lines that the savepoint holds', async (t) =
     const running = place.start(words);
     t.teardown(() => running.interrupt());
     const expected = stockAfter(count).join();
-    await until(
-      () =>
-        place.files().includes('out.jsonl') && place.lines('out.jsonl').sort().join() === expected,
-    );
+    const table = (): string => place.lines('out.jsonl').sort().join();
+    await until(() => place.files().includes('out.jsonl') && table() === expected, {
+      what: 'the table',
+    });
     running.interrupt();
     await running.ended;
   };
   await reach(follow, 300);
   await place.done(t, ['savepoint', 'j', 'saved']);
   appendFileSync(place.path('in.jsonl'), moves(300, 400));
-  await reach([...follow, '--restore', 'saved', '--restart'], 400);
-  t.is((await place.list<JobView[]>('jobs')).length, 2);
+  await reach([...follow, '--from', 'saved', '--restart'], 400);
 });

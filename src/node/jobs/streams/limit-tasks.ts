@@ -1,8 +1,10 @@
 /** Takes away the parallelism that would make the results of a written stage wrong, or vary between runs. */
 import {
   inputsOf,
+  isUpsert,
   type JobSpec,
   type StageSpec,
+  sinksOf,
   sourcesOfStage,
   sourcesReaching,
   upstreamOf,
@@ -16,14 +18,17 @@ type Job = Pick<DescribedJob, 'written' | 'streams'>;
 
 /**
  * The written job with those limits. Each decision is added to `notes`.
+ * @param upserting the stages that `statelessUpserting` names
  * @throws GRAPH_UNSUPPORTED
  */
-export function limitTasks(job: Job, notes: string[]): JobSpec {
+export function limitTasks(job: Job, notes: string[], upserting: readonly string[]): JobSpec {
   const { written, streams } = job;
   const stages = written.stages.map((stage, i) => {
     checkMerge(job, i + 1);
     const windows = windowsAfter(job, i + 1);
-    const one = windows === undefined ? stage : inOrder(stage, written, windows.name, notes);
+    const sinkNeeds = upserting.includes(stage.name) ? 'a sink with `keep: last` needs' : undefined;
+    const needs = windows === undefined ? sinkNeeds : `the windows of ${windows.name} need`;
+    const one = needs === undefined ? stage : inOrder(stage, written, needs, notes);
     const stream = streams[i];
     if (stream === null) return withFixedTasks(one, notes);
     const state = ownStateOf(stream);
@@ -31,6 +36,20 @@ export function limitTasks(job: Job, notes: string[]): JobSpec {
   });
   const exactlyOnce = written.exactlyOnce || streams.some((stream) => stream && ownStateOf(stream));
   return { ...written, stages, exactlyOnce };
+}
+
+/** The stateless Python stages that feed an upsert sink, and whose tasks would not share the records by key. */
+export function statelessUpserting(spec: JobSpec): string[] {
+  const { stages } = spec;
+  return sinksOf({ id: '', spec })
+    .filter(({ sink }) => isUpsert(sink))
+    .flatMap(({ stage }) =>
+      stages[stage - 1].protocol === 'none' ? inputsOf(stages, stage) : stage,
+    )
+    .filter((stage) => stage > 0 && stages[stage - 1].keyBy.length === 0)
+    .flatMap((stage) =>
+      stages[stage - 1].part?.mode === 'stateless' ? stages[stage - 1].name : [],
+    );
 }
 
 /** Which step keeps state in variables of its own, as part of a message; null if none is known to. */
@@ -97,12 +116,12 @@ function withFixedTasks(stage: StageSpec, notes: string[]): StageSpec {
   return { ...stage, tasksMax: 0 };
 }
 
-/** Several tasks would pass their records on in a different order each time, and windows would leave some out. */
-function inOrder(stage: StageSpec, spec: JobSpec, windows: string, notes: string[]): StageSpec {
+/** Several tasks would pass their records on in a different order each time, which changes windows and upserts. */
+function inOrder(stage: StageSpec, spec: JobSpec, needs: string, notes: string[]): StageSpec {
   const most = Math.max(stage.tasks, stage.tasksMax);
   if (most <= 1) return { ...stage, ...oneTask(spec) };
   notes.push(
-    `${stage.name} runs as one task instead of ${most}, because the windows of ${windows} need its records in order`,
+    `${stage.name} runs as one task instead of ${most}, because ${needs} its records in order`,
   );
   return { ...stage, ...oneTask(spec), processes: Math.max(stage.processes, stage.tasks) };
 }

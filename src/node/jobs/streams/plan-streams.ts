@@ -11,7 +11,7 @@ import {
 import { type DescribedSource, planStream } from '../../../operator/index.ts';
 import type { DescribedJob } from './describe-job.ts';
 import { expandStreams, type StreamPlan, singlePartPlan } from './expand-streams.ts';
-import { limitTasks, ownStateOf } from './limit-tasks.ts';
+import { limitTasks, ownStateOf, statelessUpserting } from './limit-tasks.ts';
 import { isParallel } from './part-settings.ts';
 import { readAs, readerOf, readingSources, type SourceReader } from './source-readers.ts';
 
@@ -31,6 +31,8 @@ export interface InputFacts {
   readonly anyOrder: boolean;
   /** False for a job that continues one which was stored without `PlanRequest.perFile`. */
   readonly perFile?: boolean;
+  /** False for an update of a job that may have been stored with several tasks before an upsert sink. */
+  readonly ordersUpserts?: boolean;
 }
 
 /** What was decided when `stored` was accepted, and cannot change within the life of its state. */
@@ -49,7 +51,11 @@ export async function planStreams(
 ): Promise<PlannedJob> {
   const job = facts.perFile === false ? withDirectRoutes(described) : described;
   const notes: string[] = [];
-  const limited = limitTasks(job, notes);
+  const limited = limitTasks(
+    job,
+    notes,
+    facts.ordersUpserts === false ? [] : statelessUpserting(job.spec),
+  );
   const plans = await Promise.all(
     job.streams.map((_, i) => planOf({ ...job, written: limited }, i, facts, clock)),
   );

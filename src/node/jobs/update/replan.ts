@@ -51,6 +51,7 @@ export async function replan(
   const facts = {
     sources: job.spec.sources.map((each, i) => ({ ...each, pattern: stored.sources[i].pattern })),
     ...storedFacts(stored),
+    ordersUpserts: stored.dataFormat !== undefined,
   };
   const written = keepingOneTask(job.written, stored);
   const { spec: planned } = await resolveStages({ ...job, written }, facts, clock);
