@@ -104,7 +104,8 @@ class CrashTestWorker(Worker):
 
     def _text(self, record: Any) -> str:
         """Records between steps need no JSON form. Addresses differ between processes, so they are left out."""
-        for form in (lambda: text_of(_as_record(record), self._writer), lambda: text_of(vars(record)), lambda: repr(record)):
+        record = _as_record(record)
+        for form in (lambda: text_of(record, self._writer), lambda: text_of(vars(record)), lambda: repr(record)):
             try:
                 return re.sub(r' at 0x[0-9a-f]+>', '>', form()).replace('\n', ' ')  # type: ignore[no-untyped-call]
             except Exception:

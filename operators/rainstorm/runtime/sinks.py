@@ -86,7 +86,8 @@ class LineSink(Operator):
             if has_changes(results):
                 return self._changes(results, failed)
         runs = self._encode(results, failed)
-        return sum(run[0] for run in runs), b''.join([self._typed(self._escaped(data), types) for _, data, types in runs])
+        parts = [self._typed(self._escaped(data), types) for _, data, types in runs]
+        return sum(run[0] for run in runs), b''.join(parts)
 
     def _changes(self, results: Sequence[Any], failed: Failed) -> tuple[int, bytes]:
         from .sink_changes import NOTHING, control_of, is_boundary, records_of, without_repeats
@@ -130,7 +131,7 @@ class ListSink(Operator):
 
     def push(self, side: int, chunk: Chunk) -> None:
         boundaries = set(_boundaries_in(chunk.values))
-        self.results += [one for at, one in enumerate(chunk.values) if at not in boundaries] if boundaries else chunk.values
+        self.results += [one for index, one in enumerate(chunk.values) if index not in boundaries]
 
 
 def _boundaries_in(results: Sequence[Any]) -> list[int]:
