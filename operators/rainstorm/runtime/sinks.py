@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import sys
 
-from .._results import lines_of
+from .._results import lines_of, typed_lines_of
 from .operator import Operator
 
 TYPE_CHECKING = False
@@ -76,6 +76,8 @@ class LineSink(Operator):
 
     def _encode(self, records: Sequence[Any], failed: Failed) -> list[Run]:
         """The lines of records. Their types are needed only if the sink `has_controls`."""
+        if self.has_controls:
+            return typed_lines_of(records, self.has_rows, failed)
         return [(*lines_of(records, self.has_rows, failed), '')]
 
     def _lines(self, results: Sequence[Any], failed: Failed) -> tuple[int, bytes]:

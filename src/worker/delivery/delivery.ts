@@ -34,7 +34,6 @@ import {
 import { assert, failpoint, truncate } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
 import { type JobSink, type JobWarning, outputFileName } from '../../job/index.ts';
-import { textOfBytes } from '../../kernels/index.ts';
 import { storeWarnings } from '../tasks/store-warnings.ts';
 import { BatchSize } from './batch-size.ts';
 import type { DeliveryLog, DeliveryState } from './delivery-log.ts';
@@ -257,8 +256,7 @@ export class Delivery {
     if (letters.length === 0) return;
     const { url } = this.#options.bound.endpoint;
     const records = letters.map(({ result, reason }) => {
-      const value = textOfBytes(block.at(result - results));
-      return { id: `${url}:${result}`, value, reason };
+      return { id: `${url}:${result}`, ...block.letterAt(result - results), reason };
     });
     await this.#letters.write(records, rejected);
     await this.#log.write({ letters: [] });
