@@ -147,7 +147,8 @@ async function acceptSink(
   if (writer !== null && name !== null && !isDirect) {
     const isDropped = writer.id === header.job || !(await isExported(fs, writer));
     const before = await readEarlier(fs, writer);
-    if (isDropped && before.kind === 'append' && keep === 'all') return accept('append', newest);
+    if (isDropped && before.kind === 'append' && !isUpsert(output.sink))
+      return accept('append', newest);
     if (isDropped && (await isMadeBy(fs, name, writer.id))) return accept('replace');
   }
   if (saved?.kind === 'file' && found.length !== saved.bytes) {
