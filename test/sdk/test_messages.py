@@ -19,6 +19,11 @@ class Colour(str, enum.Enum):
     RED = 'red'
 
 
+def parsed(**fields):
+    """A dictionary with its own copy of each name, as `json.loads` makes them."""
+    return {name.encode().decode(): value for name, value in fields.items()}
+
+
 FIELDS = ['', 'a', 'é\udcff', 'two\nlines', Colour.RED, b'\n', 1, True, 1.0, None, ['a'], {'a': 1}]
 SHAPES = [
     lambda a, b: a,
@@ -28,6 +33,9 @@ SHAPES = [
     lambda a, b: {},
     lambda a, b: {'a': a, "b'}": b},
     lambda a, b: {"b'}": b, 'a': a},
+    lambda a, b: parsed(first=a, second=b),
+    lambda a, b: parsed(second=b, first=a),
+    lambda a, b: parsed(first=a),
     lambda a, b: {1: a},
     lambda a, b: {True: a},
     lambda a, b: OrderedDict(a=a),

@@ -7,8 +7,8 @@ ones are stored once, so a key that is also a field takes no space.
 from __future__ import annotations
 
 from functools import lru_cache
-from itertools import accumulate, repeat
-from operator import sub
+from itertools import accumulate, chain, repeat
+from operator import is_, sub
 
 from .._pickled import dumps, loads
 from .._rows import Row, row_type
@@ -70,8 +70,10 @@ def _pack(values: Sequence[Any], texts: dict[str, str]) -> Any:
     if list(map(type, values)).count(kind) != len(values):
         return list(values)
     if kind is dict:
-        names = tuple(first)
-        if set(map(type, names)) != {str} or list(map(tuple, values)).count(names) != len(values):
+        if all(map(is_, first, values[-1])):  # pickle stores shared names once, in less time than transposing takes
+            return list(values)
+        names = list(first)
+        if set(map(type, names)) != {str} or list(chain.from_iterable(values)) != names * len(values):
             return list(values)
         shape, fields = (DICTS, names), zip(*map(dict.values, values))
     elif len(set(map(len, values))) == 1:
