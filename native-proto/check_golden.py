@@ -184,7 +184,26 @@ def read_text(count, hi, lo, prefix, text):
     ]
 
 
+def read_messages(data):
+    """The messages of a binary block, each with the times and slots of its range."""
+    version, count, rest = Reader(data, arrays=True).whole()
+    messages = []
+    while rest:
+        kind, codec, flags, size, start, stop, edge, length = struct.unpack_from("<BBBxHHHHI", rest)
+        timed, keyed = size * (flags & 1), size * (flags >> 1 & 1)
+        layout = f"<{16 + edge}x{timed}q{keyed}H{length}s"
+        *numbers, payload = struct.unpack_from(layout, rest)
+        times, slots = numbers[:timed][start:stop], numbers[timed:][start:stop]
+        messages.append({"kind": kind, "codec": codec, "times": times, "slots": slots, "payload": payload.hex()})
+        count, rest = count - (stop - start), rest[struct.calcsize(layout) :]
+    expect((version, count), (4, 0))
+    return messages
+
+
 def check_block(data, says, _numbers):
+    if "messages" in says:
+        expect(read_messages(data), says["messages"])
+        return
     expect(read_block(data), says["tuples"])
 
 

@@ -1,4 +1,11 @@
-import { type Block, encodeTextBlock } from '../src/tuples/index.ts';
+import {
+  type Block,
+  encodeBinaryBlock,
+  encodeMessage,
+  encodeTextBlock,
+  Message,
+  MessageKind,
+} from '../src/tuples/index.ts';
 
 /** (`a.csv:0`, `Straße`) and (`a.csv:1`, ``). */
 export const plainBlock: Block = {
@@ -32,3 +39,26 @@ export const textBlock = encodeTextBlock({
   keyPrefix: Buffer.from('b.csv:'),
   text: Buffer.from('Straße\n\n'),
 });
+
+const records = encodeMessage({
+  kind: MessageKind.records,
+  codec: 1,
+  size: 3,
+  edge: 'größe/0',
+  times: BigInt64Array.of(-1n, 0n, 2n ** 40n),
+  slots: Uint16Array.of(5, 1023, 0),
+  payload: Uint8Array.of(10, 0xfe),
+});
+
+/** The last two of three records, and a watermark. */
+export const binaryBlock = encodeBinaryBlock(
+  [
+    ...new Message(records).cut(1, 3),
+    encodeMessage({
+      kind: MessageKind.watermark,
+      edge: 'größe/0',
+      payload: new Uint8Array(16).fill(7, 0, 1),
+    }),
+  ],
+  3,
+);

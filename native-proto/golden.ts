@@ -3,9 +3,9 @@
  */
 
 import { encodeRecord, type WalRecord } from '../src/kernels/index.ts';
-import { type Block, decodeBlock, encodeBlock } from '../src/tuples/index.ts';
+import { type Block, decodeBinaryBlock, decodeBlock, encodeBlock } from '../src/tuples/index.ts';
 import { encodeMessage, type Message } from '../src/wire/index.ts';
-import { fannedBlock, plainBlock, textBlock } from './fixed-blocks.ts';
+import { binaryBlock, fannedBlock, plainBlock, textBlock } from './fixed-blocks.ts';
 import { fixedMessages, refusedPayloads } from './fixed-messages.ts';
 
 /** File name and text of every golden file. */
@@ -20,6 +20,12 @@ export function goldenFiles(): Map<string, string> {
   for (const [name, block] of fixedBlocks)
     add(files, `blocks/${name}`, encodeBlock(block), { tuples: tuplesOf(block) });
   add(files, 'blocks/text', textBlock, { tuples: tuplesOf(decodeBlock(textBlock)) });
+  const messages = decodeBinaryBlock(binaryBlock).list.map((message) => {
+    const { kind, codec, times, slots, payload } = message;
+    const columns = { times: Array.from(times ?? [], Number), slots: [...(slots ?? [])] };
+    return { kind, codec, ...columns, payload: payload.toString('hex') };
+  });
+  add(files, 'blocks/binary', binaryBlock, { messages });
   add(files, 'records/batch', Buffer.concat(encodeRecord(fixedRecord)), recordAsJson(fixedRecord));
   return files;
 }

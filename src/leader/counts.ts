@@ -25,12 +25,12 @@ export function sumCounts(all: Iterable<Counts>): Counts {
   return sum;
 }
 
-/** The records that were consumed, without watermark lines, markers and blank rows. */
+/** The records that were consumed, without control messages, markers and blank rows. */
 export function recordsIn(counts: Counts): number {
   return (counts.in ?? 0) - (counts.marks ?? 0);
 }
 
-/** The records that were emitted, without watermark lines. */
+/** The records that were emitted, without control messages. */
 export function recordsOut(counts: Counts): number {
   return (counts.out ?? 0) - (counts.sentMarks ?? 0);
 }

@@ -6,7 +6,7 @@ export interface Fan {
   readonly bytes: Uint8Array;
 }
 
-/** A columnar batch of tuples. */
+/** The ids, keys and values of records, in columns. */
 export interface Block {
   readonly count: number;
   readonly idHi: Uint32Array;

@@ -1,5 +1,5 @@
 /**
- * A block: a columnar batch of tuples, and its bytes.
+ * A tuple block: the ids, keys and values of records in columns, and its bytes.
  *
  *   block = [ 1,                      ; version
  *             count: uint,            ; 0..BLOCK_TUPLES_MAX

@@ -23,7 +23,7 @@ export interface SlotVersions {
   readonly [name: `slots${number}`]: number;
 }
 
-/** `sent2`: the lines that a part with several outputs has sent to stage 2. */
+/** `sent2`: the records that a part with several outputs has sent to stage 2. */
 export interface SentCounts {
   readonly [name: `sent${number}`]: number;
 }

@@ -87,7 +87,7 @@ export class WorkTotals {
   }
 }
 
-/** Watermark lines and markers travel like records, but are none. Rejected records are dead letters too. */
+/** Control messages and markers take sequence numbers, but are not records. Rejected records are dead letters too. */
 function recordCount(
   counts: TaskCounts & { marks?: number; sentMarks?: number },
   name: (typeof counted)[number],

@@ -50,3 +50,15 @@ def data_of(items):
         first, *rest = run
         data += first.message[:6], struct.pack('<HH', first.place, first.place + 1 + len(rest)), first.message[10:]
     return b''.join(data)
+
+
+def described(message):
+    """What can be read of a message without decoding its records."""
+    kind, codec, flags, size, _, _, edge, payload = HEADER.unpack_from(message)
+    at = HEADER.size + edge
+    about = {'kind': ('records', 'watermark', 'generation')[kind], 'edge': message[HEADER.size : at].decode()}
+    if kind:
+        return {**about, 'value': int.from_bytes(message[-payload:], 'little', signed=True)}
+    times = struct.unpack_from(f'<{size * (flags & 1)}q', message, at)
+    slots = struct.unpack_from(f'<{size * bool(flags & 2)}H', message, at + 8 * len(times))
+    return {**about, 'codec': codec, 'size': size, 'times': list(times), 'slots': list(slots)}

@@ -9,6 +9,7 @@ from unittest import mock
 
 from harness import graph_of, opens_many_workers
 import rainstorm
+from channel import data_of, described, items_in, sections_in
 from engine import Process
 from fake_engine import FakeEngine
 from rainstorm.hosts.worker import Worker
@@ -16,7 +17,7 @@ from rainstorm.hosts.worker import Worker
 TRANSCRIPTS = Path(__file__).resolve().parent.parent.parent / 'native-proto/batch'
 
 # One answer for each batch, however slow the machine is.
-WHOLE = 'import rainstorm.hosts.worker; rainstorm.hosts.worker.PART_SECONDS = 1e9'
+WHOLE = 'import rainstorm.hosts.worker; rainstorm.hosts.worker.PART_SECONDS = rainstorm.hosts.worker.SLICE_SECONDS = 1e9'
 
 
 class Transcripts(unittest.TestCase):
@@ -45,12 +46,16 @@ class Transcripts(unittest.TestCase):
         if 'slots' in frame:
             slots = frame['slots']
             return struct.pack('<1024H', *(slots[slot % len(slots)] for slot in range(1024)))
+        if 'range' in frame:
+            return data_of(opaque['sent'][slice(*frame['range'])])
         return opaque[frame['opaque']] if 'opaque' in frame else frame.get('data', '').encode('utf-8', 'surrogateescape')
 
     def check(self, process, frame, opaque):
         """Reads what `frame` says, and keeps bytes that only the package understands under the names that it gives."""
         expected = frame['process']
         head, data = process.results(expected['records']) if expected['kind'] == 'results' else process.read()
+        if expected == {'kind': 'stream'}:
+            head = {'kind': head['kind']}
         head.pop('overheadMs', None)  # only a stalled machine reports it here
         for failed in head.get('failed', ()):
             self.assertIsInstance(failed.pop('trace'), str)
@@ -61,6 +66,11 @@ class Transcripts(unittest.TestCase):
             self.assertGreater(head['state'], 0)
             data, opaque[expected['state']] = data[:-head['state']], data[-head['state']:]
             head['state'] = expected['state']
+        if 'messages' in frame:
+            [(_, _, _, section)], data = sections_in(data), b''
+            items = items_in(section)
+            opaque['sent'] = opaque.get('sent', []) + items
+            self.assertEqual([described(item.message) for item in items if not item.place], frame['messages'])
         self.assertEqual((head, data), (expected, frame.get('data', '').encode('utf-8', 'surrogateescape')))
 
     def test_each_transcript_is_what_a_process_says(self):

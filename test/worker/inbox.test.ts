@@ -2,7 +2,7 @@ import test from 'ava';
 import fc from 'fast-check';
 import { BLOCK_BYTES } from '../../src/tuples/index.ts';
 import { type InboundLink, Inbox } from '../../src/worker/channels/inbox.ts';
-import type { InputBatch } from '../../src/worker/channels/input-queue.ts';
+import type { InboxBatch } from '../../src/worker/channels/input-queue.ts';
 import { collectGarbage } from '../helpers/collect-garbage.ts';
 
 /** A link that records what it was told. */
@@ -102,7 +102,7 @@ test('blocks leave in pieces of any size, each tuple once and in order, the end 
 });
 
 /** Tuples in the parts of a batch, by where each part begins and ends in its block. */
-function piecesOf(batch: InputBatch, counts: readonly number[]): number {
+function piecesOf(batch: InboxBatch, counts: readonly number[]): number {
   return batch.blocks.reduce((sum, { bytes, firstSeq, takenSeq, untilSeq }) => {
     const count = bytes.length / 10;
     const taken = (untilSeq ?? firstSeq + count - 1) - takenSeq;

@@ -13,7 +13,7 @@
 import type { ConsumedInput } from '../commits/staged-batch.ts';
 import { ChannelReceiver } from './channel-receiver.ts';
 import {
-  type InputBatch,
+  type InboxBatch,
   InputQueue,
   type InputRules,
   type QueuedBlock,
@@ -235,7 +235,7 @@ export class Inbox {
   }
 
   /** The next batch, of at most `tuplesMax` tuples; null if nothing can be taken now. */
-  take(tuplesMax: number): InputBatch | null {
+  take(tuplesMax: number): InboxBatch | null {
     return this.#queue.take(tuplesMax);
   }
 

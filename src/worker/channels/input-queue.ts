@@ -24,7 +24,7 @@ export interface RetriedFrom {
 }
 
 /** Blocks that go through the operator together. */
-export interface InputBatch {
+export interface InboxBatch {
   readonly blocks: readonly SequencedBlock[];
   readonly inputs: readonly ConsumedInput[];
   readonly tuples: number;
@@ -123,7 +123,7 @@ export class InputQueue {
    * The next blocks to run, up to `BATCH_BYTES` and `tuplesMax` tuples together; a block with more tuples than that
    * is taken piece by piece. A text block is taken alone, if it can be taken whole.
    */
-  take(tuplesMax: number): InputBatch | null {
+  take(tuplesMax: number): InboxBatch | null {
     let lane = this.#oldest();
     if (lane === undefined) return null;
     const batch = new GrowingBatch(tuplesMax);
@@ -185,7 +185,7 @@ function isAlone({ bytes, retried }: QueuedBlock): boolean {
 }
 
 /** A batch while it is put together. */
-class GrowingBatch implements InputBatch {
+class GrowingBatch implements InboxBatch {
   readonly blocks: SequencedBlock[] = [];
   readonly inputs: ConsumedInput[] = [];
   tuples = 0;

@@ -5,7 +5,7 @@ import type { TupleRoutes } from '../../kernels/index.ts';
 import { formerMarks } from '../../old-formats/index.ts';
 import type { BatchTags } from '../../operator/index.ts';
 import { decodeBlock, isMarker, noticeOf } from '../../tuples/index.ts';
-import type { InputBatch } from '../channels/input-queue.ts';
+import type { InboxBatch } from '../channels/input-queue.ts';
 import type { PartOutputs } from './part-outputs.ts';
 import { firstRecordNumber } from './record-numbers.ts';
 
@@ -29,7 +29,7 @@ export class BatchTagger {
    * The tags that are known before the blocks of the batch are merged.
    * @param routes null in a stage that writes a sink
    */
-  tags(batch: InputBatch, position: number, routes: TupleRoutes | null): BatchTags | undefined {
+  tags(batch: InboxBatch, position: number, routes: TupleRoutes | null): BatchTags | undefined {
     const { stage, outputs, generation } = this.#options;
     if (outputs === null) return formerMarks(stage, routes);
     const { retried, inputs, blocks, isEndMarker } = batch;

@@ -31,7 +31,7 @@ import {
   positionBlock,
   type TextForm,
 } from '../../tuples/index.ts';
-import type { InputBatch } from '../channels/input-queue.ts';
+import type { InboxBatch } from '../channels/input-queue.ts';
 import type {
   ConsumedInput,
   StagedBatch,
@@ -136,7 +136,7 @@ export class BatchWork {
    * Call it in the order of the batches. An end marker is prepared as one control message.
    * @throws TUPLE_HAS_NEWLINE
    */
-  async prepare(batch: InputBatch): Promise<PreparedBatch> {
+  async prepare(batch: InboxBatch): Promise<PreparedBatch> {
     const { shape } = this.#outputs;
     const position = this.#position;
     this.#position += batch.tuples;
@@ -160,7 +160,7 @@ export class BatchWork {
     };
   }
 
-  async #ingest({ blocks, isEndMarker }: InputBatch, position: number): Promise<Deduplicated> {
+  async #ingest({ blocks, isEndMarker }: InboxBatch, position: number): Promise<Deduplicated> {
     const form = this.#form;
     if (isEndMarker !== true) return this.#kernels.run('dedup', { blocks, form });
     const block = new Uint8Array(this.#partBlocks.endMarker(position));

@@ -21,7 +21,7 @@ import type {
   LastWords,
   Operator,
 } from '../../operator/index.ts';
-import type { InputBatch } from '../channels/input-queue.ts';
+import type { InboxBatch } from '../channels/input-queue.ts';
 import type { CommitStrategy } from '../commits/commit-strategy.ts';
 import { ConsumedInputs } from '../commits/consumed-inputs.ts';
 import type { ConsumedInput, StagedBatch, StagedOutput } from '../commits/staged-batch.ts';
@@ -133,7 +133,7 @@ export class Pipeline {
    * Takes `batch` in; `committed` or `broken` follows.
    * @param ready when the operator may be given the batch, and those behind it
    */
-  run(batch: InputBatch, ready: Promise<void> | null = null): void {
+  run(batch: InboxBatch, ready: Promise<void> | null = null): void {
     this.#running += 1;
     this.#bytes += batch.bytes;
     const records = batch.isEndMarker === true ? 1 : batch.tuples;
@@ -166,7 +166,7 @@ export class Pipeline {
   }
 
   /** An end of a producer has no tuples, but keeps its place behind the batches before it. */
-  async #end(batch: InputBatch, before: Promise<void>): Promise<void> {
+  async #end(batch: InboxBatch, before: Promise<void>): Promise<void> {
     const { inputs } = batch;
     const counts = { tuplesIn: 0, tuplesOut: 0, filtered: 0 };
     await before;
@@ -174,7 +174,7 @@ export class Pipeline {
   }
 
   async #operate(
-    batch: InputBatch,
+    batch: InboxBatch,
     before: Promise<void>,
     ready: Promise<void> | null,
   ): Promise<void> {
@@ -239,7 +239,7 @@ export class Pipeline {
   }
 
   /** @param finished the batch, when nothing of it follows */
-  #commit(staged: StagedBatch, finished: InputBatch | null, isAnswer: boolean): void {
+  #commit(staged: StagedBatch, finished: InboxBatch | null, isAnswer: boolean): void {
     if (this.#broken) throw new StoppedPipeline();
     this.#options.strategy.commit(staged).then(
       () => this.#durable(staged, finished, isAnswer),
@@ -247,7 +247,7 @@ export class Pipeline {
     );
   }
 
-  #durable({ inputs, outputs }: StagedBatch, finished: InputBatch | null, isAnswer: boolean): void {
+  #durable({ inputs, outputs }: StagedBatch, finished: InboxBatch | null, isAnswer: boolean): void {
     if (isAnswer) this.#givenNotDurable -= 1;
     if (finished !== null) {
       this.#running -= 1;

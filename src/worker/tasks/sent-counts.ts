@@ -2,7 +2,7 @@ import { consumerTasks, type JobPlan, stageSpecOf } from '../../job/index.ts';
 import type { SentCounts } from '../counts.ts';
 
 /**
- * A part with several outputs sends different lines to each consumer, so `out` does not show their queues.
+ * A part with several outputs sends different records to each consumer, so `out` does not show their queues.
  * @param ports in the order of `consumerTasks`
  */
 export function sentCounts(

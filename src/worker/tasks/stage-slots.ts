@@ -9,7 +9,7 @@
  */
 
 import type { Inbox } from '../channels/inbox.ts';
-import type { InputBatch } from '../channels/input-queue.ts';
+import type { InboxBatch } from '../channels/input-queue.ts';
 import type { OutputPort } from '../channels/output-port.ts';
 import type { OutputSlots, SlotChange } from '../channels/output-slots.ts';
 import type { SlotDrain } from '../channels/slot-drain.ts';
@@ -85,7 +85,7 @@ export class StageSlots {
   }
 
   /** Resolves when the states are here that `batch` needs; null: they are. */
-  arrival({ inputs, isEndMarker }: InputBatch): Promise<void> | null {
+  arrival({ inputs, isEndMarker }: InboxBatch): Promise<void> | null {
     const { drain, moves } = this.#options;
     const given = inputs.filter(({ ended }) => !ended || isEndMarker === true);
     const version = moves === null ? 1 : drain.versionOf(given);

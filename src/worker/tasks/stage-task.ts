@@ -24,7 +24,7 @@ import { type Fault, failpoint, fault } from '../../core/index.ts';
 import { stageSpecOf, type TaskRetries, taskName } from '../../job/index.ts';
 import type { InputFeedback, Operator, OperatorCommand, Watermark } from '../../operator/index.ts';
 import { Inbox } from '../channels/inbox.ts';
-import type { InputBatch as InboxBatch } from '../channels/input-queue.ts';
+import type { InboxBatch } from '../channels/input-queue.ts';
 import { feedsElastic, type SlotChange } from '../channels/output-slots.ts';
 import { QueuePace, sentTo } from '../channels/queue-pace.ts';
 import { SlotDrain } from '../channels/slot-drain.ts';
