@@ -38,7 +38,10 @@ const kernels: { readonly [N in KernelName]: Kernel<N> } = {
   dedup: { run: dedup, work: dedupBytes },
   ingest: { run: ingest, work: ({ block }) => block.length },
   commit: { run: commit, work: ({ answers }) => answers.length },
-  sink: { run: formatSink, work: ({ answers }) => answers.length },
+  sink: {
+    run: formatSink,
+    work: ({ answers, compressesCopy }) => answers.length * (compressesCopy ? 2 : 1),
+  },
   wal: {
     run: sealRecords,
     work: ({ records }) =>

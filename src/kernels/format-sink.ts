@@ -27,6 +27,7 @@ import { ByteSink, type Bytes, bytesOf } from './growable.ts';
 import { findMember } from './json-member.ts';
 import { appendJsonString } from './json-string.ts';
 import { KeyFields } from './key-fields.ts';
+import { compressedCopy } from './logged-copy.ts';
 import { RecordRow } from './record-row.ts';
 import type { TupleSelection } from './tuple-selection.ts';
 
@@ -40,6 +41,8 @@ export interface FormatSinkArgs extends GivenAnswers, TupleSelection {
   readonly log?: LogFormat;
   /** The answers are records that may have control lines. */
   readonly controls?: boolean;
+  /** See `logged-copy.ts`. */
+  readonly compressesCopy?: boolean;
   /** In a keyed log: the fields of a value that are its key; none: the key of the answer. */
   readonly keyBy?: readonly FieldRef[];
 }
@@ -47,6 +50,8 @@ export interface FormatSinkArgs extends GivenAnswers, TupleSelection {
 export interface SinkLines {
   readonly kind: 'ok';
   readonly bytes: Uint8Array<ArrayBuffer>;
+  /** with `compressesCopy`: the same bytes for the task's log, if compressing them pays */
+  readonly compressed?: Uint8Array;
   /** results, including deletions and truncations */
   readonly lines: number;
   /** inputs without an output */
@@ -96,6 +101,13 @@ const out = new ByteSink(64 * 1024);
 
 /** The lines for the destination file. */
 export function formatSink(args: FormatSinkArgs): SinkLines | AnswerFault {
+  const result = formatAnswers(args);
+  if (result.kind !== 'ok' || args.compressesCopy !== true) return result;
+  const compressed = compressedCopy(result.bytes);
+  return compressed === null ? result : { ...result, compressed };
+}
+
+function formatAnswers(args: FormatSinkArgs): SinkLines | AnswerFault {
   const answers = bytesOf(args.answers);
   const bad = parseAnswers(args);
   if (bad !== null) return answerFault(args, bad.answer, bad.line);

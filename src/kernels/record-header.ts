@@ -9,7 +9,7 @@ export const recordHeader = z.object({
   v: z.literal(1),
   kind: z.enum(['batch', 'checkpoint', 'end', 'source']),
   inputs: z.array(z.tuple([z.union([z.string(), uint]), uint])),
-  outputs: z.array(z.tuple([uint, uint, uint, uint])),
+  outputs: z.array(z.tuple([uint, uint, uint, uint, z.literal('zstd').optional()])),
   keep: z.array(z.tuple([uint, uint, z.array(uint)])),
   dead: z.array(
     z.object({

@@ -9,7 +9,7 @@
  *     "v": 1,
  *     "kind": "batch" / "checkpoint" / "end" / "source",
  *     "inputs":  [* [producer: tstr / uint, seq: uint]],
- *     "outputs": [* [consumer: uint, first-seq: uint, count: uint, bytes: uint]],
+ *     "outputs": [* [consumer: uint, first-seq: uint, count: uint, bytes: uint, ? "zstd"]],
  *     "keep":    [* [bytes: uint, skip: uint, dead: [* uint]]],
  *     "dead":    [* { "id": tstr, "key": bstr, "value": bstr, "reason": tstr, "trace": tstr,
  *                   ? "at": number,         ; milliseconds since 1970
@@ -26,10 +26,12 @@
  * 2. A record is exactly as long as its header says: cut or extended by any number of bytes, it is
  *    refused.
  * 3. Blocks are neither copied when written nor decoded here when read: they are handed on as views
- *    of the record's bytes, and `decodeBlock` checks them where they are used.
+ *    of the record's bytes, and `decodeBlock` checks them where they are used. The exception is an output
+ *    that is stored compressed (`logged-copy.ts`).
  */
 import { Decoder, Encoder } from 'cbor-x';
 import { assert, crc32, fault, reasonOf } from '../core/index.ts';
+import { decompressedCopy } from './logged-copy.ts';
 import { type RecordHeader, recordHeader } from './record-header.ts';
 import { type FramedRecord, hasBytes, PREFIX_BYTES, sealedHead } from './seal-records.ts';
 
@@ -58,6 +60,8 @@ export interface WalOutput {
   readonly firstSeq: number;
   readonly count: number;
   readonly block: Uint8Array;
+  /** stored in place of `block`; a decoded record has none */
+  readonly compressed?: Uint8Array | undefined;
 }
 
 export interface WalKeep {
@@ -87,7 +91,7 @@ export function encodeRecord(record: WalRecord): Uint8Array[] {
 /** The first half of `encodeRecord`, which reads no block. The `wal` kernel does the rest. */
 export function frameRecord(record: WalRecord): FramedRecord {
   const blocks: Uint8Array[] = [];
-  for (const output of record.outputs) blocks.push(output.block);
+  for (const output of record.outputs) blocks.push(output.compressed ?? output.block);
   for (const kept of record.keep) blocks.push(kept.block);
   blocks.push(...(record.changes ?? []));
   const header = encoder.encode(headerOf(record, hasBytes(blocks) ? CRC_PLACEHOLDER : 0));
@@ -129,7 +133,11 @@ function headerOf(record: WalRecord, crc: number): object {
     v: 1,
     kind,
     inputs: inputs.map((i) => [i.producer, i.seq]),
-    outputs: outputs.map((o) => [o.consumer, o.firstSeq, o.count, o.block.length]),
+    outputs: outputs.map(({ consumer, firstSeq, count, block, compressed }) =>
+      compressed === undefined
+        ? [consumer, firstSeq, count, block.length]
+        : [consumer, firstSeq, count, compressed.length, 'zstd'],
+    ),
     keep: keep.map((k) => [k.block.length, k.skip, k.dead]),
     dead,
     ...(changes.length === 0 ? {} : { changes: changes.map(({ length }) => length) }),
@@ -147,8 +155,9 @@ function recordOf(header: RecordHeader, blocks: Uint8Array): WalRecord {
   return {
     kind: header.kind,
     inputs: header.inputs.map(([producer, seq]) => ({ producer, seq })),
-    outputs: header.outputs.map(([consumer, firstSeq, count, length]) => {
-      return { consumer, firstSeq, count, block: next(length) };
+    outputs: header.outputs.map(([consumer, firstSeq, count, length, codec]) => {
+      const stored = next(length);
+      return { consumer, firstSeq, count, block: codec ? decompressedCopy(stored) : stored };
     }),
     dead: header.dead,
     keep: header.keep.map(([length, skip, dead]) => ({ block: next(length), skip, dead })),

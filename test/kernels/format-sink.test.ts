@@ -1,7 +1,7 @@
 import test from 'ava';
 import fc from 'fast-check';
-import type { SinkFormat } from '../../src/job/index.ts';
-import { formatSink } from '../../src/kernels/index.ts';
+import type { LogFormat, SinkFormat } from '../../src/job/index.ts';
+import { decodeRecord, encodeRecord, formatSink } from '../../src/kernels/index.ts';
 import { anyCharacter } from '../helpers/any-character.ts';
 import { answerText, type Output, outputsOf, type Reply, reply } from './replies.ts';
 import { withoutSurrogates, withSurrogates } from './surrogates.ts';
@@ -152,4 +152,36 @@ test('lines and filtered inputs are counted', (t) => {
     'filter\nemit\nkey: a\nvalue: 1\nforward\nkey: a\nvalue: 2\nemit\nkey: b\nvalue: 3\nfilter\nfilter\n',
   );
   t.like(formatSink({ answers, count: 4, skip: 0, format: 'kv' }), { lines: 3, filtered: 2 });
+});
+
+test('control lines get the form of the log, and types are declared once for each run', (t) => {
+  const logged = (text: string, log: LogFormat, controls = true): [number, string] => {
+    const answers = Buffer.from(text, 'latin1');
+    const args = { answers, count: 1, skip: 0, form: 'records', format: 'value' } as const;
+    const result = formatSink({ ...args, log, controls, keyBy: ['id'] });
+    if (result.kind !== 'ok') throw new Error(result.line);
+    return [result.lines, Buffer.from(result.bytes).toString('latin1')];
+  };
+  t.deepEqual(logged('\xffB\n\xffTt\n{"id":1}\n\xffD{"id":2}\n\xffT\n\xffX\n\xffE\n', 'keyed'), [
+    3,
+    '\\B\n\\Tt\n1\t{"id":1}\n\\D2\t{"id":2}\n\\X\n\\E\n\\T\n',
+  ]);
+  const forwarded = '\xffTt\ta\n\xffTt\t\xff\xffb\nc\n\xffE\n';
+  t.deepEqual(logged(forwarded, 'controlled'), [3, '\xffTt\na\n\xff\xffb\n\xffT\nc\n\xffE\n']);
+  t.deepEqual(logged(forwarded, 'plain'), [3, 'a\n\xffb\nc\n']);
+  t.deepEqual(logged('\xffX\n', 'controlled', false), [1, '\xff\xffX\n']);
+});
+
+test('the copy of many results in the task log is smaller, and reads back the same', (t) => {
+  const answers = Buffer.from(Array.from({ length: 5000 }, (_, id) => `{"id": ${id}}\n`).join(''));
+  const args = { answers, count: 1, skip: 0, form: 'records', format: 'value' } as const;
+  const result = formatSink({ ...args, compressesCopy: true });
+  if (result.kind !== 'ok') throw new Error(result.line);
+  const { bytes: block, compressed } = result;
+  const outputs = [{ consumer: 0, firstSeq: 1, count: 1, block, compressed }];
+  const record = Buffer.concat(
+    encodeRecord({ kind: 'batch', inputs: [], outputs, dead: [], keep: [] }),
+  );
+  t.true(record.length < answers.length / 2);
+  t.true(answers.equals(decodeRecord(record).outputs[0].block));
 });

@@ -257,11 +257,12 @@ export class LogCommit implements CommitStrategy {
     return {
       kind: 'batch',
       inputs: batch.inputs.map(({ producer, lastSeq }) => ({ producer, seq: lastSeq })),
-      outputs: batch.outputs.map(({ port, count, bytes }, i) => ({
+      outputs: batch.outputs.map(({ port, count, bytes, compressed }, i) => ({
         consumer: port,
         firstSeq: firstSeqs[i],
         count: this.#options.ports[port].numbersFor(count),
         block: bytes,
+        compressed,
       })),
       dead: batch.deaths,
       keep:
@@ -290,6 +291,9 @@ export class LogCommit implements CommitStrategy {
     const bytes = recordBytes(framed);
     this.#offset += bytes;
     this.#bytesSince += bytes;
+    // Recovery has to decompress them.
+    for (const { block, compressed } of record.outputs)
+      if (compressed) this.#bytesSince += block.length - compressed.length;
     this.#recordsSince += 1;
     this.#seq += 1;
     const end = this.#offset;

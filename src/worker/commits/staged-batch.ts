@@ -21,6 +21,8 @@ export interface StagedOutput {
   readonly port: number;
   readonly count: number;
   readonly bytes: Uint8Array;
+  /** the same sink lines for the task's log */
+  readonly compressed?: Uint8Array | undefined;
   /** records for another part, which users must not see */
   readonly isOpaque?: boolean;
 }

@@ -283,8 +283,8 @@ export class BatchWork {
     if (shape.kind === 'lines') {
       const result = await this.#kernels.run('sink', { ...input, ...shape });
       if (result.kind === 'mismatch') throw await this.#mismatch(block, result);
-      const { bytes, lines, filtered, missing } = result;
-      const outputs = bytes.length === 0 ? [] : [{ port: 0, count: lines, bytes }];
+      const { bytes, compressed, lines, filtered, missing } = result;
+      const outputs = bytes.length === 0 ? [] : [{ port: 0, count: lines, bytes, compressed }];
       return { outputs, out: lines, filtered, missing };
     }
     const { stage, index } = this.#context.attempt;

@@ -11,5 +11,6 @@ export type OutputShape =
       readonly objectsOnly?: boolean;
       readonly log: LogFormat;
       readonly controls: boolean;
+      readonly compressesCopy: boolean;
       readonly keyBy: readonly FieldRef[];
     };

@@ -321,7 +321,9 @@ function sinkShape({ plan, attempt }: TaskContext): OutputShape {
   const output = sinkAt(plan, attempt.stage);
   const { format, columns, header, keyBy } = output.sink;
   const controls = takesControlLines(output);
-  const lines = { kind: 'lines', log: logFormat(output), controls, keyBy } as const;
+  const { exactlyOnce, dataFormat } = plan.spec;
+  const compressesCopy = exactlyOnce && isStateful(plan, attempt.stage) && dataFormat !== undefined;
+  const lines = { kind: 'lines', log: logFormat(output), controls, compressesCopy, keyBy } as const;
   if (header === undefined) return { ...lines, format, columns };
   return { ...lines, format: 'value', columns: [], objectsOnly: true };
 }
