@@ -110,8 +110,8 @@ export interface MirrorFacts extends MirroredColumns {
   readonly omitted: readonly string[];
   /** The columns whose old values come with an update or a deletion; null: all. */
   readonly identity: readonly string[] | null;
-  /** Two rows may have the same primary key in the middle of a transaction. */
-  readonly isKeyDeferrable: boolean;
+  /** The primary key, if two rows may share it in the middle of a transaction. */
+  readonly deferrableKey: readonly string[];
 }
 
 export interface Download {

@@ -10,6 +10,7 @@
  * have in common, wherever their bytes are; `results` is what a job finds at its destination.
  */
 
+export type { MirrorFacts } from './connector.ts';
 export {
   type BatchLimits,
   DEFAULT_BATCH,

@@ -52,6 +52,8 @@ export class ResultReader {
   #states: State[];
   /** The start of an incomplete line that may be a control line. */
   #partial: Buffer[] = [];
+  /** The offset after each line that moves a row. The put that follows belongs to it. */
+  #moves: number[] = [];
   #from: number;
   #readTo: number;
   readonly #findsEachLine: boolean;
@@ -120,7 +122,12 @@ export class ResultReader {
       const results = this.#resultsUpTo(ends[line]);
       return results <= 1 || (results <= records && ends[line] - this.#from <= bytes);
     });
-    return lines === 0 ? null : ends[lines - 1];
+    const move =
+      this.#moves[countWhile(this.#moves.length, (i) => this.#moves[i] < ends[lines - 1])];
+    if (lines === 0 || move !== ends[lines - 1]) return ends[lines - 1] ?? null;
+    // Control lines may come between the two.
+    const isPut = (end: number): boolean => this.#resultsUpTo(end) > this.#resultsUpTo(move);
+    return ends[countWhile(ends.length, (line) => !isPut(ends[line]))] ?? ends[lines - 2] ?? null;
   }
 
   /** How many results are before `to`, the end of a line that has been read. */
@@ -155,6 +162,7 @@ export class ResultReader {
   /** Forgets the lines before `to`, and returns its position. */
   drop(to: number): LogPosition {
     const { types, transaction } = this.#stateAt(to);
+    this.#moves = this.#moves.filter((move) => move > to);
     this.#ends = this.#ends.slice(this.#linesBefore(to));
     this.#states = [
       { offset: to, types, transaction },
@@ -173,6 +181,7 @@ export class ResultReader {
     const line = this.#partial.length === 0 ? tail : Buffer.concat([...this.#partial, tail]);
     this.#partial = [];
     const code = controlAt(line, 0, mark);
+    if (code === CONTROL.move) this.#moves.push(offset);
     if (isResult(code)) return;
     let { types, transaction } = this.#states[this.#states.length - 1];
     if (code === CONTROL.types) types = line.toString('utf8', 2);

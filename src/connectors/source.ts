@@ -40,7 +40,7 @@ export interface TransactionState {
   readonly hasEnded: boolean;
   /** The step begins the first snapshot of a table that is mirrored. */
   readonly beginsSnapshot?: boolean;
-  /** For a mirror: the present types of the table's columns. */
+  /** For a mirror: the types of the columns that were added or altered after submission. */
   readonly types?: FieldTypes | undefined;
 }
 

@@ -47,6 +47,11 @@ export const connectorFaults = {
     exit: 2,
     says: 'an earlier run of {name} has sent results to {url}, and a new run would send them again, because RainStorm never deletes there; remove them yourself if you need to, then add again=append to the URL (`again: append` in a job file)',
   },
+  MIRROR_OCCUPIED: {
+    domain: 'user',
+    exit: 2,
+    says: '{url} is not empty, and a mirror begins by deleting what its sink holds; allow that with --overwrite, or keep it by adding again=append to the URL',
+  },
   JOB_NOT_RELEASED: {
     domain: 'environment',
     exit: 1,

@@ -46,7 +46,7 @@ export interface SplitNotice {
    * `snapshot`, one begins that holds the first snapshot of the table.
    */
   readonly transaction?: 'snapshot' | 'open' | 'end';
-  /** With `open`, for a mirror: the present types of the table's columns. */
+  /** With `open`, for a mirror: the types of the columns that were added or altered after submission. */
   readonly types?: Readonly<Record<string, string>> | undefined;
   /** How Python reads the records. */
   readonly layout?: RecordLayout;

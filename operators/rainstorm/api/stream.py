@@ -420,6 +420,7 @@ class Stream(MappingSteps):
         types: Mapping[str, str] | None = None,
         spreadsheet: bool = False,
         again: Literal['append'] | None = None,
+        apply: bool = False,
     ) -> Stream:
         """Write the stream, as it is at this line, to a file, URL or function. `rainstorm.run()` then runs the job.
 
@@ -434,6 +435,7 @@ class Stream(MappingSteps):
             types: For Parquet, the types of columns, as in `{'price': 'decimal(9,2)'}`.
             spreadsheet: For CSV, write cells that a spreadsheet would run as formulas as text.
             again: 'append' lets a new run call the function although an earlier run has delivered results to it.
+            apply: For a stream of `rainstorm.changes()`: apply them, so that the destination mirrors the table.
 
         Returns:
             This stream.
@@ -449,6 +451,13 @@ class Stream(MappingSteps):
         given = {'format': format, 'columns': _names(columns), 'keep': keep, 'keyBy': _names(key)}
         options = {**given, 'types': types and dict(types), 'spreadsheet': spreadsheet}
         options = {name: value for name, value in options.items() if value}
+        node = self._node
+        if apply:
+            from ..graph.mirrors import mirrored_input
+
+            if keep == 'all':
+                raise ValueError("apply=True keeps one row for each key; remove keep='all'")
+            node, options = mirrored_input(node), {**options, 'keep': 'last', 'apply': True}
         if callable(path):
             if options or again not in (None, 'append'):
                 raise TypeError("to(function) takes no option but again='append'")
@@ -457,7 +466,7 @@ class Stream(MappingSteps):
         elif again is not None:
             raise TypeError('again= applies to a function; a file is replaced, and a URL takes ?again=append')
         else:
-            sink = Sink(self._node, path, options)
+            sink = Sink(node, path, options)
         sink.attach()
         declare(sink)
         return self

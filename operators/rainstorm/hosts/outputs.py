@@ -27,7 +27,7 @@ class OutputFile:
         self.format = sink.options.get('format') or ('csv' if extension == '.csv' else 'json')
         self.columns: list[str] | None = sink.options.get('columns')
         is_other = 'format' not in sink.options and extension in ('.gz', '.zst', '.bz2', '.xz', '.zip', '.xlsx', '.tsv')
-        has_known_options = sink.options.keys() <= {'format', 'columns', 'keep', 'keyBy'}
+        has_known_options = sink.options.keys() <= {'format', 'columns', 'keep', 'keyBy', 'apply'}
         is_simple = has_known_options and self.format in ('csv', 'json', 'jsonl')
         if needs_engine(path) or is_other or not is_simple:
             raise Unreadable(f'cannot write {path} this way under plain Python; use `rainstorm run {sys.argv[0]}`')

@@ -18,7 +18,7 @@ from ..graph.time import Late, Timed
 from .chunk import NEVER
 from .fused import Mapping
 from .operator import Operator, StatefulOperator
-from .sinks import Entry
+from .sinks import Entry, LineSink
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -34,6 +34,7 @@ if TYPE_CHECKING:
     from .exchange import Inlet, Outlet, Port
     from .frames import FrameBatches
     from .merge import Merge
+    from .mirror import Transactions
     from .received import Decoded
     from .reloaded_join import ReloadedJoin, TableVersions
     from .waypoints import Waypoint
@@ -50,6 +51,7 @@ class Builder:
         self.frame_readers: dict[Node | None, FrameBatches] = {}  # by the source whose text they parse
         self.clocks: list[Clock] = []
         self.tables: list[TableVersions] = []
+        self.transactions: list[Transactions] = []
         self.generations: dict[str, ReloadedJoin] = {}  # by the edge on which they learn of a new generation
         self.inlets: dict[str, Inlet] = {}
         self.outlets: list[Outlet] = []
@@ -179,7 +181,7 @@ class Builder:
     def _operator(self, node: Node) -> Operator:
         context = self.context
         if isinstance(node, Sink):
-            return self._sink(node)
+            return self._sink_of(node)
         if isinstance(node, Map) and isinstance(node.step, Batch):
             from ..variables.watch import Watch
             from .batches import Batches
@@ -214,6 +216,18 @@ class Builder:
 
             return ProcessOperator(context, node) if isinstance(node, Process) else UniqueOperator(context, node)
         return self._merge(node)
+
+    def _sink_of(self, node: Sink) -> Operator:
+        sink = self._sink(node)
+        terms, is_mirror = self.context.transactions.get(self.graph.names[node]), node.options.get('apply')
+        if terms is None and not is_mirror:
+            return sink
+        from .mirror import Mirror, Transactions
+
+        assert isinstance(sink, LineSink)
+        self._add(sink)
+        self.transactions.append((Mirror if is_mirror else Transactions)(self.context, node, sink, terms or {}))
+        return self.transactions[-1]
 
     def _routes(self, node: Timed) -> list[Route]:
         """The routes whose splits the clock tracks in this plan."""

@@ -86,6 +86,7 @@ class Context:
         self.unbounded = unbounded
         self.dropped: Mapping[str, int] = {}  # by step, the revision of the job in which its state was dropped
         self.reloaded: Collection[Source] = ()  # the lookup tables that come in versions
+        self.transactions: Mapping[str, Mapping[str, bool]] = {}  # by name, the sinks that take them whole
         self.generation = 0  # of the tables that the current records must be joined to
         self.keeps_arrival_order = False  # for jobs stored in format 2
         self.counts: dict[Node, list[int]] = {node: [0, 0] for node in graph.nodes}

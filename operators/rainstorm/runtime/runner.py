@@ -181,6 +181,8 @@ class Runner:
         self._prepare(index)
         self.context.split, self.context.is_unordered = notice.get('split'), notice.get('unordered', False)
         self.context.now = None if 'now' not in notice else notice['now'] * 1000
+        for sink in self.built.transactions if 'transaction' in notice and not is_after else ():
+            sink.notify(index, notice)
         for table in self.built.tables:
             table.notify(index, notice, is_after)
         for clock in self.built.clocks:
@@ -231,6 +233,8 @@ class Runner:
         return (origin if isinstance(origin, int) and origin >= 0 else max(index, 0)) + self.context.beats
 
     def _failed(self, failure: Failure) -> None:
+        for sink in self.built.transactions:
+            sink.check(failure, self.built.operators)
         origin, piece = failure.origin, self._piece
         index = origin if isinstance(origin, int) and origin >= 0 and piece is not None else None
         if self._decimals:

@@ -50,6 +50,7 @@ class LineSink(Operator):
         self.key: Sequence[str | int] | str = APPENDS_ONLY
         self.has_controls = False
         self.is_forwarded = False
+        self.default_types = ''  # of results that declare none
         self.name = f'sink {self.name}'
         self.write = write
         self.write_array: Callable[[int, bytes], None] | None = None  # takes a JSON array instead of lines
@@ -80,6 +81,9 @@ class LineSink(Operator):
             return typed_lines_of(records, self.has_rows, failed)
         return [(*lines_of(records, self.has_rows, failed), '')]
 
+    def _runs(self, records: Sequence[Any], failed: Failed) -> list[Run]:
+        return [(count, data, types or self.default_types) for count, data, types in self._encode(records, failed)]
+
     def _lines(self, results: Sequence[Any], failed: Failed) -> tuple[int, bytes]:
         """What to write, unless `failed` is called."""
         if CHANGES in sys.modules:
@@ -87,7 +91,7 @@ class LineSink(Operator):
 
             if has_changes(results):
                 return self._changes(results, failed)
-        runs = self._encode(results, failed)
+        runs = self._runs(results, failed)
         parts = [self._typed(self._escaped(data), types) for _, data, types in runs]
         return sum(run[0] for run in runs), b''.join(parts)
 
@@ -97,7 +101,7 @@ class LineSink(Operator):
         results = without_repeats(results, self.has_controls)
         records = records_of(results, self.key, failed)
         result_of = dict(zip(map(id, records), results))
-        runs = self._encode(
+        runs = self._runs(
             [record for record in records if record is not NOTHING],
             lambda error, record: failed(error, result_of[id(record)]),
         )

@@ -52,6 +52,10 @@ export function guaranteesOf(spec: JobSpec): Guarantees {
           'it does not store files, so it cannot take Parquet; use another format',
         );
       }
+      if (bound !== null && output.sink.apply && bound.side.hasRows === undefined) {
+        const remedy = 'use PostgreSQL, SQLite, Kafka or a file, or write the changes themselves';
+        throw invalid(bound.endpoint, `it cannot delete, so it cannot apply changes; ${remedy}`);
+      }
       const own = bound?.side.guarantee(bound.endpoint) ?? 'exactly-once';
       return spec.exactlyOnce ? own : weaker;
     }),
@@ -71,11 +75,13 @@ function refuseFileSettings({ side, endpoint }: BoundSource, job: JobSpec): void
 
 /**
  * Connects to every external system of a tagged job, and stores in the spec what the checks return.
+ * @param withSources completes the sinks that depend on what the sources' checks return; those are then checked first
  * @throws CONNECTOR_INVALID, CONNECTOR_UNAVAILABLE, CONNECTOR_FAILED, SECRET_MISSING
  */
 export async function checkConnectors(
   job: Job & { readonly fs: FileSystem },
   host: ConnectorHost,
+  withSources?: (sources: readonly SourceSpec[]) => Promise<JobSpec>,
 ): Promise<{ readonly spec: JobSpec; readonly notes: readonly string[] }> {
   const { spec } = job;
   guaranteesOf(spec);
@@ -109,9 +115,11 @@ export async function checkConnectors(
     if (!guarantee.startsWith('exactly-once')) note(`${output.sink.file} is ${guarantee}`);
     return withChecked(output.sink, checked);
   };
+  const checkingSources = Promise.all(spec.sources.map(checkedSource));
+  const completed = withSources === undefined ? spec : await withSources(await checkingSources);
   const [sources, sinks] = await Promise.all([
-    Promise.all(spec.sources.map(checkedSource)),
-    Promise.all(sinksOf(job).map(checkedSink)),
+    checkingSources,
+    Promise.all(sinksOf({ id: job.id, spec: completed }).map(checkedSink)),
   ]);
   return { spec: withSinks({ ...spec, sources }, sinks), notes: [...notes, ...retainedBy(job)] };
 }

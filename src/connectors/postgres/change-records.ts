@@ -28,7 +28,7 @@ export interface Audience extends Downstream {
 }
 
 const LOST_VALUES =
-  'an update left out large values that it did not change, and the row has since been deleted or given another key';
+  'an update left out large values that it did not change, and the row has since been deleted or given another key, or the column another name';
 const KEEP_VALUES = 'run ALTER TABLE ... REPLICA IDENTITY FULL to receive such values';
 
 export class ChangeRecords {

@@ -28,21 +28,21 @@ export async function deleteRows(
   }
 }
 
-/** Gives the row with the first key the second one, unless another row has that or an UPDATE cannot set it. */
+/** Gives the row with the first key the second one, and deletes any other row that has that. */
 export async function moveRow(
   connection: Connection,
   { table, keys }: KeyedTable,
   [from, to]: Values,
 ): Promise<void> {
-  if (table.columns.some(({ name, isAlwaysIdentity }) => isAlwaysIdentity && keys.includes(name)))
-    return;
-  const equal = (turn: number): string[] =>
-    keys.map((key, i) => `${quoteName(key)} = $${turn * keys.length + i + 1}`);
-  await connection.query(
-    `UPDATE ${rowsOf(table)} SET ${equal(0)} WHERE ${equal(1).join(' AND ')}
-       AND NOT EXISTS (SELECT FROM ${rowsOf(table)} WHERE ${equal(2).join(' AND ')})`,
-    [...to, ...from, ...to],
+  const [old, next] = [0, keys.length].map((first) =>
+    keys.map((key, i) => `${quoteName(key)} = $${first + i + 1}`),
   );
+  const [isOld, values] = [old.join(' AND '), [...from, ...to]];
+  await connection.query(
+    `DELETE FROM ${rowsOf(table)} WHERE ${next.join(' AND ')} AND NOT (${isOld})`,
+    values,
+  );
+  await connection.query(`UPDATE ${rowsOf(table)} SET ${next} WHERE ${isOld}`, values);
 }
 
 /** TRUNCATE would block readers, and show an empty table to those with an older snapshot. */

@@ -2,7 +2,7 @@
  * Reads from the table the large (TOAST) values that an update did not change, and that the server
  * therefore left out. If a value has changed since, a later change has the same one.
  */
-import { sleep } from '../../core/index.ts';
+import { present, sleep } from '../../core/index.ts';
 import { temporary, unavailable } from '../external/errors.ts';
 import { quoteName } from '../sql/statements.ts';
 import { type Connection, serverError } from './connection.ts';
@@ -29,7 +29,9 @@ type Row = Pick<PartialRow, 'columns' | 'values'>;
 /** The table as it is now, which may differ from how the change describes it. */
 interface CurrentTable {
   readonly name: string;
+  /** In their order, with the generated ones, which changes usually lack, at the end. */
   readonly columns: readonly string[];
+  readonly hasDroppedColumns: boolean;
 }
 
 export class LargeValues {
@@ -44,7 +46,7 @@ export class LargeValues {
     this.#encoders = encoders;
   }
 
-  /** Columns that have been dropped stay `UNCHANGED`. Null if the table no longer has the row. */
+  /** Columns that have been dropped stay `UNCHANGED`. Null if the row, or what has become of a column, cannot be found. */
   complete(row: PartialRow): Promise<Row | null> {
     return this.#control.run(async (connection) => {
       const { xid } = row;
@@ -63,20 +65,24 @@ export class LargeValues {
 
   async #read(connection: Connection, table: CurrentTable, row: PartialRow): Promise<Row | null> {
     const [columns, values] = [[...row.columns], [...row.values]];
-    const exists = (name: string) => table.columns.includes(name);
-    const wanted = [...columns.keys()].filter(
-      (i) => values[i] === UNCHANGED && exists(columns[i].name),
-    );
+    const before = columns.map(({ name }) => name);
+    const now = currentNames(before, table);
+    const unchanged = [...columns.keys()].filter((i) => values[i] === UNCHANGED);
+    const wanted = unchanged.filter((i) => now.has(i));
+    const mayBeRenamed = table.columns.some((name) => ![...now.values()].includes(name));
+    if (wanted.length < unchanged.length && mayBeRenamed) return null;
     if (wanted.length === 0) return row;
-    const key = row.keys.map((name) => values[columns.findIndex((each) => each.name === name)]);
-    if (key.length === 0 || key.includes(UNCHANGED) || !row.keys.every(exists)) return null;
-    const selected = wanted.map((i) => {
-      const name = quoteName(columns[i].name);
-      return `${name} AS value${i}, pg_typeof(${name})::oid AS type${i}`;
-    });
+    const places = row.keys.map((name) => before.indexOf(name));
+    const key = places.map((i) => values[i]);
+    if (key.length === 0 || key.includes(UNCHANGED) || !places.every((i) => now.has(i)))
+      return null;
+    const nameAt = (i: number): string => quoteName(present(now.get(i), 'the column exists'));
+    const selected = wanted.map(
+      (i) => `${nameAt(i)} AS value${i}, pg_typeof(${nameAt(i)})::oid AS type${i}`,
+    );
     const [found] = await connection.query(
       `SELECT ${SET_OUTPUT_FORMATS}, ${selected.join(', ')} FROM ${table.name}
-       WHERE ${row.keys.map((name, i) => `${quoteName(name)} = $${i + 1}`).join(' AND ')} LIMIT 1`,
+       WHERE ${places.map((place, i) => `${nameAt(place)} = $${i + 1}`).join(' AND ')} LIMIT 1`,
       key,
     );
     if (found === undefined) return null;
@@ -93,13 +99,28 @@ export class LargeValues {
     for (let waitMs = 2; waitMs <= COMMIT_WAIT_MS_MAX; waitMs *= 2) {
       const [found] = await connection.query(
         `SELECT $1::oid::regclass AS name, to_json(ARRAY(
-           SELECT attname FROM pg_attribute WHERE attrelid = $1 AND attnum > 0 AND NOT attisdropped)) AS columns
+           SELECT attname FROM pg_attribute
+           WHERE attrelid = $1 AND attnum > 0 AND NOT attisdropped ORDER BY attgenerated <> '', attnum)) AS columns,
+           EXISTS (SELECT FROM pg_attribute WHERE attrelid = $1 AND attisdropped) AS dropped
          WHERE NOT EXISTS (SELECT FROM pg_locks WHERE transactionid = $2::xid)`,
         [context.checked.oid, xid],
       );
-      if (found !== undefined) return { name: found.name, columns: JSON.parse(found.columns) };
+      if (found !== undefined) {
+        const hasDroppedColumns = found.dropped === 't';
+        return { name: found.name, columns: JSON.parse(found.columns), hasDroppedColumns };
+      }
       await sleep(context.clock, waitMs, context.signal);
     }
     throw unavailable(context, 'a commit is waiting for a standby');
   }
+}
+
+/** By their index in a change, the present names of its columns. Until one is dropped, a renamed column keeps its place. */
+function currentNames(before: readonly string[], table: CurrentTable): Map<number, string> {
+  const found = before.flatMap((name, i): [number, string][] => {
+    const isInPlace = !table.hasDroppedColumns && !before.includes(table.columns[i]);
+    const now = table.columns.includes(name) ? name : isInPlace ? table.columns.at(i) : undefined;
+    return now === undefined ? [] : [[i, now]];
+  });
+  return new Map(found);
 }

@@ -16,10 +16,8 @@ export async function mirrorFacts(
 ): Promise<MirrorFacts> {
   const [found] = await connection.query(
     `SELECT relreplident = 'f' AS is_full,
-       EXISTS (SELECT FROM pg_index WHERE indrelid = $1 AND indisprimary AND NOT indimmediate) AS is_deferrable,
-       to_json(ARRAY(
-         SELECT attname FROM pg_index JOIN pg_attribute ON attrelid = indrelid AND attnum = ANY (indkey[:indnkeyatts - 1])
-         WHERE indrelid = $1 AND CASE relreplident WHEN 'i' THEN indisreplident ELSE indisprimary END)) AS identity
+       ${columnsOfIndex('indisprimary AND NOT indimmediate')} AS deferrable_key,
+       ${columnsOfIndex("CASE relreplident WHEN 'i' THEN indisreplident ELSE indisprimary END")} AS identity
      FROM pg_class WHERE oid = $1`,
     [table.oid],
   );
@@ -30,8 +28,16 @@ export async function mirrorFacts(
     columns: (await portableTypes(connection, table)).filter(([name]) => !omitted.includes(name)),
     omitted,
     identity: found.is_full === 't' || !isFollowed ? null : JSON.parse(found.identity),
-    isKeyDeferrable: found.is_deferrable === 't' && isFollowed,
+    deferrableKey: isFollowed ? JSON.parse(found.deferrable_key) : [],
   };
+}
+
+/** The key columns of the index of table `$1` that meets `condition`, as JSON. */
+function columnsOfIndex(condition: string): string {
+  return `to_json(ARRAY(
+    SELECT attname FROM pg_index, unnest(indkey) WITH ORDINALITY AS k (number, place), pg_attribute
+    WHERE indrelid = $1 AND ${condition} AND place <= indnkeyatts AND attrelid = indrelid AND attnum = number
+    ORDER BY place))`;
 }
 
 /**

@@ -30,6 +30,7 @@ import {
 import { prepareSlot, publicationName, START_OVER, slotName } from './replication-slot.ts';
 import type { CheckedSource, SnapshotPosition } from './source-options.ts';
 import { readingSettings, type Sessions } from './source-sessions.ts';
+import { declaredFields } from './source-types.ts';
 import { marksOf } from './table-marks.ts';
 import { readTableState } from './table-state.ts';
 import type { TableWatch } from './table-watch.ts';
@@ -83,7 +84,12 @@ export async function storeFollowedSnapshot(
       return copiedColumns(context, connection);
     throw temporary(context, 'the table was truncated or altered just as its snapshot was taken');
   });
-  const range = await copyRows(context, data, columns, file);
+  const { types } = await control.run((connection) =>
+    declaredFields(connection, context.checked.oid),
+  );
+  const isAltered =
+    context.spec.types !== undefined && !isDeepStrictEqual(types, context.spec.types);
+  const range = { ...(await copyRows(context, data, columns, file)), ...(isAltered && { types }) };
   await data.query(
     `SELECT pg_copy_logical_replication_slot('${slot}', '${slotName(context)}', false)`,
   );

@@ -1,6 +1,6 @@
 /** The options and positions of a PostgreSQL source. */
 import { z } from 'zod';
-import type { SourceSpec } from '../../job/index.ts';
+import type { FieldTypes, SourceSpec } from '../../job/index.ts';
 import type { CheckedContext, ConnectorContext } from '../connector.ts';
 import { NAME_BYTES_MAX } from './address.ts';
 import { connectionOptions } from './connection-options.ts';
@@ -30,6 +30,8 @@ export interface SnapshotPosition {
   readonly end: number;
   /** Where the changes after the snapshot start; null if they are not followed. */
   readonly lsn: string | null;
+  /** Of its columns, if they are no longer those of the submission. */
+  readonly types?: FieldTypes | undefined;
   readonly marks?: TableMarks | undefined;
 }
 

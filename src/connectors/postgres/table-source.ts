@@ -49,7 +49,7 @@ interface Taken {
   readonly lines: readonly Buffer[];
   readonly rejected: readonly { readonly value: string; readonly reason: string }[];
   readonly position: TablePosition;
-  /** Of the columns in changes. A snapshot has those that were declared at submission. */
+  /** Of the columns; by default, those that were declared at submission. */
   readonly types?: FieldTypes | undefined;
 }
 
@@ -164,15 +164,26 @@ export class TableSource implements Source {
   }
 
   /** Call it before the position moves. Undefined for a step that concerns no transaction. */
-  #transactionOf({ lines, position: after }: Taken): TransactionState | undefined {
+  #transactionOf({
+    lines,
+    position: after,
+    types: present = {},
+  }: Taken): TransactionState | undefined {
     const before = this.position;
+    const added = Object.entries(present).filter(
+      ([name, type]) => this.#context.spec.types?.[name] !== type,
+    );
+    const types =
+      added.length > 0 && this.#downstream.mirrors !== 'none'
+        ? Object.fromEntries(added)
+        : undefined;
     if (after.kind === 'changes') {
       const isIdle = lines.length === 0 && !this.isInTransaction;
-      return isIdle ? undefined : { hasEnded: after.partial === null };
+      return isIdle ? undefined : { hasEnded: after.partial === null, types };
     }
     if (after.kind === 'start' || this.#downstream.mirrors === 'none') return undefined;
     const beginsSnapshot = before.kind === 'start' && before.isRepeated !== true;
-    return { hasEnded: after.offset === after.end, beginsSnapshot };
+    return { hasEnded: after.offset === after.end, beginsSnapshot, types };
   }
 
   async #takeChanges(stream: ChangeStream, most: number): Promise<Taken | null> {
@@ -225,7 +236,7 @@ export class TableSource implements Source {
         ...phase.at,
         offset: lines.reduce((sum, line) => sum + line.length + 1, offset),
       };
-      return { lines, rejected: [], position: phase.at };
+      return { lines, rejected: [], position: phase.at, types: phase.at.types };
     }
     if (lsn === null) {
       this.#enter({ kind: 'ended' });

@@ -9,7 +9,6 @@ import type { Connection } from './connection.ts';
 /** The table that submission found. Changes are matched by its OID, so it may be renamed later. */
 export interface FoundTable extends TableName {
   readonly oid: number;
-  readonly key?: readonly string[];
   /** Only if its changes are read. */
   readonly mirror?: MirrorFacts;
 }

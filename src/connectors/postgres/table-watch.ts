@@ -84,9 +84,8 @@ export class TableWatch {
     const marks = marksOf(state, publication);
     if (this.#mirrors !== 'none') this.#checkKey(state);
     if (before === undefined) return marks;
-    const ofColumns = this.#mirrors === 'none' ? null : changedColumns(before, state);
     const setAgain = optionsSetAgain(before.publication, publication);
-    const change = unreportedChange(before, state) ?? ofColumns ?? setAgain;
+    const change = unreportedChange(before, state) ?? changedColumns(before, state) ?? setAgain;
     const stale = before.stale ?? change?.message;
     if (stale !== undefined && this.#mirrors === 'all') return { ...marks, stale };
     if (change !== null) {
@@ -100,7 +99,7 @@ export class TableWatch {
 
   /** Rows that differ only in a new part of the key would replace each other. */
   #checkKey({ key }: TableState): void {
-    const known = this.#context.checked.key ?? [];
+    const known = this.#context.spec.key ?? [];
     const isKept = isDeepStrictEqual(key.toSorted(), known.toSorted());
     if (isKept || known.length === 0 || key.length === 0) return;
     throw failed(

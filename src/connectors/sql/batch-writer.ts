@@ -153,8 +153,7 @@ export class BatchWriter {
     if (operation === 'put') return table.write(rows);
     if (!table.exists) return;
     if (operation === 'truncate') return table.deleteAll();
-    if (operation === 'move') await table.move(rows[0], this.#rowAt(index + 1));
-    await table.delete(rows);
+    return operation === 'move' ? table.move(rows[0], this.#rowAt(index + 1)) : table.delete(rows);
   }
 }
 

@@ -37,7 +37,7 @@ export interface SqlTable {
   write(rows: readonly Row[]): Promise<void>;
   /** Deletes the rows with the keys of `rows`. These three need a table that exists, and throw as `write` does. */
   delete(rows: readonly Row[]): Promise<void>;
-  /** Gives the row with the key of `from` that of `to`, so that it keeps its other columns. It may do nothing. */
+  /** Gives the row with the key of `from` that of `to`, so that it keeps its other columns. It replaces any other. */
   move(from: Row, to: Row): Promise<void>;
   deleteAll(): Promise<void>;
   /** Creates the table with the columns of the mirrored one, and describes it. */

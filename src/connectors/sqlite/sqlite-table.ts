@@ -195,11 +195,12 @@ export class SqliteTable implements SqlTable {
 
   async move(from: Row, to: Row): Promise<void> {
     const [table, old, next] = [quoteName(this.#name), this.#keyEquals(0), this.#keyEquals(1)];
+    const [isOld, runs] = [old.join(' AND '), [[...this.#keyOf(from), ...this.#keyOf(to)]]];
     await this.#writeRows(
-      `UPDATE ${table} SET ${next} WHERE ${old.join(' AND ')}
-         AND NOT EXISTS (SELECT 1 FROM ${table} WHERE ${next.join(' AND ')})`,
-      [[...this.#keyOf(from), ...this.#keyOf(to)]],
+      `DELETE FROM ${table} WHERE ${next.join(' AND ')} AND NOT (${isOld})`,
+      runs,
     );
+    await this.#writeRows(`UPDATE ${table} SET ${next} WHERE ${isOld}`, runs);
   }
 
   async deleteAll(): Promise<void> {

@@ -23,6 +23,7 @@ import {
   type ResolveJobOptions,
   resolveJob,
 } from './resolve-job.ts';
+import { refuseOccupiedMirrors } from './resolve-mirror.ts';
 import { Restore } from './savepoints/restore.ts';
 import { storeScripts } from './script-versions.ts';
 import { seenBy } from './seen-by.ts';
@@ -89,6 +90,8 @@ async function acceptNew(
   const stdinBytes = request.client?.stdinBytes;
   const resolved = await resolveJob(id, { ...job, stdinBytes }, listed.spec.sources, options);
   checkClient(request.client, resolved.spec);
+  if (!request.overwrite)
+    refuseOccupiedMirrors(resolved.spec, await deliveredUrls(fs, known.newest(spec.name)));
   const fitted = await fitSinks(fs, { id, spec: resolved.spec }, accepted);
   checkSpec(fitted.spec, options.specBytesMax);
   const notes = [...warningsOfNewFiles(job), ...listed.notes, ...resolved.notes];

@@ -28,6 +28,7 @@ import { refuseCutJson } from './cut-json.ts';
 import { connectorHost } from './external-systems.ts';
 import type { JobOperators } from './operators.ts';
 import { readColumns } from './read-columns.ts';
+import { notesOnMirrors } from './resolve-mirror.ts';
 import { isShort } from './resolve-order.ts';
 import { resolveParquetSinks } from './resolve-parquet.ts';
 import { resolveSinks } from './resolve-sink.ts';
@@ -154,6 +155,7 @@ export async function resolveJob(
       ...deliveryNotes,
       ...fieldNotes,
       ...typeNotes,
+      ...notesOnMirrors(resolved),
     ],
   };
 }
@@ -167,7 +169,15 @@ async function withChecks(
   const sinks = sinkSpecs(spec);
   if ([...spec.sources, ...sinks].every(({ connector }) => !connector)) return { spec, notes: [] };
   const keyed = await resolveSinks(spec, streams, async () => null);
-  const { spec: checked, notes } = await checkConnectors({ id, spec: keyed, fs }, host);
+  const withSources = sinks.some(({ apply }) => apply)
+    ? (sources: readonly SourceSpec[]) =>
+        resolveSinks({ ...spec, sources }, streams, async () => null)
+    : undefined;
+  const { spec: checked, notes } = await checkConnectors(
+    { id, spec: keyed, fs },
+    host,
+    withSources,
+  );
   const tagged = sinkSpecs(checked).map(({ connector }, i) => ({
     ...sinks[i],
     ...(connector && { connector }),

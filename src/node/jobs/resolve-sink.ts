@@ -20,6 +20,7 @@ import {
   writtenStage,
 } from '../../job/index.ts';
 import type { StreamDescription } from '../../operator/index.ts';
+import { resolveMirror } from './resolve-mirror.ts';
 import { type Streams, unsupported } from './streams/connect-streams.ts';
 
 /** Column names of input files that the stored job may hold; they only order the output columns. */
@@ -58,7 +59,7 @@ export async function resolveSinks(
     const each: SinkSpec[] = [];
     for (const maker of makers) {
       const read = hasColumnsOfSources(output.sink, maker) ? await headersOf(maker.sources) : null;
-      each.push(sinkFor(output.sink, maker, read, makers.length > 1));
+      each.push(sinkFor(withMirror(output, maker), maker, read, makers.length > 1));
     }
     sinks.push(each.length === 1 ? each[0] : merged(output, makers, each));
   }
@@ -84,6 +85,12 @@ function makersOf({ spec, stage: writer }: JobSink, streams: Streams): Maker[] {
     const sources = input?.stages.length === 0 ? input.numbers : [];
     return { stage, name, stream: { steps: sink.steps.map((i) => stream.steps[i]) }, sources };
   });
+}
+
+function withMirror({ spec, sink }: JobSink, { stream, sources }: Maker): SinkSpec {
+  if (sink.apply !== true) return sink;
+  const keepsRows = stream?.steps.every(({ kind }) => kind === 'filter') === true;
+  return resolveMirror(spec, sink, { sources, keepsRows });
 }
 
 /** When a key moves to another task, its new results could overtake those that still wait for a pass-through stage. */
@@ -191,7 +198,7 @@ function hasColumnsOfSources({ format }: SinkSpec, { stream, sources }: Maker): 
 
 /** The fields by which `keep: last` identifies a result; an aggregate declares them. */
 function keyOfResults(sink: SinkSpec, stage: string, { steps }: Stream): SinkSpec['keyBy'] {
-  if (!isUpsert(sink) || sink.keyBy.length > 0) return sink.keyBy;
+  if (!isUpsert(sink) || sink.keyBy.length > 0 || sink.apply) return sink.keyBy;
   const last = steps.at(-1);
   if (last?.kind !== 'aggregate') throw fault('RESULTS_WITHOUT_KEY', { stage });
   // The end of a running session moves with each record; it is the last of the names.

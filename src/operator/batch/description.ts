@@ -62,6 +62,7 @@ const sink = z.object({
       columns: texts.nullish(),
       keep: z.enum(SINK_KEEP).nullish(),
       keyBy: texts.nullish(),
+      apply: z.boolean().nullish(),
       spreadsheet: z.boolean().nullish(),
       types: z.record(text, text.refine(isColumnType, COLUMN_TYPES_RULE)).nullish(),
     })

@@ -30,6 +30,10 @@ export interface PartOpening {
   readonly inputs: readonly OpenedInput[];
   /** By the name of the output; a sink that is not listed only appends. */
   readonly sinks?: Readonly<Record<string, SinkFeed>>;
+  /** By the name of the output, the sinks that take a source's transactions whole. */
+  readonly transactions?: Readonly<
+    Record<string, { readonly replaces: boolean; readonly isTable: boolean }>
+  >;
   /** The file's sources that are followed or read a pipe, whichever part reads them. */
   readonly unbounded: readonly string[];
   /** Those of them that are followed. */

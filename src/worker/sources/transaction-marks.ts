@@ -8,14 +8,7 @@
 import type { SourceRecords } from '../../connectors/index.ts';
 import { type JobPlan, sourceReaders, stageOf, transactionalOutputs } from '../../job/index.ts';
 import type { RoutedBlock } from '../../kernels/index.ts';
-import {
-  isMarker,
-  markerBlock,
-  noticeOf,
-  type SplitNotice,
-  withNotice,
-  withoutNotice,
-} from '../../tuples/index.ts';
+import { isMarker, markerBlock, type SplitNotice, withNotice } from '../../tuples/index.ts';
 import type { ChannelPort } from '../channels/output-port.ts';
 
 export class TransactionMarks {
@@ -46,8 +39,7 @@ export class TransactionMarks {
       });
     const marked = blocks.map((block) => {
       if (!this.#consumers.includes(block.consumer) || isMarker(block.bytes)) return block;
-      const notice = { ...noticeOf(block.bytes), transaction: 'open', types } as const;
-      return { ...block, bytes: withNotice(withoutNotice(block.bytes), notice) };
+      return { ...block, bytes: withNotice(block.bytes, { transaction: 'open', types }) };
     });
     return [
       ...(beginsSnapshot ? markers({ transaction: 'snapshot' }) : []),

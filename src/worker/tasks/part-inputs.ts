@@ -3,6 +3,7 @@ import { present } from '../../core/index.ts';
 import {
   isPipe,
   type JobPlan,
+  namesTable,
   type SourceSpec,
   type StagePart,
   sinkFeeds,
@@ -11,6 +12,7 @@ import {
   stageOf,
   stageSpecOf,
   type TaskRef,
+  transactionalOutputs,
 } from '../../job/index.ts';
 import { fixedCsvLayout } from '../../kernels/index.ts';
 import type { OpenedInput, PartOpening, RecordsFormat } from '../../operator/index.ts';
@@ -36,9 +38,18 @@ export function partOpening(plan: JobPlan, stage: number): PartOpening | undefin
     ...(dataFormat && { dataFormat }),
     inputs,
     sinks: sinkFeeds(plan.spec, stage),
+    ...transactionsOf(plan, stage),
     unbounded: sourcesFedBy(plan, part, isUnbounded),
     followed: sourcesFedBy(plan, part, ({ follow }) => follow),
   };
+}
+
+function transactionsOf(plan: JobPlan, stage: number): Pick<PartOpening, 'transactions'> {
+  const terms = [...transactionalOutputs(plan, stage)].map(([name, { sink }]) => [
+    name,
+    { replaces: sink.again !== 'append', isTable: namesTable(sink.file) },
+  ]);
+  return terms.length === 0 ? {} : { transactions: Object.fromEntries(terms) };
 }
 
 function reloadedSources({ spec }: JobPlan, { of }: StagePart): string[] {

@@ -1,6 +1,7 @@
 /** The commit protocol, by opening destinations as the attempts of a delivery task would. */
 import { range } from '../../e2e/helpers/place.ts';
 import { until } from '../../helpers/poll.ts';
+import { parseLog } from '../result-blocks.ts';
 import { readAll, untilRead } from './jobs.ts';
 import { kafkaTest } from './shared-broker.ts';
 import { append, SMALL_TOPIC, submit, TOO_LARGE } from './writers.ts';
@@ -233,6 +234,32 @@ kafkaTest(
     t.deepEqual(
       await readAll(t, place, 'compacted', { url: url('compacted') }),
       await client.values('compacted'),
+    );
+  },
+);
+
+kafkaTest(
+  'a deletion is a tombstone, and a truncation one for each committed key that has a value',
+  async (t, { client, url }) => {
+    await client.create('mirror', 1, SMALL_TOPIC);
+    const open = await submit(t, url('mirror'), {}, ['id'], { keep: 'last', apply: true });
+    const apply = async (epoch: number, to: number, lines: readonly string[]) => {
+      const destination = await open(epoch);
+      const block = parseLog(lines.map((line) => `${line}\n`).join(''), 'keyed');
+      const from = destination.delivered ?? 0;
+      return destination.append({ from, to, block, records: block.records() });
+    };
+    const put = (id: number, text = '') => `${id}\t${JSON.stringify({ id, text })}`;
+    await apply(1, 10, [put(1), put(2), '\\D1\t{"id":1}']);
+    await t.throwsAsync(apply(2, 20, [put(3), put(4, TOO_LARGE)]), {
+      message: /a mirror leaves out no change/,
+    });
+    await apply(3, 20, [put(5), '\\X', put(2)]);
+    await client.call('wait_for_markers', 'mirror');
+    const messages = await client.consume('mirror');
+    t.deepEqual(
+      messages.map(({ key, value }) => `${value === null ? '-' : '+'}${key}`),
+      ['+1', '+2', '-1', '+5', '-2', '-5', '+2'],
     );
   },
 );

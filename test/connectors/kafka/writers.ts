@@ -20,6 +20,7 @@ export async function submit(
   url: string,
   options: KafkaSinkOptions = {},
   keyBy: string[] = [],
+  settings: Partial<SinkSpec> = {},
 ): Promise<Submitted> {
   const stop = new AbortController();
   t.teardown(() => stop.abort());
@@ -30,6 +31,7 @@ export async function submit(
     keep: 'all',
     keyBy,
     again: 'append',
+    ...settings,
   };
   const id = `${randomBytes(16).toString('hex')}_k0`;
   const notes: string[] = [];

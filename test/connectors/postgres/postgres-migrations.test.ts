@@ -202,6 +202,9 @@ testSource('changes that PostgreSQL never reports raise a warning', async (t) =>
     ['CREATE UNLOGGED TABLE @_2 PARTITION OF @ DEFAULT; ALTER TABLE @_2 SET LOGGED', /unlogged/],
     ['TRUNCATE @_1', /a partition has been truncated/],
     ['ALTER TABLE @ ALTER cents TYPE int USING cents * 100', /ALTER TABLE has rewritten/],
+    ['ALTER TABLE @ ADD fee int', /^$/],
+    ['ALTER TABLE @ ADD fee int DEFAULT 7', /does not report its default in existing rows/],
+    ['ALTER TABLE @ RENAME cents TO amount', /a column has been dropped, renamed/],
   ];
   for (const [i, [migration, warning]] of migrations.entries()) {
     await sql(partitioned(`quiet${i}`, ', cents int'));
@@ -252,7 +255,21 @@ testSource('large values are read from a table that has been altered since', asy
   t.deepEqual(parse(await (await job.resume()).read(1)), [{ id: 1, n: 1, kept }]);
 });
 
-testSource('an update whose large value is gone never reaches a mirror', async (t) => {
+testSource('a large value is found in a renamed column, or reported as missing', async (t) => {
+  await sql(
+    `CREATE TABLE texts (id int PRIMARY KEY, n int, doc text); INSERT INTO texts VALUES (1, 0, ${LARGE})`,
+  );
+  const [early, late] = [await suspended(t, 'texts', 1), await suspended(t, 'texts', 1)];
+  await sql('UPDATE texts SET n = 1');
+  await sql('ALTER TABLE texts RENAME doc TO body; ALTER TABLE texts RENAME id TO number');
+  const [doc] = await sql(`SELECT ${LARGE}`);
+  t.deepEqual(parse(await (await early.resume()).read(1)), [{ id: 1, n: 1, doc }]);
+  await sql('ALTER TABLE texts DROP n');
+  t.deepEqual(parse(await (await late.resume()).read(1)), [{ id: 1, n: 1 }]);
+  t.regex(late.warnings.join(), /its record lacks doc/);
+});
+
+testSource('an update whose large value is gone never reaches an upsert sink', async (t) => {
   await sql(
     `CREATE TABLE drafts (id int PRIMARY KEY, n int, body text); INSERT INTO drafts VALUES (1, 0, ${LARGE})`,
   );

@@ -6,6 +6,7 @@ import type { Destination, Rejection } from '../../../src/connectors/destination
 import { present, silentLog, systemClock } from '../../../src/core/index.ts';
 import type { SinkSpec } from '../../../src/job/index.ts';
 import { testUnless } from '../../helpers/skip.ts';
+import { parseLog } from '../result-blocks.ts';
 
 export interface Settings {
   readonly url: string;
@@ -29,6 +30,8 @@ export interface Writer {
   readonly destination: Destination;
   /** Appends a batch after the previous one. */
   append(...records: string[]): Promise<readonly Rejection[]>;
+  /** The same for the lines of an output log with keys. */
+  apply(...lines: string[]): Promise<readonly Rejection[]>;
   /** Appends until nothing is rejected; returns the reason for each rejected record. */
   deliver(...records: string[]): Promise<Record<string, string>>;
 }
@@ -64,6 +67,17 @@ function writerFor(destination: Destination): Writer {
     if (rejections.length === 0) from += 10;
     return rejections;
   };
+  const apply: Writer['apply'] = async (...lines) => {
+    const block = parseLog(lines.map((line) => `${line}\n`).join(''), 'keyed');
+    const rejections = await destination.append({
+      from,
+      to: from + 10,
+      block,
+      records: block.records(),
+    });
+    if (rejections.length === 0) from += 10;
+    return rejections;
+  };
   const deliver: Writer['deliver'] = async (...lines) => {
     const rejections = await append(...lines);
     if (rejections.length === 0) return {};
@@ -71,7 +85,7 @@ function writerFor(destination: Destination): Writer {
     const rest = lines.filter((_, i) => !rejections.some(({ index }) => index === i));
     return { ...Object.fromEntries(reasons), ...(await deliver(...rest)) };
   };
-  return { destination, append, deliver };
+  return { destination, append, apply, deliver };
 }
 
 export interface Database {
@@ -82,7 +96,50 @@ export interface Database {
 
 type Case = (t: ExecutionContext, database: Database) => Promise<void>;
 
+const put = (row: object): string => `\t${JSON.stringify(row)}`;
+const deletion = (key: object): string => `\\D${put(key)}`;
+const move = (key: object): string => `\\M${put(key)}`;
+const TRUNCATION = '\\X';
+
 const cases: Readonly<Record<string, Case>> = {
+  async 'puts, deletions and truncations take effect in their order'(t, db) {
+    const writer = await (await db.submit('ordered', { keep: 'last', keyBy: ['a', 'b'] }))();
+    const [x, y, z] = [
+      { a: 1, b: 'x' },
+      { a: 1, b: "y'" },
+      { a: 2, b: 'x' },
+    ];
+    const rows = () => db.sql('SELECT a, b, v FROM ordered ORDER BY a, b');
+    t.deepEqual(await writer.apply(deletion(x), TRUNCATION), [], 'the table does not exist yet');
+    await writer.apply(
+      ...[x, y, z].map((key) => put({ ...key, v: 'old' })),
+      deletion(x),
+      deletion(y),
+      put(y),
+    );
+    t.deepEqual(await rows(), ["1|y'|NULL", '2|x|old']);
+    await writer.apply(put(x), TRUNCATION, put({ ...z, v: 'new' }));
+    t.deepEqual(await rows(), ['2|x|new']);
+    const rejections = await writer.apply(deletion(z), deletion({ a: 2 }));
+    t.deepEqual(rejections, [{ index: 1, reason: "the key field 'b' is missing or null" }]);
+    t.deepEqual(await rows(), ['2|x|new']);
+  },
+
+  async 'a mirror swaps unique values, and a moved row keeps its other columns'(t, db) {
+    await db.sql(`CREATE TABLE seats (id integer PRIMARY KEY, seat text UNIQUE, note text);
+      INSERT INTO seats VALUES (1, 'a', 'first'), (2, 'b', 'second'), (3, 'c', 'replaced')`);
+    const writer = await (await db.submit('seats', { keep: 'last', keyBy: ['id'], apply: true }))();
+    const swap = [put({ id: 1, seat: null }), put({ id: 2, seat: 'a' }), put({ id: 1, seat: 'b' })];
+    await writer.apply(...swap, move({ id: 2 }), put({ id: 3, seat: 'a' }));
+    const rows = () => db.sql('SELECT * FROM seats ORDER BY id');
+    t.deepEqual(await rows(), ['1|b|first', '3|a|second']);
+    await t.throwsAsync(writer.apply(deletion({ id: 1 }), put({ id: 4, seat: 'a' })), {
+      code: 'CONNECTOR_FAILED',
+      message: /cannot apply the change of {"id":4,"seat":"a"}: .*unique/i,
+    });
+    t.deepEqual(await rows(), ['1|b|first', '3|a|second']);
+  },
+
   async 'a successor continues after the last commit, and zombies and repeats write nothing'(
     t,
     db,

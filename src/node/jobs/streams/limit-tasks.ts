@@ -26,15 +26,22 @@ export function limitTasks(job: Job, notes: string[], upserting: readonly string
   const stages = written.stages.map((stage, i) => {
     checkMerge(job, i + 1);
     const windows = windowsAfter(job, i + 1);
-    const sinkNeeds = upserting.includes(stage.name) ? 'a sink with `keep: last` needs' : undefined;
+    const stream = streams[i];
+    const upsertNeeds = upserting.includes(stage.name)
+      ? 'a sink with `keep: last` needs'
+      : undefined;
+    const sinkNeeds = stream !== null && hasMirror(stream) ? 'apply=True needs' : upsertNeeds;
     const needs = windows === undefined ? sinkNeeds : `the windows of ${windows.name} need`;
     const one = needs === undefined ? stage : inOrder(stage, written, needs, notes);
-    const stream = streams[i];
     if (stream === null) return withFixedTasks(one, notes);
     const state = ownStateOf(stream);
     return state === null ? one : inOneProcess(one, written, state, notes);
   });
-  const exactlyOnce = written.exactlyOnce || streams.some((stream) => stream && ownStateOf(stream));
+  const exactlyOnce =
+    written.exactlyOnce ||
+    streams.some((stream) => stream && (ownStateOf(stream) || hasMirror(stream)));
+  if (!written.exactlyOnce && streams.some((stream) => stream && hasMirror(stream)))
+    notes.push('the job runs exactly-once although `exactlyOnce` is false, because of apply=True');
   return { ...written, stages, exactlyOnce };
 }
 
@@ -57,6 +64,10 @@ export function ownStateOf({ steps, suspected }: InspectedStream): string | null
   const declared = steps.find(({ stateful }) => stateful);
   if (declared !== undefined) return `${declared.name} is stateful`;
   return suspected.length === 0 ? null : `${suspected[0][0]} changes ${suspected[0][1]}`;
+}
+
+export function hasMirror({ sinks }: InspectedStream): boolean {
+  return sinks.some(({ options }) => options.apply === true);
 }
 
 /** True when written stage `stage` reads its inputs for event time. */

@@ -11,7 +11,7 @@ import {
 import { type DescribedSource, planStream } from '../../../operator/index.ts';
 import type { DescribedJob } from './describe-job.ts';
 import { expandStreams, type StreamPlan, singlePartPlan } from './expand-streams.ts';
-import { limitTasks, ownStateOf, statelessUpserting } from './limit-tasks.ts';
+import { hasMirror, limitTasks, ownStateOf, statelessUpserting } from './limit-tasks.ts';
 import { isParallel } from './part-settings.ts';
 import { readAs, readerOf, readingSources, type SourceReader } from './source-readers.ts';
 
@@ -134,7 +134,12 @@ async function planOf(
   if (stream === null) return null;
   const isStateless = stream.plan.every(({ mode }) => mode === 'stateless');
   const rule = facts.perFile === false ? {} : { perFile: true };
-  if (isStateless || ownStateOf(stream) !== null || !isParallel(stage, written)) {
+  if (
+    isStateless ||
+    ownStateOf(stream) !== null ||
+    hasMirror(stream) ||
+    !isParallel(stage, written)
+  ) {
     const single = singlePartPlan(stream);
     return { ...single, request: { ...single.request, ...rule } };
   }

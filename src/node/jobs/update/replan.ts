@@ -151,7 +151,10 @@ function changedSink(stored: SinkSpec, planned: SinkSpec): string | null {
     ...{ keep, key: keyBy.join(', '), columns: columns.join(', '), types, spreadsheet },
     header: stored.header?.newFields === 'fail' ? header?.columns.join(', ') : undefined,
   });
-  const setting = differingSetting(settingsOf(stored), settingsOf(planned));
+  if (stored.apply !== planned.apply) return `the sink ${stored.file} would change (apply)`;
+  // A mirror without a key of its own has that of its source.
+  const keyBy = planned.apply && planned.keyBy.length === 0 ? stored.keyBy : planned.keyBy;
+  const setting = differingSetting(settingsOf(stored), settingsOf({ ...planned, keyBy }));
   return setting && `the sink ${stored.file} would change (${setting})`;
 }
 

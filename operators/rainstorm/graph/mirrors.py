@@ -1,0 +1,21 @@
+"""Which streams a sink with `apply=True` can take."""
+
+from __future__ import annotations
+
+from .nodes import Map, Node, Source
+
+
+def mirrored_input(stream: Node) -> Node:
+    """What the sink reads: `stream`, or the source's own text if no step follows the source. Raises ValueError."""
+    node = stream
+    while isinstance(node, Map):
+        node = node.inputs[0]
+    if not isinstance(node, Source):
+        step = 'timed()' if node.kind == 'timed' else node.label
+        raise ValueError(
+            f'apply=True needs each change once and in order, and {step} may combine, repeat or reorder records; '
+            "put only filter, transform and batch steps before it, or write rows and rainstorm.Delete with keep='last'"
+        )
+    if not node.envelope:
+        raise ValueError('apply=True needs the changes of a table; read it with rainstorm.changes()')
+    return node if stream.is_hidden and stream.inputs == [node] else stream

@@ -1,0 +1,153 @@
+"""Turns the changes of a table into the results of a sink with `apply=True`, and marks where transactions end.
+
+1. Both work without state: each batch says whether it belongs to a transaction, and a marker ends that.
+2. Directly after the source, a change is still text. Its row is passed on as it is, so no number is rounded.
+3. A table keeps the large values that an update did not change. Those in the change were read later, and may be newer.
+4. A change that fails on its way to a mirror ends the run. As a dead letter, it would leave the mirror different.
+"""
+
+from __future__ import annotations
+
+from json import JSONDecoder, dumps
+
+from .._changes import BEGIN, END, TRUNCATE, Delete, Moved
+from .._report import Place, cause_of, shown
+from .._results import text_of
+from ..formats.values import Digits
+from .chunk import TOGETHER, Chunk
+from .context import UnsupportedError
+from .operator import Operator
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Mapping, Sequence
+    from typing import Any
+
+    from ..graph.nodes import Sink
+    from .context import Context, Failure
+    from .sinks import LineSink
+
+_decoder = JSONDecoder(parse_float=Digits, parse_int=Digits)
+_EXPECTED = "apply=True takes changes, which are dictionaries with 'op', 'before' and 'after'"
+_OPERATIONS = ('snapshot', 'insert', 'update', 'delete', 'truncate')
+
+
+class Transactions(Operator):
+    """Precedes a sink that takes whole transactions. `terms` are from `transactions` in the `open` frame."""
+
+    only_reads = True
+
+    def __init__(self, context: Context, node: Sink, sink: LineSink, terms: Mapping[str, bool]) -> None:
+        super().__init__(context, node)
+        self.name = f'before {sink.name}'
+        self.sink = sink
+        self.terms = terms
+        self._upstream = context.graph.upstream(node)
+
+    def push(self, side: int, chunk: Chunk) -> None:
+        self.sink.push(side, chunk)
+
+    def notify(self, index: int, notice: Mapping[str, Any]) -> None:
+        """Call this before the records of a batch from input `index` whose notice has `transaction`."""
+        if self.context.inputs[index].source in self._upstream:
+            self.sink.push(0, Chunk(self.signals(notice)))
+
+    def signals(self, notice: Mapping[str, Any]) -> list[Any]:
+        return [END if notice['transaction'] == 'end' else BEGIN]
+
+    def check(self, failure: Failure, operators: Sequence[Operator]) -> None:
+        """Raise if `failure` must not become a dead letter."""
+
+
+class Mirror(Transactions):
+    def check(self, failure: Failure, operators: Sequence[Operator]) -> None:
+        failed = failure.retry and failure.retry[0]
+        if not self.context.is_retried and any(one.name == failed and one.node in self._upstream for one in operators):
+            problem = f'{Place(failure).role} failed on {shown(failure.record)} ({cause_of(failure)})'
+            raise UnsupportedError(f'{problem}, and a mirror leaves out no change') from failure.error
+
+    def signals(self, notice: Mapping[str, Any]) -> list[Any]:
+        if self.node.inputs[0].kind == 'source':
+            self.sink.default_types = dumps(notice['types']) if 'types' in notice else ''
+        is_replaced = notice['transaction'] == 'snapshot' and self.terms['replaces']
+        return [BEGIN, TRUNCATE] if is_replaced else super().signals(notice)
+
+    def push(self, side: int, chunk: Chunk) -> None:
+        results: list[Any] = []
+        picks: list[int] = []
+        failed = []
+        for index, change in enumerate(chunk.values):
+            try:
+                if self.context.is_retried:
+                    raise ValueError('a mirror cannot retry a change, which could replace a later one; use --restart')
+                found = self._of_text(change) if isinstance(change, str) else self._results(change)
+            except ValueError as error:
+                failed.append((index, error, change))
+                continue
+            results += found
+            picks += [index] * len(found)
+        if failed:
+            self.report(chunk, failed, {0: 'apply=True'})
+        if results:
+            self.sink.push(side, chunk.derive(results, lambda: picks, TOGETHER))
+
+    def _of_text(self, line: str) -> list[Any]:
+        """(2)"""
+        if not line.strip():
+            return []
+        change, texts = _members(line)
+        results = self._results(change)
+        if change['op'] not in ('delete', 'truncate'):
+            results[-1] = texts['after']
+            if change.get('unchanged') and self.terms.get('isTable'):  # (3)
+                kept = [item for item in _members(texts['after'])[1].items() if item[0] not in change['unchanged']]
+                results[-1] = '{' + ','.join(f'{dumps(name)}:{text}' for name, text in kept) + '}'
+        return results
+
+    def _results(self, change: Any) -> list[Any]:
+        if not isinstance(change, dict) or change.get('op') not in _OPERATIONS:
+            raise ValueError(f"{_EXPECTED}; change the row in change['after'], and return the change")
+        op = change['op']
+        if op == 'truncate':
+            return [TRUNCATE]
+        if op == 'delete':
+            return [Delete(self._key(change, 'before'))]
+        key = self._key(change, 'after')
+        old = self._key(change, 'before') if op == 'update' and change.get('before') is not None else key
+        return [change['after']] if old is key or text_of(old) == text_of(key) else [Moved(old), change['after']]
+
+    def _key(self, change: Mapping[str, Any], side: str) -> dict[str, Any]:
+        row = change.get(side)
+        names: Sequence[Any] = self.sink.key
+        for name in names:
+            if not isinstance(row, dict) or row.get(name) is None:
+                raise ValueError(
+                    f"the key field '{name}' is missing or null in change['{side}']; keep the key in both 'before' and "
+                    "'after', and name it with key= if a step renames it"
+                )
+        return {name: change[side][name] for name in names}
+
+
+def _members(text: str) -> tuple[dict[str, Any], dict[str, str]]:
+    """The members of a JSON object, as values and as they are written."""
+    values, texts, at = {}, {}, _skip(text, 0, '{')
+    while True:
+        name, at = _decoder.raw_decode(text, at)
+        start = _skip(text, at, ':')
+        values[name], at = _decoder.raw_decode(text, start)
+        texts[name] = text[start:at]
+        if text[at : at + 1] != ',' and text[at:].strip() == '}':
+            return values, texts
+        at = _skip(text, at, ',')
+
+
+def _skip(text: str, at: int, separator: str) -> int:
+    """The index after `separator` and the white space around it."""
+    while text[at : at + 1].isspace():
+        at += 1
+    if text[at : at + 1] != separator:
+        raise ValueError(f'{_EXPECTED}, but this is no JSON object')
+    at += 1
+    while text[at : at + 1].isspace():
+        at += 1
+    return at

@@ -1,0 +1,230 @@
+/** Mirrors through the command line. `npm run soak:mirror` adds kills and Kafka. */
+import test, { type ExecutionContext } from 'ava';
+import { seededRandom } from '../../../src/core/index.ts';
+import { Place, type Running } from '../../e2e/helpers/place.ts';
+import { testUnless } from '../../helpers/skip.ts';
+import { Bank, comparable } from './bank.ts';
+import { PASSWORD, PostgresServer, postgresMissing } from './server.ts';
+
+const server = new PostgresServer();
+
+test.before(() => (postgresMissing === null ? server.start() : undefined));
+test.after.always(() => server.remove());
+
+/** A Python file `job.py`, in which `changes` are those of `table`, and `url(name)` is another table. */
+class Job {
+  readonly place: Place;
+  readonly #t: ExecutionContext;
+  readonly #head: string;
+
+  constructor(t: ExecutionContext, table: string, { follow = true } = {}) {
+    this.#t = t;
+    this.place = new Place(t);
+    const secret = `password.file=${this.place.write('password', PASSWORD)}`;
+    this.#head = `import rainstorm
+def url(name, more=''): return f'${server.directUrl('')}{name}?${secret}{more}'
+changes = rainstorm.changes(url('${table}'), follow=${follow ? 'True' : 'False'})`;
+  }
+
+  start(body: string, ...flags: string[]): Running {
+    this.place.write('job.py', `${this.#head}\n${body}\nrainstorm.run()\n`);
+    const running = this.place.start(['run', 'job.py', ...flags]);
+    this.#t.teardown(() => running.interrupt());
+    return running;
+  }
+
+  async stop(running: Running): Promise<string> {
+    await this.place.done(this.#t, ['stop', 'job']);
+    const { code, stderr } = await running.ended;
+    this.#t.is(code, 0, stderr);
+    return stderr;
+  }
+}
+
+/** Waits in the server until the SQL `condition` holds, because starting psql again and again costs more than the jobs. */
+async function untilHolds(running: Running, condition: string): Promise<void> {
+  const ended = running.ended.then(({ stderr }) => Promise.reject(new Error(stderr)));
+  const waiting = server.sql(`DO $$ BEGIN
+    FOR turn IN 1..1200 LOOP
+      IF ${condition} THEN RETURN; END IF;
+      PERFORM pg_sleep(0.1);
+    END LOOP;
+    RAISE 'the sink has not caught up';
+  END $$`);
+  await Promise.race([waiting, ended]);
+}
+
+function rowsOf(table: string): Promise<string[]> {
+  return server.sql(`SELECT * FROM ${table} ORDER BY 1`);
+}
+
+function definitionOf(table: string): Promise<string[]> {
+  return server.sql(`SELECT attname || ' ' || format_type(atttypid, atttypmod) FROM pg_attribute
+    WHERE attrelid = '${table}'::regclass AND attnum > 0 AND NOT attisdropped
+    UNION SELECT pg_get_constraintdef(oid) FROM pg_constraint WHERE conrelid = '${table}'::regclass AND contype = 'p'
+    ORDER BY 1`);
+}
+
+testUnless(
+  postgresMissing,
+  'mirrors follow every kind of change, and show only whole transactions',
+  async (t) => {
+    const bank = new Bank(server, 'accounts', seededRandom(1));
+    await bank.create();
+    const job = new Job(t, 'accounts');
+    const sinks = [
+      "url('copy')",
+      `url('${bank.checked}')`,
+      "'sqlite:copy.db/accounts'",
+      "'copy.jsonl'",
+    ];
+    const body = sinks.map((sink) => `changes.to(${sink}, apply=True)`).join('\n');
+    let running = job.start(body, '--tasks', '2');
+    const digestOf = (table: string) =>
+      `(SELECT md5(string_agg(jsonb_strip_nulls(to_jsonb(t))::text, '' ORDER BY region, id)) FROM ${table} t)`;
+    const caughtUp = () =>
+      untilHolds(running, `${digestOf(bank.checked)} = ${digestOf('accounts')}`);
+    await caughtUp();
+    await bank.change(30);
+    await bank.addColumn();
+    await caughtUp();
+    running.interrupt();
+    t.regex((await running.ended).stderr, /runs as one task instead of 2, because apply=True/);
+
+    await bank.truncate();
+    await bank.change(30);
+    running = job.start(body, '--tasks', '2');
+    await caughtUp();
+    await bank.addColumn();
+    await caughtUp();
+    await bank.change(10);
+    await caughtUp();
+    t.regex(
+      await job.stop(running),
+      /does not report its default in existing rows, so the table is copied again/,
+    );
+
+    const rows = await bank.sourceRows();
+    t.deepEqual(await bank.exactRows('copy'), await bank.exactRows('accounts'));
+    t.deepEqual(await definitionOf('copy'), await definitionOf('accounts'));
+    t.deepEqual(bank.sqliteRows(job.place.path('copy.db')), rows);
+    t.deepEqual(comparable(job.place.lines('copy.jsonl').map((line) => JSON.parse(line))), rows);
+    await bank.readCommits();
+    t.true(bank.reads > 3);
+    t.deepEqual(bank.violations, []);
+  },
+);
+
+const WITHOUT_BEGIN = `
+from rainstorm.runtime.mirror import Transactions
+Transactions.notify = lambda *_: None`;
+/** One transaction has more results than a batch. */
+const COPIES = `
+@changes.transform
+def copies(change):
+    yield from ({'n': n} for n in range(change['after']['copies']))
+changes.to(url(TARGET))`;
+
+for (const [name, plant, sizes] of [
+  ['a transaction reaches a table that only appends whole', '', ['12000']],
+  ['planted bug: without its marks, a transaction is cut', WITHOUT_BEGIN, null],
+] as const) {
+  testUnless(postgresMissing, name, async (t) => {
+    const table = sizes === null ? 'cut' : 'whole';
+    await server.sql(`CREATE TABLE ${table} (copies int PRIMARY KEY); INSERT INTO ${table} VALUES (1);
+      CREATE TABLE ${table}_copies (n int, xid bigint DEFAULT txid_current())`);
+    const job = new Job(t, table);
+    const running = job.start(`${plant}\nTARGET = '${table}_copies'${COPIES}`);
+    const count = `(SELECT count(*) FROM ${table}_copies)`;
+    await untilHolds(running, `${count} = 1`);
+    await server.sql(`TRUNCATE ${table}_copies; INSERT INTO ${table} VALUES (5000), (7000)`);
+    await untilHolds(running, `${count} = 12000`);
+    await job.stop(running);
+    const commits = await server.sql(`SELECT count(*) FROM ${table}_copies GROUP BY xid`);
+    if (sizes === null) t.true(commits.length > 1);
+    else t.deepEqual(commits, [...sizes]);
+  });
+}
+
+testUnless(
+  postgresMissing,
+  'a change that a step or the table refuses stops a mirror, which then resumes',
+  async (t) => {
+    await server.sql(`CREATE TABLE people (id int PRIMARY KEY, email text, boss int); INSERT INTO people VALUES (1, 'A@x');
+    CREATE TABLE staff (id int PRIMARY KEY, email text CONSTRAINT short CHECK (length(email) < 5),
+      boss int REFERENCES staff ON UPDATE CASCADE ON DELETE CASCADE, badge serial)`);
+    const job = new Job(t, 'people');
+    const body = (email: string) => `
+@changes.transform
+def lower(change):
+    if row := change['after']:
+        row['email'] = ${email}.lower()
+    return change
+changes.to(url('staff'), apply=True)`;
+    const first = job.start(body("row['email']"));
+    await untilHolds(first, 'EXISTS (SELECT FROM staff)');
+    await server.sql("INSERT INTO people VALUES (2, 'B@x', 1), (3, NULL, 2), (4, 'Long@x', 1)");
+    const failed = await first.ended;
+    t.is(failed.code, 1);
+    t.regex(failed.stderr, /lower failed on .*AttributeError.*a mirror leaves out no change/s);
+
+    const fixed = body("(row['email'] or '')");
+    const rejected = await job.start(fixed).ended;
+    t.is(rejected.code, 1);
+    t.regex(
+      rejected.stderr,
+      /cannot apply the change of .*long@x.*violates check constraint "short"/,
+    );
+    t.deepEqual(await rowsOf('staff'), ['1|a@x|NULL|1']);
+
+    // The row keeps its badge and its staff, because its key is updated.
+    await server.sql(`ALTER TABLE staff DROP CONSTRAINT short;
+    UPDATE people SET id = 9 WHERE id = 1; DELETE FROM people WHERE id = 3`);
+    const last = job.start(fixed);
+    await untilHolds(last, 'EXISTS (SELECT FROM staff WHERE id = 9)');
+    t.deepEqual(await server.sql('SELECT id, email, boss, badge = 1 FROM staff ORDER BY id'), [
+      '2|b@x|9|f',
+      '4|long@x|9|f',
+      '9|a@x|NULL|t',
+    ]);
+    await job.stop(last);
+  },
+);
+
+testUnless(
+  postgresMissing,
+  'a mirror deletes rows that it did not write only with consent',
+  async (t) => {
+    await server.sql(`CREATE TABLE items (id int PRIMARY KEY); INSERT INTO items VALUES (1), (2);
+    CREATE TABLE stock (id int PRIMARY KEY); INSERT INTO stock VALUES (7)`);
+    const job = new Job(t, 'items', { follow: false });
+    const body = "changes.to(url('stock'), apply=True)";
+    t.regex((await job.start(body).ended).stderr, /stock is not empty.*--overwrite/);
+    t.is((await job.start("changes.to(url('stock', '&again=append'), apply=True)").ended).code, 0);
+    t.deepEqual(await rowsOf('stock'), ['1', '2', '7']);
+    await server.sql('DELETE FROM items');
+    t.is((await job.start(body).ended).code, 0);
+    t.deepEqual(await rowsOf('stock'), []);
+  },
+);
+
+testUnless(
+  postgresMissing,
+  'a mirror is refused if its key cannot identify the changed rows',
+  async (t) => {
+    await server.sql(`CREATE TABLE keyless (n int); ALTER TABLE keyless REPLICA IDENTITY FULL;
+    CREATE TABLE deferred (id int PRIMARY KEY DEFERRABLE); ALTER TABLE deferred REPLICA IDENTITY FULL;
+    CREATE TABLE users (id int PRIMARY KEY, email text)`);
+    for (const [table, options, problem] of [
+      ['keyless', '', /has no primary key; add one, or name unique columns with key=/],
+      ['deferred', '', /primary key is deferrable/],
+      ['users', ", key='email'", /does not report the old value of the key 'email'/],
+    ] as const) {
+      const { code, stderr } = await new Job(t, table).start(
+        `changes.to('out.jsonl', apply=True${options})`,
+      ).ended;
+      t.is(code, 2);
+      t.regex(stderr, problem);
+    }
+  },
+);

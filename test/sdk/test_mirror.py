@@ -1,0 +1,67 @@
+"""`to(apply=True)` under plain Python. The tests with a database are in test/connectors/postgres."""
+
+from __future__ import annotations
+
+import os
+import subprocess
+import sys
+import tempfile
+import unittest
+
+import rainstorm
+
+CHANGES = """\
+{"op": "snapshot", "before": null, "after": {"id": 9}}
+{"op": "truncate", "before": null, "after": null}
+{"op": "insert", "before": null, "after": {"id": 1, "rate": 0.12345678901234567890123}}
+
+{"after": {"id": 2, "rate": 2}, "op": "insert"}
+{"op": "insert", "before": null, "after": {"id": 3, "rate": 3}}
+{"op": "update", "before": {"id": 2}, "after": {"id": 4, "rate": 2}}
+{"op": "delete", "before": {"id": 3, "rate": 3}, "after": null}
+"""
+
+
+class MirrorTest(unittest.TestCase):
+    def mirror(self, steps: str) -> tuple[str, str | None]:
+        """Standard error, and the file."""
+        with tempfile.TemporaryDirectory() as folder:
+            script = f"import rainstorm\nchanges = rainstorm.changes('in.jsonl')\n{steps}\n"
+            script += "changes.to('out.jsonl', apply=True, key='id')\nrainstorm.run()\n"
+            for name, text in (('in.jsonl', CHANGES), ('job.py', script)):
+                with open(os.path.join(folder, name), 'w') as file:
+                    file.write(text)
+            env = {**os.environ, 'PYTHONPATH': os.path.dirname(os.path.dirname(os.path.abspath(rainstorm.__file__)))}
+            ended = subprocess.run([sys.executable, 'job.py'], cwd=folder, env=env, capture_output=True, text=True)
+            if ended.returncode != 0:
+                return ended.stderr, None
+            with open(os.path.join(folder, 'out.jsonl')) as file:
+                return ended.stderr, file.read()
+
+    def test_rows_pass_unchanged_without_steps(self) -> None:
+        self.assertEqual(self.mirror(''), ('', '{"id": 1, "rate": 0.12345678901234567890123}\n{"id": 4, "rate": 2}\n'))
+
+    def test_a_filter_skips_changes(self) -> None:
+        _, text = self.mirror("changes.filter(lambda change: change['op'] not in ('truncate', 'update', 'delete'))")
+        self.assertEqual([line[7] for line in (text or '').splitlines()], ['1', '2', '3', '9'])
+
+    def test_a_step_that_returns_rows_ends_the_run(self) -> None:
+        error, text = self.mirror("changes.transform(lambda change: change['after'])")
+        self.assertIsNone(text)
+        self.assertIn("change the row in change['after'], and return the change", error)
+        self.assertNotIn('Traceback', error)
+
+    def test_a_key_that_is_dropped_from_the_old_row_ends_the_run(self) -> None:
+        error, text = self.mirror("changes.transform(lambda change: {**change, 'before': {}})")
+        self.assertIsNone(text)
+        self.assertIn("the key field 'id' is missing or null in change['before']", error)
+
+    def test_only_changes_in_their_order_can_be_applied(self) -> None:
+        with self.assertRaisesRegex(ValueError, r'read it with rainstorm.changes\(\)'):
+            rainstorm.jsonl().to('out.jsonl', apply=True)
+        with self.assertRaisesRegex(ValueError, 'union may combine, repeat or reorder'):
+            rainstorm.union(rainstorm.changes('a'), rainstorm.changes('b')).to('out.jsonl', apply=True)
+
+
+if __name__ == '__main__':
+    unittest.main()
