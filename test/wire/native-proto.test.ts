@@ -8,7 +8,7 @@ import { goldenFiles } from '../../native-proto/golden.ts';
 import { assembleGrammar, fieldNamesIn, numberIn, rulesOf } from '../../native-proto/grammar.ts';
 import { isFault } from '../../src/core/index.ts';
 import { decodeRecord } from '../../src/kernels/index.ts';
-import { decodeBlock } from '../../src/tuples/index.ts';
+import { decodeBinaryBlock, decodeBlock } from '../../src/tuples/index.ts';
 import { decodeMessage, encodeMessage, FrameParser } from '../../src/wire/index.ts';
 import { definitions } from '../../src/wire/messages/index.ts';
 import { tmpDir } from '../helpers/tmp-dir.ts';
@@ -92,7 +92,10 @@ test('every payload in golden/refused is refused', (t) => {
 });
 
 test('golden blocks and records are read', (t) => {
-  for (const name of namesIn('blocks')) t.is(decodeBlock(hexOf(name)).count, 2, name);
+  for (const name of namesIn('blocks')) {
+    if (name === 'blocks/binary') t.is(decodeBinaryBlock(hexOf(name)).count, 3);
+    else t.is(decodeBlock(hexOf(name)).count, 2, name);
+  }
   for (const name of namesIn('records')) t.is(decodeRecord(hexOf(name)).outputs.length, 2, name);
 });
 
