@@ -77,14 +77,24 @@ export async function reportRetry(
   const last = entries[entries.length - 1];
   const taken = new Set<string>();
   const failed = new Set<string>();
-  let number = 0;
-  for await (const { id } of readDeadLetters(service.read(deadLettersFileName(job)))) {
+  // A result that is sent again gets a new number, so it is recognized by its sink and its text.
+  const resent = new Map<string, number>();
+  let [number, rejectedAgain] = [0, 0];
+  for await (const letter of readDeadLetters(service.read(deadLettersFileName(job)))) {
+    const { id, stage, value } = letter;
+    const result = stage === 'sink' ? `${id.slice(0, id.lastIndexOf(':'))}\n${value}` : null;
+    const count = resent.get(result ?? '') ?? 0;
     number += 1;
-    if (isRetried([last], number)) taken.add(id);
-    else if (number > last.of) for (const input of lineageOf(id)) failed.add(input);
+    if (isRetried([last], number)) {
+      taken.add(id);
+      if (result !== null) resent.set(result, count + 1);
+    } else if (number > last.of && result !== null && count > 0) {
+      resent.set(result, count - 1);
+      rejectedAgain += 1;
+    } else if (number > last.of) for (const input of lineageOf(id)) failed.add(input);
   }
-  const again = [...taken].filter((id) => failed.has(id)).length;
-  return printOutcome({ service, job, io }, taken.size, again);
+  const again = rejectedAgain + [...taken].filter((id) => failed.has(id)).length;
+  return printOutcome({ service, job, io }, taken.size, again, rejectedAgain);
 }
 
 /** How many of `inputs` have failed in a run that read everything again, there or at an earlier stage. */
@@ -110,11 +120,13 @@ async function printOutcome(
   { service, job, io }: RetryQuestion,
   taken: number,
   again: number,
+  atSinks = 0,
 ): Promise<ExitCode> {
   const inputs = inputsText(taken);
   const says = again === 0 ? `${inputs} succeeded on retry` : `${again} of ${inputs} failed again`;
   await write(io.stderr, `${says}\n`);
-  if (again === 0) return 0;
+  const code = again > 0 && again === taken ? 1 : 0;
+  if (again === atSinks) return code;
   const { stages } = await service.spec(job);
   const written = stages.find(({ protocol, args }) => protocol === 'text' && args.length > 0);
   if (written !== undefined) {
@@ -127,7 +139,7 @@ async function printOutcome(
       'a retry does not apply changes to source options such as `decimal=`; to apply them, use `rainstorm run` with --restart';
     await write(io.stderr, `${says}\n`);
   }
-  return again === taken ? 1 : 0;
+  return code;
 }
 
 /** A tuple and all that it was made from: `in.txt:4-1-0`, `in.txt:4-1`, `in.txt:4`. */

@@ -69,6 +69,9 @@ test('results that the receiver rejects become dead letters once, despite crashe
   t.is(killed.signal, 'SIGKILL');
   await place.run(['dlq', 'retry', 'job']);
   t.deepEqual(idsOf(receiver.lines().slice(97)), [77, 14]);
+  const rejected = await place.run(['dlq', 'retry', 'job']);
+  t.is(rejected.code, 1);
+  t.regex(rejected.stderr, /1 of 1 record failed again\n$/);
   bad.length = 0;
   t.regex(await place.done(t, ['dlq', 'retry', 'job']), /records out +100\b/);
   t.deepEqual(idsOf(receiver.lines().slice(97)), [77, 14, 13]);
