@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { listFiles } from '../../src/connectors/index.ts';
 import { tableFiles } from '../../src/connectors/sets/list-files.ts';
+import type { FileInfo } from '../../src/hydfs/index.ts';
 import { linesOf, Place, same } from '../e2e/helpers/place.ts';
 import { projectRoot } from '../helpers/processes.ts';
 
@@ -271,6 +272,12 @@ test('a folder with only _SUCCESS has no rows, unless it has folders that are no
   t.like(plainPython(place, 'e/*'), { status: 0, stdout: '' });
   const list = (file: string) => listFiles(jobIn(place), { file, pattern: 'auto' }, NO_HYDFS);
   t.deepEqual(await list('e/*'), ['e/_SUCCESS']);
+  const stored = {
+    list: async (prefix: string) => ['e/_SUCCESS'].filter((name) => name.startsWith(prefix)),
+    stat: async () => ({ length: 0 }) as FileInfo,
+  };
+  const source = { file: 'hydfs:e', pattern: 'auto' } as const;
+  t.deepEqual(await listFiles(jobIn(place), source, stored), ['hydfs:e/_SUCCESS']);
   await t.throwsAsync(list('e/*.csv'), { code: 'SOURCE_NO_MATCH' });
   await t.throwsAsync(list('f'), { code: 'SOURCE_FOLDER_EMPTY' });
   t.like(plainPython(place, 'f'), { status: 1 });

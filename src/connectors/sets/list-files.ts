@@ -59,8 +59,9 @@ export async function findFiles(
     const isName = (await fs.list(name)).includes(name);
     if (isPattern(name))
       return isName && pattern === 'auto' ? null : inputs(await storedFiles(file, fs));
-    const inside = isName ? [] : inputs(await storedFiles(`${file}/`, fs));
-    return inside.length === 0 ? null : inside;
+    if (isName) return null;
+    const inside = inputs(await storedFiles(`${file}/`, fs));
+    return inside.length > 0 || (await markerOfEmptyTable(job, file, fs)) !== null ? inside : null;
   }
   const there = await stat(location.path).catch(() => null); // reported by the caller, or when it is opened
   if (there?.isDirectory()) return inputs(await folderFiles(job, file.replace(/\/?$/, '/')));
