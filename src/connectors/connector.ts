@@ -10,7 +10,13 @@
  */
 import type { z } from 'zod';
 import type { Clock, Fault, Logger } from '../core/index.ts';
-import type { FieldTypes, MirroredColumns, SinkSpec, SourceSpec } from '../job/index.ts';
+import type {
+  FieldTypes,
+  JobWarning,
+  MirroredColumns,
+  SinkSpec,
+  SourceSpec,
+} from '../job/index.ts';
 import type { FunctionProcess } from '../operator/index.ts';
 import type { BatchLimits, Destination, DestinationOptions } from './destination.ts';
 import type { Source, SourceOptions, SourcePosition } from './source.ts';
@@ -59,6 +65,8 @@ export interface ConnectorContext<Options, Spec> extends Endpoint<Options, Spec>
   readonly signal: AbortSignal;
   /** Shows why a running task is waiting; null: it no longer is. `retrying` and `throttle` call it. */
   readonly waitsFor?: ((reason: Fault | null) => void) | undefined;
+  /** Shows a warning to the user, once for each topic. Only a running sink has it. */
+  readonly warn?: ((warning: JobWarning) => Promise<void>) | undefined;
   /** Starts the Python file that declares this source or sink. Only tasks can do that. */
   readonly startScript?: (() => Promise<FunctionProcess>) | undefined;
 }

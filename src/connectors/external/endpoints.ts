@@ -6,6 +6,7 @@ import {
   isPipe,
   type JobPlan,
   type JobSink,
+  type JobWarning,
   type SinkSpec,
   type SourceSpec,
   sinkSpecs,
@@ -31,6 +32,8 @@ export interface ConnectorHost {
   readonly log: Logger;
   /** Only in a running task. */
   readonly waitsFor?: ((reason: Fault | null) => void) | undefined;
+  /** Only in a running sink. */
+  readonly warn?: (warning: JobWarning) => Promise<void>;
   /** Starts the Python file of a stage. */
   readonly startScript?: ((stage: number) => Promise<FunctionProcess>) | undefined;
 }
@@ -142,7 +145,7 @@ function bind<Side extends SourceConnector | SinkConnector, Spec extends SourceS
   const endpoint = { url: spec.file, options: side.options.parse(options), spec };
   return {
     ...{ side, endpoint, id },
-    context: ({ env, clock, log, waitsFor, startScript }, signal) => {
+    context: ({ env, clock, log, waitsFor, warn, startScript }, signal) => {
       const isOnCluster = names === 'hydfs';
       const host = {
         env,
@@ -150,6 +153,7 @@ function bind<Side extends SourceConnector | SinkConnector, Spec extends SourceS
         log,
         signal,
         waitsFor,
+        warn,
         startScript: startScript && (() => startScript(stage)),
       };
       return { ...endpoint, ...host, id, jobName, isOnCluster, baseDir, checked };

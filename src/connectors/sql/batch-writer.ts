@@ -24,6 +24,8 @@ interface IndexedRow {
 type Group = readonly IndexedRow[];
 
 export class BatchWriter {
+  /** Names that the caller wants to find. Each is removed when a record has that field. */
+  readonly unseen = new Set<string>();
   readonly #table: SqlTable;
   readonly #batch: DeliveryBatch;
   readonly #rules: RowRules;
@@ -98,6 +100,7 @@ export class BatchWriter {
     const { reader, keys } = this.#rules;
     const { block } = this.#batch;
     const row = reader.read(block?.at(index) ?? this.#batch.records[index], block?.typesAt(index));
+    if (this.unseen.size > 0) for (const name of row.keys()) this.unseen.delete(name);
     if (row.size === 0) throw new RowRejected('the record has no fields to write');
     for (const key of keys) {
       const kind = row.get(key)?.kind ?? 'null';

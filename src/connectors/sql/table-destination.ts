@@ -118,7 +118,9 @@ class TableDestination implements Destination {
 
   async #append(batch: DeliveryBatch): Promise<readonly Rejection[]> {
     const table = this.#table;
-    const rejections = await (await this.#begin(batch)).write();
+    const writer = await this.#begin(batch);
+    if (!table.exists) for (const name of this.#context.spec.columns) writer.unseen.add(name);
+    const rejections = await writer.write();
     if (rejections.length > 0) {
       const references = await table.selfReferences();
       await table.query('ROLLBACK');
@@ -126,6 +128,7 @@ class TableDestination implements Destination {
       const found = references.length > 0 ? await this.#search(batch, 'immediate') : [];
       return found.length > 0 ? found : rejections;
     }
+    if (table.exists) for (const name of writer.unseen) await this.#warnOfUnseen(name);
     try {
       await table.commit();
     } catch (error) {
@@ -135,6 +138,12 @@ class TableDestination implements Destination {
     }
     if (table.exists && !this.#memory.facts?.hasTable) await this.#memory.add({ hasTable: true });
     return [];
+  }
+
+  async #warnOfUnseen(column: string): Promise<void> {
+    const { id, url, warn } = this.#context;
+    const message = `${url} is created without the column '${column}', because no result so far has that field; check its name in \`columns\``;
+    await warn?.({ topic: `${id} column ${column}`, message });
   }
 
   /** The rows that violate such a constraint even after their parents have been written. Commits nothing. */

@@ -20,6 +20,7 @@ import {
   isPipe,
   isUpsert,
   type JobSink,
+  type JobWarning,
   outputFileName,
   readRetries,
   retriesFileName,
@@ -29,6 +30,7 @@ import {
 } from '../../job/index.ts';
 import type { PortEvents } from '../channels/output-port.ts';
 import { scriptStarter } from '../tasks/start-script.ts';
+import { storeWarnings } from '../tasks/store-warnings.ts';
 import type { TaskContext } from '../tasks/task-context.ts';
 import { Delivery } from './delivery.ts';
 import { DeliveryLog, readDelivery } from './delivery-log.ts';
@@ -51,6 +53,8 @@ export class ExternalSink {
   readonly #stop = new AbortController();
   readonly #work: Promise<void>[] = [];
   /** These three are null in all but the first task. */
+  /** Commands look for new warnings when this count changes. */
+  warnings = 0;
   #log: DeliveryLog | null = null;
   #delivery: Delivery | null = null;
   #delivered: Promise<void> | null = null;
@@ -115,11 +119,15 @@ export class ExternalSink {
     const { epoch } = attempt;
     const env = services.environmentOf?.(attempt.job) ?? processEnvironment();
     this.#log = await DeliveryLog.open(fs, this.#output, epoch);
+    const warn = async (warning: JobWarning): Promise<void> => {
+      await storeWarnings(fs, attempt.job, [warning]);
+      this.warnings += 1;
+    };
     this.#delivery = new Delivery({
       ...{ output: this.#output, bound, limits: this.#limits, epoch, deliveryLog: this.#log },
       ...{
         fs,
-        host: { env, clock, log, waitsFor, startScript: scriptStarter(this.#context) },
+        host: { env, clock, log, waitsFor, warn, startScript: scriptStarter(this.#context) },
         signal: this.#stop.signal,
       },
     });

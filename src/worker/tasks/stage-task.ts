@@ -114,9 +114,12 @@ export class StageTask implements Task {
     if (phase.kind === 'finished') return phase.counts;
     if (live === null) return this.#countsAtFailure ?? countsFrom(noCounts);
     const { inbox, outputs, operator, slots } = live;
+    const own: TaskCounts & { readonly warnings?: number } = countsFrom(outputs.strategy.counts);
+    const warnings = (own.warnings ?? 0) + (this.#external?.warnings ?? 0);
     return {
-      ...countsFrom(outputs.strategy.counts),
+      ...own,
       ...this.#external?.counts,
+      ...(warnings > 0 && { warnings }),
       duplicates: inbox.duplicates,
       resent: outputs.ports.reduce((sum, port) => sum + port.resent, 0),
       restarts: operator?.restarts ?? 0,

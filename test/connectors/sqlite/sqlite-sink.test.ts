@@ -122,10 +122,13 @@ trips.run()
     'job.yaml',
     `sources: [{ file: trips.jsonl }]
 stages: [{ name: copy, type: transform, run: identity }]
-sink: { url: 'sqlite:out.db/job_file', columns: [km, trip] }
+sink: { url: 'sqlite:out.db/job_file', columns: [km, trip, drivr] }
 `,
   );
-  await place.done(t, ['run', file]);
+  const said = await place.done(t, ['run', file]);
+  t.deepEqual(said.match(/created without the column '\w+'/g), [
+    "created without the column 'drivr'",
+  ]);
   for (const table of ['declared', 'in_url', 'flag', 'job_file']) {
     t.deepEqual(await sqlite(place.path('out.db'), `SELECT * FROM ${table}`), ['12|7']);
   }
