@@ -4,18 +4,17 @@
  */
 import test from 'ava';
 import { command } from '../cli/helpers.ts';
-import { checkInterruption, checkResults, unpack } from '../fixtures/format-2/checks.ts';
-import { CLUSTER, CLUSTER_JOBS, folderOf, nodeArguments } from '../fixtures/format-2/contents.ts';
-import { reserve } from '../fixtures/format-2/reserve.ts';
+import { checkInterruption, checkResults } from '../fixtures/format-2/checks.ts';
+import { ARCHIVES, CLUSTER, CLUSTER_JOBS, nodeArguments } from '../fixtures/format-2/contents.ts';
 import { startRainstorm } from '../helpers/processes.ts';
 
 const LONG_MS = 280_000;
 
 test('a cluster of format 2 resumes its Python jobs to their exact results', async (t) => {
   t.timeout(2 * LONG_MS);
-  t.teardown(await reserve('cluster'));
-  const ids = unpack('cluster');
-  const cwd = folderOf('cluster');
+  t.teardown(await ARCHIVES.cluster.reserve());
+  const ids = ARCHIVES.cluster.extract();
+  const cwd = ARCHIVES.cluster.folder;
   for (const name of CLUSTER_JOBS) checkInterruption(t, cwd, name, ids[name]);
   const nodes = CLUSTER.map((_, i) =>
     startRainstorm(t, nodeArguments(i), { cwd, deadlineMs: LONG_MS }),

@@ -3,9 +3,8 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
 import { command } from '../cli/helpers.ts';
-import { checkInterruption, checkResults, unpack } from '../fixtures/format-2/checks.ts';
-import { folderOf, JOBS, runArguments } from '../fixtures/format-2/contents.ts';
-import { reserve } from '../fixtures/format-2/reserve.ts';
+import { checkInterruption, checkResults } from '../fixtures/format-2/checks.ts';
+import { ARCHIVES, JOBS, runArguments } from '../fixtures/format-2/contents.ts';
 import { rainstorm } from '../helpers/processes.ts';
 import { Place } from './helpers/place.ts';
 
@@ -18,14 +17,14 @@ const IN_A_PROCESS = ['totals', 'sliding-moving', 'csv-command'];
 let ids: Record<string, string> = {};
 let release = (): void => undefined;
 test.before(async () => {
-  release = await reserve('local');
-  ids = unpack('local');
+  release = await ARCHIVES.local.reserve();
+  ids = ARCHIVES.local.extract();
 });
 test.after.always(() => release());
 
 for (const name of Object.keys(JOBS)) {
   test.serial(`the interrupted job ${name} of format 2 resumes to its exact result`, async (t) => {
-    const cwd = join(folderOf('local'), name);
+    const cwd = join(ARCHIVES.local.folder, name);
     const path = join(cwd, `${name}.out`);
     checkInterruption(t, cwd, name, ids[name]);
     const before = existsSync(path) ? readFileSync(path, 'utf8') : '';

@@ -1,0 +1,32 @@
+/**
+ * Three nodes of the release with data format 3 were killed while they ran several Python graphs, one
+ * of them in a state move. Restarted with this program, they finish every job with exact results.
+ */
+import test from 'ava';
+import { command } from '../cli/helpers.ts';
+import { checkFinished, checkRecords, recordsIn } from '../fixtures/format-3/checks.ts';
+import { ARCHIVES, CLUSTER, CLUSTER_JOBS, nodeArguments } from '../fixtures/format-3/contents.ts';
+import { startRainstorm } from '../helpers/processes.ts';
+
+const LONG_MS = 280_000;
+
+test('a cluster of format 3 resumes its Python graphs to their exact results', async (t) => {
+  t.timeout(2 * LONG_MS);
+  t.teardown(await ARCHIVES.cluster.reserve());
+  const ids = ARCHIVES.cluster.extract();
+  const dir = ARCHIVES.cluster.folder;
+  const nodes = CLUSTER.map((_, i) =>
+    startRainstorm(t, nodeArguments(i), { cwd: dir, deadlineMs: LONG_MS }),
+  );
+  await Promise.all(nodes.map((node) => node.untilStderr(/listening on/)));
+  const ask = async (...args: string[]): Promise<string> => {
+    const { code, stdout, stderr } = await command(dir, [...args, '--data', 'node-0']);
+    t.is(code, 0, `${args.join(' ')}: ${stderr}${stdout}`);
+    return stdout;
+  };
+  for (const name of CLUSTER_JOBS) {
+    await ask('attach', name, '--quiet');
+    await checkFinished(t, { name, id: ids[name], dir, ask });
+    checkRecords(t, name, recordsIn(name, await ask('fs', 'cat', `${name}.out`)));
+  }
+});
