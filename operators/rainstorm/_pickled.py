@@ -1,7 +1,7 @@
 """States and records as bytes, for other processes of the same file.
 
 `pickle` finds functions by their names, so it refuses the one in `defaultdict(lambda: 0)`. Such functions travel as
-their code (`state/functions.py`); nothing else pays for that.
+their code (`_function_code.py`); nothing else pays for that.
 """
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ class Pickler(pickle.Pickler):
     def reducer_override(self, value: Any) -> Any:
         if type(value) is not FunctionType or '<' not in value.__qualname__:
             return NotImplemented
-        from .state.functions import dump_code
+        from ._function_code import dump_code
 
         code = dump_code(value.__module__, value.__code__)
         cells = [cell.cell_contents for cell in value.__closure__ or ()]
@@ -40,7 +40,7 @@ class Pickler(pickle.Pickler):
 def function_of(module: str, code: bytes, defaults: tuple[Any, ...] | None, cells: list[Any]) -> FunctionType:
     from importlib import import_module
 
-    from .state.functions import load_code
+    from ._function_code import load_code
 
     names = import_module(module).__dict__
     function = FunctionType(load_code(module, code), names, None, defaults, tuple(map(CellType, cells)))

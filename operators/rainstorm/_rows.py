@@ -57,7 +57,7 @@ def row_type(names: tuple[str, ...]) -> type[Row]:
         if is_attribute(name):
             members[name] = vars(plain)[f'f{place}']
     if 'keys' in names:
-        from .formats.hidden_field import HiddenField
+        from ._hidden_field import HiddenField
 
         members['keys'] = property(lambda row: HiddenField(Row.keys.__get__(row)))
     return type('Row', (Row,), members)

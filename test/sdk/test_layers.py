@@ -1,4 +1,4 @@
-"""The subpackages form layers, and no modules import each other in a cycle."""
+"""The modules form layers, and no modules import each other in a cycle."""
 
 import ast
 import unittest
@@ -7,17 +7,26 @@ from importlib.util import resolve_name
 from pathlib import Path
 
 PACKAGE = Path(__file__).resolve().parent.parent.parent / 'operators/rainstorm'
-# A subpackage imports only those before it.
-LAYERS = ['formats', 'state', 'variables', 'graph', 'runtime', 'old_formats', 'hosts', 'spark', 'api']
+# The subpackages and the modules of the top folder. Each imports only those before it.
+LAYERS = """
+    _bytecode _callables _classes _code_cache _decimals _encoding _errors _function_code _log _pieces _syntax
+    _batch _call_frames _hidden_field _inlined _json_lines _json_values _pickled _rows _unfinished _warnings
+    _changes formats _quotes _dialect _table _files _results _time
+    state _slots _steps _loop _report variables _memory
+    graph agg runtime old_formats hosts _connection spark api __init__
+""".split()
 
 
-def imports_of(node):
-    """The relative imports that run, including those inside functions."""
+def imports_of(node, package):
+    """The modules of the package that a module imports when it runs, including those inside functions."""
     for child in ast.iter_child_nodes(node):
         if isinstance(child, ast.ImportFrom) and child.level:
-            yield '.' * child.level + (child.module or '')
+            module = resolve_name('.' * child.level + (child.module or ''), package)
+            for name in (f'{module}.{alias.name}' for alias in child.names):
+                path = PACKAGE.parent.joinpath(*name.split('.'))
+                yield name if path.is_dir() or path.with_suffix('.py').exists() else module
         elif not (isinstance(child, ast.If) and ast.unparse(child.test) == 'TYPE_CHECKING'):
-            yield from imports_of(child)
+            yield from imports_of(child, package)
 
 
 def import_graph():
@@ -25,21 +34,27 @@ def import_graph():
     for path in PACKAGE.rglob('*.py'):
         parts = path.relative_to(PACKAGE.parent).with_suffix('').parts
         name = '.'.join(parts).removesuffix('.__init__')
-        found = {resolve_name(one, '.'.join(parts[:-1])) for one in imports_of(ast.parse(path.read_text('utf-8')))}
+        found = set(imports_of(ast.parse(path.read_text('utf-8')), '.'.join(parts[:-1])))
         graph[name] = found - {name}
     return graph
+
+
+def top_of(name):
+    return [*name.split('.'), '__init__'][1]
 
 
 class Layers(unittest.TestCase):
     def test_there_is_no_import_cycle(self):
         self.assertGreater(len(list(TopologicalSorter(import_graph()).static_order())), 50)
 
-    def test_a_subpackage_imports_only_lower_ones(self):
-        def layer(name):
-            top = [*name.split('.'), ''][1]
-            return LAYERS.index(top) if top in LAYERS else None
+    def test_every_module_has_a_layer(self):
+        self.assertEqual({top_of(name) for name in import_graph()}, set(LAYERS))
 
-        edges = [(a, b) for a, found in import_graph().items() for b in found if None not in (layer(a), layer(b))]
+    def test_a_module_imports_no_higher_layer(self):
+        def layer(name):
+            return LAYERS.index(top_of(name))
+
+        edges = [(a, b) for a, found in import_graph().items() for b in found]
         self.assertGreater(len(edges), 50)
         self.assertEqual([(a, b) for a, b in edges if layer(a) < layer(b)], [])
 

@@ -23,7 +23,7 @@ LAMBDAS = """
 import marshal, math, pickle, sys
 from collections import defaultdict
 from rainstorm import _pickled
-from rainstorm.state import functions
+from rainstorm import _function_code as functions
 
 def scaled(by):
     def start():

@@ -35,7 +35,7 @@ def _unless_hiding(name: str, method: Callable[..., Any]) -> property:
     def read(record: Record) -> Any:
         if name not in record:
             return bind(record)
-        from .hidden_field import HiddenField
+        from .._hidden_field import HiddenField
 
         return HiddenField(bind(record))
 

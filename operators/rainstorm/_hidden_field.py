@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import sys
 
-from .._errors import UnsupportedError
+from ._errors import UnsupportedError
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
