@@ -1,6 +1,5 @@
 /**
- * `npm run soak:live-files -- [ROUNDS [SEED]]`: followed jobs write HyDFS files of every kind on three nodes, while the
- * leader is killed or paused. After each round the files must become exact without a `stop`.
+ * See `scripts/soak-live-files.mjs`. After each change of the leader, the files must become exact without a `stop`.
  */
 import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
@@ -80,6 +79,38 @@ async function whenExact(): Promise<void> {
   });
 }
 
+/** A job that appends to a CSV file is restored from a savepoint, and then gets a field that the header lacks. */
+async function restoreAndFail(): Promise<void> {
+  const add = (line: string) => done('fs', 'append', 'few.jsonl', local('line', `${line}\n`));
+  const whenFileIs = (text: string) =>
+    until(async () => (await done('fs', 'cat', 'few.csv')) === text, {
+      what: JSON.stringify(text),
+      deadlineMs: LONG_MS,
+    });
+  await done('fs', 'create', 'few.jsonl', local('line', '{"a":1}\n'));
+  await done('fs', 'create', 'few.csv', local('line', 'a\n0\n'));
+  local('copy.py', 'import rainstorm\ns = rainstorm.jsonl()\ns.transform(dict)\ns.run()\n');
+  const spec = {
+    sources: [{ file: 'few.jsonl', follow: true }],
+    stages: [{ name: 'copy', type: 'transform', run: './copy.py' }],
+    sink: { file: 'few.csv', format: 'csv', again: 'append' },
+  };
+  const [job, savepoint] = [local('few.yaml', JSON.stringify(spec)), join(cluster.dir, 'saved')];
+  await done('run', job, '--detach');
+  await whenFileIs('a\n0\n1\n');
+  await done('savepoint', 'few', savepoint);
+  await add('{"a":2}');
+  await whenFileIs('a\n0\n1\n2\n');
+  await done('stop', 'few', '--now');
+  await add('{"a":3}');
+  await done('run', job, '--from', savepoint, '--detach');
+  await whenFileIs('a\n0\n1\n2\n3\n');
+  await add('{"a":4,"b":5}');
+  await assert.rejects(done('attach', 'few', '--quiet'), /a result has the field 'b'/);
+  await whenFileIs('a\n0\n1\n2\n3\n');
+  console.log('a restored job repeats no row, and a field that does not fit fails it');
+}
+
 try {
   await cluster.grow(3);
   await cluster.voters(3);
@@ -113,6 +144,7 @@ try {
   for (const job of ['stream', 'append']) await done('stop', job);
   await checkFiles();
   console.log(`${records.length} records are exact in 4 files, also after --restart and stop`);
+  await restoreAndFail();
 } finally {
   await cluster.close();
 }
