@@ -22,6 +22,7 @@ if TYPE_CHECKING:
 
 _TOKEN = re.compile(r'\w+|"(?:[^"\\]|\\.)*"|\S', re.ASCII)
 _IDENTIFIER = re.compile(r'\w+', re.ASCII)
+_DEFAULTS: dict[str, list[Any]] = {'decimal': [None, None], 'duration': [None], 'binary': ['base64']}
 
 
 def parse_type(text: str) -> DataType:
@@ -38,8 +39,7 @@ def _read(tokens: list[str]) -> DataType:
                 arguments.append(_read_argument(kind, tokens))
     if kind == 'struct':
         return kind, dict(arguments)
-    defaults: dict[str, list[Any]] = {'decimal': [None, None], 'duration': [None], 'binary': ['base64']}
-    return (kind, *(arguments or defaults.get(kind, ())))
+    return (kind, *(arguments or _DEFAULTS.get(kind, [])))
 
 
 def _read_argument(kind: str, tokens: list[str]) -> Any:

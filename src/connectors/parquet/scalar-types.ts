@@ -51,8 +51,8 @@ const SCALARS: Partial<Record<DataType['kind'], Scalar>> = {
   },
   boolean: {
     element: { type: 'BOOLEAN' },
-    isNatural: ({ kind }) => kind === 'boolean',
-    convert: ({ text }) => (/^(?:true|false)$/i.test(text) ? text.length === 4 : undefined),
+    isNatural: ({ kind, type }) => kind === 'boolean' || type?.kind === 'boolean',
+    convert: ({ text }) => (/^(?:true|false|0|1)$/i.test(text) ? /^[t1]/i.test(text) : undefined),
   },
   int8: smallInteger(8),
   int16: smallInteger(16),

@@ -52,7 +52,7 @@ function columnInput(column: TableColumn, isOwn: boolean): (field: Field) => str
 function wouldConvert(field: Field, typeName: string, created: DataType | null): boolean {
   const { kind, text } = field;
   if (created !== null) return !fits(field, created);
-  if (typeName === 'bool') return kind !== 'boolean';
+  if (typeName === 'bool') return kind !== 'boolean' && field.type?.kind !== 'boolean';
   if (typeName !== 'numeric' || kind === 'number' || JSON_NUMBER.test(text)) return false;
   return field.type === undefined || !NOT_FINITE.test(text);
 }

@@ -1,7 +1,8 @@
 /** Turns parsed JSON (`exact-json.ts`) into Avro's binary encoding. */
 import { BadData, fromBase64, within } from '../kafka/bad-data.ts';
 import { type Field, innerTyping, type Typing, typed } from '../types/row.ts';
-import { bytesIn, doubleOf, intervalBytes } from '../types/values.ts';
+import { bytesIn, doubleOf, floatOf, intervalBytes } from '../types/values.ts';
+import { ambiguous, namedBranch, rankedBranches } from './avro-branches.ts';
 import type { AvroField, AvroType } from './avro-types.ts';
 import { checkDepth } from './data-schema.ts';
 import { Digits, isObject, type Members } from './exact-json.ts';
@@ -89,19 +90,6 @@ function fixedBytes({ annotation }: AvroType, field: Field): Buffer | undefined 
   throw new BadData("Avro's duration holds only whole milliseconds, and nothing negative");
 }
 
-/** Whether the schema's type is the one for a value of this kind, and not just one that takes its JSON. */
-function isNative({ kind, annotation }: AvroType, field: Field): boolean {
-  const logical = annotation?.logicalType.replace(/-[a-z]+$/, '');
-  const type = field.type?.kind.replace('_ns', '');
-  if (type === 'binary') return logical === undefined && (kind === 'bytes' || kind === 'fixed');
-  const names: Record<string, string> = {
-    timestamp: 'local-timestamp',
-    timestamptz: 'timestamp',
-    interval: 'duration',
-  };
-  return type !== undefined && logical === (names[type] ?? type);
-}
-
 function writeRecord(
   parts: Buffer[],
   fields: readonly AvroField[],
@@ -124,37 +112,35 @@ function writeRecord(
   }
 }
 
-/** Takes the first branch that the value fits, and prefers one of the value's own type. An empty CSV cell may be null. */
-function writeUnion(
-  parts: Buffer[],
-  branches: readonly AvroType[],
-  json: unknown,
-  place: Place,
-): void {
-  const start = parts.length;
+/** Takes the best branch that the value fits (`avro-branches.ts`). An empty CSV cell may be null. */
+function writeUnion(parts: Buffer[], branches: readonly AvroType[], json: unknown, place: Place): void {
   const problems: string[] = [];
-  const field = typedField(json, place.typing);
-  const order = [...branches.entries()];
-  if (field) order.sort(([, a], [, b]) => Number(isNative(b, field)) - Number(isNative(a, field)));
-  for (const [index, branch] of order) {
-    if (branch.kind === 'null' && json !== null) continue;
-    if (branch.kind !== 'null' && json === null) {
-      problems.push(expected(branch).message);
-      continue;
-    }
+  const attempt = (index: number, value: unknown): Buffer[] | null => {
+    const written = [long(index)];
     try {
-      parts.push(long(index));
-      write(parts, branch, json, place);
-      return;
+      write(written, branches[index], value, place);
+      return written;
     } catch (error) {
       if (!(error instanceof BadData)) throw error;
       problems.push(error.message);
-      parts.length = start;
+      return null;
     }
+  };
+  const nullAt = branches.findIndex(({ kind }) => kind === 'null');
+  let found = json === null && nullAt >= 0 ? [long(nullAt)] : null;
+  const ranked = found ? [] : rankedBranches(branches, json, typedField(json, place.typing));
+  for (const { index, rivals } of ranked) {
+    found = attempt(index, json);
+    if (found === null) continue;
+    const rival = place.isDefault ? undefined : rivals.find((other) => attempt(other, json));
+    if (rival !== undefined) throw ambiguous(branches[index], branches[rival]);
+    break;
   }
-  const nullAt = json === '' ? branches.findIndex(({ kind }) => kind === 'null') : -1;
-  if (nullAt >= 0) parts.push(long(nullAt));
-  else throw new BadData(problems.join(', or ') || 'expected null');
+  const named = found ? null : namedBranch(branches, json);
+  if (named !== null) found = attempt(named.index, named.value);
+  if (found === null && json === '' && nullAt >= 0) found = [long(nullAt)];
+  if (found === null) throw new BadData(problems.join(', or ') || 'expected null');
+  for (const part of found) parts.push(part);
 }
 
 /** Null if the value has another type. */
@@ -173,12 +159,8 @@ function scalar(type: AvroType, json: unknown, { isDefault, typing }: Place): Bu
     }
     case 'float':
     case 'double': {
-      const isTypedNumber = /^(?:decimal|double|float)$/.test(field?.type?.kind ?? '');
-      if (field && isTypedNumber && field.kind === 'string' && doubleOf(field) === undefined)
-        return null;
-      if (!(json instanceof Digits || isTypedNumber || (isDefault && NOT_FINITE.includes(json))))
-        return null;
-      const value = Number(json instanceof Digits ? json.text : json);
+      const value = isDefault ? defaultFloat(json) : floatIn(type.kind, json, field);
+      if (value === null) return null;
       const bytes = Buffer.allocUnsafe(type.kind === 'float' ? 4 : 8);
       if (type.kind === 'float') bytes.writeFloatLE(value);
       else bytes.writeDoubleLE(value);
@@ -202,6 +184,23 @@ function scalar(type: AvroType, json: unknown, { isDefault, typing }: Place): Bu
     default:
       return null;
   }
+}
+
+function defaultFloat(json: unknown): number | null {
+  if (json instanceof Digits) return Number(json.text);
+  return NOT_FINITE.includes(json) ? Number(json) : null;
+}
+
+/** Only a double with a fraction, which is approximate already, is narrowed to a `float`. @throws BadData */
+function floatIn(kind: 'float' | 'double', json: unknown, field: Field | null): number | null {
+  const isTypedNumber = /^(?:decimal|double|float)$/.test(field?.type?.kind ?? '');
+  const number: Field | null = isTypedNumber ? field : json instanceof Digits ? { kind: 'number', text: json.text } : null;
+  if (number === null) return null;
+  const double = doubleOf(number);
+  const isApproximate = /[.e]/i.test(number.text) && number.type?.kind !== 'decimal' && Number.isFinite(Math.fround(double ?? 0));
+  const value = kind === 'double' || isApproximate ? double : floatOf(number);
+  if (value === undefined) throw new BadData(`${kind} would round ${number.text}`);
+  return value;
 }
 
 function integerOf({ logical }: AvroType, json: unknown): bigint | null {
