@@ -4,9 +4,9 @@ export const NANOS_PER_DAY = 86_400_000_000_000n;
 const MS_PER_DAY = 86_400_000;
 /** The Gregorian calendar repeats every 400 years, which extends the range of `Date`. */
 const DAYS_PER_ERA = 146_097;
-const DATE = /^(\d{4})-(\d\d)-(\d\d)$/;
+const DATE = /^(?:\d{4}|[+-]\d{6})-\d\d-\d\d$/;
 const TIME = /^([01]\d|2[0-3]):([0-5]\d):([0-5]\d)(?:\.(\d{1,9}))?$/;
-const TIMESTAMP = /^(.{10})[T ]([\d:.]{8,18})(Z|[+-](?:[01]\d|2[0-3]):[0-5]\d)?$/;
+const TIMESTAMP = /^(.{10}|.{13})[T ]([\d:.]{8,18})(Z|[+-](?:[01]\d|2[0-3])(?::[0-5]\d){1,2})?$/;
 
 /** Neighbouring rows usually have the same day. */
 let formatted = { days: 0, text: '1970-01-01' };
@@ -64,7 +64,7 @@ export function parseTime(text: string): number | null {
 export interface Timestamp {
   /** Since 1970; in UTC if there is an offset. */
   readonly nanos: bigint;
-  /** Minutes east of UTC; null for a local time. */
+  /** Seconds east of UTC; null for a local time. */
   readonly offset: number | null;
 }
 
@@ -73,14 +73,14 @@ export function parseTimestamp(text: string): Timestamp | null {
   if (match === null) return null;
   const [days, time] = [parseDate(match[1]), parseTime(match[2])];
   if (days === null || time === null) return null;
-  const offset = match[3] === undefined ? null : minutesOf(match[3]);
-  return { nanos: BigInt(days) * NANOS_PER_DAY + BigInt(time - (offset ?? 0) * 60e9), offset };
+  const offset = match[3] === undefined ? null : secondsOf(match[3]);
+  return { nanos: BigInt(days) * NANOS_PER_DAY + BigInt(time - (offset ?? 0) * 1e9), offset };
 }
 
-function minutesOf(zone: string): number {
+function secondsOf(zone: string): number {
   if (zone === 'Z') return 0;
-  const minutes = Number(zone.slice(1, 3)) * 60 + Number(zone.slice(4));
-  return zone[0] === '-' ? -minutes : minutes;
+  const [hours, minutes, seconds = 0] = zone.slice(1).split(':').map(Number);
+  return (zone[0] === '-' ? -1 : 1) * (hours * 3600 + minutes * 60 + seconds);
 }
 
 function pad(value: number, digits: number): string {

@@ -58,17 +58,10 @@ const SCALARS: Partial<Record<DataType['kind'], Scalar>> = {
   int16: smallInteger(16),
   int32: smallInteger(32),
   int64: number({ type: 'INT64' }, ({ text }) => signed(64, integerOf(text))),
-  uint64: number(
-    {
-      type: 'INT64',
-      converted_type: 'UINT_64',
-      logical_type: { type: 'INTEGER', bitWidth: 64, isSigned: false },
-    },
-    ({ text }) => {
-      const value = integerOf(text);
-      return value !== undefined && BigInt.asUintN(64, value) === value ? value : undefined;
-    },
-  ),
+  uint64: number({ type: 'INT64', converted_type: 'UINT_64' }, ({ text }) => {
+    const value = integerOf(text);
+    return value !== undefined && BigInt.asUintN(64, value) === value ? value : undefined;
+  }),
   float: number({ type: 'FLOAT' }, floatOf),
   double: number({ type: 'DOUBLE' }, doubleOf),
   date: {
@@ -117,12 +110,10 @@ function number(element: Scalar['element'], convert: Scalar['convert']): Scalar 
   return { element, isNatural: isNumber, convert };
 }
 
+/** Integers have only the older kind of annotation, because the library writes an invalid footer for the newer one. */
 function smallInteger(bitWidth: number): Scalar {
-  const annotation = {
-    converted_type: bitWidth === 8 ? 'INT_8' : 'INT_16',
-    logical_type: { type: 'INTEGER', bitWidth, isSigned: true },
-  } as const;
-  return number({ type: 'INT32', ...(bitWidth < 32 && annotation) }, ({ text }) => {
+  const converted_type = bitWidth === 8 ? 'INT_8' : 'INT_16';
+  return number({ type: 'INT32', ...(bitWidth < 32 && { converted_type }) }, ({ text }) => {
     const value = signed(bitWidth, integerOf(text));
     return value === undefined ? undefined : Number(value);
   });

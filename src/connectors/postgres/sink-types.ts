@@ -102,7 +102,8 @@ export function fits(field: Field, type: DataType): boolean {
   const { kind } = field;
   if (kind === 'null') return true;
   if (type.kind === 'binary') return bytesIn(field) !== undefined;
-  if (isEmptyCell(field) || (type.kind === 'boolean' && field.type?.kind === 'boolean')) return true;
+  if (isEmptyCell(field) || (type.kind === 'boolean' && field.type?.kind === 'boolean'))
+    return true;
   if (isNumberType(type)) return isNumberOrEmpty(field) && holdsNumber(field, type);
   if (type.kind === 'duration' || type.kind === 'interval') {
     const isDuration = kind !== 'string' || hasForm(field, type);

@@ -17,7 +17,11 @@ const LOGICAL_NAMES: Readonly<Record<string, string>> = {
 };
 
 /** The branches other than null, best first. @param field the value, if it is a scalar with a type */
-export function rankedBranches(branches: readonly AvroType[], json: unknown, field: Field | null): Branch[] {
+export function rankedBranches(
+  branches: readonly AvroType[],
+  json: unknown,
+  field: Field | null,
+): Branch[] {
   const ranked = branches
     .map((type, index) => ({ type, index, rank: rankOf(type, json, field) }))
     .filter(({ type }) => type.kind !== 'null')
@@ -35,7 +39,11 @@ function rankOf(type: AvroType, json: unknown, field: Field | null): number {
   if (field !== null && isNative(type, field)) return 0;
   if (json instanceof Digits) {
     const order = /^-?\d+$/.test(json.text) ? ['int', 'long'] : ['double'];
-    return order.includes(kind) ? 1 : kind === 'double' || kind === 'float' ? 2 + Number(kind === 'float') : 4;
+    return order.includes(kind)
+      ? 1
+      : kind === 'double' || kind === 'float'
+        ? 2 + Number(kind === 'float')
+        : 4;
   }
   if (kind === 'record' && isObject(json)) {
     return type.fields.every(({ name }) => Object.hasOwn(json, name)) ? 1 : 2;

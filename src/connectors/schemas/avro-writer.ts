@@ -113,7 +113,12 @@ function writeRecord(
 }
 
 /** Takes the best branch that the value fits (`avro-branches.ts`). An empty CSV cell may be null. */
-function writeUnion(parts: Buffer[], branches: readonly AvroType[], json: unknown, place: Place): void {
+function writeUnion(
+  parts: Buffer[],
+  branches: readonly AvroType[],
+  json: unknown,
+  place: Place,
+): void {
   const problems: string[] = [];
   const attempt = (index: number, value: unknown): Buffer[] | null => {
     const written = [long(index)];
@@ -194,10 +199,17 @@ function defaultFloat(json: unknown): number | null {
 /** Only a double with a fraction, which is approximate already, is narrowed to a `float`. @throws BadData */
 function floatIn(kind: 'float' | 'double', json: unknown, field: Field | null): number | null {
   const isTypedNumber = /^(?:decimal|double|float)$/.test(field?.type?.kind ?? '');
-  const number: Field | null = isTypedNumber ? field : json instanceof Digits ? { kind: 'number', text: json.text } : null;
+  const number: Field | null = isTypedNumber
+    ? field
+    : json instanceof Digits
+      ? { kind: 'number', text: json.text }
+      : null;
   if (number === null) return null;
   const double = doubleOf(number);
-  const isApproximate = /[.e]/i.test(number.text) && number.type?.kind !== 'decimal' && Number.isFinite(Math.fround(double ?? 0));
+  const isApproximate =
+    /[.e]/i.test(number.text) &&
+    number.type?.kind !== 'decimal' &&
+    Number.isFinite(Math.fround(double ?? 0));
   const value = kind === 'double' || isApproximate ? double : floatOf(number);
   if (value === undefined) throw new BadData(`${kind} would round ${number.text}`);
   return value;

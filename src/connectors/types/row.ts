@@ -212,7 +212,8 @@ export function typed(field: Field, typing: Typing | undefined): Field {
   if (kind === 'null') return hint === undefined ? { kind, text, type } : { kind, text, hint };
   if (hasForm(field, type))
     return hint === undefined || hint === type ? { kind, text, type } : { kind, text, type, hint };
-  if (type.kind === 'boolean' && hint === undefined && /^[01]$/.test(text)) return { kind, text, type }; // SQLite
+  if (type.kind === 'boolean' && hint === undefined && /^[01]$/.test(text))
+    return { kind, text, type }; // SQLite
   // pandas writes its missing time as a string.
   if (text === 'NaT' && type.kind.startsWith('timestamp')) return NULL;
   return hint !== undefined && hasForm(field, hint) ? { kind, text, hint } : field;

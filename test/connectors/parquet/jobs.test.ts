@@ -111,3 +111,13 @@ test('Parquet output is refused where it cannot work', async (t) => {
   t.regex(text.stderr, /dictionar|JSON object/);
   t.false(place.files().includes('o.parquet'));
 });
+
+testUnless(toolsMissing, 'a copy of a Parquet file keeps every type', async (t) => {
+  const place = new Place(t);
+  await oracle('write', place.dir);
+  await place.done(
+    t,
+    place.job({ sources: ['none.parquet'], stages: [same], sink: 'out.parquet' }),
+  );
+  t.deepEqual(await oracle('copied', place.path('none.parquet'), place.path('out.parquet')), []);
+});

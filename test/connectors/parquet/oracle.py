@@ -2,6 +2,7 @@
 
 write DIR     creates the sample files and lists them
 compare DIR   lists how each NAME.parquet.jsonl differs from what PyArrow reads in NAME.parquet
+copied A B    lists the columns whose types or values differ between two files
 orders FILE   creates a small table for the command-line tests
 read FILE...  describes each file, and fails if the two readers disagree
 """
@@ -138,6 +139,20 @@ def compare(folder: str) -> list[str]:
     return differences
 
 
+def copied(*paths: str) -> list[str]:
+    first, second = map(pq.read_table, paths)
+    widened = {'u32': pa.int64(), 'clock_ms': pa.time64('us'), 'ms': pa.timestamp('us')}
+
+    def described(column: pa.ChunkedArray) -> str:
+        return repr((column.type, [expected(value) for value in column]))
+
+    return [
+        name
+        for name in first.column_names
+        if described(first[name].cast(widened.get(name, first[name].type))) != described(second[name])
+    ]
+
+
 def orders(path: str) -> None:
     moment = datetime(2026, 1, 2, 3, 4, 5, 678901, timezone.utc)
     table = pa.table({
@@ -175,5 +190,5 @@ def read(*paths: str) -> list[dict[str, Any]]:
 
 if __name__ == '__main__':
     sys.meta_path.insert(0, NoPandas())
-    commands = {'write': write, 'compare': compare, 'orders': orders, 'read': read}
+    commands = {'write': write, 'compare': compare, 'copied': copied, 'orders': orders, 'read': read}
     print(json.dumps(commands[sys.argv[1]](*sys.argv[2:])))

@@ -119,6 +119,7 @@ const CASES: readonly Case[] = [
   ['"/wAK"', 'null', 'binary', 'binary', 'BLOB', 'ff000a', null],
   ['"2024-02-29"', '1.10', 'string', 'string', 'VARCHAR', '2024-02-29', '1.10'],
   ['1.25', '1.255', 'decimal(9,2)', 'double', 'DOUBLE', '1.25', '1.255'],
+  ['""', '"7"', 'int16', 'int16', 'SMALLINT', null, '7'],
 ];
 
 async function write(
@@ -200,4 +201,55 @@ test('text that is not valid Unicode is kept in a JSON column of a Parquet file'
     schema.columns.map(({ type }) => type),
     ['json', 'json'],
   );
+});
+
+/** The column types for these results, and the warnings. */
+function inferred(sink: Partial<SinkSpec>, types: object, lines: string[], earlier?: []): string[] {
+  const [reader, schema] = [
+    new RowReader({ ...SINK, ...sink }),
+    new OutputSchema({ ...SINK, ...sink }, earlier),
+  ];
+  for (const line of lines) schema.add(reader.read(Buffer.from(line), JSON.stringify(types)));
+  return [...schema.columns.map(({ type }) => type), ...schema.warnings().values()];
+}
+
+test("a field keeps its source column's type only where its value proves it", (t) => {
+  const sourceTypes = {
+    a: 'binary',
+    b: 'duration(ms)',
+    c: 'uuid',
+    d: 'int8',
+    e: 'string',
+    f: 'date',
+  };
+  const lines = ['{"a":"abcd","b":5,"c":"none","d":300,"e":"2026-01-02","f":null}'];
+  const rest = ['string', 'int64', 'string', 'date'];
+  t.deepEqual(inferred({ sourceTypes }, {}, lines), ['string', 'int64', ...rest]);
+  t.deepEqual(inferred({ sourceTypes, keepsRecords: true }, {}, lines), [
+    'binary',
+    'duration(ms)',
+    ...rest,
+  ]);
+  const selected = { columns: ['a.b.c'], sourceTypes: { a: 'struct<"b.c":decimal(5,2)>' } };
+  t.deepEqual(inferred(selected, {}, ['{"a":{"b.c":"1.50"}}']), ['decimal(5,2)']);
+});
+
+test('plain lists and objects get a Parquet type only if all of them share it', (t) => {
+  const lines = [
+    '{"a":[1],"b":{"x":1},"c":{"x":1},"d":[1]}',
+    '{"a":[0.5],"b":{"x":null},"c":{"y":1},"d":["1"]}',
+  ];
+  t.deepEqual(inferred({}, {}, lines), ['list<double>', 'struct<x:int64>', 'json', 'json']);
+  t.deepEqual(inferred({}, {}, lines, []), ['json', 'json', 'json', 'json']);
+});
+
+test('typed values that share no Parquet type are named in a warning', (t) => {
+  const types = { total: 'decimal(*,2)', at: 'timestamp' };
+  const lines = ['{"total":19.9,"at":"2026-01-02T03:04:05"}', '{"total":1,"at":"never"}'];
+  t.deepEqual(inferred({}, types, lines), [
+    'decimal(38,2)',
+    'string',
+    "the Parquet column 'at' was written as string, because not all of its values fit timestamp",
+  ]);
+  t.is(inferred({}, types, lines, [])[0], 'decimal(38,18)');
 });

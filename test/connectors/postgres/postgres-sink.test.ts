@@ -262,3 +262,39 @@ testSink('a crash that empties an unlogged table or partition fails the job', as
     t.deepEqual(await (await open(3)).append('{"n":3}'), []);
   }
 });
+
+testSink(
+  'a typed PostgreSQL column widens for a number, and rejects other changes',
+  async (t, db) => {
+    const sourceTypes = { n: 'int16', price: 'decimal(4,2)', ratio: 'double', hash: 'binary' };
+    const writer = await (await db.submit('narrow', { sourceTypes }))();
+    const types = { at: 'timestamp', day: 'date', fine: 'timestamp', total: 'decimal(*,2)' };
+    await writer.appendTyped(
+      types,
+      '{"n":1,"price":"1.50","ratio":0.30000000000000004,"hash":"abcd","at":"2026-01-02T03:04:05","day":"2026-01-02","fine":"2026-01-02T03:04:05.000000001","total":19.9}',
+    );
+    const typesOf =
+      'SELECT pg_typeof(n), pg_typeof(ratio), pg_typeof(hash), pg_typeof(fine), total FROM narrow LIMIT 1';
+    t.deepEqual(await db.sql(typesOf), ['smallint|double precision|text|text|19.90']);
+    const bad = [
+      '{"at":"2026-01-02T03:04:05+02:00"}',
+      '{"at":"2026-01-02T03:04:05.000000001"}',
+      '{"day":"today"}',
+      '{"n":"007"}',
+    ];
+    const wide = '{"n":40000,"price":1.255,"ratio":9007199254740993}';
+    t.deepEqual(Object.keys(await writer.deliver(...bad, wide)), bad);
+    t.deepEqual(await db.sql('SELECT n, price, ratio FROM narrow ORDER BY n'), [
+      '1|1.50|0.30000000000000004',
+      '40000|1.255|9007199254740993',
+    ]);
+  },
+);
+
+testSink("an existing PostgreSQL column confirms a source's bytes and durations", async (t, db) => {
+  await db.sql('CREATE TABLE confirmed (hash bytea, wait interval, kept text)');
+  const sourceTypes = { hash: 'binary', wait: 'duration(ms)', kept: 'binary' };
+  const writer = await (await db.submit('confirmed', { sourceTypes }))();
+  await writer.append('{"hash":"AP8=","wait":-1500,"kept":"AP8="}');
+  t.deepEqual(await db.sql('SELECT * FROM confirmed'), ['\\x00ff|-00:00:01.5|AP8=']);
+});

@@ -123,6 +123,19 @@ s3Test(
     );
     const { stdout } = await place.run(['dlq', 'ls', 'shape', '--json']);
     t.regex(stdout, /0\.5 does not fit the Parquet column 'n'.*1\.255 does not fit/s);
+
+    place.write('more.jsonl', '{"late":7}\n{"price":3,"n":4.0}\n');
+    const again = ['run', 'shape.py', 'more.jsonl', '--name', 'more', '--to', `${to}&again=append`];
+    const refused = await place.run([...again, '--types', 'n=double']);
+    t.regex(refused.stderr, /'n' has the type int64 in the objects that are already there/);
+    await place.done(t, again);
+    const added = (await s3.get('typed.parquet/')).filter(
+      ({ key }) => !objects.some((old) => old.key === key),
+    );
+    const [table] = await readTables(
+      ...added.map(({ body }) => place.write('added.parquet', body)),
+    );
+    t.like(table, { duckdb: tables[1].duckdb, rows: [['4', '3.00', null]] });
   },
 );
 

@@ -5,6 +5,7 @@ import { BadData } from '../../../src/connectors/kafka/bad-data.ts';
 import { AvroSchema } from '../../../src/connectors/schemas/avro-schema.ts';
 import { JsonSchemaWriter } from '../../../src/connectors/schemas/json-schema.ts';
 import { ProtobufSchema } from '../../../src/connectors/schemas/protobuf-schema.ts';
+import { RowReader } from '../../../src/connectors/types/row.ts';
 import { PLACE, TRIP_HEX, TRIP_JSON, TRIPS } from './samples.ts';
 
 const hex = (text: string): Buffer => Buffer.from(text.replaceAll(' ', ''), 'hex');
@@ -202,4 +203,51 @@ test('Protobuf messages are numbered as in the registered text, also beside a ma
   const compiled = schema(`repeated TagsEntry tags = 1;
     message TagsEntry { option map_entry = true; string key = 1; int32 value = 2; }`);
   t.is(compiled.toJson(hex('04 00 02 0807')), '{"cents":7}');
+});
+
+test('an Avro union gets the branch that holds the value exactly, or refuses it', (t) => {
+  const written = (schema: unknown, json: string) => avro(schema).fromJson(json).toString('hex');
+  t.is(written(['float', 'long'], '16777217'), '0282808010');
+  t.is(written(['long', 'float', 'double'], '2.0'), '040000000000000040');
+  t.is(written(['bytes', 'string'], '"abcd"'), '020861626364');
+  t.is(written(['null', 'int'], '""'), '00');
+  refuses(t, () => written('"float"', '16777217'), /float would round 16777217/);
+  refuses(t, () => written('"float"', '1e300'), /float would round/);
+  refuses(t, () => written('"double"', '9007199254740993'), /double would round/);
+  const millis = { type: 'long', logicalType: 'timestamp-millis' };
+  refuses(t, () => written(millis, '"2026-01-01T00:00:00.000001Z"'), /more than the 3 decimals/);
+
+  const [opened, closed] = ['Opened', 'Closed'].map((name) => record(name, { id: 'int' }));
+  refuses(t, () => written([opened, closed], '{"id":1}'), /fits both Opened and Closed/);
+  t.is(written([opened, closed], '{"Closed":{"id":1}}'), '0202');
+  const fields = [
+    { name: 'id', type: 'int' },
+    { name: 'by', type: 'int', default: 0 },
+  ];
+  t.is(written([{ type: 'record', name: 'Edited', fields }, closed], '{"id":1}'), '0202');
+});
+
+test('an Avro sink writes typed values as its own types', (t) => {
+  const fixed = (logicalType: string, size: number) => ({
+    type: 'fixed',
+    name: logicalType,
+    size,
+    logicalType,
+  });
+  const schema = avro(
+    record('R', {
+      raw: ['string', 'bytes'],
+      hashes: { type: 'array', items: 'bytes' },
+      day: ['string', { type: 'int', logicalType: 'date' }],
+      token: fixed('uuid', 16),
+      wait: fixed('duration', 12),
+    }),
+  );
+  const reader = new RowReader({ columns: [], sourceTypes: { hashes: 'list<binary(hex)>' } });
+  const types = '{"raw":"binary(utf8)","day":"date","token":"uuid","wait":"duration"}';
+  const json = String.raw`{"raw":"a\udcff","hashes":["\\x00"],"day":"1970-01-02","token":"00000000-0000-0000-0000-0000000000ff","wait":86400.002}`;
+  t.deepEqual(
+    schema.fromJson(json, reader.typingAt(types, [])),
+    hex(`02 0461ff  02 0200 00  02 02  ${'00'.repeat(15)}ff  00000000 01000000 02000000`),
+  );
 });

@@ -4,7 +4,7 @@ import type { ExecutionContext } from 'ava';
 import type { Connector, ConnectorContext } from '../../../src/connectors/connector.ts';
 import type { Destination, Rejection } from '../../../src/connectors/destination.ts';
 import { present, silentLog, systemClock } from '../../../src/core/index.ts';
-import type { SinkSpec } from '../../../src/job/index.ts';
+import type { FieldTypes, SinkSpec } from '../../../src/job/index.ts';
 import { testUnless } from '../../helpers/skip.ts';
 import { parseLog } from '../result-blocks.ts';
 
@@ -34,6 +34,8 @@ export interface Writer {
   apply(...lines: string[]): Promise<readonly Rejection[]>;
   /** Appends until nothing is rejected; returns the reason for each rejected record. */
   deliver(...records: string[]): Promise<Record<string, string>>;
+  /** Like `append`, for records whose fields a step has reported with these types. */
+  appendTyped(types: FieldTypes, ...records: string[]): Promise<readonly Rejection[]>;
 }
 
 /** Submits a sink, and returns the function that opens it for an attempt. */
@@ -85,7 +87,19 @@ function writerFor(destination: Destination): Writer {
     const rest = lines.filter((_, i) => !rejections.some(({ index }) => index === i));
     return { ...Object.fromEntries(reasons), ...(await deliver(...rest)) };
   };
-  return { destination, append, apply, deliver };
+  const appendTyped: Writer['appendTyped'] = async (types, ...lines) => {
+    const log = `\xffT${JSON.stringify(types)}\n${lines.join('\n')}\n`;
+    const block = parseLog(Buffer.from(log, 'latin1'), 'controlled');
+    const rejections = await destination.append({
+      from,
+      to: from + 10,
+      records: block.records(),
+      block,
+    });
+    if (rejections.length === 0) from += 10;
+    return rejections;
+  };
+  return { destination, append, appendTyped, apply, deliver };
 }
 
 export interface Database {
@@ -138,6 +152,23 @@ const cases: Readonly<Record<string, Case>> = {
       message: /cannot apply the change of {"id":4,"seat":"a"}: .*unique/i,
     });
     t.deepEqual(await rows(), ['1|b|first', '3|a|second']);
+  },
+
+  async 'an empty cell is null unless its column holds text, and is no key'(t, db) {
+    await db.sql('CREATE TABLE cells (id integer PRIMARY KEY, n real, day date, note text)');
+    const writer = await (await db.submit('cells', { keep: 'last', keyBy: ['id'] }))();
+    const rejected = await writer.deliver('{"id":"1","n":"","day":"","note":""}', '{"id":""}');
+    t.deepEqual(Object.keys(rejected), ['{"id":""}']);
+    t.deepEqual(await db.sql('SELECT * FROM cells'), ['1|NULL|NULL|']);
+  },
+
+  async 'bytes go into an existing text column only if they are text'(t, db) {
+    await db.sql('CREATE TABLE notes (note text)');
+    const writer = await (await db.submit('notes'))();
+    const types = { note: 'binary(utf8)' };
+    t.like(await writer.appendTyped(types, '{"note":"a"}', '{"note":"\\udcff"}'), [{ index: 1 }]);
+    await writer.appendTyped(types, '{"note":"a"}');
+    t.deepEqual(await db.sql('SELECT * FROM notes'), ['a']);
   },
 
   async 'a successor continues after the last commit, and zombies and repeats write nothing'(

@@ -29,9 +29,25 @@ async function compare(t: ExecutionContext, ...targets: readonly string[]): Prom
 
 const POSTGRES: Types = {
   ...{ id: 'integer', flag: 'boolean', whole: 'bigint', ratio: 'double precision', note: 'text' },
-  ...{ price: 'numeric(9,2)', wide: 'numeric(38,10)', day: 'date', clock: 'time without time zone' },
-  ...{ local: 'timestamp without time zone', instant: 'timestamp with time zone', wait: 'interval' },
-  ...{ token: 'uuid', blob: 'bytea', days: 'date[]', blobs: 'bytea[]', grid: 'jsonb', item: 'jsonb' },
+  ...{
+    price: 'numeric(9,2)',
+    wide: 'numeric(38,10)',
+    day: 'date',
+    clock: 'time without time zone',
+  },
+  ...{
+    local: 'timestamp without time zone',
+    instant: 'timestamp with time zone',
+    wait: 'interval',
+  },
+  ...{
+    token: 'uuid',
+    blob: 'bytea',
+    days: 'date[]',
+    blobs: 'bytea[]',
+    grid: 'jsonb',
+    item: 'jsonb',
+  },
 };
 
 testUnless(missing, 'Python values reach each sink as its own types', async (t) => {
@@ -71,8 +87,16 @@ rainstorm.run()
 testUnless(missing, 'a copy keeps the types of Parquet and of PostgreSQL', async (t) => {
   const place = new Place(t);
   const copy = (source: string, ...files: string[]): Promise<unknown> => {
-    const sinks = files.map((file, i) => ({ name: `s${i}`, file, format: file.endsWith('.parquet') ? 'parquet' : 'value' }));
-    return place.done(t, [...place.job({ sources: [source], stages: [same], sinks }), '--strict', '--restart']);
+    const sinks = files.map((file, i) => ({
+      name: `s${i}`,
+      file,
+      format: file.endsWith('.parquet') ? 'parquet' : 'value',
+    }));
+    return place.done(t, [
+      ...place.job({ sources: [source], stages: [same], sinks }),
+      '--strict',
+      '--restart',
+    ]);
   };
   await oracle('write', place.path('in.parquet'));
   await copy('in.parquet', 'out.parquet', server.url('loaded'));
