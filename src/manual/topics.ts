@@ -20,6 +20,7 @@ export const topics = {
   'job-files': 'every key of a YAML job file',
   sources: 'CSV, JSON, encodings, compression, folders, followed logs and stdin',
   sinks: 'output formats, repeated and incremental runs, stdout',
+  types: 'dates, decimals, bytes and lists in Parquet, tables and Avro',
   connectors: 'external systems: URLs, secrets, outages and repeated runs',
   postgres: 'PostgreSQL tables as sinks, and as sources of rows and changes',
   sqlite: 'SQLite tables as sinks',
