@@ -54,7 +54,8 @@ SCHEMA = pa.schema({
 
 def write(seed: str, path: str) -> None:
     rows = [row_of(int(seed), number) for number in range(ROWS)]
-    pq.write_table(pa.Table.from_pylist([{**row, 'token': row['token'] and row['token'].bytes} for row in rows], SCHEMA), path)
+    rows = [{**row, 'token': row['token'] and row['token'].bytes} for row in rows]
+    pq.write_table(pa.Table.from_pylist(rows, SCHEMA), path)
 
 
 def read_parquet(path: str) -> Table:
@@ -100,7 +101,7 @@ def is_same(found: Any, wanted: Any, is_native: bool) -> bool:
         return Decimal(str(found)) * 10**6 == wanted // timedelta(microseconds=1)
     if isinstance(wanted, (Decimal, UUID)):
         return type(wanted)(str(found)) == wanted
-    return bool(found == (wanted.decode('utf-8', 'surrogateescape') if isinstance(wanted, bytes) and isinstance(found, str) else wanted))
+    return bool(found == (wanted.decode('utf-8', 'surrogateescape') if isinstance(wanted, bytes) else wanted))
 
 
 def compare(seed: str, *targets: str) -> list[dict[str, Any]]:

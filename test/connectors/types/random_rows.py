@@ -11,6 +11,7 @@ from typing import Any
 from uuid import UUID
 
 ROWS = 300
+ZONES = [timezone(timedelta(seconds=offset)) for offset in (0, 7200, -12600, 3208)]
 
 
 def _moment(rng: random.Random) -> datetime:
@@ -32,7 +33,7 @@ def _bytes(rng: random.Random) -> bytes:
 
 
 def _text(rng: random.Random) -> str:
-    return ''.join(rng.choices(['a', '0', ' ', '"', '\\', '\n', '\t', '{', ',', 'é', '😀', '\ufffd'], k=rng.randrange(6)))
+    return ''.join(rng.choices('a0 "\\\n\t{,é😀\ufffd', k=rng.randrange(6)))
 
 
 def _maybe(rng: random.Random, make: Callable[[random.Random], Any]) -> Any:
@@ -49,7 +50,7 @@ MAKERS: dict[str, Callable[[random.Random], Any]] = {
     'day': lambda rng: _moment(rng).date(),
     'clock': lambda rng: _moment(rng).time(),
     'local': _moment,
-    'instant': lambda rng: _moment(rng).replace(tzinfo=timezone(timedelta(seconds=rng.choice([0, 7200, -12600, 3208])))),
+    'instant': lambda rng: _moment(rng).replace(tzinfo=rng.choice(ZONES)),
     'wait': lambda rng: timedelta(microseconds=rng.randint(-(10 ** rng.randrange(18)), 10 ** rng.randrange(18))),
     'token': lambda rng: UUID(int=rng.getrandbits(128)),
     'blob': _bytes,
