@@ -430,7 +430,7 @@ class Stream(MappingSteps):
                 crash the last batch may come again, so store its number with the records to be exactly-once.
             format: The format, whatever the extension.
             columns: The fields to write as columns, in this order.
-            keep: 'last' keeps only the newest result of each key.
+            keep: 'last' keeps only the newest result of each key, and lets steps return `rainstorm.Delete(key)`.
             key: The fields that identify a result for `keep='last'`. By default, those of the last aggregate.
             types: For Parquet, the types of columns, as in `{'price': 'decimal(9,2)'}`.
             spreadsheet: For CSV, write cells that a spreadsheet would run as formulas as text.
