@@ -7,11 +7,14 @@
 import { inputsOf } from './job-graph.ts';
 import { isUpsert, type JobSink, logFormat, sinksOf } from './job-sinks.ts';
 import { type FieldRef, type JobSpec, NO_FIELD } from './job-spec.ts';
+import { namesTable } from './output-name.ts';
 
 /** As the `open` frame has it. */
 export interface SinkFeed {
   /** It may send control lines, and must escape a result that starts with their mark. */
   readonly controls: boolean;
+  /** A sink has a use for the types of its fields. */
+  readonly typed: boolean;
   /** Its lines cross a pass-through stage, which may cut and interleave them anywhere. */
   readonly forwarded: boolean;
   /** The fields that identify the record to delete, or the reason why it cannot delete. */
@@ -25,7 +28,8 @@ export function sinkFeeds(spec: JobSpec, stage: number): Record<string, SinkFeed
     .map(({ name, sinks }): [string, SinkFeed] => {
       const controls = sinks !== null && takesControlLines(sinks[0]);
       const forwarded = sinks?.[0].stage !== stage;
-      return [name, { controls, forwarded, key: keyOf(spec, sinks, controls) }];
+      const typed = controls && (sinks?.some(hasNativeTypes) ?? false);
+      return [name, { controls, typed, forwarded, key: keyOf(spec, sinks, controls) }];
     });
   return Object.fromEntries(feeds);
 }
@@ -48,6 +52,10 @@ export function takesControlLines({ spec, stage }: Pick<JobSink, 'spec' | 'stage
     }
   }
   return isNeeded;
+}
+
+function hasNativeTypes({ sink }: JobSink): boolean {
+  return sink.format === 'parquet' || namesTable(sink.file) || sink.connector?.kind === 'kafka';
 }
 
 interface Output {

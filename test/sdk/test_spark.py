@@ -41,6 +41,11 @@ class Results(unittest.TestCase):
             self.assertEqual([window['n'] for window in ran.sinks['out']], counts)
             self.assertEqual(sum(number for key, number in ran.counts.items() if key[0] == 'late'), late)
 
+    def test_a_deletion_is_refused(self):
+        script = "import rainstorm\ns = rainstorm.jsonl('in')\ns.transform(rainstorm.Delete)\ns.to('out')"
+        with self.assertRaisesRegex(SparkError, r'cannot write Delete\(1\): Spark has no sink that deletes'):
+            run(script, {'in': b'1\n'})
+
     def test_event_time_does_not_need_a_single_task(self):
         script = "import rainstorm\nrainstorm.jsonl('in').timed('t').unique('k').to('out')"
         self.assertEqual([part.mode for part in plan_for_spark(graph_of(script), False)], ['ordered', 'keyed'])

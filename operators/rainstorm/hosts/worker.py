@@ -349,6 +349,7 @@ class Worker:
         sink.write_array = None if self._arrays is None else write_array
         if feed := self._feeds.get(self.graph.names[node]):
             sink.key, sink.has_controls, sink.is_forwarded = feed['key'], feed['controls'], feed['forwarded']
+            sink.is_typed = feed['typed']
         return sink
 
     def _failed(self, failure: Failure) -> None:

@@ -49,6 +49,7 @@ class LineSink(Operator):
         super().__init__(context, node)
         self.key: Sequence[str | int] | str = APPENDS_ONLY
         self.has_controls = False
+        self.is_typed = False
         self.is_forwarded = False
         self.default_types = ''  # of results that declare none
         self.name = f'sink {self.name}'
@@ -76,8 +77,8 @@ class LineSink(Operator):
             self.write(count, data)
 
     def _encode(self, records: Sequence[Any], failed: Failed) -> list[Run]:
-        """The lines of records. Their types are needed only if the sink `has_controls`."""
-        if self.has_controls:
+        """The lines of records."""
+        if self.is_typed:
             return typed_lines_of(records, self.has_rows, failed)
         return [(*lines_of(records, self.has_rows, failed), '')]
 
