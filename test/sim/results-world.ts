@@ -9,7 +9,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import { timedOut, unavailable } from '../../src/connectors/external/errors.ts';
 import {
-  type BoundSink,
   type DeliveryBatch,
   type Destination,
   resultBlocks,
@@ -28,6 +27,7 @@ import { type JobSink, outputFileName, planJob } from '../../src/job/index.ts';
 import { formatSink } from '../../src/kernels/index.ts';
 import { Delivery } from '../../src/worker/delivery/delivery.ts';
 import { DeliveryLog } from '../../src/worker/delivery/delivery-log.ts';
+import { fakeTable } from '../helpers/fake-table.ts';
 import { sinkOf } from '../helpers/only-sink.ts';
 import { openFiles, simDisk } from '../hydfs/helpers.ts';
 import { specOf } from '../leader/helpers/specs.ts';
@@ -192,10 +192,9 @@ async function attempt(options: {
 }): Promise<void> {
   const { fs, output, process, epoch, commits, table, random } = options;
   const writer = await fs.openWriter(outputFileName(output), 'task', epoch, { create: true });
-  const side = { open: async () => table.open(process) };
-  const bound = { side, endpoint: ENDPOINT, id: 'sink', context: () => ({}) };
+  const bound = fakeTable(output, async () => table.open(process));
   const delivery = new Delivery({
-    ...{ output, epoch, fs, bound: bound as unknown as BoundSink },
+    ...{ output, epoch, fs, bound },
     limits: { bytes: between(random, 30, 400), records: between(random, 1, 8), waitMs: 5 },
     deliveryLog: await DeliveryLog.open(fs, output, epoch),
     host: { env: {}, clock: process.clock, log: silentLog },

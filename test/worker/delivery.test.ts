@@ -1,11 +1,12 @@
 /** Source transactions on their way to a destination that commits its progress, as a table does. */
 import test, { type ExecutionContext } from 'ava';
 import { timedOut } from '../../src/connectors/external/errors.ts';
-import type { BoundSink, Destination, Rejection } from '../../src/connectors/index.ts';
+import type { Destination, Rejection } from '../../src/connectors/index.ts';
 import { type Clock, silentLog, systemClock } from '../../src/core/index.ts';
 import { outputFileName, planJob } from '../../src/job/index.ts';
 import { Delivery } from '../../src/worker/delivery/delivery.ts';
 import { DeliveryLog } from '../../src/worker/delivery/delivery-log.ts';
+import { fakeTable } from '../helpers/fake-table.ts';
 import { sinkOf } from '../helpers/only-sink.ts';
 import { openFiles, simDisk } from '../hydfs/helpers.ts';
 import { specOf } from '../leader/helpers/specs.ts';
@@ -50,7 +51,7 @@ async function commits(
     },
     close: async () => undefined,
   });
-  const bound = { side: { open }, endpoint, id: 'k0', context: () => ({}) } as unknown as BoundSink;
+  const bound = fakeTable(output, open);
   const delivery = new Delivery({
     ...{ output, bound, limits: { bytes: 1000, records: 100, waitMs: 0 }, epoch: 1, fs },
     deliveryLog: await DeliveryLog.open(fs, output, 1),
