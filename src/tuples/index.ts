@@ -90,6 +90,7 @@ export {
   idHiOfFile,
   LINES_MAX,
   lineOf,
+  parsePartId,
   SOURCES_MAX,
   sourceOf,
   writeFanStep,

@@ -45,6 +45,13 @@ export function idOfTask(
   return { hi: (((origin === 'end' ? END_SOURCE : PART_SOURCE) << 16) | stage) >>> 0, lo: index };
 }
 
+/** The words and the fan-out path of an id that starts with `part:` (6); null for any other. */
+export function parsePartId(text: string): { hi: number; lo: number; path: number[] } | null {
+  const [, stage, index, steps] = /^part:(\d+)\.(\d+)-(\d+(?:-\d+)*)$/.exec(text) ?? [];
+  if (steps === undefined) return null;
+  return { ...idOfTask('part', Number(stage), Number(index)), path: steps.split('-').map(Number) };
+}
+
 /** The source index in a high id word. */
 export function sourceOf(idHi: number): number {
   return idHi >>> 16;

@@ -80,6 +80,7 @@ class Messages(unittest.TestCase):
                 for run in runs
                 for row in zip(run.times(), run.ranks(), run.keys, run.events, run.values, run.originals(), run.origins)
             ]
+            self.assertEqual({run.times() is run.events for run in runs}, {events is times})
             ranks = [(7, 100 + pick) for pick in picks]
             expected = list(zip(times, ranks, keys, events, values, values, range(-start, 30)))
             self.assertEqual(found, expected[start:stop])

@@ -14,6 +14,7 @@ from rainstorm.old_formats.format2 import lines as format2
 from rainstorm._slots import SLOTS, number_of_key, slot_of_record
 from rainstorm.hosts.worker import Worker
 from rainstorm.runtime.aggregation import Aggregation
+from rainstorm.runtime.received import in_runs
 
 ROUNDS = 40
 TASKS = 3
@@ -217,7 +218,7 @@ class Tasks(unittest.TestCase):
                 line = format2._line(key, 5, 7, record)
                 self.assertNotIn('\n', line)
                 task = Task(self.stream({'every': '1s'}), random.Random(1), times='taken', records={'format': 'lines'})
-                (_, arrived), = task.worker.built.read_lines(rainstorm._pieces.Piece([line], int), 1)
+                (_, arrived), = in_runs(task.worker.built.read_messages(rainstorm._pieces.Piece([line], int), 1), None)
                 self.assertEqual((arrived.times(), arrived.keys, arrived.events, arrived.values), ([7], [key], [5], [record]))
                 self.assertEqual(type(arrived.values[0]), type(record))
 

@@ -11,6 +11,7 @@ import {
   formatTupleId,
   MessageKind,
   Messages,
+  parsePartId,
   positionBlock,
 } from '../../src/tuples/index.ts';
 
@@ -85,4 +86,6 @@ test('a binary block is CBOR, and a truncated or miscounted one is refused', (t)
 test('the results of a binary block are named after their task and position', (t) => {
   const block = decodeBlock(positionBlock({ stage: 2, index: 1, first: 70_000 }));
   t.deepEqual([formatTupleId([], block, 0), fileOf(block.idHi[0])], ['part:2.1-70000', null]);
+  const words = { hi: block.idHi[0], lo: block.idLo[0], path: [70_000, 3] };
+  t.deepEqual(['part:2.1-70000-3', 'part:2'].map(parsePartId), [words, null]);
 });

@@ -121,6 +121,8 @@ class MessagePiece(Piece):
             position, numbers, columns = self._decoded = self._decoded or found.decode()
             if stop - start < found.size:
                 numbers, columns = numbers[start:stop], [column and column[start:stop] for column in columns]
+                if found.flags & EVENTS_ARE_TIMES:
+                    columns[3] = columns[0]
             yield found.edge, Decoded(position, numbers, columns, index, partial(found.values, start, stop))
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from itertools import repeat
+from operator import is_
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -47,6 +48,7 @@ class Records:
         self.values = _joined(values)
         self.keys = None if keys[0] is None else _joined(keys)
         self.events = None if events[0] is None else _joined(events)
+        self._has_punctual_events = all(map(is_, events, self._times))
         end = messages[-1].end
         self.origins = range(end - len(self.values), end) if end >= len(self.values) else None
 
@@ -55,7 +57,8 @@ class Records:
         return _joined(message.reread() for message in self._messages)
 
     def times(self) -> list[int]:
-        return self._or_positions(self._times)
+        """The same list as `events` if they are equal, which later steps take as a shortcut."""
+        return self.events if self.events and self._has_punctual_events else self._or_positions(self._times)
 
     def ranks(self) -> list[Any]:
         return list(zip(self._or_positions(self._causes), _joined(message.numbers for message in self._messages)))

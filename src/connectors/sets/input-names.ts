@@ -6,6 +6,7 @@ import {
   formatTupleId,
   idHiOf,
   idHiOfFile,
+  parsePartId,
   SOURCES_MAX,
 } from '../../tuples/index.ts';
 import type { SetFile } from '../text/text-source.ts';
@@ -52,6 +53,8 @@ export class InputNames {
   }
   /** The words and the fan-out path of the id that reads `text`; a name that is not known keeps its line. */
   async wordsOf(text: string): Promise<IdWords> {
+    const ofPart = parsePartId(text);
+    if (ofPart !== null) return ofPart;
     const [, name = '', digits = '0', steps = ''] = ID.exec(text) ?? [];
     const line = Number(digits);
     const path = steps.split('-').slice(1).map(Number);

@@ -93,13 +93,12 @@ export class TaskJournal implements TaskLogSink {
 
   /** The first `count` tuples of `bytes` had been taken before (Y1). */
   rejected(bytes: Uint8Array, count: number): void {
+    const lines = this.#duplicates.take(count);
     if (isBinaryBlock(bytes)) {
-      if (this.#duplicates.take(1) === 1)
-        this.line(`duplicates rejected: ${count} from an earlier step`);
+      if (lines > 0) this.line(`duplicates rejected: ${lines} from an earlier step`);
       return;
     }
     const block = decodeBlock(bytes);
-    const lines = this.#duplicates.take(count);
     for (let i = 0; i < lines; i++) {
       this.line(`duplicate rejected ${formatTupleId(this.#options.sources, block, i)}`);
     }
