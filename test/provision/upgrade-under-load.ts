@@ -1,10 +1,11 @@
 /**
  * The series behind `npm run soak:upgrade`: node upgrade-under-load.ts OLD NEW [SCENARIO]
  *
- * The executable OLD starts a cluster over SSH and submits three jobs. NEW upgrades it with
+ * The executable OLD starts a cluster over SSH and submits several jobs. NEW upgrades it with
  * `up --restart` while they run. Every result must then be what the input up to that point gives.
  */
 import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import process from 'node:process';
@@ -13,6 +14,11 @@ import { until } from '../helpers/poll.ts';
 import { isRunning, Provisioned } from './helpers/provisioned.ts';
 
 const [old, current, only = ''] = process.argv.slice(2);
+
+const { commit, dataFormat } = JSON.parse(
+  execFileSync(old, ['version', '--json'], { encoding: 'utf8' }),
+);
+const OLD_VERSION = `0.1.0+${commit.slice(0, 7)}`;
 
 /** Records per second and job; the input lasts longer than any upgrade. */
 const RATE = 500;
@@ -29,12 +35,28 @@ def total(row, so_far=(0, 0)):
 rows.run()
 `;
 
+/** Three parts: the clock, a join by key, and a count by another key. */
+const PAIRS = `import rainstorm
+rows = rainstorm.csv().timed(lambda row: 1800000000 + int(row.id), late='1s')
+later = rows.branch()
+
+@rows.join(later, key='k', after='${KEYS}s')
+def pair(row, other):
+    return {'id': int(row.id), 'other': int(other.id)}
+
+@rows.aggregate(key='id', emit='each')
+def seen(pair, count=0):
+    return count + 1
+
+rows.run()
+`;
+
 const ids = (count: number): number[] => Array.from({ length: count }, (_, id) => id);
 const rowOf = (id: number): string => `k${id % KEYS},${id}`;
 const numbersIn = (line: string): number[] => (line.match(/\d+/g) ?? []).map(Number);
 
 /** Each job with a check of its output, which returns how many records that output covers. */
-const JOBS: Readonly<Record<string, { text: string; check(lines: string[]): number }>> = {
+const JOBS: Record<string, { text: string; check(lines: string[]): number }> = {
   copy: {
     text: `sources: [{ file: in.csv }]
 stages:
@@ -73,6 +95,35 @@ sink: { file: totals, format: value }`,
   },
 };
 
+if (dataFormat >= 3) {
+  JOBS.pairs = {
+    text: `sources: [{ file: in.csv }]
+stages: [{ name: pairs, type: aggregate, run: pairs.py, tasks: 2 }]
+sink: { file: pairs, format: value }`,
+    check(lines) {
+      // Each row matches itself and the next row of its key.
+      const count = (lines.length + KEYS) / 2;
+      const wanted = ids(count).flatMap((id) => [
+        `${id},1`,
+        ...(id + KEYS < count ? [`${id},2`] : []),
+      ]);
+      assert.deepEqual(lines.map((line) => numbersIn(line).join()).sort(), wanted.sort());
+      return count;
+    },
+  };
+  JOBS.latest = {
+    text: `sources: [{ file: in.csv, format: csv }]
+stages: [{ name: count, type: aggregate, run: count_by_key, keyBy: k, tasks: 2 }]
+sink: { file: latest, keep: last }`,
+    check(lines) {
+      const count = lines.reduce((sum, line) => sum + numbersIn(line)[1], 0);
+      const wanted = ids(KEYS).map((key) => `k${key}: ${Math.ceil((count - key) / KEYS)}`);
+      assert.deepEqual(lines.toSorted(), wanted.sort());
+      return count;
+    },
+  };
+}
+
 interface JobRow {
   readonly name: string;
   readonly state: string;
@@ -105,6 +156,7 @@ class LoadedCluster {
     assert.equal(code, 0, stderr);
     write('in.csv', `k,id\n${ids(ROWS).map(rowOf).join('\n')}\n`);
     write('totals.py', TOTALS);
+    write('pairs.py', PAIRS);
     await this.ask(old, 'fs', 'create', 'in.csv', 'in.csv');
     for (const [name, { text }] of Object.entries(JOBS)) {
       write(`${name}.yaml`, `${text}\nrate: ${RATE}\n`);
@@ -147,7 +199,7 @@ class LoadedCluster {
       versions,
       this.place.addresses.map(() => versions[0]),
     );
-    assert.doesNotMatch(versions[0], /d6f554d/);
+    assert.notEqual(versions[0], OLD_VERSION);
   }
 
   async assertExact(): Promise<void> {
@@ -166,7 +218,7 @@ const SCENARIOS: Readonly<Record<string, (t: ExecutionContext) => Promise<void>>
   async 'three nodes are upgraded'(t) {
     const cluster = new LoadedCluster(await Provisioned.make(t, 3));
     await cluster.start();
-    assert.deepEqual(await cluster.versions(), Array(3).fill('0.1.0+d6f554d'));
+    assert.deepEqual(await cluster.versions(), Array(3).fill(OLD_VERSION));
     await cluster.upgrade();
     await cluster.assertExact();
   },
