@@ -135,3 +135,17 @@ test.serial('a job that runs, and its destination, are left alone by other runs'
   t.is((await host.kill('SIGINT')).code, 0);
   t.is(place.lines('host.out').length, 100);
 });
+
+test.serial('dlq retry without dead letters leaves a running job alone', async (t) => {
+  const place = new Place(t);
+  place.write('host.in', numbers(0, 10));
+  const host = place.start(place.job(following('host')));
+  await hasLines(place, 'host.out', 10);
+  const retried = await place.run(['dlq', 'retry', 'host']);
+  t.regex(retried.stderr, /has no dead letters to retry/);
+  appendFileSync(place.path('host.in'), numbers(10, 20));
+  await Promise.race([hasLines(place, 'host.out', 20), host.ended]);
+  t.deepEqual(await statesOf(place), { host: 'running' });
+  host.interrupt();
+  t.is((await host.ended).code, 0);
+});

@@ -92,8 +92,8 @@ async function* submitted(
     });
   const { job } = answer;
   if (job !== id) await operators.forget(id);
-  if (answer.kind === 'retried' && answer.atWork) {
-    yield answer; // it belongs to another guest
+  if (answer.kind === 'unchanged' || (answer.kind === 'retried' && answer.atWork)) {
+    yield answer; // this request started nothing, so the job stays with the process that runs it
     return;
   }
   holders.set(job, request);
