@@ -242,6 +242,8 @@ export interface SinkSpec {
   readonly types?: Readonly<Record<string, string>> | undefined;
   /** The types of the columns of the job's sources, for a sink that stores types. Set when the job is accepted. */
   readonly sourceTypes?: Readonly<Record<string, string>> | undefined;
+  /** With `parquet`, from data format 4 on: plain lists and objects may become lists and structs instead of JSON. */
+  readonly infersNested?: boolean | undefined;
   /** With `sourceTypes`: no step replaces the records that reach this sink. */
   readonly keepsRecords?: boolean | undefined;
   /** Set when a job is accepted whose `csv` sink follows a Python stream, and for `parquet`. */

@@ -1,11 +1,16 @@
-"""The scalars of NumPy and pandas, as join keys and in built-in aggregations."""
+"""The scalars of NumPy and pandas, as join keys, in built-in aggregations and as results."""
 
+import json
 import unittest
+from unittest import mock
 
 import numpy
 import pandas
+import polars
 
 from rainstorm import agg
+from rainstorm._results import typed_lines_of
+from rainstorm.formats import frames
 from test_aggregated_values import of
 from test_join_keys import KINDS, matches
 
@@ -30,6 +35,26 @@ class Scalars(unittest.TestCase):
             result = of({'low': agg.min('v'), 'high': agg.max('v')}, *values)
             self.assertEqual(repr(result.low), repr(early))
             self.assertEqual(repr(result.high), repr(late))
+
+    def test_times_and_bytes_are_reported_with_their_types(self):
+        record = {
+            'fine': numpy.datetime64(1, 'ns'),
+            'days': numpy.array([1], 'datetime64[D]'),
+            'wait': numpy.timedelta64(5, 'ms'),
+            'raw': numpy.bytes_(b'a'),
+            'at': pandas.Timestamp(1, tz='UTC'),
+            'span': pandas.Timedelta(1),
+            'count': numpy.int8(1),
+        }
+        [(_, _, types)] = typed_lines_of([record], False, self.fail)
+        wanted = ['timestamp_ns', 'list<date>', 'duration', 'binary(utf8)', 'timestamptz', 'duration']
+        self.assertEqual(json.loads(types), dict(zip(record, wanted)))
+
+    def test_nanoseconds_that_polars_drops_are_reported(self):
+        frame = polars.DataFrame({'whole': [1000], 'fine': [1001]}).cast(polars.Datetime('ns'))
+        with mock.patch.object(frames, 'warn') as warn:
+            frames.records_of(frame)
+        self.assertEqual([call.args[0] for call in warn.call_args_list], ['nanoseconds in fine'])
 
 
 if __name__ == '__main__':

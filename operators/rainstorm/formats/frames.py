@@ -6,6 +6,7 @@ has a form that it reads the same way. For any other text there is no frame, and
 
 from __future__ import annotations
 
+from .._warnings import warn
 from . import cells
 from .columns import Long, are_strays, kinds_of
 from .record import Record
@@ -162,12 +163,20 @@ def records_of(frame: Any) -> list[Any]:
     elif hasattr(frame, 'to_dicts') or hasattr(frame, 'collect'):
         frame = frame.collect() if hasattr(frame, 'collect') else frame
         names = frame.columns
-        values = [(one.fill_nan(None) if one.dtype.is_float() else one).to_list() for one in frame.get_columns()]
+        values = list(map(_values_of_polars, frame.get_columns()))
     elif hasattr(frame, 'to_pylist') and hasattr(frame, 'schema'):
         names, values = frame.schema.names, list(map(_values_of_arrow, frame.columns))
     else:
         raise TypeError(f'the function must return a DataFrame, a Table or a list, not {type(frame).__name__}')
     return [Record(zip(names, row)) for row in zip(*values)]
+
+
+def _values_of_polars(column: Any) -> list[Any]:
+    is_fine = getattr(column.dtype, 'time_unit', None) == 'ns' or str(column.dtype) == 'Time'
+    if is_fine and (column.to_physical() % 1000 != 0).any():
+        warn(f'nanoseconds in {column.name}', f'the column {column.name!r} loses its nanoseconds, because Polars '
+             'converts times to microseconds; to keep them, return the frame with to_pandas(), or the column as text')
+    return list((column.fill_nan(None) if column.dtype.is_float() else column).to_list())
 
 
 def _values_of_arrow(column: Any) -> list[Any]:

@@ -24,7 +24,7 @@ export interface OutputColumn {
   readonly isInferred: boolean;
 }
 
-export type SchemaSettings = Pick<SinkSpec, 'columns' | 'header' | 'types'>;
+export type SchemaSettings = Pick<SinkSpec, 'columns' | 'header' | 'types' | 'infersNested'>;
 
 interface FixedType {
   readonly column: ColumnType;
@@ -53,11 +53,14 @@ export class OutputSchema {
   readonly #columns = new Map<string, Column>();
   readonly #fixed = new Map<string, FixedType>();
   readonly #isOnlyFile: boolean;
+  readonly #nestsPlain: boolean;
   #hasRows = false;
 
   /** @param earlier the columns of the sink's previous files; null if it writes only one */
   constructor(sink: SchemaSettings, earlier: readonly OutputColumn[] | null = null) {
     this.#isOnlyFile = earlier === null;
+    // Plain JSON in later files may have any shape.
+    this.#nestsPlain = earlier === null && sink.infersNested === true;
     for (const [name, type] of Object.entries(sink.types ?? {})) {
       this.#fixed.set(name, { column: storedType(type), isInferred: false });
     }
@@ -144,7 +147,7 @@ export class OutputSchema {
     if (this.#columns.size >= COLUMNS_MAX)
       throw fault('RESULT_COLUMNS_TOO_MANY', { most: COLUMNS_MAX });
     const column = {
-      inference: new TypeInference(this.#isOnlyFile),
+      inference: new TypeInference({ isFinal: this.#isOnlyFile, nestsPlain: this.#nestsPlain }),
       fixed: this.#fixed.get(name) ?? null,
       misfit: null,
       isSeen: false,

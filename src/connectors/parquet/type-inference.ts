@@ -24,8 +24,15 @@ const JSON_TYPE: DataType = { kind: 'json' };
 const DEPTH_MAX = 16;
 const STRUCT_FIELDS_MAX = 1000;
 
+export interface InferenceRules {
+  /** False if later files must have the same type, for values that are not known yet. */
+  readonly isFinal: boolean;
+  /** Whether plain lists and objects may become lists and structs. */
+  readonly nestsPlain: boolean;
+}
+
 export class TypeInference {
-  readonly #isFinal: boolean;
+  readonly #rules: InferenceRules;
   readonly #depth: number;
   #shape: 'none' | 'scalar' | 'list' | 'map' | 'struct' | 'json' = 'none';
   #hasScalars = false;
@@ -41,9 +48,8 @@ export class TypeInference {
   /** The fields of a struct; `item` for a list; `key` and `value` for a map. */
   readonly #inner = new Map<string, TypeInference>();
 
-  /** @param isFinal false if later files must have the same type, for values that are not known yet */
-  constructor(isFinal: boolean, depth = 0) {
-    this.#isFinal = isFinal;
+  constructor(rules: InferenceRules, depth = 0) {
+    this.#rules = rules;
     this.#depth = depth;
   }
 
@@ -52,7 +58,12 @@ export class TypeInference {
       if (this.#shape === 'none') this.#declared ??= field.type ?? field.hint;
       return;
     }
-    const shape = shapeOf(field);
+    const staysJson =
+      this.#depth === 0 &&
+      !this.#rules.nestsPlain &&
+      field.kind === 'nested' &&
+      (field.type ?? (this.#shape === 'none' ? undefined : this.#declared)) === undefined;
+    const shape = staysJson ? 'json' : shapeOf(field);
     const isFirst = this.#shape === 'none';
     if (isFirst || this.#declared === undefined) this.#declared = field.type;
     this.#hasScalars ||= shape === 'scalar';
@@ -79,11 +90,10 @@ export class TypeInference {
     if (shape === 'none') return columnType(this.#declared ?? { kind: 'null' }).type;
     if (shape === 'scalar') return this.#scalarType();
     const fields = new Map([...this.#inner].map(([name, { type }]) => [name, type]));
-    // Later values of plain JSON may have any shape.
-    const isOpen = this.#declared === undefined && this.#depth === 0;
-    const isUnknown = isOpen || [...fields.values()].some(({ kind }) => kind === 'null');
+    const hasGaps =
+      !this.#rules.isFinal && [...fields.values()].some(({ kind }) => kind === 'null');
     const isMixed = [...this.#inner.values()].some((inner) => inner.isMixed);
-    if (shape === 'json' || isMixed || fields.size === 0 || (isUnknown && !this.#isFinal)) {
+    if (shape === 'json' || isMixed || fields.size === 0 || hasGaps) {
       return JSON_TYPE;
     }
     if (shape === 'struct') return { kind: shape, fields };
@@ -108,7 +118,7 @@ export class TypeInference {
   }
 
   #child(name: string, declared: DataType | undefined): TypeInference {
-    const child = this.#inner.get(name) ?? new TypeInference(this.#isFinal, this.#depth + 1);
+    const child = this.#inner.get(name) ?? new TypeInference(this.#rules, this.#depth + 1);
     this.#inner.set(name, child);
     if (child.#shape === 'none') child.#declared ??= declared;
     return child;
@@ -159,7 +169,9 @@ export class TypeInference {
     if (this.#first !== null) return this.#first.type;
     const { whole, scale } = this.#digits ?? { whole: Number.POSITIVE_INFINITY, scale: 0 };
     const room =
-      this.#isFinal || !this.#hasDecimals ? 0 : Math.min(DEFAULT_SCALE, DECIMAL_DIGITS_MAX - whole);
+      this.#rules.isFinal || !this.#hasDecimals
+        ? 0
+        : Math.min(DEFAULT_SCALE, DECIMAL_DIGITS_MAX - whole);
     const most =
       this.#hasDecimals && whole + scale > DECIMAL_DIGITS_MAX
         ? STORED_DIGITS_MAX

@@ -9,8 +9,9 @@ export interface TableColumn {
   readonly typeName: string;
   /** As `format_type` spells it, such as `numeric(9,2)`. */
   readonly sqlType: string;
-  /** `typcategory`: `A` for arrays, `S` for strings, `U` for most extensions. */
-  readonly category: string;
+  readonly isArray: boolean;
+  /** False if the empty string is no value of its type. */
+  readonly holdsEmpty: boolean;
   readonly hasDefault: boolean;
   readonly isGenerated: boolean;
   /** `GENERATED ALWAYS AS IDENTITY`: an insert can override its value, but an update cannot. */
@@ -41,7 +42,9 @@ export async function describeTable(
            'name', attname, 'type', atttypid::bigint, 'typeName', coalesce(base.typname, t.typname),
            'comment', col_description(c.oid, attnum),
            'sqlType', format_type(atttypid, atttypmod),
-           'category', t.typcategory, 'isGenerated', attgenerated <> '',
+           'holdsEmpty', t.typcategory IN ('S', 'U', 'V', 'Z') AND coalesce(base.typname, t.typname) !~ '^(uuid|macaddr)'
+             OR EXISTS (SELECT FROM pg_enum WHERE enumtypid IN (t.oid, t.typbasetype) AND enumlabel = ''),
+           'isArray', t.typcategory = 'A', 'isGenerated', attgenerated <> '',
            'isAlwaysIdentity', attidentity = 'a',
            'hasDefault', atthasdef OR attidentity <> '' OR t.typdefault IS NOT NULL)
          FROM pg_attribute JOIN pg_type t ON t.oid = atttypid

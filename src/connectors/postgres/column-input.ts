@@ -6,8 +6,6 @@ import { bytesIn, intervalOf, isEmptyCell, unicodeOf } from '../types/values.ts'
 import type { TableColumn } from './catalog.ts';
 import { createdType, fits, fitsMicroseconds } from './sink-types.ts';
 
-/** Booleans, dates and times, geometry, addresses, numbers, ranges, intervals and arrays. */
-const CATEGORIES_WITHOUT_EMPTY = 'BDGINRTA';
 const NANOS_PER_DAY = 86_400_000_000_000n;
 
 const COPY_ESCAPES: Readonly<Record<string, string>> = {
@@ -31,17 +29,16 @@ export function rowInputs(
 }
 
 function columnInput(column: TableColumn, isOwn: boolean): (field: Field) => string | null {
-  const { typeName, name, category } = column;
+  const { typeName, name, holdsEmpty } = column;
   const created = isOwn ? createdType(column) : null;
-  const isEmptyNull = CATEGORIES_WITHOUT_EMPTY.includes(category) || typeName === 'uuid';
   return (field) => {
-    if (field.kind === 'null' || (isEmptyNull && isEmptyCell(field))) return null;
+    if (field.kind === 'null' || (!holdsEmpty && isEmptyCell(field))) return null;
     if (isOwn && wouldConvert(field, typeName, created)) {
       throw new RowRejected(
         `the field '${name}' does not fit the type ${created === null ? typeName : column.sqlType}, which its column got from the first value; change the column to text or jsonb`,
       );
     }
-    const isArray = category === 'A' && field.kind === 'nested' && field.text[0] === '[';
+    const isArray = column.isArray && field.kind === 'nested' && field.text[0] === '[';
     return isArray
       ? arrayInput(field, typeName.slice(1), name)
       : scalarInput(field, typeName, name);

@@ -120,4 +120,14 @@ testUnless(toolsMissing, 'a copy of a Parquet file keeps every type', async (t) 
     place.job({ sources: ['none.parquet'], stages: [same], sink: 'out.parquet' }),
   );
   t.deepEqual(await oracle('copied', place.path('none.parquet'), place.path('out.parquet')), []);
+
+  // A step that replaces records hides whether a string is still base64.
+  const script = (step: string): string =>
+    `import rainstorm\nrows = rainstorm.jsonl()\nrows.${step}(lambda row: row)\nrows.run()\n`;
+  const run = ['run', 'pass.py', 'none.parquet', '--to', 'passed.parquet'];
+  place.write('pass.py', script('transform'));
+  t.regex((await place.run(run)).stderr, /in 'bytes' as base64.*typed=True/);
+  place.write('pass.py', script('filter'));
+  const filtered = await place.run(run);
+  t.deepEqual([filtered.code, filtered.stderr.includes('base64')], [0, false]);
 });

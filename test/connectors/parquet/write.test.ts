@@ -18,6 +18,7 @@ const SINK: SinkSpec = {
   keep: 'all',
   keyBy: [],
   again: 'fail',
+  infersNested: true,
 };
 
 /** The JSON of two values, the declared type, and the type and text that the readers must find. */
@@ -240,7 +241,9 @@ test('plain lists and objects get a Parquet type only if all of them share it', 
     '{"a":[0.5],"b":{"x":null},"c":{"y":1},"d":["1"]}',
   ];
   t.deepEqual(inferred({}, {}, lines), ['list<double>', 'struct<x:int64>', 'json', 'json']);
-  t.deepEqual(inferred({}, {}, lines, []), ['json', 'json', 'json', 'json']);
+  const json = ['json', 'json', 'json', 'json'];
+  t.deepEqual(inferred({}, {}, lines, []), json, 'later objects may have other shapes');
+  t.deepEqual(inferred({ infersNested: false }, {}, lines), json, 'a job of data format 3');
 });
 
 test('typed values that share no Parquet type are named in a warning', (t) => {

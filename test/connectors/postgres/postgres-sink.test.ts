@@ -292,9 +292,11 @@ testSink(
 );
 
 testSink("an existing PostgreSQL column confirms a source's bytes and durations", async (t, db) => {
-  await db.sql('CREATE TABLE confirmed (hash bytea, wait interval, kept text)');
+  await db.sql(
+    "CREATE TYPE size AS ENUM ('S'); CREATE TABLE confirmed (hash bytea, wait interval, kept text, size size)",
+  );
   const sourceTypes = { hash: 'binary', wait: 'duration(ms)', kept: 'binary' };
   const writer = await (await db.submit('confirmed', { sourceTypes }))();
-  await writer.append('{"hash":"AP8=","wait":-1500,"kept":"AP8="}');
-  t.deepEqual(await db.sql('SELECT * FROM confirmed'), ['\\x00ff|-00:00:01.5|AP8=']);
+  await writer.append('{"hash":"AP8=","wait":-1500,"kept":"AP8=","size":""}');
+  t.deepEqual(await db.sql('SELECT * FROM confirmed'), ['\\x00ff|-00:00:01.5|AP8=|NULL']);
 });

@@ -1,0 +1,66 @@
+"""The types that a sink reports for Python values."""
+
+import json
+import unittest
+from dataclasses import dataclass
+from datetime import date, datetime, time, timedelta, timezone
+from decimal import Decimal
+from typing import Any
+
+from rainstorm._results import lines_of, typed_lines_of
+
+DAY = date(2026, 1, 2)
+
+
+@dataclass
+class Parcel:
+    sent: date
+    weight: int
+
+
+def reraise(error: Exception, _: Any) -> None:
+    raise error
+
+
+class ValueTypes(unittest.TestCase):
+    def runs(self, *records: Any) -> list[tuple[int, dict[str, str]]]:
+        runs = typed_lines_of(records, False, reraise)
+        self.assertEqual(b''.join(data for _, data, _ in runs), lines_of(records, False, reraise)[1])
+        return [(count, json.loads(types or '{}')) for count, _, types in runs]
+
+    def test_only_values_that_json_lacks_have_a_type(self) -> None:
+        cases: list[tuple[Any, Any]] = [
+            ([1, {'a': 'b'}], None),
+            (time(1, tzinfo=timezone.utc), None),
+            (datetime(2026, 1, 2), 'timestamp'),
+            (datetime(2026, 1, 2, tzinfo=timezone.utc), 'timestamptz'),
+            (timedelta(1), 'duration'),
+            (Decimal('1.50'), 'decimal(*,2)'),
+            (bytearray(b'\xff'), 'binary(utf8)'),
+            ({DAY}, 'list<date>'),
+            ([DAY, b''], 'list<null>'),
+            ([Parcel(DAY, 1), None], 'list<struct<sent:date>>'),
+            ({DAY: Decimal(1)}, 'struct<"2026-01-02":decimal(*,0)>'),
+        ]
+        for value, wanted in cases:
+            self.assertEqual(self.runs({'v': value}), [(1, {'v': wanted} if wanted else {})], value)
+
+    def test_a_run_continues_over_nulls_and_ends_where_a_type_changes(self) -> None:
+        self.assertEqual(
+            self.runs({'v': 'a'}, {'v': b'a'}, {'v': None}, {}, {'v': 'a'}, 'text', Parcel(DAY, 1)),
+            [(1, {}), (3, {'v': 'binary(utf8)'}), (2, {}), (1, {'sent': 'date'})],
+        )
+
+    def test_decimals_of_different_scales_share_a_run(self) -> None:
+        prices = [{'v': Decimal(text)} for text in ('1.50', '2.25', '1.5', '3', '1.50')]
+        self.assertEqual(self.runs(*prices), [(2, {'v': 'decimal(*,2)'}), (3, {'v': 'decimal'})])
+
+    def test_a_result_without_a_json_form_fails_alone(self) -> None:
+        failed: list[Any] = []
+        bad = {'v': object()}
+        runs = typed_lines_of([{'v': DAY}, bad, {'v': DAY}], False, lambda _, result: failed.append(result))
+        self.assertEqual(([count for count, _, _ in runs], failed), ([2], [bad]))
+
+
+if __name__ == '__main__':
+    unittest.main()
