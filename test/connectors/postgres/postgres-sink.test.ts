@@ -164,14 +164,14 @@ testSink(
   'a bad row does not separate rows that one PostgreSQL statement accepts',
   async (t, db) => {
     await db.sql(`CREATE TABLE tree (id int PRIMARY KEY, up int REFERENCES tree);
-    CREATE TABLE seats (id int PRIMARY KEY, seat int UNIQUE DEFERRABLE INITIALLY DEFERRED);
-    INSERT INTO seats VALUES (1, 1), (2, 2)`);
+    CREATE TABLE chairs (id int PRIMARY KEY, seat int UNIQUE DEFERRABLE INITIALLY DEFERRED);
+    INSERT INTO chairs VALUES (1, 1), (2, 2)`);
     const tree = await (await db.submit('tree'))();
     await tree.deliver('{"id":1,"up":2}', '{"id":"x"}', '{"id":3,"up":9}', '{"id":2}');
     t.deepEqual(await db.sql('SELECT id FROM tree ORDER BY id'), ['1', '2']);
-    const seats = await (await db.submit('seats', { keep: 'last', keyBy: ['id'] }))();
-    await seats.deliver('{"id":1,"seat":2}', '{"id":3,"seat":"x"}', '{"id":2,"seat":1}');
-    t.deepEqual(await db.sql('SELECT * FROM seats ORDER BY id'), ['1|2', '2|1']);
+    const chairs = await (await db.submit('chairs', { keep: 'last', keyBy: ['id'] }))();
+    await chairs.deliver('{"id":1,"seat":2}', '{"id":3,"seat":"x"}', '{"id":2,"seat":1}');
+    t.deepEqual(await db.sql('SELECT * FROM chairs ORDER BY id'), ['1|2', '2|1']);
   },
 );
 
