@@ -57,3 +57,10 @@ class Batch:
     def done(self, done_of_piece: Callable[[], int]) -> int:
         """How many records are through; another thread asks."""
         return self.first + done_of_piece()
+
+
+class WholeBatch(Batch):
+    """A batch that has been read as one piece."""
+
+    def __init__(self, piece: Piece) -> None:
+        self.piece, self.first, self.ahead = piece, 0, 0

@@ -32,11 +32,13 @@ class Format:
     """How the records of a source are written."""
 
     def __init__(self, kind: str, encoding: str | None = None, skip: int = 0,
-                 dialect: Dialect | None = None) -> None:
+                 dialect: Dialect | None = None, typed: bool = False, columns: Sequence[str] | None = None) -> None:
         self.kind = kind
         self.encoding = encoding
         self.skip = skip
         self.dialect = dialect
+        self.typed = typed
+        self.columns = columns
 
     def described(self) -> dict[str, Any]:
         """The source as a job file writes it."""
@@ -47,6 +49,10 @@ class Format:
         if self.dialect is not None:
             source.update(delimiter=self.dialect.delimiter or 'auto', header='auto' if self.dialect.header is None else self.dialect.header,
                           decimal=self.dialect.decimal)
+        if self.typed:
+            source['typed'] = True
+        if self.columns is not None:
+            source['columns'] = list(self.columns)
         return source
 
     def afresh(self, names: Sequence[str] | None = None) -> Format:
@@ -72,6 +78,9 @@ class Format:
 
 def pieces_of(file: Any, source: str, form: Format) -> Iterator[Piece]:
     """The records of an open file, which people call `source`."""
+    if form.typed or form.columns is not None:
+        option = 'typed=True: a text file declares no types' if form.typed else 'columns=: only Parquet is stored by column'
+        raise Unreadable(f'cannot read {source} with {option}; remove the option, or read Parquet with `rainstorm run`')
     from .formats.archives import text_bytes
 
     read = text_bytes(io.BufferedReader(file, PIECE_BYTES).read1, source)

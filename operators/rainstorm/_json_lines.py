@@ -18,6 +18,8 @@ def record(line: str) -> Any:
             return value
     except (StopIteration, ValueError):
         pass
+    except TypeError:  # its reader has already made a dictionary of it
+        return line
     if not line or line.isspace():
         return None
     try:

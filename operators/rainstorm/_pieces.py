@@ -9,12 +9,23 @@ if TYPE_CHECKING:
     from typing import Any
 
 
+class SourceValueError(ValueError):
+    """A record cannot be created. `record` is what the source has for it."""
+
+    def __init__(self, message: str, record: Any) -> None:
+        super().__init__(message)
+        self.record = record
+
+
 class Piece:
     """Some records in a row.
 
     Nobody counts while they are read: how many are left in `cursor`, from which `records` are made, tells
     which one is being worked on.
     """
+
+    is_parsed = False  # the records of a JSON source are dictionaries instead of lines
+    layout: dict[str, Any] = {}  # that of its batch, if it has one
 
     def __init__(self, origins: Sequence[Any], line_of: Callable[[int], int],
                  made: Callable[[Iterator[Any]], Iterator[Any]] = iter,
@@ -28,6 +39,17 @@ class Piece:
         self.line_of: Callable[[int], int] = line_of
         self.delimiter = ''  # set if `origins` are lines that have just these columns, and no quotes
         self.blanks = blanks  # places of rows without any text, which are no records
+
+    def original(self, at: int) -> Any:
+        """Record `at` as the source has it."""
+        return self.origins[at]
+
+    def columns(self, names: Sequence[str], start: int, end: int) -> list[list[Any]] | None:
+        """These fields of some records, if that is faster than creating rows."""
+        if not (self.delimiter and self.names and set(names).issubset(self.names)):
+            return None
+        fields = self.delimiter.join(self.origins[start:end]).split(self.delimiter)
+        return [fields[self.names.index(name)::len(self.names)] for name in names]
 
     def line(self) -> int:
         """The line, from 1, at which the newest record begins."""

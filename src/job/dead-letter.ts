@@ -6,6 +6,7 @@
  * The trace is what the operator wrote to stderr before it died. People want the end of it (what went
  * wrong) and their own lines; the frames of the language's library in between tell them nothing.
  */
+import { z } from 'zod';
 import { truncate } from '../core/index.ts';
 import { exceptionLineIn, headlineOf } from './exception-line.ts';
 import { inputsOf, isBehindStream } from './job-graph.ts';
@@ -41,7 +42,14 @@ export interface Resend {
   readonly payload?: string | undefined;
   /** The field types of a result that a sink rejected. */
   readonly types?: string | undefined;
+  /** For a source with `typed=True`: what its block declared about the value. */
+  readonly layout?: z.output<typeof declaredLayout> | undefined;
 }
+
+export const declaredLayout = z.object({
+  types: z.record(z.string(), z.string()),
+  zones: z.record(z.string(), z.string()).optional(),
+});
 
 /** The id of a letter that is no source record: `revenue[2]:1500-0`. `place` starts with a position in the task's input. */
 export function taskLetterId(stage: string, task: number, place: readonly number[]): string {

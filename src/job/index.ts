@@ -20,6 +20,7 @@ export {
   causeLines,
   causeOf,
   type DeadLetterLine,
+  declaredLayout,
   hasGoneOn,
   hasReachedState,
   inputOf,

@@ -4,7 +4,7 @@
  * A channel numbers its records consecutively, so a record is a duplicate exactly if its sequence number is not above
  * the highest one that the task has taken from that channel.
  */
-import { isBinaryBlock, TEXT_BLOCK_HEAD, type TextForm } from '../tuples/index.ts';
+import { isBinaryBlock, TEXT_BLOCK_HEAD, type TextForm, withoutNotice } from '../tuples/index.ts';
 import { type IngestResult, ingest } from './ingest.ts';
 import { mergeBlocks } from './merge-blocks.ts';
 
@@ -41,7 +41,7 @@ export function dedup({ blocks, form }: DedupArgs): Deduplicated {
 
 /** Bytes that `dedup` has to read. None if the operator can take a text or binary block as it is. */
 export function dedupBytes({ blocks, form }: DedupArgs): number {
-  const [{ bytes: first }] = blocks;
+  const first = withoutNotice(blocks[0].bytes);
   const isReady = form === 'records' && (first[0] === TEXT_BLOCK_HEAD || isBinaryBlock(first));
   if (isReady && isOneWholeBlock(blocks)) return 0;
   return blocks.reduce((sum, { bytes }) => sum + bytes.length, 0);

@@ -76,6 +76,6 @@ export {
   withLayout,
 } from './split-records.ts';
 export { type SplitSourceArgs, type SplitSourceResult, splitSource } from './split-source.ts';
-export { type SplitTableArgs, splitTable } from './split-table.ts';
+export { rowAsJson, type SplitTableArgs, splitTable } from './split-table.ts';
 export { textRun } from './split-text.ts';
 export type { TupleSelection } from './tuple-selection.ts';

@@ -8,15 +8,17 @@
  * commit that follows.
  *
  * In the form `records` the text is each value with a LF behind it, whatever the value holds. A block of text
- * is that already, and the result is a view of it. A binary block gives its messages instead.
+ * is that already, and the result is a view of it. A binary block gives its messages instead, and a row block its columns.
  */
 import { assert, fault, spareBytes } from '../core/index.ts';
 import {
   type Block,
   copyLine,
+  cutColumns,
   decodeBinaryBlock,
   decodeBlock,
   isBinaryBlock,
+  RowBlock,
   TextBlock,
   type TextForm,
 } from '../tuples/index.ts';
@@ -57,6 +59,7 @@ export function ingest(args: IngestArgs): IngestResult {
   if (isBinaryBlock(args.block)) return messagesOf(args);
   const block = decodeBlock(args.block);
   const until = Math.min(args.until ?? block.count, block.count);
+  if (block instanceof RowBlock && args.form === 'records') return columnsOf(block, args);
   if (block instanceof TextBlock && isWhole(args) && until === block.count) {
     const text = args.form === 'records' ? (block.text as Uint8Array<ArrayBuffer>) : pairsOf(block);
     if (text !== null) return { text, count: block.count, unspeakable: [] };
@@ -108,6 +111,16 @@ function messagesOf({ block, skip, until, dead = [] }: IngestArgs): IngestResult
     count === messages.count
       ? messages.bytes
       : new Uint8Array(Buffer.concat(messages.cut(skip, skip + count)));
+  return { text: text as Uint8Array<ArrayBuffer>, count, unspeakable: [] };
+}
+
+function columnsOf(
+  { data, count: all }: RowBlock,
+  { skip, until = all, dead = [] }: IngestArgs,
+): IngestResult {
+  assert(dead.length === 0, 'a row block is cut by ranges');
+  const count = until - skip;
+  const text = count === all ? data : new Uint8Array(Buffer.concat(cutColumns(data, skip, until)));
   return { text: text as Uint8Array<ArrayBuffer>, count, unspeakable: [] };
 }
 

@@ -15,7 +15,10 @@ import {
   encodeBlock,
   encodeTextBlock,
   isBinaryBlock,
+  isRowBlock,
+  RowBlock,
   TextBlock,
+  withoutNotice,
 } from '../tuples/index.ts';
 import { ByteSink, bytesOf } from './growable.ts';
 
@@ -63,6 +66,11 @@ const NO_ENDS = column();
  */
 export function mergeBlocks({ blocks }: MergeArgs): Uint8Array<ArrayBuffer> {
   if (blocks.some(({ bytes }) => isBinaryBlock(bytes))) return mergeBinary(blocks);
+  const [{ bytes: first, skip, until }] = blocks;
+  if (blocks.length === 1 && isRowBlock(first)) {
+    const rows = new RowBlock(withoutNotice(first));
+    return rows.cut(skip, until ?? rows.count, (length) => spareBytes.take(length));
+  }
   const text = mergeText(blocks);
   if (text !== null) return text;
   const parts = blocks.map(({ bytes, skip, until }) =>

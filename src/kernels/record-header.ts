@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { declaredLayout } from '../job/index.ts';
 
 /** Whole numbers that a JS number holds exactly. */
 const uint = z.int().nonnegative();
@@ -21,7 +22,12 @@ export const recordHeader = z.object({
       at: z.number().optional(),
       step: z.string().optional(),
       resend: z
-        .object({ input: uint, line: z.string().optional(), payload: z.string().optional() })
+        .object({
+          input: uint,
+          line: z.string().optional(),
+          payload: z.string().optional(),
+          layout: declaredLayout.optional(),
+        })
         .optional(),
     }),
   ),

@@ -14,7 +14,8 @@
  *    chunk is not well-formed, which one native call finds out.
  */
 import { isUtf8 } from 'node:buffer';
-import { isRunaway, LINE_BYTES_MAX } from '../tuples/index.ts';
+import { type CsvLayout, isRunaway, LINE_BYTES_MAX } from '../tuples/index.ts';
+import { AddedFields } from './added-fields.ts';
 import { ColumnNames } from './column-names.ts';
 import { ByteSink, type Bytes, bytesOf } from './growable.ts';
 import { appendJsonText } from './json-string.ts';
@@ -112,7 +113,14 @@ class RecordReader {
   /** rows that repeat the header, as JSON; none when those are records */
   readonly #headers: readonly Buffer[];
 
-  constructor({ chunk, final, delimiter, names, decimals, repeated }: SplitTableArgs) {
+  constructor({
+    chunk,
+    final,
+    delimiter,
+    names,
+    decimals,
+    repeated,
+  }: TableFormat & Pick<SplitSourceArgs, 'chunk' | 'final'>) {
     this.#source = bytesOf(chunk);
     this.#size = chunk.length;
     this.#final = final;
@@ -240,4 +248,11 @@ function classesFor(delimiter: number, isWellFormed: boolean): Uint8Array {
   classes[CR] = LINE_END;
   classes[delimiter] = DELIMITER;
   return classes;
+}
+
+/** One row of CSV text as the JSON object that `splitTable` makes of it. Its quotes are those of RFC 4180. */
+export function rowAsJson(row: Uint8Array, { fields = [], ...format }: CsvLayout): Uint8Array {
+  new RecordReader({ ...format, chunk: row, final: true }).read(0);
+  const added = new AddedFields(fields);
+  return added.add(line, 0, line.length) ? added.record.take() : line.take();
 }

@@ -1,5 +1,5 @@
 /** What the engine says about a batch besides its records, and what a process says back. See `native-proto/batch.md`. */
-import type { SplitNotice } from '../tuples/index.ts';
+import type { RecordLayout, SplitNotice } from '../tuples/index.ts';
 
 /** By part name, how the keys of a keyed part are divided among its tasks. */
 export type PartSlots = Readonly<
@@ -15,6 +15,10 @@ export interface BatchTags {
   /** The source's number of the first record, if the records are consecutive. */
   readonly line?: number;
   readonly notice?: SplitNotice;
+  /** How the records are read, if that is not the same for all batches of their producer. */
+  readonly layout?: RecordLayout;
+  /** The data is columns (`tuples/columns.ts`) instead of text. */
+  readonly columnar?: true;
   /** The single record is empty and is not data. */
   readonly marker?: true;
   /** With `marker`: the producer has ended. */

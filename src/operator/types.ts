@@ -1,5 +1,5 @@
 import type { Clock, Fault, Logger, Random } from '../core/index.ts';
-import type { JobWarning, StageProtocol, StageTimes, StageType } from '../job/index.ts';
+import type { JobWarning, Resend, StageProtocol, StageTimes, StageType } from '../job/index.ts';
 import type { TextForm } from '../tuples/index.ts';
 import type { PartOpening } from './batch/part-opening.ts';
 import type { RecordsFormat } from './batch/records.ts';
@@ -113,7 +113,11 @@ export interface DetachedFailure {
   /** The function that raised. */
   readonly step?: string | undefined;
   /** The source record that failed: its producer, and its number as in `BatchTags.line`. */
-  readonly origin?: { readonly input: number; readonly line: number | null };
+  readonly origin?: {
+    readonly input: number;
+    readonly line: number | null;
+    readonly layout?: Resend['layout'];
+  };
   /** An opaque line that retries what failed. */
   readonly retry?: string;
 }

@@ -70,6 +70,11 @@ export function sliceColumns(columns: readonly Column[], skip: number, until: nu
   });
 }
 
+/** The same from encoded columns, in pieces. */
+export function cutColumns(encoded: Uint8Array, skip: number, until: number): Uint8Array[] {
+  return encodeColumns(sliceColumns(decodeColumns(encoded), skip, until));
+}
+
 /** The first `count` rows as JSON objects, each followed by a LF. */
 export function columnsAsJson(columns: readonly Column[], count: number): Buffer {
   const members = columns.map((column) => {

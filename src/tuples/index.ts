@@ -35,8 +35,8 @@ export {
   type Column,
   type ColumnKind,
   columnsAsJson,
+  cutColumns,
   decodeColumns,
-  encodeColumns,
   formatFloat,
   sliceColumns,
 } from './columns.ts';

@@ -18,5 +18,5 @@ export interface RecordLayout {
   /** For a source with `typed=True`: the types of the fields (`job/data-types.ts`). */
   readonly types?: Readonly<Record<string, string>>;
   /** With `types`: the time zones of the fields that have one. */
-  readonly zones?: Readonly<Record<string, string>>;
+  readonly zones?: Readonly<Record<string, string>> | undefined;
 }

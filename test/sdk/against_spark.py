@@ -186,11 +186,20 @@ def check_formats(comparison):
         comparison.spark.conf.set('spark.sql.parquet.outputTimestampType', kind)
         comparison.spark.sql(PARQUET).write.option('parquet.block.size', 200_000).parquet(kind)
         comparison.check(f'Parquet with {kind}', 'copy_rows.py', f'{kind}/*.parquet')
+    check_typed(comparison)
     Path('array.json').write_text('[\n' + ',\n'.join(f'{{"n":\n{n}}}' for n in range(60000)) + ']')
     comparison.check('a JSON array', 'copy_rows.py', 'array.json')
     Path('raw.log').write_bytes('é\n'.encode() * 9 + b'stray \xff byte\r\n\ncarriage\rreturn\nlast')
     Path('copy_lines.py').write_text('import rainstorm\nrainstorm.lines().run()\n')
     comparison.check('text', 'copy_lines.py', 'raw.log')
+
+
+def check_typed(comparison):
+    tools, writer = ROOT / 'test/servers/lake-tools.sh', ROOT / 'test/connectors/parquet/column_oracle.py'
+    subprocess.run([tools, 'run', writer, 'trips', 'trips.parquet'], check=True, capture_output=True)
+    for name, options in (('plain', ''), ('typed', 'typed=True'), ('picked', "typed=True, columns=['took', 'trip']")):
+        Path(f'{name}.py').write_text(f'import rainstorm\nrainstorm.jsonl({options}).transform(repr).run()\n')
+        comparison.check(f'{name} Parquet of pandas', f'{name}.py', 'trips.parquet')
 
 
 def check_tables(comparison):

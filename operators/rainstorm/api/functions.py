@@ -33,6 +33,17 @@ def _stream(source: Source) -> Stream:
     return stream
 
 
+def _field_options(typed: Any, columns: Any) -> tuple[bool, tuple[str, ...] | None]:
+    if not isinstance(typed, bool):
+        raise TypeError(f'typed= must be True or False, not {typed!r}; the source itself declares the types')
+    if columns is None:
+        return typed, None
+    names = tuple(columns) if hasattr(columns, '__iter__') and not isinstance(columns, str) else ()
+    if not names or not all(isinstance(name, str) for name in names) or len(set(names)) < len(names):
+        raise TypeError(f'columns= must be a list of different column names, not {columns!r}')
+    return typed, names
+
+
 def _takes_no_reload(function: Function) -> Function:
     """Users expect `reload=` on the source of a table, and Python's own error would not say where it goes."""
 
@@ -79,6 +90,8 @@ def csv(
     skip: int = 0,
     decimal: str | Sequence[str] | None = None,
     encoding: str | None = None,
+    typed: bool = False,
+    columns: Sequence[str] | None = None,
     name: str | None = None,
 ) -> Stream:
     """Return a stream whose records are CSV rows. Fields are strings: `order.price` or `order['price']`.
@@ -91,6 +104,7 @@ def csv(
         skip: The number of lines to skip before the header. By default, a title above it is detected and skipped.
         decimal: `','` rewrites 1.234,56 to 1234.56 and 1.234 to 1234; a list of columns does so only in those.
             `'.'` leaves numbers unchanged, even if a job file says `format: csv`.
+        typed: For Parquet; see `jsonl`, also for `columns`.
 
     Example:
         >>> import rainstorm
@@ -99,7 +113,8 @@ def csv(
     """
     from .._table import Dialect
 
-    return _stream(Source(Format('csv', encoding, skip, Dialect(delimiter, header, decimal)), path, follow, name))
+    form = Format('csv', encoding, skip, Dialect(delimiter, header, decimal), *_field_options(typed, columns))
+    return _stream(Source(form, path, follow, name))
 
 
 @_takes_no_reload
@@ -110,6 +125,8 @@ def jsonl(
     encoding: str | None = None,
     skip: int = 0,
     envelope: bool = False,
+    typed: bool = False,
+    columns: Sequence[str] | None = None,
     name: str | None = None,
 ) -> Stream:
     """Return a stream whose records are parsed JSON values: lines of a file, Kafka messages, table or Parquet rows.
@@ -117,27 +134,31 @@ def jsonl(
     Args:
         path: See `lines`, also for `follow`, `encoding`, `skip` and `name`.
         envelope: For Kafka, records have the message's `key`, `value`, `headers`, `time`, `partition` and `offset`.
+        typed: Give `datetime`, `date`, `time`, `timedelta`, `Decimal`, `UUID` and `bytes` instead of strings, for the
+            types that Parquet, PostgreSQL, SQLite or Avro declare.
+        columns: The only columns to read from Parquet.
 
     Example:
         >>> import rainstorm
         >>> rainstorm.jsonl().test('{"id": 1}')
         [{'id': 1}]
     """
-    return _stream(Source(Format('jsonl', encoding, skip), path, follow, name, envelope))
+    form = Format('jsonl', encoding, skip, None, *_field_options(typed, columns))
+    return _stream(Source(form, path, follow, name, envelope))
 
 
-def changes(path: Path = None, *, follow: bool = False, name: str | None = None) -> Stream:
+def changes(path: Path = None, *, follow: bool = False, typed: bool = False, name: str | None = None) -> Stream:
     """Return a stream of the changes to a PostgreSQL table, as dictionaries with `op`, `before` and `after`.
 
     Args:
-        path: The URL of the table. See `lines` for the other arguments.
+        path: The URL of the table. See `jsonl` for the other arguments.
 
     Example:
         >>> import rainstorm
         >>> rainstorm.changes().test({'op': 'insert', 'before': None, 'after': {'id': 1}})
         [{'op': 'insert', 'before': None, 'after': {'id': 1}}]
     """
-    return jsonl(path, follow=follow, envelope=True, name=name)
+    return jsonl(path, follow=follow, envelope=True, typed=typed, name=name)
 
 
 @_takes_no_reload

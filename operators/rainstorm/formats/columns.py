@@ -76,7 +76,12 @@ class Schema:
             raw = dict(zip(records[0].keys(), map(list, zip(*records))))
         else:
             raw = self._gather(table, records)
-        from_csv = self._from_csv(records, kinds, raw)
+        return self._filled(table, raw, self._from_csv(records, kinds, raw))
+
+    def table_of_columns(self, columns: dict[Any, list[Any]], size: int) -> Table:
+        return self._filled(Table(size), columns, [])
+
+    def _filled(self, table: Table, raw: dict[Any, list[Any]], from_csv: list[bool]) -> Table:
         table.is_text = any(from_csv)
         for name in {**raw, **self.types}:
             values = raw.get(name) or [None] * table.size

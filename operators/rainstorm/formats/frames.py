@@ -18,6 +18,7 @@ if TYPE_CHECKING:
 
     from .columns import Schema, Table
     from .json_frames import Columns
+    from .row_columns import ColumnPiece
 
 _INTEGER = r'-?(?:0|[1-9][0-9]{0,18})'
 _EXACT_INTEGER = r'-?[1-9][0-9]{0,14}|0'
@@ -36,6 +37,9 @@ class Frames:
 
     def of_table(self, table: Table, start: int, end: int) -> Any:
         """The frame of one of the table's runs, or of a part of it."""
+        return self.frame(self._columns_of(table, start, end))
+
+    def _columns_of(self, table: Table, start: int, end: int) -> dict[Any, Any]:
         columns = {}
         for name, values in table.between(start, end).items():
             if kinds := kinds_of(values):
@@ -45,11 +49,29 @@ class Frames:
             kind = self._last_kinds[name] if kinds else self._blank_kind(name, table.is_text)
             is_default = kind is str and not (table.is_text or name in self.schema.types)
             columns[name] = self.column(values, object if is_default and kinds else kind)
-        return self.frame(columns)
+        return columns
 
     def _blank_kind(self, name: Any, is_csv: bool) -> type | None:
         last = self._last_kinds.get(name, self.blank_csv if is_csv else None)
         return self.schema.types.get(name) or (last if last in (str, int, float, bool) else None)
+
+    def of_columns(self, piece: ColumnPiece) -> Any:
+        """The frame of a Parquet file's rows; None if they do not fit into one. Plain columns need no checks."""
+        values = {name: piece.column(name) for name in piece.stored}
+        kinds = {name: kind for name, kind in piece.plain_kinds().items() if name not in self.schema.types}
+        table = self.schema.table_of_columns({name: values[name] for name in values if name not in kinds}, piece.size)
+        if piece.errors or table.runs() != [(0, piece.size)]:
+            return None
+        try:
+            columns = self._columns_of(table, 0, piece.size)
+            for name, kind in kinds.items():
+                self._last_kinds[name] = kind
+                has_nan = kind is float and (total := sum(filter(None, values[name]))) != total
+                plain = cells.all_plain(values[name]) if has_nan else values[name]
+                columns[name] = self.column(plain, object if kind is str and plain.count(None) < len(plain) else kind)
+            return self.frame({name: columns[name] for name in {**values, **columns}})
+        except Exception:  # the records then isolate the value that the library refuses
+            return None
 
     def of_csv(self, data: bytes, names: Sequence[str], delimiter: str) -> Any:
         native = {name: kind for name, kind in self.schema.types.items() if kind in self.native and name in names}

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from .._report import Place, cause_of, shown
 from .._results import text_of
+from .._rows import Row
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -34,7 +35,9 @@ class Letters:
         letter.update(trace=place.trace(), value=shown(failure.record))
         if origin is not None:
             index, line, raw = origin
-            letter['origin'] = {'input': index, 'line': line, 'text': _source_text(raw, delimiters.get(index, ','))}
+            raw, layout = raw if type(raw) is tuple else (raw, None)
+            text = _source_text(raw, delimiters.get(index, ','))
+            letter['origin'] = {'input': index, 'line': line, 'text': text, **({'layout': layout} if layout else {})}
         elif record is None or is_opaque:
             letter['text'] = _readable(failure.record)
         if record is not None or origin is not None:
@@ -84,8 +87,12 @@ def _readable(record: Any) -> str:
 
 
 def _source_text(raw: Any, delimiter: str) -> str:
-    """A source record as its file has it: a line, or the fields of a CSV row."""
+    """A source record as its file has it: a line, or the fields of a CSV row. A row with names becomes JSON."""
     if isinstance(raw, str):
         return raw
+    if isinstance(raw, Row):
+        from json import dumps
+
+        return dumps(dict(zip(raw._names, raw)), ensure_ascii=False, separators=(',', ':'))
     special = {delimiter[0], '"', '\r', '\n'}
     return delimiter.join(field if special.isdisjoint(field) else '"' + field.replace('"', '""') + '"' for field in raw)

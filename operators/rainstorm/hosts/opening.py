@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from .._batch import lines_in
-from .._rows import row_of
 from ..graph.description import describe_outputs
 from ..graph.keyed import Join
 from ..graph.lookups import reload_obstacle
@@ -14,10 +12,9 @@ from ..state.store import IncompatibleJobError
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
+    from collections.abc import Callable
     from typing import Any
 
-    from .._pieces import Piece
     from ..graph.graph import Graph
     from ..graph.nodes import Sink, Source
     from ..runtime.context import Failure
@@ -93,44 +90,3 @@ def _input(described: dict[str, Any], sources: dict[str, Source]) -> Input:
     if described['source'] not in sources:
         raise IncompatibleJobError(described['source'], 'the source has been removed')
     return Input(described['name'], sources[described['source']])
-
-
-def reader_of(records: dict[str, Any], source: Source | None) -> Callable[[str], Piece]:
-    """What turns the text of a batch into records. Each knows its index in the batch instead of a line."""
-    dialect = None if source is None else source.form.dialect
-    if records['format'] != 'csv':
-        return lines_in if dialect is None else _json_rows_in
-    from .._table import Dialect, TableReader
-
-    reader = TableReader(dialect or Dialect(), 'the source')
-    reader.delimiter, reader.decimals = records['delimiter'], records.get('decimals', ())
-    reader.name_columns(tuple(records['names']))
-    reader.has_backslashes = False  # the engine has already rewritten them
-    reader.header = records.get('repeated', [])
-
-    def rows_in(text: str) -> Piece:
-        piece = reader.take(text, True)
-        assert piece is not None
-        piece.line_of = int
-        return piece
-
-    return rows_in
-
-
-def _json_rows_in(text: str) -> Piece:
-    """Rows that another stage has written as JSON objects."""
-    piece = lines_in(text)
-    piece.made = _json_rows
-    piece.records = _json_rows(piece.cursor)
-    return piece
-
-
-def _json_rows(lines: Iterator[str]) -> Iterator[Any]:
-    return map(_row_of_json, lines)
-
-
-def _row_of_json(line: str) -> Any:
-    from json import loads
-
-    record = loads(line)
-    return row_of(tuple(record), record.values()) if isinstance(record, dict) else record

@@ -85,7 +85,7 @@ def with_partition_fields(pieces: Iterable[Piece], file: PartitionFile, form: Fo
         for name in file.values:
             form.dialect.needed.pop(name, None)
         for piece in pieces:
-            yield _extended_rows(piece, file.values)
+            yield extended_rows(piece, file.values)
         return
     fields = {name: value and (int(value) if name in file.integers else value) for name, value in file.values.items()}
     members = {name: _json_text({name: value})[1:-1] for name, value in fields.items()}
@@ -93,7 +93,7 @@ def with_partition_fields(pieces: Iterable[Piece], file: PartitionFile, form: Fo
         yield Piece([_extended_line(line, members) for line in piece.origins], piece.line_of)
 
 
-def _extended_rows(piece: Piece, values: dict[str, str | None]) -> Piece:
+def extended_rows(piece: Piece, values: dict[str, str | None]) -> Piece:
     def extend(row: Any) -> Any:
         added = [name for name in values if name not in row._names]
         return row_of((*row._names, *added), (*row, *map(values.get, added)))

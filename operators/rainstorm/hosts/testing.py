@@ -5,7 +5,9 @@ from __future__ import annotations
 import io
 
 from .._files import pieces_of
+from .._pieces import Piece
 from .._results import text_of, value_of
+from .._rows import row_of
 from ..graph.planner import plan
 from ..graph.short_input import is_short
 from ..runtime.builder import Builder
@@ -19,7 +21,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Mapping, Sequence
     from typing import Any, NoReturn
 
-    from .._pieces import Piece
+    from .._files import Format
     from ..graph.graph import Graph
     from ..graph.nodes import Source
     from ..runtime.context import Failure
@@ -66,10 +68,32 @@ def _pieces(source: Source, records: list[Any]) -> Iterator[Piece]:
     if not records:
         return iter(())
     form = source.form
+    if form.typed or form.columns is not None:
+        return iter([_declared_piece(form, records)])
     is_plain = form.dialect is None or isinstance(records[0], str)
     text = ''.join(text_of(record) + '\n' for record in records) if is_plain else _csv_text(records)
     form = form.afresh(None if is_plain else list(records[0]))
     return pieces_of(io.BytesIO(text.encode(form.encoding or 'utf-8', 'surrogatepass')), 'the test', form)
+
+
+def _declared_piece(form: Format, records: list[Any]) -> Piece:
+    """The records of a source that declares its fields. With `typed=True`, their values are taken as they are."""
+    from copy import deepcopy
+
+    from .._json_lines import record
+
+    def made(given: Any) -> Any:
+        is_final = form.typed and hasattr(given, 'keys')
+        fields = deepcopy(dict(given)) if is_final else record(text_of(given))
+        if not isinstance(fields, dict):
+            raise TypeError(f'test() needs dictionaries for a source with typed= or columns=, not {given!r}')
+        if form.columns is not None:
+            fields = {name: fields.get(name) for name in form.columns}
+        return fields if form.dialect is None else row_of(tuple(fields), fields.values())
+
+    piece = Piece(list(map(made, records)), (1).__add__)
+    piece.is_parsed = True
+    return piece
 
 
 def _csv_text(records: Sequence[Any]) -> str:

@@ -13,7 +13,7 @@ from _weakref import ref
 from itertools import accumulate
 from time import monotonic, sleep
 
-from .._batch import Batch
+from .._batch import Batch, WholeBatch
 from .._bytecode import kept_bytecode
 from .._report import counters, silent_steps
 from .._warnings import take_warnings
@@ -30,8 +30,9 @@ from ..variables.watch import CHEAP_CHECK_REFERENCES, Watch
 from .end_progress import EndProgress
 from .letters import Letters
 from .migration import Migration
-from .opening import open_part, reader_of
+from .opening import open_part
 from .recycling import Recycler
+from .source_readers import SourceReaders, origin_of
 from .state_guard import StateGuard
 
 TYPE_CHECKING = False
@@ -39,7 +40,6 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Iterator
     from typing import Any, Protocol
 
-    from .._pieces import Piece
     from ..graph.graph import Graph
     from ..graph.nodes import Node, Sink
     from ..runtime.context import Context
@@ -146,8 +146,7 @@ class Worker:
         if is_current and store.is_logged and 'spill' in head:
             store.memory, store.folder = head['spill']['memory'], head['spill']['folder']
         formats = [(one or {}).get('records', {'format': 'lines'}) for one in head.get('inputs', [head])]
-        self._formats = formats
-        self._readers = [reader_of(form, one.source) for form, one in zip(formats, self.context.inputs)]
+        self._readers = SourceReaders(formats, self.context.inputs)
         self._delimiters = {index: form['delimiter'] for index, form in enumerate(formats) if 'delimiter' in form}
         self.watch = self.context.watch = Watch(fn for node in builder.part.nodes for fn in node.functions())
         self._guard = StateGuard(graph.user_steps(), self.watch)
@@ -241,8 +240,8 @@ class Worker:
             self._retry(head, data)
         elif head.get('marker'):
             self._marks += not head.get('ended')  # the end of a producer is not counted as an input
-        elif index < 0 or not self.runner.take_text(index, data, records, self._formats[index], self._readers[index]):
-            self._work(head, self._batch(head.get('input', 0), data, records))
+        else:
+            self._take(index, head, data)
         if notice is not None:
             self.runner.notify(index, notice, True)
         if head.get('ended'):
@@ -280,9 +279,13 @@ class Worker:
         offset = len(self.runner.ended) if head.get('ended') else ENDS_PER_POSITION - 1
         self.context.position = (head.get('position', 0) + done) * ENDS_PER_POSITION + offset
 
-    def _batch(self, index: int, data: bytes, records: int) -> Batch:
-        open_batch = Batch if self.context.inputs[index].source is not None else self.built.open_batch
-        return open_batch(data, records, self._readers[index])
+    def _take(self, index: int, head: Head, data: bytes) -> None:
+        producer, records = head.get('input', 0), head['records']
+        (form, read), usual = self._readers.of_batch(head, data), self._readers.usual[producer]
+        if index >= 0 and self.runner.take_text(index, data, records, form, read or (lambda: usual(data.decode()))):
+            return
+        open_batch = Batch if self.context.inputs[producer].source is not None else self.built.open_batch
+        self._work(head, WholeBatch(read()) if read else open_batch(data, records, usual))
 
     def _work(self, head: Head, batch: Batch) -> None:
         """Process a batch. If that takes long, all but the last part of it are answered on the way."""
@@ -290,7 +293,7 @@ class Worker:
         self._is_opaque = self.context.inputs[index].source is None
         self._blanks = batch.piece.blanks  # a CSV batch is one piece
         self._recycler.keep(batch.piece.origins)
-        self.context.detach = lambda at: _origin(index, head.get('line'), batch.piece, at)
+        self.context.detach = lambda at: origin_of(index, head.get('line'), batch.piece, at)
         self.done = lambda: batch.done(self.runner.done)
         part = begin = self._busy_time()
         before = batch.left()
@@ -443,10 +446,6 @@ class Worker:
             if watermark != self._watermark:
                 members['watermark'] = self._watermark = watermark
         return members
-
-
-def _origin(index: int, first_line: int | None, piece: Piece, at: int) -> tuple[int, int, Any] | None:
-    return None if first_line is None or at < 0 else (index, first_line + piece.line_of(at), piece.origins[at])
 
 
 def send_heartbeats(worker_ref: ref[Worker]) -> None:

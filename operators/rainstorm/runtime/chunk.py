@@ -132,12 +132,10 @@ class SourceChunk(Chunk):
         return records if self._size == self.left() else islice(records, self._size)
 
     def split_columns(self, names: Sequence[str]) -> list[list[str]] | None:
-        piece = self._piece
-        if not (piece.delimiter and piece.names and set(names).issubset(piece.names)):
-            return None
-        self._reads_lines, start = True, piece.size - self.left()
-        fields = piece.delimiter.join(piece.origins[start : start + self._size]).split(piece.delimiter)
-        return [fields[piece.names.index(name) :: len(piece.names)] for name in names]
+        start = self._piece.size - self.left()
+        columns = self._piece.columns(names, start, start + self._size)
+        self._reads_lines = columns is not None
+        return columns
 
     def record_of(self, item: Any) -> Any:
         return next(self._piece.made(iter((item,)))) if self._reads_lines else item

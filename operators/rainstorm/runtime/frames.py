@@ -59,10 +59,12 @@ class FrameBatches(Batches):
         self._run_frame: tuple[tuple[int, int], Any] | None = None  # None as the frame if the library has refused it
         context.least_records = max(context.least_records, min(step.size or LEAST_RECORDS, LEAST_RECORDS))
 
-    def parse(self, data: bytes, count: int, form: dict[str, Any]) -> Any:
+    def parse(self, data: bytes, count: int, form: dict[str, Any], read: Callable[[], Any]) -> Any:
         """The frame of `count` records of source text; None unless the library reads them as the package would."""
         is_csv = form['format'] == 'csv'
-        self._frames.schema.has_typed_rows = not is_csv
+        self._frames.schema.has_typed_rows = not (is_csv or form.get('isText'))
+        if form['format'] in ('columns', 'records'):
+            return self._frames.of_columns(read()) if form['format'] == 'columns' else None
         if is_csv:
             delimiter, header = form['delimiter'], form.get('repeated')
             if len(delimiter.encode()) > 1 or form.get('decimals') or header and _may_contain(data, header):

@@ -6,7 +6,7 @@ import sys
 from operator import length_hint
 
 from .._bytecode import kept_bytecode
-from .._pieces import Piece
+from .._pieces import Piece, SourceValueError
 from ..state.store import IncompatibleStateError
 from .chunk import ALONE, FOREVER, Chunk, SourceChunk, chunks_of
 
@@ -97,8 +97,8 @@ class Runner:
         size = left if limit is None else min(left, limit)
         self._prepare(-1 if is_retried else index, size)
         self._watch_decimals([source], piece)
-        if source.form.kind == 'jsonl' and self.context.inliner is not None:
-            self.context.parse_json = self._json_parser(piece)
+        if source.form.kind == 'jsonl' and (piece.is_parsed or self.context.inliner is not None):
+            self.context.parse_json = _parsed if piece.is_parsed else self._json_parser(piece)
         self.context.may_hold, rest = True, left - size
         while left > rest:
             size = min(left - rest, self.context.chunk_records or left)
@@ -119,20 +119,18 @@ class Runner:
             self._parsed = piece, parser_for(piece.origins, self.has_short_numbers)
         return self._parsed[1]
 
-    def take_text(
-        self, index: int, data: bytes, count: int, form: dict[str, Any], read: Callable[[str], Piece]
-    ) -> bool:
+    def take_text(self, index: int, data: bytes, count: int, form: dict[str, Any], read: Callable[[], Piece]) -> bool:
         """Give `count` records of source text to a step that takes a frame. False if they must be read one by one."""
         source = self.context.inputs[index].source
         reader = self.built.frame_readers.get(source)
-        frame = reader and reader.parse(data, count, form)
+        frame = reader and reader.parse(data, count, form, read)
         if source is None or reader is None or frame is None:
             return False
         from .._json_lines import record
         from .frames import ParsedText
 
         def parse() -> list[Any]:
-            records = read(data.decode()).records
+            records = read().records
             return list(records if source.form.kind == 'csv' else map(record, records))
 
         records = ParsedText(frame, parse)
@@ -236,6 +234,8 @@ class Runner:
         for sink in self.built.transactions:
             sink.check(failure, self.built.operators)
         origin, piece = failure.origin, self._piece
+        if isinstance(failure.error, SourceValueError):
+            failure.record = failure.error.record
         index = origin if isinstance(origin, int) and origin >= 0 and piece is not None else None
         if self._decimals:
             self._decimals.failed(failure.error, failure.record, piece, index if self.built.entries else None)
@@ -243,6 +243,11 @@ class Runner:
             line = piece.line_of(max(origin, ~origin))
             failure.line, failure.near = (line, None) if origin >= 0 else (None, line)
         self._report(failure)
+
+
+def _parsed(record: Any) -> Any:
+    """Takes the place of the JSON parser. None leaves a line that is not an object to the usual one."""
+    return record if type(record) is dict else None
 
 
 def _is_traced() -> bool:

@@ -7,21 +7,22 @@ records are skipped, so that the encoding, header and dialect are detected as fo
 from __future__ import annotations
 
 import io
+import json
 import zlib
 from itertools import islice
 
+from .._batch import lines_in
 from .._encoding import Unreadable
-from .._files import PIECE_BYTES, SAMPLE_PIECES, pieces_of
+from .._files import PIECE_BYTES, SAMPLE_PIECES, Format, pieces_of
 from .._json_values import is_spread
-from ..hosts.opening import reader_of
+from ..hosts.source_readers import LayoutReader, reader_of
 from ..hosts.tables import PartitionFile, with_partition_fields
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Iterator, Sequence
     from typing import Any
 
-    from .._files import Format
     from .._pieces import Piece
     from ..graph.nodes import Source
 
@@ -36,6 +37,10 @@ class File:
         self.name, self.uri, self.size, self.is_parquet = name, uri, size, is_parquet
         self.head: bytes | None = None
         self.is_split = False
+        # Of Parquet: the types for `typed=True`, the columns to read, and the pandas indexes.
+        self.layout: dict[str, Any] = {}
+        self.columns: Sequence[str] | None = None
+        self.indexes: list[tuple[str, int, int]] = []
 
 
 def head_of(start: bytes, form: Format) -> bytes | None:
@@ -58,7 +63,20 @@ def with_fields(pieces: Iterator[Piece], file: File, form: Format) -> Iterator[P
 
 def segment_pieces(source: Source, file: File, start: int, lines: Iterator[bytes]) -> Iterator[Piece]:
     """The records of the segment of `file` at byte `start`. The rows of a Parquet file come as lines of JSON."""
+    if file.layout or file.columns:
+        return _declared_pieces(source, file, lines)
     return with_fields(_own_pieces(source, file, start, lines), file, source.form)
+
+
+def _declared_pieces(source: Source, file: File, lines: Iterator[bytes]) -> Iterator[Piece]:
+    """The rows of a Parquet file that is read with `typed=` or `columns=`."""
+    reader = LayoutReader(file.layout, source)
+    while batch := list(islice(lines, 4 * JOINED_LINES)):
+        (piece,) = with_fields(iter([lines_in(b'\n'.join(batch).decode() + '\n')]), file, Format('jsonl'))
+        texts = piece.origins
+        if file.columns:
+            texts = [json.dumps({name: row.get(name) for name in file.columns}) for row in map(json.loads, texts)]
+        yield reader.typed_piece('\n'.join(texts) + '\n')
 
 
 def _own_pieces(source: Source, file: File, start: int, lines: Iterator[bytes]) -> Iterator[Piece]:

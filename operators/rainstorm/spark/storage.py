@@ -6,7 +6,7 @@ import io
 import json
 import os
 import re
-from base64 import b64encode
+from base64 import b64decode
 from datetime import timezone
 from functools import partial
 from posixpath import dirname
@@ -19,6 +19,7 @@ from ..hosts.inputs import natural_order
 from ..hosts.table_formats import is_partition, uncommitted_files
 from ..hosts.tables import BOOKKEEPING, with_partitions
 from . import RefusedError
+from .parquet import json_line, layout_of, range_indexes
 from .reading import HEAD_BYTES, File, head_of, with_fields
 from .tasks import normal_uri
 
@@ -29,6 +30,7 @@ if TYPE_CHECKING:
 
     from .._files import Format
     from .dataflow import Rdd
+    from .parquet import RangeIndex
     from .tasks import Line
 
 SETTING = 'spark.sql.files.'
@@ -72,7 +74,44 @@ class Storage:
             if is_large and not is_parquet and not file.name.endswith(COMPRESSED):
                 file.head = head_of(self._start_of(file, HEAD_BYTES + PIECE_BYTES), form)
             file.is_split = is_large and (is_parquet or file.head is not None)
+        if is_parquet:
+            self._describe_parquet(pattern, files, form)
+        elif form.typed or form.columns is not None:
+            raise RefusedError(f'cannot read {pattern} with typed= or columns=: it is not Parquet; remove the option')
         return files
+
+    def _describe_parquet(self, pattern: str, files: Sequence[File], form: Format) -> None:
+        """The largest file stands for all, except that each has its own pandas index."""
+        largest = max(files, key=lambda file: file.size)
+        for file in files if self._indexes_of(largest) else ():
+            file.indexes = self._indexes_of(file) if file.size else []
+        if not form.typed and form.columns is None:
+            return
+        schema = self._spark.read.option('mergeSchema', 'true').parquet(*map(_literal_path, files)).schema
+        known = {*schema.names, *getattr(largest.name, 'values', ()), *(index[0] for index in largest.indexes)}
+        for name in set(form.columns or ()) - known:
+            raise RefusedError(f'cannot read {pattern} with the column {name!r}, which it does not have')
+        layout = layout_of(schema, self._arrow_fields(largest), self._has_int96(files)) if form.typed else {}
+        for file in files:
+            file.layout, file.columns = layout, form.columns
+
+    def _indexes_of(self, file: File) -> list[RangeIndex]:
+        footer = self._footer(file)
+        pandas = footer.getFileMetaData().getKeyValueMetaData().get('pandas')
+        return range_indexes(pandas, sum(group.getRowCount() for group in footer.getBlocks())) if pandas else []
+
+    def _arrow_fields(self, file: File) -> list[Any]:
+        stored = self._footer(file).getFileMetaData().getKeyValueMetaData().get('ARROW:schema')
+        if stored is None:
+            return []
+        java, ipc = self._spark.sparkContext._jvm.java, self._apache.arrow.vector.ipc
+        stream = java.io.ByteArrayInputStream(b64decode(stored))
+        channel = ipc.ReadChannel(java.nio.channels.Channels.newChannel(stream))
+        return list(json.loads(ipc.message.MessageSerializer.deserializeSchema(channel).toJson())['fields'])
+
+    def _footer(self, file: File) -> Any:
+        system, path = self._locate(_path(file.name))
+        return self._apache.parquet.hadoop.ParquetFileReader.readFooter(system.getConf(), path)
 
     def names_in(self, folder: str) -> list[str] | None:
         system, path = self._locate(_path(folder))
@@ -103,7 +142,7 @@ class Storage:
         conf, reader = self._spark.conf, self._spark.read
         settings = {f'{SETTING}maxPartitionBytes': segment_bytes, f'{SETTING}minPartitionNum': 1}
         before = {name: conf.get(name, None) for name in settings}
-        paths = [''.join(f'\\{char}' if char in '\\*?[]{}' else char for char in _path(file.name)) for file in files]
+        paths = list(map(_literal_path, files))
         place = '_metadata.file_path', '_metadata.file_block_start'
         try:
             for name, value in settings.items():
@@ -111,17 +150,19 @@ class Storage:
             if not files[0].is_parquet:
                 return reader.text(paths, lineSep='\n').select(*place, functions.col('value').cast('binary')).rdd
             table = reader.option('mergeSchema', 'true').parquet(*paths)
-            to_line = partial(_json_line, table.schema, None if self._has_int96(files) else timezone.utc)
-            return table.select(*place, functions.struct('*')).rdd.map(to_line)
+            wanted = {name for file in files for name in file.columns or table.columns}
+            record = functions.struct(*(_quoted(name) for name in table.columns if name in wanted))
+            indexes = {file.uri: file.indexes for file in files if file.indexes}
+            rows = table.select(*place, '_metadata.row_index' if indexes else functions.lit(0), record)
+            zone = None if self._has_int96(files) else timezone.utc
+            return rows.rdd.map(partial(_json_line, rows.schema.fields[-1].dataType, zone, indexes))
         finally:
             for name, old in before.items():
                 conf.unset(name) if old is None else conf.set(name, old)
 
     def _has_int96(self, files: Sequence[File]) -> bool:
         """Spark takes these old timestamps for instants, but the files give them no time zone."""
-        system, path = self._locate(_path(max(files, key=lambda file: file.size).name))
-        footer = self._apache.parquet.hadoop.ParquetFileReader.readFooter(system.getConf(), path)
-        columns = footer.getFileMetaData().getSchema().getColumns()
+        columns = self._footer(max(files, key=lambda file: file.size)).getFileMetaData().getSchema().getColumns()
         return any(one.getPrimitiveType().getPrimitiveTypeName().name() == 'INT96' for one in columns)
 
     def check_output(self, folder: str, inputs: Sequence[File], may_replace: bool) -> None:
@@ -220,28 +261,19 @@ def _path(name: str) -> str:
     return f'file:{name}' if os.path.isabs(name) else name
 
 
+def _literal_path(file: File) -> str:
+    return ''.join(f'\\{char}' if char in '\\*?[]{}' else char for char in _path(file.name))
+
+
+def _quoted(column: str) -> str:
+    return '`' + column.replace('`', '``') + '`'
+
+
 def _without_line_feed(block: bytes) -> tuple[bytes]:
     return (block[:-1],)
 
 
-def _json_line(schema: Any, zone: timezone | None, row: Any) -> Line:
-    uri, start, record = row
-    return uri, start, json.dumps(_plain(record, schema, zone), ensure_ascii=False, separators=(',', ':')).encode()
-
-
-def _plain(value: Any, kind: Any, zone: timezone | None) -> Any:
-    """A Parquet value as the engine reads it (src/manual/parquet.md)."""
-    if value is None or type(value) in (str, int, float, bool):
-        return value
-    name = kind.typeName()
-    if name == 'struct':
-        return {field.name: _plain(one, field.dataType, zone) for field, one in zip(kind.fields, value)}
-    if name == 'array':
-        return [_plain(one, kind.elementType, zone) for one in value]
-    if name == 'map':
-        return {_plain(key, kind.keyType, zone): _plain(one, kind.valueType, zone) for key, one in value.items()}
-    if name == 'binary':
-        return b64encode(value).decode()
-    if name == 'decimal':
-        return f'{value:.{kind.scale}f}'
-    return (value.astimezone(timezone.utc).replace(tzinfo=zone) if name == 'timestamp' else value).isoformat()
+def _json_line(schema: Any, zone: timezone | None, indexes: dict[str, list[RangeIndex]], row: Any) -> Line:
+    uri, start, number, record = row
+    values = {name: first + number * step for name, first, step in indexes.get(normal_uri(uri), ())} if indexes else {}
+    return uri, start, json_line(schema, zone, record, values)

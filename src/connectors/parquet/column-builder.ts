@@ -3,19 +3,14 @@ import { isUtf8 } from 'node:buffer';
 import type { SchemaElement } from 'hyparquet';
 import { appendJsonString, ByteSink } from '../../kernels/index.ts';
 import { COLUMN_WIDTHS, type Column, type ColumnKind, skipLines } from '../../tuples/index.ts';
-import type { ColumnCursor } from './column-cursor.ts';
-import { type PageValues, wordsOf } from './data-page.ts';
+import type { ColumnCursor, Run } from './column-cursor.ts';
+import { wordsOf } from './data-page.ts';
 import { logicalTypeOf } from './json-values.ts';
 import { type TextWriter, textWriter } from './text-values.ts';
-
-/** The most rows of one `add`. */
-export const STRIDE_ROWS = 1024;
 
 const LF = 10;
 const FIRST_BYTES = 1024;
 const NO_NULLS = new Uint8Array(0);
-/** For each row of a run, the index of its value; -1 for a null. */
-const picks = new Int32Array(STRIDE_ROWS);
 
 export interface ColumnBuilder {
   /** The bytes so far. */
@@ -77,17 +72,16 @@ abstract class FlatBuilder {
     nulls.reserve(rows);
     nulls.bytes.fill(0, nulls.length, nulls.length + rows);
     for (let left = rows; left > 0; ) {
-      const { values, count, hasNulls } = this.#cursor.takeRun(picks, left);
-      for (let i = 0; hasNulls && i < count; i++) nulls.bytes[nulls.length + i] = picks[i] >>> 31;
-      this.#hasNulls ||= hasNulls;
-      this.append(values, count);
-      nulls.length += count;
-      left -= count;
+      const run = this.#cursor.takeRun(left);
+      if (run.hasNulls && run.picks !== null) markNulls(run.picks, nulls);
+      this.#hasNulls ||= run.hasNulls;
+      this.append(run);
+      nulls.length += run.count;
+      left -= run.count;
     }
   }
 
-  /** Appends the values that the first `count` picks name. */
-  protected abstract append(values: PageValues, count: number): void;
+  protected abstract append(run: Run): void;
 
   protected takeNulls(): Uint8Array {
     const [nulls, hasNulls] = [drain(this.#nulls), this.#hasNulls];
@@ -104,15 +98,17 @@ class NumberBuilder extends FlatBuilder implements ColumnBuilder {
     this.#kind = kind;
   }
 
-  protected append(values: PageValues, count: number): void {
+  protected append({ values, count, picks, first }: Run): void {
     const [{ out }, width] = [this, COLUMN_WIDTHS[this.#kind]];
     out.reserve(width * count);
-    const [from, at] = [wordsOf(values), out.length];
-    if (width === 1) copyBooleans(from, out.bytes.subarray(at), count);
-    else {
-      const to = new Int32Array(out.bytes.buffer, at, (width / 4) * count);
-      (width === 4 ? copyWords : copyPairs)(from, to, count);
-    }
+    const [from, words] = [wordsOf(values), width === 8 ? 2 : 1];
+    const to = new (width === 1 ? Uint8Array : Int32Array)(
+      out.bytes.buffer as ArrayBuffer,
+      out.length,
+      words * count,
+    );
+    if (picks === null) to.set(from.subarray(words * first, words * (first + count)));
+    else (words === 1 ? copyWords : copyPairs)(from, picks, to);
     out.length += width * count;
   }
 
@@ -131,12 +127,13 @@ class TextBuilder extends FlatBuilder implements ColumnBuilder {
     this.#writer = writer;
   }
 
-  protected append(values: PageValues, count: number): void {
+  protected append({ values, count, picks, first }: Run): void {
     const [{ out }, write] = [this, this.#writer(values)];
     this.#ends.reserve(4 * count);
     const ends = new Int32Array(this.#ends.bytes.buffer, this.#ends.length, count);
     for (let i = 0; i < count; i++) {
-      if (picks[i] >= 0) write(out, picks[i]);
+      const index = picks === null ? first + i : picks[i];
+      if (index >= 0) write(out, index);
       ends[i] = out.length;
       endLine(out);
     }
@@ -171,16 +168,16 @@ function numberKind(element: SchemaElement): ColumnKind | null {
   return element.type === 'FLOAT' ? 'float' : element.type === 'DOUBLE' ? 'double' : null;
 }
 
-function copyBooleans(from: Int32Array, to: Uint8Array, count: number): void {
-  for (let i = 0; i < count; i++) to[i] = picks[i] < 0 ? 0 : from[picks[i]];
+function markNulls(picks: Int32Array, { bytes, length }: ByteSink): void {
+  for (let i = 0; i < picks.length; i++) bytes[length + i] = picks[i] >>> 31;
 }
 
-function copyWords(from: Int32Array, to: Int32Array, count: number): void {
-  for (let i = 0; i < count; i++) to[i] = picks[i] < 0 ? 0 : from[picks[i]];
+function copyWords(from: Int32Array, picks: Int32Array, to: Int32Array | Uint8Array): void {
+  for (let i = 0; i < picks.length; i++) to[i] = picks[i] < 0 ? 0 : from[picks[i]];
 }
 
-function copyPairs(from: Int32Array, to: Int32Array, count: number): void {
-  for (let i = 0; i < count; i++) {
+function copyPairs(from: Int32Array, picks: Int32Array, to: Int32Array | Uint8Array): void {
+  for (let i = 0; i < picks.length; i++) {
     const at = 2 * picks[i];
     to[2 * i] = at < 0 ? 0 : from[at];
     to[2 * i + 1] = at < 0 ? 0 : from[at + 1];

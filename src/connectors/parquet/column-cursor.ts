@@ -9,6 +9,7 @@ import {
   readDataPage,
   readPlain,
   viewOf,
+  wordsOf,
 } from './data-page.ts';
 import { hyparquet } from './hyparquet.ts';
 
@@ -36,6 +37,9 @@ const compressors: Compressors = {
 export interface Run {
   readonly values: PageValues;
   readonly count: number;
+  /** The index of each row's value, or -1 for a null. Null if they are the values from `first` on. */
+  readonly picks: Int32Array | null;
+  readonly first: number;
   readonly hasNulls: boolean;
 }
 
@@ -99,25 +103,23 @@ export class ColumnCursor {
     return value;
   }
 
-  /**
-   * Moves past at most `most` entries of a column that does not repeat.
-   * @param picks gets the index of each one's value, or -1 for a null
-   */
-  takeRun(picks: Int32Array, most: number): Run {
+  /** Moves past at most `most` entries of a column that does not repeat. */
+  takeRun(most: number): Run {
     if (this.definition < 0) throw new Error('a column has too few values');
     const count = Math.min(most, this.#entries - this.#entry);
-    const [first, stored, definitions] = [this.#value, this.#values, this.#definitions];
-    const entry = this.#entry;
-    let next = first;
-    if (stored.length === this.#entries) for (let i = 0; i < count; i++) picks[i] = next++;
-    else for (let i = 0; i < count; i++) picks[i] = definitions[entry + i] > 0 ? next++ : -1;
-    if (next > stored.length) throw new Error('a value is missing');
+    const [first, stored] = [this.#value, this.#values];
+    const definitions = this.#definitions.subarray(this.#entry, this.#entry + count);
+    const defined = definitions.length === 0 ? count : countDefined(definitions);
+    if (first + defined > stored.length) throw new Error('a value is missing');
+    const indexes = this.#isIndexed ? wordsOf(stored).subarray(first, first + defined) : null;
     const values = this.#isIndexed ? this.#dictionary : stored;
-    if (this.#isIndexed) lookUp(picks, count, stored as Uint32Array, values.length);
-    this.#value = next;
+    if (indexes !== null && !areBelow(indexes, values.length))
+      throw new Error('a value is missing');
+    this.#value += defined;
     this.#entry += count - 1;
     this.#advance();
-    return { values, count, hasNulls: next - first < count };
+    if (defined === count) return { values, count, first, picks: indexes, hasNulls: false };
+    return { values, count, first, picks: withNulls(definitions, first, indexes), hasNulls: true };
   }
 
   /** Moves past an entry that stands for a null or an empty list. */
@@ -180,12 +182,26 @@ export class ColumnCursor {
   }
 }
 
-/** Replaces places in a page with the indexes that the page has there. */
-function lookUp(picks: Int32Array, count: number, indexes: Uint32Array, size: number): void {
-  for (let i = 0; i < count; i++) {
-    if (picks[i] < 0) continue;
-    const index = indexes[picks[i]];
-    if (index >= size) throw new Error('a value is missing');
-    picks[i] = index;
+function countDefined(definitions: Uint32Array): number {
+  let defined = 0;
+  for (let i = 0; i < definitions.length; i++) defined += definitions[i];
+  return defined;
+}
+
+function areBelow(indexes: Int32Array, size: number): boolean {
+  for (let i = 0; i < indexes.length; i++) if (indexes[i] >>> 0 >= size) return false;
+  return true;
+}
+
+function withNulls(
+  definitions: Uint32Array,
+  first: number,
+  indexes: Int32Array | null,
+): Int32Array {
+  const picks = new Int32Array(definitions.length);
+  for (let i = 0, next = 0; i < picks.length; i++) {
+    if (definitions[i] === 0) picks[i] = -1;
+    else picks[i] = indexes === null ? first + next++ : indexes[next++];
   }
+  return picks;
 }

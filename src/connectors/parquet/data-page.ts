@@ -22,7 +22,7 @@ export interface PageValues {
 }
 
 export interface DataPage {
-  /** Empty if the column cannot repeat, or cannot be null. */
+  /** Empty if the column cannot repeat, or if no entry is null. */
   readonly repetitions: Uint32Array;
   readonly definitions: Uint32Array;
   /** Those that are not null, or their indexes in the dictionary. */
@@ -43,19 +43,20 @@ export function readDataPage(stored: Uint8Array, header: PageHeader, column: Pag
     hyparquet().decompressPage(bytes, size, decoder.codec, decoder.compressors);
   // Version 1 compresses the levels too, and stores their lengths in the page.
   let rest = v1 === undefined ? stored : decompress(stored, header.uncompressed_page_size);
-  const levels = (max: number, length: number | undefined): Uint32Array => {
+  const levels = (max: number, length: number | undefined, mayBeImplied = false): Uint32Array => {
     if (length === undefined && max === 0) return NO_LEVELS;
     const start = length === undefined ? 4 : 0;
     const end = start + (length ?? viewOf(rest).getUint32(0, true));
     const runs = rest.subarray(start, end);
     rest = rest.subarray(end);
-    return max === 0 ? NO_LEVELS : readRuns(runs, 32 - Math.clz32(max), count);
+    const isImplied = max === 0 || (mayBeImplied && isOneRun(runs, max, count));
+    return isImplied ? NO_LEVELS : readRuns(runs, 32 - Math.clz32(max), count);
   };
   const repeated = decoder.schemaPath.slice(1).filter((field) => {
     return field.element.repetition_type === 'REPEATED';
   });
   const repetitions = levels(repeated.length, v2?.repetition_levels_byte_length);
-  const definitions = levels(definitionMax, v2?.definition_levels_byte_length);
+  const definitions = levels(definitionMax, v2?.definition_levels_byte_length, true);
   let defined = count;
   for (let i = 0; i < definitions.length; i++) if (definitions[i] !== definitionMax) defined--;
   if (defined === 0) return { repetitions, definitions, values: NO_LEVELS };
@@ -80,7 +81,7 @@ export function readPlain(
     return hyparquet().readPlain({ view: viewOf(bytes), offset: 0 }, type, count, undefined);
   }
   const values = new Uint32Array(count);
-  unpack(bytes, 0, 1, values);
+  unpack(bytes, 0, 1, values, 0, count);
   return values;
 }
 
@@ -107,6 +108,13 @@ function readValues(
   return decoder.type.endsWith('BYTE_ARRAY') ? ByteArrays.of(dataPage as Uint8Array[]) : dataPage;
 }
 
+/** Whether `runs` are `count` times `level`, as in a page without nulls. */
+function isOneRun(runs: Uint8Array, level: number, count: number): boolean {
+  let [at, head] = [0, 2 * count];
+  for (; head >= 128; head >>>= 7) if (runs[at++] !== ((head & 127) | 128)) return false;
+  return runs[at] === head && runs[at + 1] === level;
+}
+
 function readRuns(bytes: Uint8Array, width: number, count: number): Uint32Array {
   if (!(width <= 32)) throw new Error('a page has an invalid bit width');
   const values = new Uint32Array(count);
@@ -126,7 +134,7 @@ function readRuns(bytes: Uint8Array, width: number, count: number): Uint32Array 
     if (!(seen + length <= count + PADDING_MAX)) throw new Error('a run is longer than its page');
     const end = Math.min(count, seen + length);
     if (isPacked) {
-      at = unpack(bytes, at, width, values.subarray(seen, end));
+      at = unpack(bytes, at, width, values, seen, end);
     } else {
       let value = 0;
       for (let shift = 0; shift < width; shift += 8) value |= byte() << shift;
@@ -137,17 +145,27 @@ function readRuns(bytes: Uint8Array, width: number, count: number): Uint32Array 
   return values;
 }
 
-/** Fills `values` with numbers of `width` bits, lowest bit first. Returns the offset after them. */
-function unpack(bytes: Uint8Array, start: number, width: number, values: Uint32Array): number {
-  const end = start + Math.ceil((values.length * width) / 8);
+/** Fills `values[from, to)` with numbers of `width` bits, lowest bit first. Returns the offset after them. */
+function unpack(
+  bytes: Uint8Array,
+  start: number,
+  width: number,
+  values: Uint32Array,
+  from: number,
+  to: number,
+): number {
+  const end = start + Math.ceil(((to - from) * width) / 8);
   if (end > bytes.length) throw new Error('a page has too few values');
-  const mask = 2 ** width - 1;
-  for (let i = 0, at = start, used = 0; i < values.length; i++) {
-    let value = bytes[at] >>> used;
-    for (let got = 8 - used, next = at + 1; got < width; got += 8) value |= bytes[next++] << got;
+  const mask = -1 >>> (32 - width);
+  for (let i = from, at = start, left = 0, bits = 0; i < to; i++) {
+    let value = left;
+    for (; bits < width; bits += 8) {
+      left = bytes[at++];
+      value |= left << bits;
+    }
     values[i] = value & mask;
-    at += (used + width) >>> 3;
-    used = (used + width) & 7;
+    bits -= width;
+    left = width < 8 ? value >>> width : left >>> (8 - bits);
   }
   return end;
 }

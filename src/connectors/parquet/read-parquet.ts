@@ -11,7 +11,7 @@ import { type FieldTypes, formatType, parseType } from '../../job/index.ts';
 import { ByteSink } from '../../kernels/index.ts';
 import type { Column } from '../../tuples/index.ts';
 import type { SourceInput } from '../source-input.ts';
-import { type ColumnBuilder, STRIDE_ROWS } from './column-builder.ts';
+import type { ColumnBuilder } from './column-builder.ts';
 import type { ColumnCursor } from './column-cursor.ts';
 import { hyparquet } from './hyparquet.ts';
 import { appendAscii } from './json-values.ts';
@@ -22,6 +22,8 @@ const FOOTER_BYTES_MAX = 256 * 1024 * 1024;
 const ROW_GROUP_BYTES_MAX = 2 * 1024 * 1024 * 1024;
 /** The length of the footer, and `PAR1`. */
 const TRAILER_BYTES = 8;
+/** Rows that are added to the columns between two looks at their size. */
+const STRIDE_ROWS = 2048;
 /** Rows that are decoded and dropped without yielding to the event loop, in bytes. */
 const SKIP_BYTES = 1024 * 1024;
 

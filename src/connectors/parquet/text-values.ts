@@ -17,8 +17,14 @@ const WORD = 2 ** 32;
 const DAY_SECONDS = 86_400;
 /** 0001-01-01 and 9999-12-31. */
 const [FIRST_DAY, LAST_DAY] = [-719_162, 2_932_896];
-const TIMESTAMP_BYTES_MAX = 29;
+/** The longest timestamp, and what whole words write after it. */
+const TIMESTAMP_BYTES_MAX = 36;
 const [DASH, POINT, ZERO, COLON, LETTER_T] = Buffer.from('-.0:T');
+/** The two digits of each number below 100, as they are in memory. */
+const PAIRS = Int32Array.from(
+  { length: 100 },
+  (_, n) => (ZERO + Math.floor(n / 10)) | ((ZERO + (n % 10)) << 8),
+);
 
 /** Null if the values of the column are not strings in JSON. */
 export function textWriter(element: SchemaElement): TextWriter | null {
@@ -44,7 +50,7 @@ const dates: TextWriter = (values) => {
     const days = words[index];
     if (days < FIRST_DAY || days > LAST_DAY) return appendAscii(out, formatDate(days));
     out.reserve(TIMESTAMP_BYTES_MAX);
-    out.length = writeDate(out.bytes, out.length, days);
+    out.length = writeDate(out.view, out.length, days);
   };
 };
 
@@ -65,17 +71,29 @@ function timestamps(perSecond: number, zone: string): TextWriter {
         appendAscii(out, formatTimestamp((values.at(index) as bigint) * BigInt(nanosPerUnit)));
       } else {
         out.reserve(TIMESTAMP_BYTES_MAX);
-        const at = writeDate(out.bytes, out.length, days | 0);
+        const at = writeDate(out.view, out.length, days | 0);
         const second = (seconds - days * DAY_SECONDS) | 0;
-        out.length = writeTime(out.bytes, at, second, (rest * nanosPerUnit) | 0);
+        out.length = writeTime(out.view, at, second, (rest * nanosPerUnit) | 0);
       }
       if (zone !== '') appendAscii(out, zone);
     };
   };
 }
 
+/** The last date that was written, as the bytes of its text. Neighbouring rows usually have the same one. */
+const lastDate = { days: 0, year: 0, month: 0, day: 0 };
+setDate(0);
+
+function writeDate(view: DataView, at: number, days: number): number {
+  if (days !== lastDate.days) setDate(days);
+  view.setInt32(at, lastDate.year, true);
+  view.setInt32(at + 4, lastDate.month, true);
+  view.setInt16(at + 8, lastDate.day, true);
+  return at + 10;
+}
+
 /** Hinnant, "chrono-Compatible Low-Level Date Algorithms", `civil_from_days`. Years start in March there. */
-function writeDate(bytes: Buffer, at: number, days: number): number {
+function setDate(days: number): void {
   const era = ((days + 719_468) / 146_097) | 0;
   const ofEra = days + 719_468 - era * 146_097;
   const leapDays = ((ofEra / 1460) | 0) - ((ofEra / 36_524) | 0) + ((ofEra / 146_096) | 0);
@@ -83,37 +101,27 @@ function writeDate(bytes: Buffer, at: number, days: number): number {
   const ofYear = ofEra - (365 * years + (years >> 2) - ((years / 100) | 0));
   const months = ((5 * ofYear + 2) / 153) | 0;
   const year = era * 400 + years + (months < 10 ? 0 : 1);
-  writePair(bytes, at, (year / 100) | 0);
-  writePair(bytes, at + 2, year % 100);
-  bytes[at + 4] = DASH;
-  writePair(bytes, at + 5, months < 10 ? months + 3 : months - 9);
-  bytes[at + 7] = DASH;
-  writePair(bytes, at + 8, ofYear - (((153 * months + 2) / 5) | 0) + 1);
-  return at + 10;
+  lastDate.days = days;
+  lastDate.year = PAIRS[(year / 100) | 0] | (PAIRS[year % 100] << 16);
+  lastDate.month = DASH | (PAIRS[months < 10 ? months + 3 : months - 9] << 8) | (DASH << 24);
+  lastDate.day = PAIRS[ofYear - (((153 * months + 2) / 5) | 0) + 1];
 }
 
-function writeTime(bytes: Buffer, at: number, second: number, nanos: number): number {
-  bytes[at] = LETTER_T;
-  writePair(bytes, at + 1, (second / 3600) | 0);
-  bytes[at + 3] = COLON;
-  writePair(bytes, at + 4, ((second / 60) | 0) % 60);
-  bytes[at + 6] = COLON;
-  writePair(bytes, at + 7, second % 60);
+function writeTime(view: DataView, at: number, second: number, nanos: number): number {
+  const minute = (second / 60) | 0;
+  view.setInt32(at, LETTER_T | (PAIRS[(minute / 60) | 0] << 8) | (COLON << 24), true);
+  view.setInt32(at + 4, PAIRS[minute % 60] | (COLON << 16), true);
+  view.setInt32(at + 7, PAIRS[second % 60] | (POINT << 16), true);
   if (nanos === 0) return at + 9;
   const micros = (nanos / 1000) | 0;
   const rest = nanos - 1000 * micros;
-  bytes[at + 9] = POINT;
-  writePair(bytes, at + 10, (micros / 10_000) | 0);
-  writePair(bytes, at + 12, ((micros / 100) | 0) % 100);
-  writePair(bytes, at + 14, micros % 100);
+  view.setInt32(
+    at + 10,
+    PAIRS[(micros / 10_000) | 0] | (PAIRS[((micros / 100) | 0) % 100] << 16),
+    true,
+  );
+  view.setInt16(at + 14, PAIRS[micros % 100], true);
   if (rest === 0) return at + 16;
-  bytes[at + 16] = ZERO + ((rest / 100) | 0);
-  writePair(bytes, at + 17, rest % 100);
+  view.setInt32(at + 16, (ZERO + ((rest / 100) | 0)) | (PAIRS[rest % 100] << 8), true);
   return at + 19;
-}
-
-function writePair(bytes: Buffer, at: number, value: number): void {
-  const tens = (value / 10) | 0;
-  bytes[at] = ZERO + tens;
-  bytes[at + 1] = ZERO + value - 10 * tens;
 }

@@ -46,10 +46,12 @@ export function dataTypeOf(root: AvroType): DataType {
   return convert(root, []);
 }
 
+/** A UUID or a duration that is stored as `fixed` keeps its base64 form, which `typed=True` also reads. */
 function logicalType({ kind, logical, annotation }: AvroType): DataType | null {
   if (annotation === undefined) return null;
-  const { logicalType: name, precision, scale } = annotation;
-  if (name === 'uuid' && kind === 'string') return { kind: 'uuid' };
+  const { logicalType: name, precision, scale, size } = annotation;
+  if (name === 'uuid' && (kind === 'string' || size === 16)) return { kind: 'uuid' };
+  if (name === 'duration' && size === 12) return { kind: 'interval' };
   if (!logical) return null;
   if (name === 'decimal') return parseType(`decimal(${precision},${scale})`) ?? parseType(name);
   if (!name.includes('timestamp')) return { kind: name === 'date' ? 'date' : 'time' };

@@ -130,6 +130,7 @@ export class SourceSample {
 
   /** The encoding that the text shows. */
   async shownEncoding(): Promise<string | null> {
+    if (await isParquetInput(this.#input)) return 'utf-8';
     const text = this.#textIn('utf-8', 0);
     try {
       const evidence = await encodingSample(text, SAMPLE_BYTES);

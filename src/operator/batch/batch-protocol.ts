@@ -13,7 +13,7 @@
  *       the processes that replace it must prepare. Each asks for more than it was given, so that happens twice at most.
  */
 import { assert, reasonOf, spareBytes } from '../../core/index.ts';
-import { Messages } from '../../tuples/index.ts';
+import { columnsAsJson, cutColumns, decodeColumns, Messages } from '../../tuples/index.ts';
 import { type BatchTags, type InputFeedback, mergeFeedback } from '../batch-tags.ts';
 import type { Exit } from '../operator-process.ts';
 import type {
@@ -73,7 +73,10 @@ export function batchProtocol(options: OperatorPoolOptions): Protocol {
   const shown = (record: Buffer, tags: BatchTags = {}): string | null =>
     opening && (isOpaque(opening, tags) || tags.ended)
       ? null
-      : record.toString('utf8').trimEnd().slice(0, SHOWN_MAX);
+      : (tags.columnar ? columnsAsJson(decodeColumns(record), 1) : record)
+          .toString('utf8')
+          .trimEnd()
+          .slice(0, SHOWN_MAX);
   return {
     command,
     form: 'records',
@@ -83,10 +86,12 @@ export function batchProtocol(options: OperatorPoolOptions): Protocol {
     noAnswer: Buffer.alloc(0),
     skip: (text, from, inputs, tags = {}) =>
       skipRecords(text, from, inputs, opening ? formatOf(opening, tags) : records),
-    cut: ({ text, tags }, from, until) =>
-      opening && hasMessages(opening, tags)
+    cut: ({ text, tags }, from, until) => {
+      if (tags?.columnar) return Buffer.concat(cutColumns(text, from, until));
+      return opening && hasMessages(opening, tags)
         ? Buffer.concat(new Messages(text).cut(from, until))
-        : null,
+        : null;
+    },
     objection: (batch) => blame?.objection(batch) ?? null,
     keyOf: (record, tags) => shown(record, tags) ?? OPAQUE_INPUT,
     quote: (record, tags) => {
@@ -155,7 +160,7 @@ class BatchSession implements ProtocolSession {
   }
 
   send(text: Buffer, inputs: number, tags?: BatchTags): void {
-    const shortNumbers = (this.#readsJson && hasShortNumbers(text)) || undefined;
+    const shortNumbers = (this.#readsJson && !tags?.columnar && hasShortNumbers(text)) || undefined;
     const head = { kind: 'batch', records: inputs, shortNumbers, ...tags };
     this.#process.write(frameHead(head, text.length), text);
   }

@@ -53,7 +53,13 @@ function detachedFailure(failure: Failure): DetachedFailure {
     step,
     reason: `raised ${failure.reason}`,
     trace: isUntraced ? madeOfSeveral(value) + failure.trace : traceOf(failure),
-    ...(origin !== undefined && { origin: { input: origin.input, line: origin.line ?? null } }),
+    ...(origin !== undefined && {
+      origin: {
+        input: origin.input,
+        line: origin.line ?? null,
+        ...(origin.layout && { layout: origin.layout }),
+      },
+    }),
     ...(retry !== undefined && { retry }),
   };
 }

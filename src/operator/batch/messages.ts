@@ -1,5 +1,6 @@
 /** What a process of the Python package says, checked: it runs code of users. */
 import { z } from 'zod';
+import { declaredLayout } from '../../job/index.ts';
 import type { Refusal } from '../protocol.ts';
 import { plannedMessage, streamMessage } from './description.ts';
 
@@ -10,7 +11,9 @@ const failure = z.object({
   /** Place in the part; null when the failure belongs to none of its records. */
   record: count.nullable(),
   /** The source record of an earlier batch that failed. */
-  origin: z.object({ input: count, line: count.nullish(), text }).optional(),
+  origin: z
+    .object({ input: count, line: count.nullish(), text, layout: declaredLayout.optional() })
+    .optional(),
   /** What to show instead of an opaque input. */
   text: text.optional(),
   /** An opaque line that retries what failed. */

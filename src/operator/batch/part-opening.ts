@@ -65,6 +65,7 @@ export function hasMessages({ inputs, dataFormat }: PartOpening, tags: BatchTags
 
 /** How the records of a batch are written. */
 export function formatOf({ inputs }: PartOpening, tags: BatchTags): RecordsFormat {
+  if (tags.layout?.csv !== undefined) return { format: 'csv', ...tags.layout.csv };
   const input = inputs[tags.input ?? -1];
   const isData = tags.marker !== true && tags.retry !== true;
   return isData && input && 'records' in input ? input.records : { format: 'lines' };

@@ -1,19 +1,10 @@
 /** How the records of a batch are written, as its process is told. */
 import { assert } from '../../core/index.ts';
-import { endOfRow } from '../../tuples/index.ts';
+import { type CsvLayout, endOfRow } from '../../tuples/index.ts';
 
 export type RecordsFormat =
   | { readonly format: 'lines' | 'jsonl' }
-  | {
-      readonly format: 'csv';
-      /** one character, and perhaps a blank */
-      readonly delimiter: string;
-      readonly names: readonly string[];
-      /** places of the columns with a decimal comma */
-      readonly decimals: readonly number[];
-      /** the fields of the header, where rows that repeat it are no records */
-      readonly repeated?: readonly string[];
-    };
+  | ({ readonly format: 'csv' } & CsvLayout);
 
 const LF = 10;
 

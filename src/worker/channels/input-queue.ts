@@ -10,7 +10,14 @@
  *       and while backpressure on it cannot reach a producer that is awaited.
  */
 import type { SequencedBlock } from '../../kernels/index.ts';
-import { BLOCK_BYTES, BLOCK_TUPLES_MAX, hasNotice } from '../../tuples/index.ts';
+import {
+  BLOCK_BYTES,
+  BLOCK_TUPLES_MAX,
+  isMarker,
+  isRowBlock,
+  noticeOf,
+  type RecordLayout,
+} from '../../tuples/index.ts';
 import type { ConsumedInput } from '../commits/staged-batch.ts';
 
 /** What waits goes through the operator and into the log together, up to this much. */
@@ -21,6 +28,7 @@ export interface RetriedFrom {
   /** The producer that sent them the first time. */
   readonly input: number;
   readonly isPayload: boolean;
+  readonly layout?: RecordLayout;
 }
 
 /** Blocks that go through the operator together. */
@@ -181,7 +189,15 @@ export class InputQueue {
 }
 
 function isAlone({ bytes, retried }: QueuedBlock): boolean {
-  return retried !== undefined || hasNotice(bytes);
+  const { layout: _, ...notice } = noticeOf(bytes) ?? { layout: undefined };
+  return (
+    retried !== undefined || isRowBlock(bytes) || isMarker(bytes) || Object.keys(notice).length > 0
+  );
+}
+
+/** A batch has one layout. */
+function haveSameLayout(a: Uint8Array, b: Uint8Array): boolean {
+  return JSON.stringify(noticeOf(a)?.layout) === JSON.stringify(noticeOf(b)?.layout);
 }
 
 /** A batch while it is put together. */
@@ -205,6 +221,7 @@ class GrowingBatch implements InboxBatch {
   add(item: QueuedBlock): boolean {
     const full = this.bytes > 0 && this.bytes + item.bytes.length > BATCH_BYTES;
     const { bytes, firstSeq, takenSeq, lastSeq } = item;
+    if (this.blocks.length > 0 && !haveSameLayout(this.blocks[0].bytes, bytes)) return false;
     const left = lastSeq - takenSeq;
     const isWhole = this.tuples === 0 && takenSeq < firstSeq && left <= this.#wanted;
     const room = isWhole ? left : this.#tuplesMax - this.tuples;

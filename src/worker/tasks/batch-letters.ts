@@ -9,6 +9,7 @@
 import type { InputNames } from '../../connectors/index.ts';
 import { type Clock, present } from '../../core/index.ts';
 import { type Resend, taskLetterId } from '../../job/index.ts';
+import { rowAsJson } from '../../kernels/index.ts';
 import {
   type BatchTags,
   type DeadInput,
@@ -16,7 +17,13 @@ import {
   isOpaque,
   type PartOpening,
 } from '../../operator/index.ts';
-import { type Block, decodeBlock, isBinaryBlock, lastBlock } from '../../tuples/index.ts';
+import {
+  type Block,
+  decodeBlock,
+  isBinaryBlock,
+  lastBlock,
+  type RecordLayout,
+} from '../../tuples/index.ts';
 import type { StagedDeath } from '../commits/staged-batch.ts';
 import { blockOfRecord } from './record-numbers.ts';
 
@@ -90,9 +97,17 @@ export class BatchLetters {
     const about = { reason, trace, at: clock.wall() };
     const { input = 0 } = tags;
     if (block !== null && (opening === undefined || !isOpaque(opening, tags))) {
-      const [key, value] = [own(block.keys, block.keyEnds), own(block.values, block.valueEnds)];
+      const [key, stored] = [own(block.keys, block.keyEnds), own(block.values, block.valueEnds)];
+      // A retry could not know the columns of the row's file.
+      const value = tags.layout?.csv === undefined ? stored : rowAsJson(stored, tags.layout.csv);
       const id = await names.idOf(block, index);
-      return { id, key, value, ...about, ...(opening && { resend: resendOf(input, retry) }) };
+      return {
+        id,
+        key,
+        value,
+        ...about,
+        ...(opening && { resend: resendOf(input, retry, tags.layout) }),
+      };
     }
     const resend = {
       input,
@@ -119,11 +134,13 @@ export class BatchLetters {
       ...{ id, key: isKnown ? Buffer.from(id) : NO_KEY, value: Buffer.from(value) },
       ...{ reason, trace, at: clock.wall() },
       ...(!isKnown && step !== undefined && { step }),
-      ...(canResend && { resend: resendOf(origin?.input ?? input, retry) }),
+      ...(canResend && { resend: resendOf(origin?.input ?? input, retry, origin?.layout) }),
     };
   }
 }
 
-function resendOf(input: number, payload: string | undefined): Resend {
-  return payload === undefined ? { input } : { input, payload };
+function resendOf(input: number, payload: string | undefined, layout: RecordLayout = {}): Resend {
+  if (payload !== undefined) return { input, payload };
+  const { types, zones } = layout;
+  return types === undefined ? { input } : { input, layout: { types, ...(zones && { zones }) } };
 }

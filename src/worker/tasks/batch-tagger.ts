@@ -4,7 +4,7 @@ import type { StageSpec } from '../../job/index.ts';
 import type { TupleRoutes } from '../../kernels/index.ts';
 import { formerMarks } from '../../old-formats/index.ts';
 import type { BatchTags } from '../../operator/index.ts';
-import { decodeBlock, isMarker, noticeOf } from '../../tuples/index.ts';
+import { decodeBlock, isMarker, isRowBlock, noticeOf } from '../../tuples/index.ts';
 import type { InboxBatch } from '../channels/input-queue.ts';
 import type { PartOutputs } from './part-outputs.ts';
 import { firstRecordNumber } from './record-numbers.ts';
@@ -40,10 +40,19 @@ export class BatchTagger {
       ...(generation !== undefined && { generation }),
     };
     if (isEndMarker === true) return { ...tags, marker: true, ended: true };
-    if (retried !== undefined) return { ...tags, [retried.isPayload ? 'retry' : 'retried']: true };
+    if (retried !== undefined) {
+      const { isPayload, layout } = retried;
+      return { ...tags, [isPayload ? 'retry' : 'retried']: true, ...(layout && { layout }) };
+    }
     const [{ bytes }] = blocks;
-    const notice = noticeOf(bytes);
-    return notice === null ? tags : { ...tags, notice, ...(isMarker(bytes) && { marker: true }) };
+    const { layout, ...notice } = noticeOf(bytes) ?? {};
+    return {
+      ...tags,
+      ...(Object.keys(notice).length > 0 && { notice }),
+      ...(isMarker(bytes) && { marker: true }),
+      ...(layout && { layout }),
+      ...(isRowBlock(bytes) && { columnar: true }),
+    };
   }
 
   /** `tags` with the number of the first record of `block`, if it holds consecutive records of a source. */

@@ -217,8 +217,7 @@ class LetterBlock {
   /** Whether there is room for `letter`, and it is of the same kind as the others (F3). */
   accepts(letter: DeadLetterLine): boolean {
     const from = retriedFrom(letter);
-    const isAlike =
-      from?.input === this.#retried?.input && from?.isPayload === this.#retried?.isPayload;
+    const isAlike = JSON.stringify(from) === JSON.stringify(this.#retried);
     return (
       this.isEmpty || (isAlike && this.#bytes < BLOCK_BYTES && this.#keys.length < BLOCK_TUPLES)
     );
@@ -257,7 +256,13 @@ class LetterBlock {
 }
 
 function retriedFrom({ resend }: DeadLetterLine): RetriedFrom | undefined {
-  return resend && { input: resend.input, isPayload: resend.payload !== undefined };
+  return (
+    resend && {
+      input: resend.input,
+      isPayload: resend.payload !== undefined,
+      ...(resend.layout && { layout: resend.layout }),
+    }
+  );
 }
 
 function endsOf(pieces: readonly Uint8Array[]): Uint32Array {

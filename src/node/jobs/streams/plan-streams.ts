@@ -83,7 +83,10 @@ export async function planStreams(
   const reading = spec.sources.map((_, i) => readingSources(spec, job.streams, i));
   const sources = spec.sources.map((source, i) => {
     if (reading[i].length === 0) return source;
-    return { ...readAs(source, reading[i][0].options), ...splitsOf(source, reading[i], facts) };
+    return {
+      ...readAs(source, reading[i][0].options, dataFormat),
+      ...splitsOf(source, reading[i], facts),
+    };
   });
   const readers = spec.sources.map((source, i) => readerOf(source, reading[i]));
   notes.push(...warningsOfTotals(spec, job));

@@ -89,7 +89,11 @@ export function withoutPartitions(reader: SourceReader, { partitions }: SourceSp
  * What the job file leaves open about a source, the stream may know. Where neither says anything about decimals,
  * a job file with a table gets what its other readers get; otherwise texts stay as Python alone reads them.
  */
-export function readAs(source: SourceSpec, wanted: DescribedSource['options']): SourceSpec {
+export function readAs(
+  source: SourceSpec,
+  wanted: DescribedSource['options'],
+  dataFormat: JobSpec['dataFormat'],
+): SourceSpec {
   const format = source.format === 'lines' && wanted.format === 'csv' ? 'csv' : source.format;
   const isTable = format === 'csv' && wanted.format === 'csv';
   const unsaid = source.format === 'csv' ? 'auto' : '.';
@@ -98,6 +102,8 @@ export function readAs(source: SourceSpec, wanted: DescribedSource['options']): 
     ...(wanted.envelope === true ? withEnvelope(source) : source),
     ...(wanted.typed && { typed: true }),
     ...(wanted.columns && { columns: wanted.columns }),
+    ...(dataFormat &&
+      wanted.format !== 'lines' && { readAs: wanted.format === 'csv' ? 'rows' : 'dicts' }),
     format,
     encoding: open(source.encoding, wanted.encoding),
     skip: wanted.skip === 0 ? source.skip : open(source.skip, wanted.skip),

@@ -1,0 +1,159 @@
+"""Turns the batches of a source into records. Each record knows its index in the batch instead of a line."""
+
+from __future__ import annotations
+
+from .._batch import lines_in
+from .._rows import row_of
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterator, Sequence
+    from typing import Any
+
+    from .._pieces import Piece
+    from ..graph.nodes import Source
+    from ..runtime.context import Input
+
+    Read = Callable[[str], Piece]
+
+
+def reader_of(records: dict[str, Any], source: Source | None) -> Read:
+    """For the batches of an input that have no layout of their own. `records` is its format in the `open` frame."""
+    has_rows = source is not None and source.form.dialect is not None
+    if records['format'] == 'csv':
+        return _csv_reader(records, source and source.form.dialect)
+    return _json_rows_in if has_rows else lines_in
+
+
+class SourceReaders:
+    """The readers of a task's inputs. `formats` are those of the `open` frame."""
+
+    def __init__(self, formats: Sequence[dict[str, Any]], inputs: Sequence[Input]) -> None:
+        self._formats, self._inputs = formats, inputs
+        self.usual = [reader_of(form, one.source) for form, one in zip(formats, inputs)]
+        self._latest: dict[int, LayoutReader] = {}
+
+    def of_batch(self, head: dict[str, Any], data: bytes) -> tuple[dict[str, Any], Callable[[], Piece] | None]:
+        """The format of a batch, and what reads it if it has a layout or columns."""
+        index, layout, is_columnar = head.get('input', 0), head.get('layout', {}), head.get('columnar', False)
+        source = self._inputs[index].source
+        if source is None or not (layout or is_columnar):
+            return self._formats[index], None
+        reader = self._latest.get(index)
+        if reader is None or reader.layout != layout:
+            reader = self._latest[index] = LayoutReader(layout, source)
+        return reader.form(is_columnar), lambda: reader.read(data, head['records'], is_columnar)
+
+
+class LayoutReader:
+    """Reads the batches that have one `layout`, such as those of one file of a folder."""
+
+    def __init__(self, layout: dict[str, Any], source: Source) -> None:
+        self.layout = layout
+        self._has_rows = source.form.dialect is not None
+        self._converters: dict[str, Callable[[Any], Any]] = {}
+        self._read_csv: Read | None = None
+        if 'types' in layout:
+            from ..formats.typed_values import converters
+
+            self._converters = converters(layout)
+        if 'csv' in layout:
+            assert source.form.dialect is not None
+            dialect = source.form.dialect.afresh(None)
+            dialect.needed = {}  # the engine checks the columns of each file
+            self._read_csv = _csv_reader(layout['csv'], dialect)
+
+    def form(self, is_columnar: bool) -> dict[str, Any]:
+        """How a frame can be made from the batch's data; from `records` only one by one."""
+        csv = self.layout.get('csv')
+        if csv is not None and not csv.get('fields'):
+            return {'format': 'csv', **csv}
+        return {'format': 'columns' if is_columnar else 'records', 'isText': csv is not None}
+
+    def read(self, data: bytes, count: int, is_columnar: bool) -> Piece:
+        if is_columnar:
+            from ..formats.row_columns import ColumnPiece
+
+            piece: Piece = ColumnPiece(data, count, self._has_rows, self._converters)
+        elif self._read_csv is not None:
+            piece = self._csv_piece(self._read_csv(str(data, 'utf-8', 'surrogateescape')))
+        else:
+            piece = self.typed_piece(str(data, 'utf-8', 'surrogateescape'))
+        piece.layout = self.layout
+        return piece
+
+    def _csv_piece(self, piece: Piece) -> Piece:
+        if fields := self.layout['csv'].get('fields'):
+            from .tables import extended_rows
+
+            return extended_rows(piece, {field['name']: field['value'] for field in fields})
+        return piece
+
+    def typed_piece(self, text: str) -> Piece:
+        """The records of JSON lines. One that is not an object stays a line for the step that parses it."""
+        from .._json_lines import record
+        from ..formats.typed_values import MISFITS, misfit
+
+        def typed(line: str) -> Any:
+            fields = record(line)
+            if not isinstance(fields, dict):
+                return fields if self._has_rows else line
+            for name, convert in self._converters.items():
+                if (value := fields.get(name)) is not None:
+                    try:
+                        fields[name] = convert(value)
+                    except MISFITS as error:
+                        raise misfit(name, value, error, line) from None
+            return row_of(tuple(fields), fields.values()) if self._has_rows else fields
+
+        piece = _made_by(lines_in(text), lambda lines: map(typed, lines))
+        piece.is_parsed = True
+        return piece
+
+
+def origin_of(index: int, first_line: int | None, piece: Piece, at: int) -> tuple[int, int, Any] | None:
+    """Names a record of input `index` for a failure after its batch."""
+    return None if first_line is None or at < 0 else (index, first_line + piece.line_of(at), _original(piece, at))
+
+
+def _original(piece: Piece, at: int) -> Any:
+    """What a dead letter needs of a record: its line, its CSV fields or a row, and with them any declared types."""
+    layout = piece.layout
+    if 'csv' in layout:  # a retry could not know the columns of its file, so the letter holds a JSON object
+        return next(piece.made(iter(piece.origins[at : at + 1])))
+    return (piece.original(at), layout) if layout else piece.original(at)
+
+
+def _csv_reader(layout: dict[str, Any], dialect: Any) -> Read:
+    from .._table import Dialect, TableReader
+
+    reader = TableReader(dialect or Dialect(), 'the source')
+    reader.delimiter, reader.decimals = layout['delimiter'], layout.get('decimals', ())
+    reader.name_columns(tuple(layout['names']))
+    reader.has_backslashes = False  # the engine has already rewritten them
+    reader.header = layout.get('repeated', [])
+
+    def rows_in(text: str) -> Piece:
+        piece = reader.take(text, True)
+        assert piece is not None
+        piece.line_of = int
+        return piece
+
+    return rows_in
+
+
+def _json_rows_in(text: str) -> Piece:
+    """Rows that another stage has written as JSON objects."""
+    return _made_by(lines_in(text), lambda lines: map(_row_of_json, lines))
+
+
+def _made_by(piece: Piece, made: Callable[[Iterator[Any]], Iterator[Any]]) -> Piece:
+    piece.made, piece.records = made, made(piece.cursor)
+    return piece
+
+
+def _row_of_json(line: str) -> Any:
+    from json import loads
+
+    record = loads(line)
+    return row_of(tuple(record), record.values()) if isinstance(record, dict) else record

@@ -1,0 +1,43 @@
+/** The files of a folder reach Python as CSV text, each with its own columns. */
+import test from 'ava';
+import { Place } from './helpers/place.ts';
+
+const FILES = {
+  'stock/site=north/a.csv': 'item,count,note\nbolt,4,"two\nlines"\n\nnut,x,"a ""b"""\npin,1\n',
+  'stock/site=south/b.csv': 'count;item\n7;clip\ny;hook\n',
+};
+
+function script(count: string): string {
+  return `import rainstorm
+stock = rainstorm.csv()
+@stock.transform
+def line(row):
+    return f'{row.site} {row.item} {${count}} {row.get("note")!r}'
+stock.run()
+`;
+}
+
+test('the files of a folder keep their own columns, also when their dead letters are retried', async (t) => {
+  const place = new Place(t);
+  for (const [name, text] of Object.entries(FILES)) place.write(name, text);
+  place.write('stock.py', script('int(row["count"])'));
+  await place.run(['run', 'stock.py', 'stock', '--to', 'out.txt']);
+  const letters = await place.list<{ id: string; value: string }[]>('dlq', 'show', 'stock');
+  t.deepEqual(
+    letters.map(({ id, value }) => [id, value]),
+    [
+      ['stock/site=north/a.csv:2', '{"item":"nut","count":"x","note":"a \\"b\\"","site":"north"}'],
+      ['stock/site=south/b.csv:1', '{"count":"y","item":"hook","site":"south"}'],
+    ],
+  );
+  place.write('stock.py', script('row["count"]'));
+  await place.done(t, ['dlq', 'retry', 'stock']);
+  t.deepEqual(place.lines(), [
+    "north bolt 4 'two\\nlines'",
+    'north pin 1 None',
+    'south clip 7 None',
+    `north nut x 'a "b"'`,
+    'south hook y None',
+  ]);
+  t.regex((await place.run(['verify', 'stock'])).stdout, /PROVED/);
+});
