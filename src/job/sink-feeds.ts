@@ -87,7 +87,7 @@ function keyOf(spec: JobSpec, sinks: Output['sinks'], controls: boolean): SinkFe
   const appending = sinks.find(({ sink }) => !isUpsert(sink));
   if (appending !== undefined) {
     const name = appending.sink.file === '-' ? 'standard output' : appending.sink.file;
-    return `${name} only appends; give the sink a key and keep='last' (--keep last), or filter the deletions out`;
+    return `${name} only appends; give the sink a key and keep='last', or filter the deletions out`;
   }
   if (spec.dataFormat === undefined) {
     return 'the job has the data format of an earlier release, which has no deletions; restore a savepoint of it as a new job, or use --restart';

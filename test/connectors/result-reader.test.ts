@@ -1,6 +1,6 @@
 import test from 'ava';
 import { ResultReader, resultBlocks } from '../../src/connectors/index.ts';
-import { LatestLines } from '../../src/kernels/index.ts';
+import { LatestLines, putLine } from '../../src/kernels/index.ts';
 import { parseLog } from './result-blocks.ts';
 
 const bytes = (text: string): Buffer => Buffer.from(text, 'latin1');
@@ -65,4 +65,16 @@ test('a table forgets deleted keys, and keeps the types of the others', async (t
     block.typeRuns.map(({ types }) => types),
     ['', 'date', ''],
   );
+});
+
+test('a rejected result is logged again with its types, and a rejected deletion is shown as one', (t) => {
+  const rejected = parseLog(bytes('\xffTdate\n\xff\xffa\n\xffT\n'), 'controlled');
+  const { types = '' } = rejected.letterAt(0);
+  const log = Buffer.concat([putLine(rejected.at(0), 'controlled', types), bytes('b\n')]);
+  const again = parseLog(log, 'controlled');
+  t.deepEqual(
+    [again.records(), again.typesAt(0), again.typesAt(1)],
+    [[bytes('\xffa'), bytes('b')], 'date', ''],
+  );
+  t.deepEqual(parseLog('\\D7\t{"id": 7}\n', 'keyed').letterAt(0), { value: 'Delete({"id": 7})' });
 });
