@@ -18,6 +18,7 @@ import {
   isResting,
   type JobView,
   limitOf,
+  recordsFiltered,
   resultCount,
   sumCounts,
 } from '../leader/index.ts';
@@ -221,7 +222,7 @@ export class Following {
       name: view.name,
       outcome: endedAtSavepoint(view) ? 'saved' : (outcomes[view.state] ?? 'stopped'),
       tuplesIn: sourceIn,
-      filtered: countOf(filteringStages(view), 'filtered'),
+      filtered: filteringStages(view).reduce((sum, { counts }) => sum + recordsFiltered(counts), 0),
       tuplesOut: resultCount(view.stages) ?? 0,
       duplicatesDropped: sum('duplicates'),
       resent: sum('resent'),

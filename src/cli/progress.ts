@@ -16,6 +16,7 @@ import {
   type Limit,
   limitOf,
   queuedFor,
+  recordsFiltered,
   recordsIn,
   recordsOut,
   type StageView,
@@ -128,7 +129,7 @@ function doneBytes(bytes: number, total: number | null, finished: boolean): numb
 function progressOfStage(stage: StageView, lag: number): StageProgress {
   const { name, kind, counts, busy = 0, sharing } = stage;
   const { dead = 0, restarts = 0 } = counts;
-  const filtered = kind === 'aggregate' ? 0 : (counts.filtered ?? 0); // what it has counted is not lost
+  const filtered = kind === 'aggregate' ? 0 : recordsFiltered(counts); // what it has counted is not lost
   const tasks = sharing === undefined ? {} : { tasks: sharing };
   return {
     name,

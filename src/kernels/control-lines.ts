@@ -77,6 +77,17 @@ export function countResults(bytes: Uint8Array, format: LogFormat): number {
   return results;
 }
 
+/** The beginnings and ends of transactions among the lines of an answer (5). */
+export function countBoundaries(answers: Uint8Array): number {
+  const bytes = Buffer.from(answers.buffer, answers.byteOffset, answers.length);
+  let count = 0;
+  for (let at = bytes.indexOf(MARK); at >= 0; at = bytes.indexOf(MARK, at + 1)) {
+    const isBoundary = bytes[at + 1] === CONTROL.begin || bytes[at + 1] === CONTROL.end;
+    if (isBoundary && bytes[at + 2] === LF && bytes[at - 1] !== MARK) count += 1;
+  }
+  return count;
+}
+
 /** The first results among whole lines of a log, as a sample shows them. Each is cut after `most` bytes. */
 export function shownResults(
   bytes: Uint8Array,

@@ -23,6 +23,7 @@ export { commit } from './commit.ts';
 export {
   CONTROL,
   controlAt,
+  countBoundaries,
   countResults,
   isResult,
   MARK,

@@ -30,6 +30,11 @@ export function recordsIn(counts: Counts): number {
   return (counts.in ?? 0) - (counts.marks ?? 0);
 }
 
+/** The records without a result. The boundaries of transactions in a pass-through stage are no records. */
+export function recordsFiltered(counts: Counts): number {
+  return (counts.filtered ?? 0) - (counts.boundaries ?? 0);
+}
+
 /** The records that were emitted, without control messages. */
 export function recordsOut(counts: Counts): number {
   return (counts.out ?? 0) - (counts.sentMarks ?? 0);

@@ -24,7 +24,7 @@
  * 6. An order for an epoch that the node does not run changes nothing; so does one of an old term.
  */
 
-export { recordsIn, recordsOut, sumCounts } from './counts.ts';
+export { recordsFiltered, recordsIn, recordsOut, sumCounts } from './counts.ts';
 export type { Gauge, TimeShares } from './gauge.ts';
 export { EVENTS_KEPT } from './job-turn.ts';
 export {

@@ -3,6 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { appendFileSync, renameSync } from 'node:fs';
 import { resolve } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
+import { type JobView, recordsIn, recordsOut } from '../../src/leader/index.ts';
 import { until } from '../helpers/poll.ts';
 import { Place, range } from './helpers/place.ts';
 
@@ -112,4 +113,23 @@ test.serial('a restored job deletes lines that the savepoint holds', async (t) =
   await place.done(t, ['savepoint', 'j', 'saved']);
   appendFileSync(place.path('in.jsonl'), moves(300, 400));
   await reach([...follow, '--from', 'saved', '--restart'], 400);
+});
+
+test.serial('the boundaries of transactions are not counted as records', async (t) => {
+  const ending = `from rainstorm._changes import BEGIN, END
+moves.batch(lambda results: [BEGIN, *results, END])
+moves.to('a.jsonl', ${KEEP}).to('b.jsonl', ${KEEP})
+rainstorm.run()`;
+  const place = project(t, ending, 100);
+  const summary = await place.done(t, ['run', 'j.py', 'in.jsonl']);
+  t.regex(summary, /records in +100\n +records out +200\n +elapsed/);
+  const [{ stages }] = await place.list<JobView[]>('jobs');
+  const counts = stages.slice(1).map(({ counts }) => [recordsIn(counts), recordsOut(counts)]);
+  t.deepEqual(counts, [
+    [100, 200],
+    [100, 100],
+    [100, 100],
+  ]);
+  t.deepEqual(place.lines('b.jsonl').sort(), stockAfter(100));
+  await place.done(t, ['verify', 'j']);
 });

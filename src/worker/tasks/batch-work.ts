@@ -8,9 +8,10 @@
  */
 import { InputNames } from '../../connectors/index.ts';
 import { fault, spareBytes, truncate } from '../../core/index.ts';
-import { hasGoneOn, producersOf, stageSpecOf, taskName } from '../../job/index.ts';
+import { hasGoneOn, producersOf, sinkFeeds, stageSpecOf, taskName } from '../../job/index.ts';
 import {
   type AnswerFault,
+  countBoundaries,
   type Deduplicated,
   ingest,
   type KernelPool,
@@ -97,6 +98,8 @@ export class BatchWork {
   readonly #form: TextForm;
   /** keep the inputs in the log, to rebuild the operator's state */
   readonly #keepsInputs: boolean;
+  readonly #isPassThrough: boolean;
+  readonly #sendsControls: boolean;
   readonly #names: InputNames;
   readonly #partBlocks: PartBlocks;
   /** null unless the operator answers in sections */
@@ -115,6 +118,10 @@ export class BatchWork {
     this.#outputs = outputs;
     this.#kernels = services.kernels;
     this.#form = form;
+    this.#isPassThrough = stage.protocol === 'none';
+    this.#sendsControls = Object.values(sinkFeeds(plan.spec, attempt.stage)).some(
+      ({ controls }) => controls,
+    );
     this.#keepsInputs = outputs.rebuildsFrom === 'log';
     this.#position = outputs.strategy.counts.in;
     this.#names = new InputNames(plan, services.fs);
@@ -285,7 +292,9 @@ export class BatchWork {
       if (result.kind === 'mismatch') throw await this.#mismatch(block, result);
       const { bytes, compressed, lines, filtered, missing } = result;
       const outputs = bytes.length === 0 ? [] : [{ port: 0, count: lines, bytes, compressed }];
-      return { outputs, out: lines, filtered, missing };
+      // All that a pass-through stage does not write are the boundaries of transactions.
+      const counted = this.#isPassThrough ? countsOf(['marks', 'boundaries'], filtered) : [];
+      return { outputs, out: lines, filtered, missing, ...(counted.length > 0 && { counted }) };
     }
     const { stage, index } = this.#context.attempt;
     const ids = isBinaryBlock(block)
@@ -300,7 +309,8 @@ export class BatchWork {
     }));
     const { forwarded: out, missing } = result;
     const filtered = this.#form === 'records' ? Math.max(0, input.count - out) : result.filtered;
-    return { outputs, out, filtered, missing };
+    const counted = countsOf(['sentMarks'], this.#boundariesIn(input.answers));
+    return { outputs, out, filtered, missing, ...(counted.length > 0 && { counted }) };
   }
 
   /** Gives each section to the consumers of its output. The results for a sink derive their ids from the first input. */
@@ -314,7 +324,9 @@ export class BatchWork {
     for (const section of this.#sections(answers, to.outputs)) {
       out += section.count;
       const { messages, task } = section;
-      sentMarks += messages?.list.filter(({ isControl }) => isControl).length ?? 0;
+      sentMarks +=
+        messages?.list.filter(({ isControl }) => isControl).length ??
+        this.#boundariesIn(section.bytes);
       for (const consumer of to.outputs.at(section.output).consumers) {
         if (messages !== null) {
           for (const each of this.#partBlocks.of(messages, position))
@@ -336,8 +348,12 @@ export class BatchWork {
         missing.splice(consumer.firstField, shaped.missing.length, ...shaped.missing);
       }
     }
-    const counted: NamedCount[] = sentMarks === 0 ? [] : [['sentMarks', sentMarks]];
+    const counted = countsOf(['sentMarks'], sentMarks);
     return { outputs, out, filtered: Math.max(0, count - out), missing, counted };
+  }
+
+  #boundariesIn(answers: Uint8Array): number {
+    return this.#sendsControls ? countBoundaries(answers) : 0;
   }
 
   #sections(answers: Uint8Array, outputs: PartOutputs): readonly Section[] {
@@ -370,6 +386,10 @@ export class BatchWork {
   #idOf(block: Uint8Array, index: number): Promise<string> {
     return this.#names.idOf(decodeBlock(block), index);
   }
+}
+
+function countsOf(names: readonly string[], count: number): NamedCount[] {
+  return count === 0 ? [] : names.map((name) => [name, count]);
 }
 
 function routesOf(shape: OutputShape): TupleRoutes | null {
