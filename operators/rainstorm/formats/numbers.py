@@ -32,17 +32,22 @@ class _Cache(dict):  # type: ignore[type-arg]
     def __init__(self, compute: Callable[[Any], Any]) -> None:
         self._compute = compute
 
-    def __missing__(self, text: str | None) -> Any:
+    def __missing__(self, text: Any) -> Any:
+        """A row of Parquet has other values too. Those are not stored if one of another type may equal them."""
+        if type(text) is not str and text is not None and (type(text) is not float or text.is_integer()):
+            return self._compute(text)
         if len(self) >= CACHED_TEXTS:
             self.clear()
         value = self[text] = self._compute(text)
         return value
 
 
-def _exact_of_text(text: str | None) -> int | Decimal | None:
-    if text is None or not text.strip():
-        return None
+def _exact_of_text(text: Any) -> int | Decimal | None:
+    if not isinstance(text, str):
+        return exact(text)
     text = text.strip()
+    if not text:
+        return None
     if text.lstrip('+-').isdecimal():
         return int(text)
     if not isfinite(float(text)):  # other text raises the error by which decimal commas are recognized

@@ -87,6 +87,7 @@ class ColumnPiece(Piece):
         self.made = lambda numbers: (self.original(number - 1) for number in numbers)
         self.errors: dict[int, Exception] = {}  # of the columns that have been decoded
         self._has_rows = has_rows
+        self._records: Iterator[Any] | None = None
         self._converters = converters or {}
         self._values: dict[str, list[Any]] = {}
         self._items: dict[str, list[Any]] = {}
@@ -94,6 +95,10 @@ class ColumnPiece(Piece):
     @property
     def records(self) -> Iterator[Any]:  # type: ignore[override]
         """Those from the cursor on, which moves with them."""
+        self._records = self._records or self._records_from_cursor()
+        return self._records
+
+    def _records_from_cursor(self) -> Iterator[Any]:
         start = self.size - length_hint(self.cursor)
         columns = [self._stream(name, start) for name in self.stored]
         names = tuple(self.stored)
@@ -109,6 +114,7 @@ class ColumnPiece(Piece):
     def columns(self, names: Sequence[str], start: int, end: int) -> list[list[Any]] | None:
         if self._converters or not self.stored.keys() >= set(names):
             return None  # a value of any column may fail its row
+        self._records = None  # the cursor will move without them
         columns = [self.column(name)[start:end] for name in names]
         return None if self.errors else columns
 

@@ -41,8 +41,15 @@ _KEYS_AS_JSON = frozenset(
 )
 
 
+class _MemberError(ValueError):
+    """Has the name, the value and the error of the innermost member of a struct that cannot be converted."""
+
+
 def misfit(field: str, value: Any, cause: Exception, record: Any) -> SourceValueError:
     """The error for a record on which a converter has raised."""
+    if isinstance(cause, _MemberError):
+        member, value, cause = cause.args
+        field = f'{field}.{member}'
     reason = 'it is not a number' if isinstance(cause, InvalidOperation) else cause
     return SourceValueError(
         f'typed=True cannot convert {repr(value)[:_SHOWN_CHARS]} in the field {field!r} ({reason}); '
@@ -105,7 +112,10 @@ def _struct(fields: list[tuple[str, Convert]], plain: dict[str, Any]) -> dict[st
     typed = plain.copy()
     for name, convert in fields:
         if (value := plain.get(name)) is not None:
-            typed[name] = convert(value)
+            try:
+                typed[name] = convert(value)
+            except MISFITS as error:
+                raise error if isinstance(error, _MemberError) else _MemberError(name, value, error) from None
     return typed
 
 

@@ -5,6 +5,7 @@ import test from 'ava';
 import { Place } from '../../e2e/helpers/place.ts';
 import { until } from '../../helpers/poll.ts';
 import { testUnless } from '../../helpers/skip.ts';
+import { runTool, toolsMissing } from '../parquet/tools.ts';
 import { PASSWORD, PostgresServer, postgresMissing } from './server.ts';
 
 const server = new PostgresServer();
@@ -253,5 +254,41 @@ testUnless(
       job.interrupt();
       await job.ended;
     }
+  },
+);
+
+const TYPED = `
+import rainstorm
+changes = rainstorm.changes(typed=True)
+@changes.transform
+def shown(change):
+    return repr(change['after'])
+changes.run()
+`;
+
+testUnless(
+  postgresMissing ?? toolsMissing,
+  'typed rows are those of psycopg, in a snapshot and in changes with a new column',
+  async (t) => {
+    const oracle = join(import.meta.dirname, 'typed_oracle.py');
+    const database = `host=127.0.0.1 port=${server.port} user=test password=${PASSWORD} dbname=postgres`;
+    const insert = (seed: number) => runTool<string[]>(oracle, database, String(seed));
+    const place = new Place(t);
+    place.write('typed.py', TYPED);
+    const snapshot = await insert(1);
+    const url = `${server.directUrl('samples')}?password.file=${place.write('password', PASSWORD)}`;
+    const running = place.start(['run', 'typed.py', url, '--follow', '--to', 'out.txt']);
+    await place.untilLines(snapshot.length);
+    await server.sql(`INSERT INTO samples (id, span) VALUES (0, '1 month');
+      ALTER TABLE samples ADD due date; ALTER TABLE samples ALTER due SET DEFAULT '2026-05-04'`);
+    const changes = await insert(2);
+    await place.untilLines(snapshot.length + changes.length);
+    await place.done(t, ['stop', 'typed']);
+    t.regex(
+      (await place.soon(running)).stderr,
+      /cannot convert 'P1M' in the field 'after.span' \(it has months/,
+    );
+    t.deepEqual(place.lines(), [...snapshot, ...changes]);
+    t.regex(changes[0], /'due': datetime.date\(2026, 5, 4\)/);
   },
 );
