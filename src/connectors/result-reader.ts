@@ -56,9 +56,9 @@ export class ResultReader {
   #moves: number[] = [];
   #from: number;
   #readTo: number;
-  readonly #findsEachLine: boolean;
+  readonly #countsResults: boolean;
 
-  /** @param countsResults false: each piece of a plain log counts as one result, and `before` must not be used */
+  /** @param countsResults false: a piece without control lines counts as one result, and `before` must not be used */
   constructor(
     format: LogFormat,
     { offset, types = '', inTransaction }: LogPosition,
@@ -66,7 +66,7 @@ export class ResultReader {
   ) {
     const transaction = inTransaction === true ? { start: offset, end: null } : null;
     this.#format = format;
-    this.#findsEachLine = countsResults || format !== 'plain';
+    this.#countsResults = countsResults;
     this.#states = [{ offset, types, transaction }];
     this.#from = this.#readTo = offset;
   }
@@ -87,7 +87,8 @@ export class ResultReader {
     const mark = markOf(this.#format);
     const startsLine = offset === (ends.at(-1) ?? this.#from);
     let isMarked = startsLine ? piece[0] === mark : this.#partial.length > 0;
-    let start = this.#findsEachLine ? 0 : Math.max(0, piece.lastIndexOf(LINE_FEED));
+    const findsEachLine = this.#countsResults || isMarked || (mark >= 0 && piece.includes(mark));
+    let start = findsEachLine ? 0 : Math.max(0, piece.lastIndexOf(LINE_FEED));
     for (let at = piece.indexOf(LINE_FEED, start); at >= 0; at = piece.indexOf(LINE_FEED, start)) {
       ends.push(offset + at + 1);
       if (isMarked) this.#control(piece.subarray(start, at), mark, offset + at + 1);
@@ -146,7 +147,8 @@ export class ResultReader {
 
   /** The lines before `to`, as the log has them. */
   bytesBefore(to: number): Buffer {
-    return Buffer.concat(this.#pieces, to - this.#from);
+    const [first, length] = [this.#pieces.at(0), to - this.#from];
+    return first?.length === length ? first : Buffer.concat(this.#pieces, length);
   }
 
   /** The position from which another reader can continue at `to` (3). */

@@ -59,7 +59,7 @@ export interface OutputDriverOptions {
   readonly fs: LogFiles;
   readonly output: JobSink;
   readonly from: LogPosition;
-  /** False saves finding each line of a plain log. Limits then count the log's appends as records. */
+  /** False saves finding each line. Limits may then count a whole append as one record. */
   readonly countsResults: boolean;
   readonly clock: Clock;
   /** Makes `run` throw its reason. */

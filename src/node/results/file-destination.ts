@@ -216,6 +216,7 @@ export class FileDestination implements LogDestination, ResultWriter {
       this.#startLength = length;
     }
     const from = { offset: this.delivered };
-    return new OutputDriver({ fs, output, from, countsResults: false, clock, signal });
+    const countsResults = logFormat(output) === 'controlled' && !isSnapshot(this.#sink);
+    return new OutputDriver({ fs, output, from, countsResults, clock, signal });
   }
 }
