@@ -205,7 +205,9 @@ export class OutputDriver {
   #more(): Promise<void> {
     this.#reading ??= this.#pieces.next().then(({ done, value }) => {
       if (done === true) throw this.#options.signal.reason ?? this.#stop.signal.reason;
-      this.#reader.add(Buffer.from(value)); // a copy, because the piece may be a view of the file's cache
+      // A view keeps its whole buffer alive, so it is copied where a batch can wait for long.
+      const view = Buffer.from(value.buffer, value.byteOffset, value.length);
+      this.#reader.add(this.#options.countsResults ? Buffer.from(view) : view);
       this.#reading = null;
     });
     return this.#reading;
