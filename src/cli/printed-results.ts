@@ -67,12 +67,14 @@ class Stdout implements OutputFile {
     for await (const piece of content) {
       const fresh = piece.subarray(Math.max(0, this.#bytes - at));
       at += piece.length;
-      if (fresh.length > 0) await this.append(fresh);
+      if (fresh.length > 0) await this.append([fresh]);
     }
   }
 
-  async append(rows: Uint8Array): Promise<void> {
-    await write(this.#stream, rows);
-    this.#bytes += rows.length;
+  async append(rows: readonly Uint8Array[]): Promise<void> {
+    for (const piece of rows) {
+      await write(this.#stream, piece);
+      this.#bytes += piece.length;
+    }
   }
 }

@@ -98,7 +98,7 @@ export {
   resultEncoder,
 } from './results/result-encoder.ts';
 export { earlierTable, tableOf } from './results/result-table.ts';
-export type { Chunks } from './results/whole-lines.ts';
+export { type Chunks, wholeLines } from './results/whole-lines.ts';
 export { isPattern } from './sets/file-pattern.ts';
 export {
   filesRead,

@@ -142,13 +142,15 @@ export class ResultReader {
     const [ends, from] = [this.#ends, this.#from];
     const lineFeeds = new Int32Array(this.#linesBefore(to));
     for (let i = 0; i < lineFeeds.length; i++) lineFeeds[i] = ends[i] - from - 1;
-    return ResultBlock.of(this.bytesBefore(to), lineFeeds, this.#format, this.#states[0].types);
+    const bytes = Buffer.concat(this.#pieces, to - from);
+    return ResultBlock.of(bytes, lineFeeds, this.#format, this.#states[0].types);
   }
 
-  /** The lines before `to`, as the log has them. */
-  bytesBefore(to: number): Buffer {
-    const [first, length] = [this.#pieces.at(0), to - this.#from];
-    return first?.length === length ? first : Buffer.concat(this.#pieces, length);
+  /** The log before `to`, in the pieces in which it was added. */
+  *piecesBefore(to: number): Generator<Buffer> {
+    for (let left = to - this.#from, i = 0; left > 0; left -= this.#pieces[i++].length) {
+      yield this.#pieces[i].subarray(0, left);
+    }
   }
 
   /** The position from which another reader can continue at `to` (3). */

@@ -47,8 +47,8 @@ export interface LogBatch {
   readonly to: number;
   /** Where another driver can continue after this batch. */
   readonly end: LogPosition;
-  /** The lines of the log, with their keys and control lines. */
-  bytes(): Buffer;
+  /** The bytes of the log, with its keys and control lines. */
+  pieces(): Iterable<Uint8Array>;
   /** Only if the driver `countsResults`. */
   block(): ResultBlock;
   /** The end of a shorter batch, with at most so many results if it can; null if there is none. */
@@ -128,7 +128,7 @@ export class OutputDriver {
       from,
       to,
       end: reader.positionAt(to),
-      bytes: () => reader.bytesBefore(to),
+      pieces: () => reader.piecesBefore(to),
       block: () => reader.before(to),
       shorten(records, { splitsTransaction }) {
         const limits = { bytes: to - from, records };

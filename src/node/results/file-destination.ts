@@ -26,6 +26,7 @@ import {
   type ResultEncoder,
   resultEncoder,
   tableResults,
+  wholeLines,
 } from '../../connectors/index.ts';
 import { type Clock, failpoint, fault } from '../../core/index.ts';
 import { isUpsert, type JobSink, logFormat, type SinkSpec } from '../../job/index.ts';
@@ -58,7 +59,7 @@ export interface OutputFile {
   /** Makes `content` the job's part of the file. It begins with what was written before, unless (3) applies. */
   write(content: Chunks, encoder: ResultEncoder): Promise<void>;
   /** Absent if the file takes only snapshots. */
-  append?(rows: Uint8Array): Promise<void>;
+  append?(rows: readonly Uint8Array[]): Promise<void>;
   /** Called after the last write of a run. */
   finish?(isComplete: boolean, warnings: readonly OutputWarning[]): Promise<void>;
   close?(): Promise<void>;
@@ -152,12 +153,10 @@ export class FileDestination implements LogDestination, ResultWriter {
   }
 
   async append(batch: LogBatch): Promise<void> {
-    const { file, output, clock } = this.#options;
+    const { file, clock } = this.#options;
     failpoint('export.before-write');
-    this.#table?.add(batch.bytes());
-    const rows = this.#rows(() =>
-      logFormat(output) === 'plain' ? batch.bytes() : batch.block().lines(),
-    );
+    for (const piece of batch.pieces()) this.#table?.add(piece);
+    const rows = await this.#rows(batch);
     if (rows === null) this.#staleSince ??= clock.now();
     else await file.append?.(rows);
     this.delivered = batch.to;
@@ -185,11 +184,14 @@ export class FileDestination implements LogDestination, ResultWriter {
   }
 
   /** The rows of new results; null if they cannot be appended (3). */
-  #rows(lines: () => Uint8Array): Uint8Array | null {
+  async #rows(batch: LogBatch): Promise<Uint8Array[] | null> {
     const encoder = this.#encoder;
     if (encoder === null || this.#staleSince !== null || isSnapshot(this.#sink)) return null;
     const { width } = encoder;
-    const rows = encoder.encode(lines());
+    const isPlain = logFormat(this.#options.output) === 'plain';
+    const results = isPlain ? wholeLines(batch.pieces()) : [batch.block().lines()];
+    const rows: Uint8Array[] = [];
+    for await (const lines of results) rows.push(encoder.encode(lines));
     return encoder.width === width ? rows : null;
   }
 

@@ -116,8 +116,8 @@ export class HydfsFile implements OutputFile {
     await this.#commit(opened, []); // ends a replacement, also one that a predecessor began
   }
 
-  append(rows: Uint8Array): Promise<void> {
-    return this.#put([rows]);
+  append(rows: readonly Uint8Array[]): Promise<void> {
+    return this.#put(rows);
   }
 
   async finish(isComplete: boolean, warnings: readonly OutputWarning[]): Promise<void> {

@@ -79,10 +79,12 @@ export class LocalFile implements OutputFile {
     this.#width = encoder.width;
   }
 
-  async append(rows: Uint8Array): Promise<void> {
-    const at = present(this.#end, 'rows are appended to a file that has been written');
-    await this.#put(rows, at);
-    this.#end = at + rows.length;
+  async append(rows: readonly Uint8Array[]): Promise<void> {
+    for (const piece of rows) {
+      const at: number = present(this.#end, 'rows are appended to a file that has been written');
+      await this.#put(piece, at);
+      this.#end = at + piece.length;
+    }
   }
 
   async finish(isComplete: boolean): Promise<void> {
