@@ -55,10 +55,9 @@ export function parseDate(text: string): number | null {
 
 /** Nanoseconds since midnight; null if `text` is not a time of day. */
 export function parseTime(text: string): number | null {
-  const match = TIME.exec(text);
-  if (match === null) return null;
-  const seconds = Number(match[1]) * 3600 + Number(match[2]) * 60 + Number(match[3]);
-  return seconds * 1e9 + Number((match[4] ?? '').padEnd(9, '0'));
+  if (!TIME.test(text)) return null;
+  const seconds = twoDigits(text, 0) * 3600 + twoDigits(text, 3) * 60 + twoDigits(text, 6);
+  return seconds * 1e9 + (text.length > 8 ? Number(text.slice(9)) * 10 ** (18 - text.length) : 0);
 }
 
 export interface Timestamp {
@@ -68,7 +67,15 @@ export interface Timestamp {
   readonly offset: number | null;
 }
 
+/** Type inference asks for the same text once for each type that it considers. */
+let latest: { readonly text: string; readonly time: Timestamp | null } = { text: '', time: null };
+
 export function parseTimestamp(text: string): Timestamp | null {
+  if (text !== latest.text) latest = { text, time: readTimestamp(text) };
+  return latest.time;
+}
+
+function readTimestamp(text: string): Timestamp | null {
   const match = TIMESTAMP.exec(text);
   if (match === null) return null;
   const [days, time] = [parseDate(match[1]), parseTime(match[2])];
@@ -79,8 +86,15 @@ export function parseTimestamp(text: string): Timestamp | null {
 
 function secondsOf(zone: string): number {
   if (zone === 'Z') return 0;
-  const [hours, minutes, seconds = 0] = zone.slice(1).split(':').map(Number);
-  return (zone[0] === '-' ? -1 : 1) * (hours * 3600 + minutes * 60 + seconds);
+  const seconds =
+    twoDigits(zone, 1) * 3600 +
+    twoDigits(zone, 4) * 60 +
+    (zone.length > 6 ? twoDigits(zone, 7) : 0);
+  return zone[0] === '-' ? -seconds : seconds;
+}
+
+function twoDigits(text: string, at: number): number {
+  return (text.charCodeAt(at) - 48) * 10 + text.charCodeAt(at + 1) - 48;
 }
 
 function pad(value: number, digits: number): string {

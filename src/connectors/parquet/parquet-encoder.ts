@@ -5,8 +5,8 @@ import { type Row, RowReader } from '../types/row.ts';
 import { OutputSchema } from './output-schema.ts';
 import { writeParquet } from './write-parquet.ts';
 
-/** Rows that are handled without yielding to the event loop. */
-const BATCH_ROWS = 2048;
+/** Rows that are handled without yielding to the event loop. So few are garbage before the next collection. */
+const BATCH_ROWS = 256;
 
 export type Results = Pick<ResultBlock, 'count' | 'at' | 'typesAt'>;
 

@@ -42,6 +42,12 @@ export type RowSettings = Pick<SinkSpec, 'columns' | 'sourceTypes' | 'keepsRecor
 export type Typing = Pick<Field, 'type' | 'hint'>;
 type Types = ReadonlyMap<string, DataType>;
 
+interface Name {
+  readonly name: string;
+  /** As JSON. */
+  readonly spelling: Buffer;
+}
+
 const QUOTE = 0x22;
 const OPEN_OBJECT = 0x7b;
 /** Runs of results mostly alternate between a few sets of types. */
@@ -61,6 +67,7 @@ export class RowReader {
   readonly #source: Types;
   readonly #keepsRecords: boolean;
   readonly #typings = new Map<string, ReadonlyMap<string, Typing>>();
+  readonly #names: Name[] = [];
   readonly #wholes = new Map<string, Typing>();
 
   constructor({ columns, sourceTypes = {}, keepsRecords = false }: RowSettings) {
@@ -78,7 +85,7 @@ export class RowReader {
     const typing =
       this.#typings.get(reported) ??
       remember(this.#typings, reported, this.#combine(reportedTypes(reported)));
-    const row = readObject(json, typing);
+    const row = readObject(json, typing, this.#names);
     if (this.#paths.size === 0) return row;
     const selected = new Map<string, Field>();
     for (const [name, path] of this.#paths) {
@@ -152,15 +159,26 @@ function typeAt(types: Types, path: string): DataType | undefined {
   return outer?.kind === 'struct' ? typeAt(outer.fields, path.slice(dot + 1)) : undefined;
 }
 
-function readObject(bytes: Buffer, typing: ReadonlyMap<string, Typing> | null): Map<string, Field> {
+/** @param names those of the first record, which later ones usually repeat; it is filled here */
+function readObject(
+  bytes: Buffer,
+  typing: ReadonlyMap<string, Typing> | null,
+  names?: Name[],
+): Map<string, Field> {
   const start = skipSpace(bytes, 0, bytes.length);
   // Decoding a record once and slicing it is several times faster than decoding each field.
   const ascii = isAscii(bytes) ? bytes.toString('latin1') : null;
   const row = new Map<string, Field>();
   const isTyped = typing !== null && typing.size > 0;
   cursor.open(bytes, start, bytes.length);
-  while (bytes[start] === OPEN_OBJECT && cursor.next()) {
-    const name = unescaped(textAt(bytes, ascii, cursor.nameAt + 1, cursor.nameEnd - 1));
+  for (let i = 0; bytes[start] === OPEN_OBJECT && cursor.next(names?.[i]?.spelling); i++) {
+    const { nameAt, nameEnd, isExpected } = cursor;
+    const name =
+      isExpected && names
+        ? names[i].name
+        : unescaped(textAt(bytes, ascii, nameAt + 1, nameEnd - 1));
+    if (names && names.length === i)
+      names[i] = { name, spelling: Buffer.from(bytes.subarray(nameAt, nameEnd)) };
     const field = fieldAt(bytes, ascii, cursor.at, cursor.end);
     row.set(name, isTyped ? typed(field, typing.get(name)) : field);
   }
