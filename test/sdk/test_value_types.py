@@ -1,4 +1,4 @@
-"""The types that a sink reports for Python values."""
+"""The types that a sink reports for Python values, and the rule for dotted paths that it shares with keys."""
 
 import json
 import unittest
@@ -7,6 +7,8 @@ from datetime import date, datetime, time, timedelta, timezone
 from decimal import Decimal
 from typing import Any
 
+import rainstorm
+import rainstorm_fields
 from rainstorm._results import lines_of, typed_lines_of
 
 DAY = date(2026, 1, 2)
@@ -60,6 +62,15 @@ class ValueTypes(unittest.TestCase):
         bad = {'v': object()}
         runs = typed_lines_of([{'v': DAY}, bad, {'v': DAY}], False, lambda _, result: failed.append(result))
         self.assertEqual(([count for count, _, _ in runs], failed), ([2], [bad]))
+
+
+class Paths(unittest.TestCase):
+    def test_a_nested_name_may_have_dots(self) -> None:
+        line = '{"labels": {"app": {"id": 1}, "app.id": 2}}'
+        self.assertEqual(rainstorm_fields.text(rainstorm_fields.parse(line), 'labels.app.id'), '2')
+        stream = rainstorm.jsonl()
+        stream.aggregate({'total': rainstorm.agg.sum('labels.app.id')}, key='labels.app.id')
+        self.assertEqual([list(result.values()) for result in stream.test(line)], [[2, 2]])
 
 
 if __name__ == '__main__':

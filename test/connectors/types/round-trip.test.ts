@@ -101,10 +101,18 @@ testUnless(missing, 'a copy keeps the types of Parquet and of PostgreSQL', async
   await oracle('write', place.path('in.parquet'));
   await copy('in.parquet', 'out.parquet', server.url('loaded'));
   await copy(server.url('loaded'), 'back.parquet', server.url('again'));
-  const files = ['in.parquet', 'out.parquet', 'back.parquet'].map((name) => place.path(name));
+  place.write(
+    'typed.py',
+    'import rainstorm\nrows = rainstorm.jsonl(typed=True)\nrows.transform(lambda row: {**row})\nrows.run()\n',
+  );
+  await place.done(t, ['run', 'typed.py', 'in.parquet', '--to', 'typed.parquet', '--strict']);
+  const files = ['in.parquet', 'out.parquet', 'typed.parquet', 'back.parquet'].map((name) =>
+    place.path(name),
+  );
   const tables = ['loaded', 'again'].map((name) => server.directUrl(name));
-  const [input, output, back, loaded, again] = await compare(t, ...files, ...tables);
+  const [input, output, typed, back, loaded, again] = await compare(t, ...files, ...tables);
   t.deepEqual(output, input);
+  t.deepEqual(typed, input);
   t.deepEqual(back, { ...input, grid: 'extension<arrow.json>', item: 'extension<arrow.json>' });
   t.deepEqual(loaded, POSTGRES);
   t.deepEqual(again, POSTGRES);
