@@ -144,3 +144,21 @@ test('whoever comes while a file is being removed does not write to what is left
     await removed;
   }
 });
+
+test('a replacement fences older removals, and its readers wait until it is whole', async (t) => {
+  const cluster = await Cluster.start(['a', 'b']);
+  t.teardown(() => cluster.stop());
+  cluster.keeper.set(['a', 'b']);
+  const files = cluster.site('a').replicas.files();
+  for (const epoch of [1, 2]) {
+    const replacer = { writer: 'w', epoch };
+    await files.remove(NAME, replacer);
+    const read = textOf(files.read(NAME));
+    const writer = await files.openWriter(NAME, 'w', epoch, { create: true });
+    await writer.append({ seq: 1, parts: [Buffer.from('one\n')] });
+    await writer.append({ seq: 2, parts: [Buffer.from(`${epoch}\n`)] });
+    await writer.append({ seq: 3, parts: [] });
+    t.is(await read, `one\n${epoch}\n`);
+    await t.throwsAsync(files.remove(NAME, replacer), { code: 'FENCED' });
+  }
+});
