@@ -198,7 +198,8 @@ def check_typed(comparison):
     tools, writer = ROOT / 'test/servers/lake-tools.sh', ROOT / 'test/connectors/parquet/column_oracle.py'
     subprocess.run([tools, 'run', writer, 'trips', 'trips.parquet'], check=True, capture_output=True)
     for name, options in (('plain', ''), ('typed', 'typed=True'), ('picked', "typed=True, columns=['took', 'trip']")):
-        Path(f'{name}.py').write_text(f'import rainstorm\nrainstorm.jsonl({options}).transform(repr).run()\n')
+        steps = 'rows.transform(lambda row: repr(row))\nrows.run()\n'
+        Path(f'{name}.py').write_text(f'import rainstorm\nrows = rainstorm.jsonl({options})\n{steps}')
         comparison.check(f'{name} Parquet of pandas', f'{name}.py', 'trips.parquet')
 
 

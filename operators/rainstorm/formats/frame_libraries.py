@@ -76,6 +76,11 @@ class PolarsFrames(Frames):
     def read_json(self, data: bytes) -> Columns | None:
         return polars_columns(data)
 
+    def split_lines(self, text: memoryview) -> Any:
+        import polars
+
+        return polars.Series([str(text, 'utf-8')]).str.split('\n')[0]
+
     def read_csv(self, data: bytes, names: Sequence[str], delimiter: str, native: dict[str, type]) -> dict[str, Any]:
         import polars
 
@@ -129,6 +134,11 @@ class ArrowFrames(Frames):
 
     def read_json(self, data: bytes) -> Columns | None:
         return arrow_columns(data)
+
+    def split_lines(self, text: memoryview) -> Any:
+        import pyarrow.compute
+
+        return pyarrow.compute.split_pattern(pyarrow.array([str(text, 'utf-8')]), '\n').flatten()
 
     def read_csv(self, data: bytes, names: Sequence[str], delimiter: str, native: dict[str, type]) -> dict[str, Any]:
         import pyarrow.csv

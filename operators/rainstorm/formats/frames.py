@@ -57,21 +57,30 @@ class Frames:
 
     def of_columns(self, piece: ColumnPiece) -> Any:
         """The frame of a Parquet file's rows; None if they do not fit into one. Plain columns need no checks."""
-        values = {name: piece.column(name) for name in piece.stored}
         kinds = {name: kind for name, kind in piece.plain_kinds().items() if name not in self.schema.types}
-        table = self.schema.table_of_columns({name: values[name] for name in values if name not in kinds}, piece.size)
+        others = {name: piece.column(name) for name in piece.stored if name not in kinds}
+        table = self.schema.table_of_columns(others, piece.size)
         if piece.errors or table.runs() != [(0, piece.size)]:
             return None
         try:
             columns = self._columns_of(table, 0, piece.size)
-            for name, kind in kinds.items():
-                self._last_kinds[name] = kind
-                has_nan = kind is float and (total := sum(filter(None, values[name]))) != total
-                plain = cells.all_plain(values[name]) if has_nan else values[name]
-                columns[name] = self.column(plain, object if kind is str and plain.count(None) < len(plain) else kind)
-            return self.frame({name: columns[name] for name in {**values, **columns}})
+            columns.update((name, self._plain_column(piece, name, kind)) for name, kind in kinds.items())
+            return self.frame({name: columns[name] for name in {**piece.stored, **columns}})
         except Exception:  # the records then isolate the value that the library refuses
             return None
+
+    def _plain_column(self, piece: ColumnPiece, name: str, kind: type) -> Any:
+        stored, self._last_kinds[name] = piece.stored[name], kind
+        if kind is str and not stored.nulls and (column := self.split_lines(stored.data[:-1])) is not None:
+            return column
+        values = piece.column(name)
+        if kind is float and (total := sum(filter(None, values) if stored.nulls else values)) != total:
+            values = cells.all_plain(values)  # NaN is a missing value
+        return self.column(values, object if kind is str and values.count(None) < len(values) else kind)
+
+    def split_lines(self, text: memoryview) -> Any:
+        """A column with the lines of UTF-8 text; None unless the library splits it faster than Python."""
+        return None
 
     def of_csv(self, data: bytes, names: Sequence[str], delimiter: str) -> Any:
         native = {name: kind for name, kind in self.schema.types.items() if kind in self.native and name in names}

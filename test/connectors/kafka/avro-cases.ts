@@ -104,6 +104,26 @@ kafkaTest(
         'avro-in/0@3 value: has the schema 77, which is not in the registry',
       ],
     );
+
+    place.write(
+      'typed.py',
+      `import datetime, rainstorm
+from decimal import Decimal
+orders = rainstorm.jsonl(typed=True)
+orders.transform(lambda order: 'as written' if order == ${ORDER_PYTHON} else order)
+orders.run()
+`,
+    );
+    const typed = place.job(
+      {
+        sources: [{ url: url('avro-in'), registry }],
+        sink: { file: 'out.txt', format: 'value' },
+        stages: [{ name: 'typed', type: 'transform', run: 'typed.py' }],
+      },
+      'typed.yaml',
+    );
+    await place.run(typed);
+    t.deepEqual(place.lines(), ['as written', 'text']);
   },
 );
 

@@ -23,6 +23,8 @@ import pyarrow.parquet as pq
 
 sys.path.insert(0, str(Path(__file__).parents[3] / 'operators'))
 
+from rainstorm.formats.frame_libraries import frames_for
+from rainstorm.formats.frames import records_of
 from rainstorm.formats.row_columns import ColumnPiece
 from rainstorm.formats.typed_values import converters
 
@@ -117,11 +119,25 @@ def records(batches: list[Any], has_rows: bool, layout: dict[str, Any]) -> list[
     return list(map(dict, found))
 
 
+def frame_differences(batches: list[Any]) -> list[str]:
+    """A frame that is made from columns must have the values of one that is made from their records."""
+    count, data = max(batches)
+    found = []
+    for library in ('arrow', 'polars'):
+        frames, piece = frames_for(library, 'step', {}), ColumnPiece(base64.b64decode(data), count, False)
+        piece.stored = {name: one for name, one in piece.stored.items() if one.kind not in ('json', 'uint64')}
+        direct = records_of(frames.of_columns(piece))
+        expected = records_of(frames.of_table(frames.schema.table_of(list(piece.records)), 0, count))
+        found += [f'the frame of {library}'] if comparable(direct) != comparable(expected) else []
+    return found
+
+
 def compare(folder: str) -> list[str]:
     differences = []
     for path in sorted(Path(folder).glob('*.parquet')):
         read = json.loads(Path(f'{path}.batches').read_text())
         typed = pq.read_table(path).to_pylist(maps_as_pydicts='strict')
+        differences += [f'{path.name}: {one}' for one in frame_differences(read['batches'])]
         plain = [json.loads(line) for line in read['lines'].split('\n')[:-1]]
         for has_rows, layout, expected in ((True, {}, plain), (False, {}, plain), (False, read['layout'], typed)):
             ours, theirs = comparable(records(read['batches'], has_rows, layout)), comparable(expected)
