@@ -7,7 +7,7 @@
 import { createHash } from 'node:crypto';
 import { stat } from 'node:fs/promises';
 import { closingAfter, fault, isFault, orAborted, sleep } from '../../core/index.ts';
-import { BLOCK_BYTES, decodeBlock, TextBlock } from '../../tuples/index.ts';
+import { BLOCK_BYTES, decodeBlock, noticeOf, TextBlock } from '../../tuples/index.ts';
 import { type BoundSource, boundSource, type ConnectorHost } from '../external/endpoints.ts';
 import { failed } from '../external/errors.ts';
 import { connect } from '../external/outage.ts';
@@ -159,7 +159,12 @@ function rowsIn(steps: readonly SourceRecords[]): number {
 
 function digestOf(steps: readonly SourceRecords[]): string {
   const hash = createHash('sha256');
+  let previous = 'null';
   for (const { bytes } of steps.flatMap(({ blocks }) => blocks)) {
+    // A new header changes the rows. Where blocks end must not matter, so only a change of the layout counts.
+    const layout = JSON.stringify(noticeOf(bytes)?.layout ?? null);
+    if (layout !== previous) hash.update(layout);
+    previous = layout;
     const block = decodeBlock(bytes);
     if (block instanceof TextBlock) hash.update(block.text);
     else {

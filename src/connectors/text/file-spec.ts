@@ -59,8 +59,10 @@ export async function specOfFurtherFile(
   file: FurtherFile,
 ): Promise<SourceSpec | null> {
   if (file.isCompressed && (await isParquetInput(file.input))) return asParquet(source);
-  if (source.columns !== undefined && file.extent.end !== 0) {
-    const problem = `cannot read ${file.input.name} with columns: it is not a Parquet file; narrow the pattern`;
+  const lacksTypes = source.typed === true && source.types === undefined;
+  if ((source.columns !== undefined || lacksTypes) && file.extent.end !== 0) {
+    const option = lacksTypes ? 'typed=True' : 'columns';
+    const problem = `cannot read ${file.input.name} with ${option}: it is not a Parquet file; narrow the pattern`;
     throw fault('USAGE', { problem });
   }
   const { found = [], pattern } = source;

@@ -42,7 +42,8 @@ export async function changedSetting(
   options: ResolveJobOptions,
 ): Promise<ChangedSetting | null> {
   if (!stored.stages.some(({ protocol }) => protocol === 'batch')) return null;
-  const job = await openJob(id, written, options);
+  const { dataFormat } = stored;
+  const job = await openJob(id, { ...written, ...(dataFormat && { dataFormat }) }, options);
   const moved = changedFiles(stored, job.spec);
   // what is found out about a log that grows may be another thing tomorrow
   if (moved !== null || stored.savepoint !== undefined || stored.sources.some(mayChange))

@@ -99,7 +99,9 @@ export async function resolveSource(
   }
   const { source, note, types } = await resolveFromFirstFile(options, index);
   const { dataFormat } = options.spec;
-  checkFieldOptions(options.spec, { ...source, types }, types !== undefined);
+  if (types !== undefined || !(await awaitsParquet(options, index))) {
+    checkFieldOptions(options.spec, { ...source, types }, types !== undefined);
+  }
   const found = foundIn(options.spec.sources[index], options);
   const began = await beginningOf(options, index);
   const said = csvOptionsOf(options, index);
@@ -115,6 +117,14 @@ export async function resolveSource(
     types,
     note: later === null ? note : `${note}; ${later}`,
   };
+}
+
+/** Whether a source with options for Parquet has no file yet. Each later one is checked when it is read. */
+async function awaitsParquet(options: ResolveSourceOptions, index: number): Promise<boolean> {
+  const { pattern, typed, columns, follow, connector, file } = options.spec.sources[index];
+  const isLog = follow && connector === undefined && locate(options.spec, file).kind === 'local';
+  const isOpen = (typed || columns) && pattern === true && !isLog && options.spec.dataFormat;
+  return Boolean(isOpen) && SourceSample.with(options, index, (sample) => sample.isBlank('utf-8'));
 }
 
 /** The file that a log leads to now. */

@@ -14,7 +14,9 @@ export function checkFieldOptions(spec: JobSpec, source: SourceSpec, isParquet: 
   const option = typed ? 'typed=True' : 'columns';
   if (!typed && columns === undefined) return;
   if (spec.dataFormat === undefined)
-    refuse(`with ${option}; upgrade the client and all nodes first`);
+    refuse(
+      `with ${option} in a job of an earlier release; upgrade the client and all nodes, and start over with --restart`,
+    );
   if (typed && types === undefined) {
     refuse(
       'with typed=True: only Parquet, PostgreSQL, SQLite and Avro declare types; remove the option, and convert the values in a step',

@@ -129,3 +129,23 @@ trips.run()
     );
   },
 );
+
+testUnless(toolsMissing, 'a typed job resumes inside a row group', async (t) => {
+  const place = new Place(t);
+  await runTool(ORACLE, 'trips', place.path('trips.parquet'));
+  place.write(
+    'fares.py',
+    "import rainstorm\ntrips = rainstorm.jsonl(typed=True)\ntrips.transform(lambda trip: repr(trip['fare']))\ntrips.run()\n",
+  );
+  const job = place.job({
+    sources: [{ file: 'trips.parquet', rate: 2 }],
+    stages: [{ name: 'fares', type: 'transform', run: 'fares.py' }],
+    sink: { file: 'out.txt', format: 'value' },
+  });
+  const running = place.start(job);
+  await place.untilLines(1);
+  running.interrupt();
+  await place.soon(running);
+  await place.done(t, job);
+  t.deepEqual(place.lines(), ["Decimal('3.10')", "Decimal('0.00')", "Decimal('12.45')"]);
+});
