@@ -50,7 +50,8 @@ def misfit(field: str, value: Any, cause: Exception, record: Any) -> SourceValue
     if isinstance(cause, _MemberError):
         member, value, cause = cause.args
         field = f'{field}.{member}'
-    reason = 'it is not a number' if isinstance(cause, InvalidOperation) else cause
+    is_other_type = isinstance(cause, (TypeError, AttributeError, InvalidOperation))
+    reason = 'it is not of the declared type' if is_other_type else cause
     return SourceValueError(
         f'typed=True cannot convert {repr(value)[:_SHOWN_CHARS]} in the field {field!r} ({reason}); '
         'remove the option to get such values as strings or numbers',

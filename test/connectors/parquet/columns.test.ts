@@ -8,7 +8,7 @@ import {
   decodeColumns,
   encodeColumns,
 } from '../../../src/tuples/columns.ts';
-import { linesOf, Place } from '../../e2e/helpers/place.ts';
+import { linesOf, Place, same } from '../../e2e/helpers/place.ts';
 import { testUnless } from '../../helpers/skip.ts';
 import { runTool, toolsMissing } from './tools.ts';
 
@@ -130,22 +130,31 @@ trips.run()
   },
 );
 
-testUnless(toolsMissing, 'a typed job resumes inside a row group', async (t) => {
-  const place = new Place(t);
-  await runTool(ORACLE, 'trips', place.path('trips.parquet'));
-  place.write(
-    'fares.py',
-    "import rainstorm\ntrips = rainstorm.jsonl(typed=True)\ntrips.transform(lambda trip: repr(trip['fare']))\ntrips.run()\n",
-  );
-  const job = place.job({
-    sources: [{ file: 'trips.parquet', rate: 2 }],
-    stages: [{ name: 'fares', type: 'transform', run: 'fares.py' }],
-    sink: { file: 'out.txt', format: 'value' },
-  });
-  const running = place.start(job);
-  await place.untilLines(1);
-  running.interrupt();
-  await place.soon(running);
-  await place.done(t, job);
-  t.deepEqual(place.lines(), ["Decimal('3.10')", "Decimal('0.00')", "Decimal('12.45')"]);
-});
+testUnless(
+  toolsMissing,
+  'a typed job resumes inside a row group, and must read its source directly',
+  async (t) => {
+    const place = new Place(t);
+    await runTool(ORACLE, 'trips', place.path('trips.parquet'));
+    place.write(
+      'fares.py',
+      "import rainstorm\ntrips = rainstorm.jsonl(typed=True)\ntrips.transform(lambda trip: repr(trip['fare']))\ntrips.run()\n",
+    );
+    const job = place.job({
+      sources: [{ file: 'trips.parquet', rate: 2 }],
+      stages: [{ name: 'fares', type: 'transform', run: 'fares.py' }],
+      sink: { file: 'out.txt', format: 'value' },
+    });
+    const running = place.start(job);
+    await place.untilLines(1);
+    running.interrupt();
+    await place.soon(running);
+    await place.done(t, job);
+    const stages = [same, { name: 'later', type: 'transform', run: 'fares.py' }];
+    const indirect = await place.run(
+      place.job({ sources: ['trips.parquet'], stages, sink: 'later.txt' }, 'later.yaml'),
+    );
+    t.regex(indirect.stderr, /later reads the stage same with typed= or columns=/);
+    t.deepEqual(place.lines(), ["Decimal('3.10')", "Decimal('0.00')", "Decimal('12.45')"]);
+  },
+);

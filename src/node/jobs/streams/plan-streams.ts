@@ -13,7 +13,13 @@ import type { DescribedJob } from './describe-job.ts';
 import { expandStreams, type StreamPlan, singlePartPlan } from './expand-streams.ts';
 import { hasMirror, limitTasks, ownStateOf, statelessUpserting } from './limit-tasks.ts';
 import { isParallel } from './part-settings.ts';
-import { readAs, readerOf, readingSources, type SourceReader } from './source-readers.ts';
+import {
+  checkStageInputs,
+  readAs,
+  readerOf,
+  readingSources,
+  type SourceReader,
+} from './source-readers.ts';
 
 export interface PlannedJob {
   readonly spec: JobSpec;
@@ -80,6 +86,7 @@ export async function planStreams(
   });
   const { dataFormat } = described.spec;
   const spec = { ...expanded, stages, sources: facts.sources, ...(dataFormat && { dataFormat }) };
+  checkStageInputs(spec, job.streams);
   const reading = spec.sources.map((_, i) => readingSources(spec, job.streams, i));
   const sources = spec.sources.map((source, i) => {
     if (reading[i].length === 0) return source;

@@ -62,6 +62,21 @@ export function readingSources(spec: JobSpec, streams: Streams, source: number):
   return reading.map(({ described }) => described);
 }
 
+/** The results of a stage declare no types, and are not stored by column. @throws GRAPH_UNSUPPORTED */
+export function checkStageInputs(spec: JobSpec, streams: Streams): void {
+  for (const [i, { name, part }] of spec.stages.entries()) {
+    const sources = streams[writtenStage(spec.stages, i + 1) - 1]?.sources ?? [];
+    for (const { source, stages } of part?.inputs ?? []) {
+      const options = sources.find((each) => each.name === source)?.options;
+      if (stages.length === 0 || !(options?.typed || options?.columns)) continue;
+      throw unsupported(
+        spec,
+        `${name} reads the stage ${stages[0]} with typed= or columns=, which apply only to sources; remove the option`,
+      );
+    }
+  }
+}
+
 export function readerOf(
   { decimal }: SourceSpec,
   reading: readonly DescribedSource[],
