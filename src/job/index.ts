@@ -206,7 +206,7 @@ export {
   urlScheme,
   validateFileName,
 } from './location.ts';
-export { transactionalOutputs } from './mirrors.ts';
+export { originOf, transactionalOutputs } from './mirrors.ts';
 export {
   checkControlLog,
   type NodeVersion,

@@ -1,4 +1,5 @@
 /** Sinks that mirror a table (`apply`), and sinks that get the transactions of a source whole. */
+import { inputsOf, sourcesReaching } from './job-graph.ts';
 import { type JobSink, sinksOf } from './job-sinks.ts';
 import type { JobSpec } from './job-spec.ts';
 import { namesTable } from './output-name.ts';
@@ -24,4 +25,29 @@ export function transactionalOutputs(job: Job, stage: number): ReadonlyMap<strin
       return found === undefined ? [] : [[name, found] as const];
     }),
   );
+}
+
+export interface SinkOrigin {
+  /** The numbers of the sources whose records can reach the sink. */
+  readonly sources: readonly number[];
+  /** The kinds of the steps in between; null unless those are a single line in one Python part. */
+  readonly steps: readonly string[] | null;
+}
+
+/** A Python file may connect several sources to several sinks, although they share one stage. */
+export function originOf({ spec, stage: writer }: JobSink): SinkOrigin {
+  const { protocol, name } = spec.stages[writer - 1];
+  const makers = protocol === 'none' ? inputsOf(spec.stages, writer) : [writer];
+  const part = makers.length === 1 ? spec.stages[makers[0] - 1]?.part : undefined;
+  const output = part?.outputs.find(({ stages }) => protocol !== 'none' || stages.includes(name));
+  const steps: string[] = [];
+  for (let at = output?.after; at !== undefined; ) {
+    const input = part?.inputs.find(({ source }) => source === at);
+    if (input?.stages.length === 0) return { sources: input.numbers, steps };
+    const step = part?.details?.find((each) => each.name === at);
+    if (step?.inputs.length !== 1) break;
+    steps.push(step.kind);
+    at = step.inputs[0];
+  }
+  return { sources: sourcesReaching(spec, writer), steps: null };
 }

@@ -78,3 +78,15 @@ test('a rejected result is logged again with its types, and a rejected deletion 
   );
   t.deepEqual(parseLog('\\D7\t{"id": 7}\n', 'keyed').letterAt(0), { value: 'Delete({"id": 7})' });
 });
+
+test('a cut inside a transaction does not separate a moved row from its put', (t) => {
+  const reader = new ResultReader('keyed', { offset: 0 });
+  const operations = () => {
+    const block = reader.before(reader.cutAnywhere({ bytes: 1000, records: 2 }) ?? 0);
+    return block.records().map((_, i) => block.operationAt(i));
+  };
+  reader.add(bytes('\\B\n1\ta\n\\M2\tb\n'));
+  t.deepEqual(operations(), ['put']);
+  reader.add(bytes('\\Tdate\n3\tb\n4\tc\n'));
+  t.deepEqual(operations(), ['put', 'delete', 'put']);
+});

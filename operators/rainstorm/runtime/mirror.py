@@ -67,8 +67,7 @@ class Mirror(Transactions):
             raise UnsupportedError(f'{problem}, and a mirror leaves out no change') from failure.error
 
     def signals(self, notice: Mapping[str, Any]) -> list[Any]:
-        if self.node.inputs[0].kind == 'source':
-            self.sink.default_types = dumps(notice['types']) if 'types' in notice else ''
+        self.sink.default_types = dumps(notice['types']) if 'types' in notice else ''
         is_replaced = notice['transaction'] == 'snapshot' and self.terms['replaces']
         return [BEGIN, TRUNCATE] if is_replaced else super().signals(notice)
 
@@ -99,8 +98,9 @@ class Mirror(Transactions):
         results = self._results(change)
         if change['op'] not in ('delete', 'truncate'):
             results[-1] = texts['after']
-            if change.get('unchanged') and self.terms.get('isTable'):  # (3)
-                kept = [item for item in _members(texts['after'])[1].items() if item[0] not in change['unchanged']]
+            if self.terms.get('isTable') and ('unchanged' in change or 'jsonNulls' in change):
+                row = {name: dumps(names) for name, names in self._nulls(change).items()} | _members(texts['after'])[1]
+                kept = (item for item in row.items() if item[0] not in change.get('unchanged', ()))  # (3)
                 results[-1] = '{' + ','.join(f'{dumps(name)}:{text}' for name, text in kept) + '}'
         return results
 
@@ -114,7 +114,12 @@ class Mirror(Transactions):
             return [Delete(self._key(change, 'before'))]
         key = self._key(change, 'after')
         old = self._key(change, 'before') if op == 'update' and change.get('before') is not None else key
-        return [change['after']] if old is key or text_of(old) == text_of(key) else [Moved(old), change['after']]
+        row = {**self._nulls(change), **change['after']} if 'jsonNulls' in change else change['after']
+        return [row] if old is key or text_of(old) == text_of(key) else [Moved(old), row]
+
+    def _nulls(self, change: Mapping[str, Any]) -> dict[str, Any]:
+        """The member that tells a table which nulls are JSON's; see src/connectors/sql/batch-writer.ts."""
+        return {'$jsonNulls': change['jsonNulls']} if 'jsonNulls' in change and self.terms.get('isTable') else {}
 
     def _key(self, change: Mapping[str, Any], side: str) -> dict[str, Any]:
         row = change.get(side)

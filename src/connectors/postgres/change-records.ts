@@ -6,6 +6,7 @@ import {
   changeJson,
   type EncodedColumn,
   encodedColumns,
+  jsonNullsIn,
   rowJson,
   ValueEncoders,
 } from './json-encoder.ts';
@@ -101,7 +102,10 @@ export class ChangeRecords {
         ? { columns, values }
         : await this.#largeValues.complete({ xid, columns, values, keys: this.#uniqueKeys });
     const after = rowJson(row?.columns ?? columns, row?.values ?? values);
-    const line = envelope ? changeJson(change.kind, before, after, unchanged) : after;
+    const jsonNulls = this.#context.isMirrored ? jsonNullsIn(columns, values) : [];
+    const line = envelope
+      ? changeJson(change.kind, before, after, { unchanged, jsonNulls })
+      : after;
     return row === null ? this.#incomplete(line, unchanged) : { line };
   }
 

@@ -1,5 +1,12 @@
 /** What the job does with the records of a source, as far as its graph declares it. */
-import { isUpsert, type JobPlan, type JobSpec, sinksOf, sourcesReaching } from '../../job/index.ts';
+import {
+  isUpsert,
+  type JobPlan,
+  type JobSpec,
+  originOf,
+  sinksOf,
+  sourcesReaching,
+} from '../../job/index.ts';
 
 /** The kinds of Python steps whose results depend on earlier records. */
 const STATEFUL_KINDS = ['aggregate', 'process', 'unique', 'join'];
@@ -15,9 +22,7 @@ export interface Downstream {
 
 export function downstreamOf(job: Pick<JobPlan, 'id' | 'spec'>, source: number): Downstream {
   const statefulStep = firstStatefulStep(job.spec, source);
-  const sinks = sinksOf(job).filter(({ stage }) =>
-    sourcesReaching(job.spec, stage).includes(source),
-  );
+  const sinks = sinksOf(job).filter((output) => originOf(output).sources.includes(source));
   const onlyUpserts = statefulStep === null && sinks.every(({ sink }) => isUpsert(sink));
   const applying = sinks.filter(({ sink }) => sink.apply === true).length;
   const mirrors = applying === 0 ? 'none' : applying < sinks.length ? 'some' : 'all';

@@ -111,7 +111,34 @@ export function rowJson(columns: readonly EncodedColumn[], values: readonly unkn
 }
 
 /** A record of a source with `envelope: true`; `before` and `after` are JSON. */
-export function changeJson(op: string, before: string, after: string, unchanged: string[] = []) {
-  const omitted = unchanged.length === 0 ? '' : `,"unchanged":${JSON.stringify(unchanged)}`;
-  return `{"op":"${op}","before":${before},"after":${after}${omitted}}`;
+export function changeJson(
+  op: string,
+  before: string,
+  after: string,
+  lists: ColumnLists = {},
+): string {
+  const { unchanged = [], jsonNulls = [] } = lists;
+  const more = listMember('unchanged', unchanged) + listMember('jsonNulls', jsonNulls);
+  return `{"op":"${op}","before":${before},"after":${after}${more}}`;
+}
+
+interface ColumnLists {
+  /** The large values that the server left out. */
+  readonly unchanged?: readonly string[];
+  readonly jsonNulls?: readonly string[];
+}
+
+function listMember(name: string, columns: readonly string[]): string {
+  return columns.length === 0 ? '' : `,"${name}":${JSON.stringify(columns)}`;
+}
+
+/** The columns that hold JSON's null, which a record shows as it shows NULL. */
+export function jsonNullsIn(
+  columns: readonly EncodedColumn[],
+  values: readonly unknown[],
+): string[] {
+  const isNull = (value: unknown): boolean => typeof value === 'string' && value.trim() === 'null';
+  return columns
+    .filter(({ encode }, i) => encode === asJson && isNull(values[i]))
+    .map(({ name }) => name);
 }

@@ -24,6 +24,7 @@ import {
   changeJson,
   type EncodedColumn,
   encodedColumns,
+  jsonNullsIn,
   rowJson,
   ValueEncoders,
 } from './json-encoder.ts';
@@ -140,7 +141,7 @@ async function copiedColumns(
 
 /** Ends the transaction of `data`. */
 async function copyRows(
-  { options, checked }: CheckedSource,
+  { options, checked, isMirrored }: CheckedSource,
   data: Connection,
   columns: readonly EncodedColumn[],
   { fs, writer }: SnapshotFile,
@@ -154,7 +155,8 @@ async function copyRows(
   for (let batch = await rows.take(); batch !== null; batch = await rows.take()) {
     const lines = batch.map((values) => {
       const row = rowJson(columns, values);
-      return `${options.envelope ? changeJson('snapshot', 'null', row) : row}\n`;
+      const jsonNulls = isMirrored ? jsonNullsIn(columns, values) : [];
+      return `${options.envelope ? changeJson('snapshot', 'null', row, { jsonNulls }) : row}\n`;
     });
     const bytes = Buffer.from(lines.join(''));
     seq += 1;

@@ -21,7 +21,10 @@ export const sourceOptions = connectionOptions.extend({
 export type PostgresSourceOptions = z.output<typeof sourceOptions>;
 
 export type SourceContext = ConnectorContext<PostgresSourceOptions, SourceSpec>;
-export type CheckedSource = CheckedContext<PostgresSourceOptions, SourceSpec, FoundTable>;
+export type CheckedSource = CheckedContext<PostgresSourceOptions, SourceSpec, FoundTable> & {
+  /** Set by the task if a sink applies the changes. */
+  readonly isMirrored?: boolean;
+};
 
 /** The unread part of the stored snapshot, as byte offsets in its file. */
 export interface SnapshotPosition {

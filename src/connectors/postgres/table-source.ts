@@ -85,10 +85,11 @@ export class TableSource implements Source {
   }
 
   private constructor(context: CheckedSource, task: SourceOptions) {
-    this.#context = { ...context, signal: AbortSignal.any([context.signal, this.#closed.signal]) };
+    this.#downstream = downstreamOf(task.plan, task.index);
+    const signal = AbortSignal.any([context.signal, this.#closed.signal]);
+    this.#context = { ...context, signal, isMirrored: this.#downstream.mirrors !== 'none' };
     this.#task = task;
     this.#file = `jobs/${task.plan.id}/snapshot-${task.index}`;
-    this.#downstream = downstreamOf(task.plan, task.index);
     this.name = context.url;
     this.position = (task.from as TablePosition | null) ?? { kind: 'start' };
   }

@@ -8,9 +8,12 @@ import { type Row, type RowReader, RowRejected } from '../types/row.ts';
 import { parentsFirst } from './parents-first.ts';
 import type { SelfReference, SqlTable } from './sql-table.ts';
 
+const JSON_NULLS = '$jsonNulls';
+
 export interface RowRules {
   readonly reader: RowReader;
   readonly keys: readonly string[];
+  readonly isMirror: boolean;
 }
 
 interface IndexedRow {
@@ -99,7 +102,9 @@ export class BatchWriter {
   #rowAt(index: number): Row {
     const { reader, keys } = this.#rules;
     const { block } = this.#batch;
-    const row = reader.read(block?.at(index) ?? this.#batch.records[index], block?.typesAt(index));
+    const record = block?.at(index) ?? this.#batch.records[index];
+    const read = reader.read(record, block?.typesAt(index));
+    const row = this.#rules.isMirror ? withJsonNulls(read, record) : read;
     if (this.unseen.size > 0) for (const name of row.keys()) this.unseen.delete(name);
     if (row.size === 0) throw new RowRejected('the record has no fields to write');
     for (const key of keys) {
@@ -158,6 +163,19 @@ export class BatchWriter {
     if (operation === 'truncate') return table.deleteAll();
     return operation === 'move' ? table.move(rows[0], this.#rowAt(index + 1)) : table.delete(rows);
   }
+}
+
+/** The first member of a mirror's row may name the fields whose null is JSON's, and not NULL. */
+function withJsonNulls(row: Row, record: Buffer): Row {
+  const start = `{"${JSON_NULLS}":`;
+  if (record.toString('latin1', 0, start.length) !== start) return row;
+  const names: string[] = JSON.parse(record.toString())[JSON_NULLS];
+  const marked = new Map(row);
+  marked.delete(JSON_NULLS);
+  for (const name of names) {
+    if (row.get(name)?.kind === 'null') marked.set(name, { kind: 'nested', text: 'null' });
+  }
+  return marked;
 }
 
 function runsOf(rows: readonly IndexedRow[]): IndexedRow[][] {

@@ -95,7 +95,11 @@ class TableDestination implements Destination {
     this.#epoch = claimed.epoch;
     this.#memory = claimed.memory;
     this.delivered = claimed.delivered;
-    this.#rules = { reader: new RowReader(context.spec), keys: keyColumns(context) };
+    this.#rules = {
+      reader: new RowReader(context.spec),
+      keys: keyColumns(context),
+      isMirror: context.spec.apply === true,
+    };
   }
 
   async append(batch: DeliveryBatch): Promise<readonly Rejection[]> {

@@ -7,11 +7,11 @@ import {
   type JobSink,
   type JobSpec,
   namesTable,
+  originOf,
   parseType,
   type SinkSpec,
   type SourceSpec,
   sinksOf,
-  sourcesReaching,
   upstreamOf,
   urlScheme,
   withSinks,
@@ -38,7 +38,7 @@ export function withSourceTypes(
     const { sink } = output;
     const isTable = sink.format === 'parquet' || namesTable(sink.file);
     if (!isTable && sink.connector?.kind !== 'kafka') return sink;
-    const sources = sourcesReaching(spec, output.stage).map((i) => spec.sources[i]);
+    const sources = originOf(output).sources.map((i) => spec.sources[i]);
     const types = commonTypes(sources);
     if (spec.dataFormat === undefined) return withDecimals(sink, types);
     if (types.size === 0) return sink;
@@ -64,10 +64,10 @@ export function withSourceTypes(
 }
 
 /** Whether every stage before the sink is declared to pass records on as they are. */
-export function keepsRecords(
-  { spec, stage }: JobSink,
-  bundled: readonly (string | null)[],
-): boolean {
+export function keepsRecords(output: JobSink, bundled: readonly (string | null)[]): boolean {
+  const { spec, stage } = output;
+  const { steps } = originOf(output);
+  if (steps !== null) return steps.every((kind) => KEEPING_STEPS.includes(kind));
   return [...upstreamOf(spec.stages, stage), stage].every((number) => {
     if (number < 1) return true;
     const { protocol, type, part } = spec.stages[number - 1];

@@ -110,7 +110,9 @@ export class Bank {
   /** All columns, as PostgreSQL writes them. */
   async exactRows(table: string): Promise<string[]> {
     const row = `(SELECT jsonb_object_agg(key, value) FROM jsonb_each(to_jsonb(t)) WHERE value <> 'null')`;
-    return (await this.#server.sql(`SELECT md5(${row}::text), region, id FROM ${table} t`)).sort();
+    return (
+      await this.#server.sql(`SELECT md5(${row}::text), extra IS NULL, region, id FROM ${table} t`)
+    ).sort();
   }
 
   async sourceRows(): Promise<string[]> {
@@ -177,7 +179,7 @@ export class Bank {
     return `INSERT INTO ${this.table} (region, id, email, balance, note, size, opened, photo, tags, extra)
       SELECT CASE n % 2 WHEN 0 THEN 'n' ELSE 's' END, n, n || '-${this.#random.u32()}@example.org', n / 4.0,
         repeat('x', size), size, timestamptz '2026-01-01 00:00:00.25+02' + n * interval '1 hour',
-        int4send(n) || '\\x00ff', ARRAY[n, NULL], jsonb_build_object('rate', n / 7.0, 'tab', E'a\\tb')
+        int4send(n) || '\\x00ff', ARRAY[n, NULL], CASE n % 7 WHEN 0 THEN 'null' ELSE jsonb_build_object('rate', n / 7.0, 'tab', E'a\\tb') END
       FROM generate_series(${first}, ${first + count}) n, LATERAL (SELECT CASE n % 5 WHEN 0 THEN 2500 ELSE 9 END AS size) s
       ON CONFLICT DO NOTHING`;
   }

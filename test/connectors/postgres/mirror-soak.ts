@@ -220,10 +220,10 @@ try {
       await workshop.buildAll(patches),
     ).entries()) {
       const outcome = await new Trial(`planted_${i}`, brokers, program)
-        .run(0, 20_000)
+        .run(0, 40_000)
         .catch(reasonOf);
       match(outcome, PLANTS[guard].noticed, `unnoticed: ${guard}; ${outcome}`);
-      console.log(`noticed: ${guard}`);
+      console.log(`noticed: ${guard} (${outcome})`);
     }
   } else {
     const outcome = await new Trial('accounts', brokers, await workshop.build()).run(

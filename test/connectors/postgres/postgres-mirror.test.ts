@@ -228,3 +228,20 @@ testUnless(
     }
   },
 );
+
+testUnless(
+  postgresMissing,
+  'two mirrors in one file have the types of their own sources',
+  async (t) => {
+    await server.sql(`CREATE TABLE files (id uuid PRIMARY KEY, data bytea); CREATE TABLE rates (id int PRIMARY KEY, data numeric(4,2), extra jsonb);
+    INSERT INTO rates VALUES (1, 1.5, 'null'), (2, NULL, NULL)`);
+    const { code, stderr } = await new Job(t, 'rates', { follow: false }).start(`
+rainstorm.changes(url('files')).to(url('files_copy'), apply=True)
+changes.transform(dict)
+changes.to(url('rates_copy'), apply=True)`).ended;
+    t.is(code, 0, stderr);
+    t.deepEqual(await definitionOf('files_copy'), await definitionOf('files'));
+    t.deepEqual(await definitionOf('rates_copy'), await definitionOf('rates'));
+    t.deepEqual(await rowsOf('rates_copy'), ['1|1.50|null', '2|NULL|NULL']);
+  },
+);
