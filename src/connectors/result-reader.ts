@@ -123,12 +123,14 @@ export class ResultReader {
       const results = this.#resultsUpTo(ends[line]);
       return results <= 1 || (results <= records && ends[line] - this.#from <= bytes);
     });
-    const move =
-      this.#moves[countWhile(this.#moves.length, (i) => this.#moves[i] < ends[lines - 1])];
-    if (lines === 0 || move !== ends[lines - 1]) return ends[lines - 1] ?? null;
-    // Control lines may come between the two.
-    const isPut = (end: number): boolean => this.#resultsUpTo(end) > this.#resultsUpTo(move);
-    return ends[countWhile(ends.length, (line) => !isPut(ends[line]))] ?? ends[lines - 2] ?? null;
+    if (lines === 0) return null;
+    const to = ends[lines - 1];
+    const move = this.#moves.findLast((end) => end <= to);
+    if (move === undefined) return to;
+    // Control lines may come between a move and its put.
+    const moved = this.#resultsUpTo(move);
+    const put = ends.at(countWhile(ends.length, (line) => this.#resultsUpTo(ends[line]) <= moved));
+    return put === undefined ? (ends[this.#linesUpTo(move) - 2] ?? null) : Math.max(to, put);
   }
 
   /** How many results are before `to`, the end of a line that has been read. */
