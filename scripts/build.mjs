@@ -1,13 +1,14 @@
 /**
  * Makes `dist/rainstorm.cjs`, the program as one script for Node 20 and newer, and beside it the client
- * libraries of connectors. npm runs this before it packs the project or installs it from a git URL, so the package has no dependencies of its own:
+ * libraries of connectors and DuckDB. npm runs this before it packs the project or installs it from a git URL, so the package has no dependencies of its own:
  * everything that the script needs is in it, and stands under `devDependencies`.
  */
 
-import { lstatSync, mkdirSync, readlinkSync, rmSync, writeFileSync } from 'node:fs';
+import { copyFileSync, lstatSync, mkdirSync, readlinkSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { installPackages, root, withComplaints } from './lib/setup.mjs';
 import { libraryFiles, writeLibraries } from './packaging/libraries.mjs';
+import { packedSqlLibrary, SQL_LIBRARY } from './packaging/sql-library.mjs';
 
 const NODE_MAJOR_MIN = 20;
 
@@ -24,6 +25,12 @@ await withComplaints(async () => {
   await writeLibraries(join(root, 'dist', '/'), NODE_MAJOR_MIN);
   const text = await bundle('src/main.ts', texts, NODE_MAJOR_MIN, { files: libraryFiles('') });
   writeFileSync(join(root, 'dist', 'rainstorm.cjs'), text);
+  // A tarball may be installed on any machine.
+  const isTarball = ['pack', 'publish'].includes(process.env.npm_command);
+  for (const processor of isTarball ? ['x64', 'arm64'] : [process.arch]) {
+    const packed = await packedSqlLibrary(processor);
+    copyFileSync(packed, join(root, 'dist', `${SQL_LIBRARY}-${processor}.bin`));
+  }
   return 0;
 });
 

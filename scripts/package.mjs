@@ -20,6 +20,7 @@ import { makeExecutable } from './packaging/executable.mjs';
 import { writeLibraries } from './packaging/libraries.mjs';
 import { nodeFor, runnerFor } from './packaging/node-bases.mjs';
 import { NOTICES, notices } from './packaging/notices.mjs';
+import { packedSqlLibrary, SQL_LIBRARY } from './packaging/sql-library.mjs';
 
 const NODE_MAJOR = 24;
 const ASSETS = join(root, 'dist', 'assets');
@@ -52,7 +53,8 @@ async function makeFor(processor, name, program, version) {
   if (runner !== null) await warmUp([...runner, base, '--no-node-snapshot'], text, compiled);
   const output = join(root, 'bin', name);
   const fresh = `${output}.new`;
-  const parts = { text, compiled, assets };
+  const library = await packedSqlLibrary(processor);
+  const parts = { text, compiled, assets: { ...assets, [SQL_LIBRARY]: library } };
   await makeExecutable({ base, processor, runner, program: parts }, fresh);
   if (runner !== null) proveThatItRuns([...runner, fresh], version);
   renameSync(fresh, output);

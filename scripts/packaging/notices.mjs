@@ -5,6 +5,7 @@ import { basename, join } from 'node:path';
 import { root } from '../lib/setup.mjs';
 import { libraryEntry, libraryNames } from './libraries.mjs';
 import { PAGE_ENTRY } from './page.mjs';
+import { sqlPackage } from './sql-library.mjs';
 
 /** The command `rainstorm licenses` asks for them by this name. */
 export const NOTICES = 'notices.txt';
@@ -29,6 +30,7 @@ export async function notices(nodeMajor, runtime = null) {
   return [
     readFileSync(join(root, 'LICENSE'), 'utf8').trimEnd(),
     ...(runtime === null ? [] : [notice(runtime, 'Node.js')]),
+    notice(sqlPackage(), 'DuckDB'),
     ...used.map((path) => notice(path, path.replace(/^.*node_modules\//, ''))),
   ].join(`\n\n${RULE}\n\n`);
 }

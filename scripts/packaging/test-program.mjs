@@ -16,6 +16,7 @@ import { bundle, moduleText } from './bundle.mjs';
 import { startNode } from './compiled-code.mjs';
 import { embeddedTexts, WORKER } from './embedded-texts.mjs';
 import { libraryFiles, writeLibraries } from './libraries.mjs';
+import { installedSqlLibrary, SQL_LIBRARY_PATH } from './sql-library.mjs';
 
 const LAUNCHER = join(root, 'scripts', 'packaging', 'launcher.cjs');
 const WARM = join(root, 'scripts', 'packaging', 'warm.cjs');
@@ -56,7 +57,7 @@ export async function textsInside(nodeMajor) {
   const { RAINSTORM_TEST_PROGRAM: made = '' } = process.env;
   if (made !== '') return JSON.parse(readFileSync(`${made}.json`, 'utf8'));
   const worker = await bundle('src/kernels/pool-entry.ts', null, nodeMajor);
-  return { ...embeddedTexts(), [WORKER]: worker };
+  return { ...embeddedTexts(), [WORKER]: worker, [SQL_LIBRARY_PATH]: installedSqlLibrary() };
 }
 
 /** Writes the program to the file `path` as `writeProgram` does, and to `path`.blob as a heap that has it loaded. */

@@ -14,6 +14,7 @@ import { logsCommand } from './commands/logs.ts';
 import { metricsCommand } from './commands/metrics.ts';
 import { nodeCommand } from './commands/node.ts';
 import { opCheckCommand } from './commands/op-check.ts';
+import { opDuckdbCommand } from './commands/op-duckdb.ts';
 import { opNewCommand } from './commands/op-new.ts';
 import { opPackageCommand } from './commands/op-package.ts';
 import { planCommand } from './commands/plan.ts';
@@ -127,6 +128,7 @@ output for this run only; --restart discards the progress of an unfinished run.`
   'op new': opNewCommand,
   'op check': opCheckCommand,
   'op package': opPackageCommand,
+  'op duckdb': opDuckdbCommand,
   node: nodeCommand,
   up: upCommand,
   down: downCommand,

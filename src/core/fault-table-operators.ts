@@ -42,6 +42,16 @@ export const operatorFaults = {
     exit: 1,
     says: 'cannot read the requirements file {file} ({reason}); check its path in the job file',
   },
+  SQL_LIBRARY_MISSING: {
+    domain: 'environment',
+    exit: 1,
+    says: 'this installation has no DuckDB library for SQL ({path}: {reason}); use the rainstorm executable, or install the npm package on this machine',
+  },
+  SQL_LIBRARY_UNAVAILABLE: {
+    domain: 'environment',
+    exit: 1,
+    says: 'cannot unpack the DuckDB library for SQL ({problems}); set XDG_CACHE_HOME to a folder of your own that has {megabytes} MB free and is not mounted noexec',
+  },
   SCRIPT_NAME_TAKEN: {
     domain: 'user',
     exit: 2,

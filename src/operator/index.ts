@@ -70,6 +70,7 @@ export { pythonPackage } from './command/python-package.ts';
 export { PythonEnvironments, type Requirements } from './command/requirements.ts';
 export { operatorName, type ResolveOptions, resolveOperator } from './command/resolve-operator.ts';
 export { pythonOf } from './command/shebang.ts';
+export { sqlLibrary } from './command/sql-library.ts';
 export { isStream } from './command/streams.ts';
 export { type NamedEntry, namedEntries } from './command/surroundings.ts';
 export { checkSyntax } from './command/syntax.ts';

@@ -96,7 +96,7 @@ function cachedCopy(
 }
 
 /** The same folder and rules as `private_folder` in `operators/rainstorm/_code_cache.py`. */
-function privateCache({ XDG_CACHE_HOME, HOME = '' }: HostEnvironment): string | null {
+export function privateCache({ XDG_CACHE_HOME, HOME = '' }: HostEnvironment): string | null {
   const base = XDG_CACHE_HOME || join(HOME, '.cache');
   if (!isAbsolute(base)) return null;
   const cache = join(base, 'rainstorm');

@@ -1,8 +1,9 @@
 /** Files that use the Python package `rainstorm`, and how they are started. */
 import { readFileSync } from 'node:fs';
-import { delimiter } from 'node:path';
+import { delimiter, dirname } from 'node:path';
 import type { BundledOperators } from './bundled.ts';
 import type { HostEnvironment } from './environment.ts';
+import { sqlEnvironment } from './sql-library.ts';
 
 /** The socket of the batch protocol; the fourth descriptor of the process. */
 export const SOCKET_FD = 3;
@@ -19,13 +20,15 @@ export function isStream(path: string): boolean {
 export function streamEnvironment(
   env: Readonly<Record<string, string>>,
   bundled: BundledOperators,
-  { RAINSTORM_CRASH_TEST: crashTest }: HostEnvironment,
+  host: HostEnvironment,
 ): Record<string, string> {
+  const { RAINSTORM_CRASH_TEST: crashTest } = host;
   const { PYTHONPATH: path = '' } = env;
   const packages = bundled.packages();
   return {
     ...env,
     PYTHONPATH: path === '' ? packages : `${packages}${delimiter}${path}`,
+    ...sqlEnvironment(dirname(packages), host),
     RAINSTORM_FD: String(SOCKET_FD),
     ...(crashTest !== undefined && { RAINSTORM_CRASH_TEST: crashTest }),
   };

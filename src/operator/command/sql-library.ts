@@ -1,0 +1,134 @@
+/**
+ * Unpacks DuckDB's library, which the Python package loads to run SQL. The package asks for it on first use
+ * (`sql/locate.py`), so a job without SQL never touches it.
+ *
+ *   Q1  A file under the final name is complete: it is verified and synced before it is renamed.
+ *   Q2  Any number of processes may unpack at once, each into a file of its own. Once the library is there, all such
+ *       files are deleted, including those of killed processes.
+ *   Q3  A folder that is full, read-only or mounted noexec is skipped.
+ */
+import { createHash, randomUUID } from 'node:crypto';
+import { accessSync, constants, statSync } from 'node:fs';
+import { mkdir, open, readdir, readFile, rename, rm } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { getRawAsset, isSea } from 'node:sea';
+import { fileURLToPath } from 'node:url';
+import { createBrotliDecompress } from 'node:zlib';
+import { embedded, fault, ownCommand, reasonOf } from '../../core/index.ts';
+import { privateCache } from './cached-package.ts';
+import type { HostEnvironment } from './environment.ts';
+
+const ASSET = 'sql-library';
+const UNPACKED = 'sql-library-path';
+const FILE = 'libduckdb.so';
+const PARTIAL = 'partial-';
+const CHUNK_BYTES = 1024 * 1024;
+
+interface Packed {
+  readonly bytes: number;
+  readonly sha256: string;
+  readonly compressed: Uint8Array;
+}
+
+/** Tells a Python process how to get the library. In the source tree it finds the one in node_modules. */
+export function sqlEnvironment(fallback: string, host: HostEnvironment): Record<string, string> {
+  const path = host.RAINSTORM_DUCKDB || embedded?.[UNPACKED];
+  if (path) return { RAINSTORM_DUCKDB: path };
+  if (embedded === null) return {};
+  const { XDG_CACHE_HOME: cache } = host;
+  const command = [...ownCommand(), 'op', 'duckdb', fallback];
+  return { RAINSTORM_UNPACK_DUCKDB: JSON.stringify({ command, cache }) };
+}
+
+/**
+ * The path of the library in the user's cache, or else in `fallback`.
+ * @throws SQL_LIBRARY_UNAVAILABLE
+ */
+export async function sqlLibrary(host: HostEnvironment, fallback?: string): Promise<string> {
+  const installed = `../../../node_modules/@duckdb/node-bindings-linux-${process.arch}/${FILE}`;
+  const path = embedded === null ? new URL(installed, import.meta.url) : embedded[UNPACKED];
+  if (path !== undefined) return typeof path === 'string' ? path : fileURLToPath(path);
+  return unpackLibrary(await packedLibrary(), host, fallback);
+}
+
+async function packedLibrary(): Promise<Buffer> {
+  if (isSea()) return Buffer.from(getRawAsset(ASSET));
+  const path = fileURLToPath(new URL(`${ASSET}-${process.arch}.bin`, import.meta.url));
+  return readFile(path).catch((error: unknown) => {
+    throw fault('SQL_LIBRARY_MISSING', { path, reason: reasonOf(error) }, error);
+  });
+}
+
+/**
+ * Unpacks `asset`, which scripts/packaging/sql-library.mjs has written, unless that has been done.
+ * @throws SQL_LIBRARY_UNAVAILABLE
+ */
+export async function unpackLibrary(
+  asset: Buffer,
+  host: HostEnvironment,
+  fallback?: string,
+): Promise<string> {
+  const end = asset.indexOf('\n');
+  const head = JSON.parse(asset.toString('utf8', 0, end));
+  const packed: Packed = { ...head, compressed: asset.subarray(end + 1) };
+  const problems: string[] = [];
+  for (const place of fallback === undefined ? [null] : [null, fallback]) {
+    let folder = place;
+    try {
+      folder ??= privateCache(host);
+      if (folder === null) throw new Error('it is missing, or others can write to it');
+      return await unpackInto(join(folder, `duckdb-${packed.sha256.slice(0, 16)}`), packed);
+    } catch (error) {
+      problems.push(`${folder ?? 'the cache folder'}: ${reasonOf(error)}`); // Q3
+    }
+  }
+  const megabytes = Math.ceil(packed.bytes / 1e6);
+  throw fault('SQL_LIBRARY_UNAVAILABLE', { problems: problems.join('; '), megabytes });
+}
+
+async function unpackInto(folder: string, packed: Packed): Promise<string> {
+  const path = join(folder, FILE);
+  const isThere = (): boolean => statSync(path, { throwIfNoEntry: false })?.size === packed.bytes;
+  if (!isThere()) {
+    await write(path, packed).catch((error: unknown) => {
+      if (!isThere()) throw error; // otherwise another process was faster (Q2)
+    });
+  }
+  for (const name of await readdir(folder)) {
+    if (name.startsWith(PARTIAL)) await rm(join(folder, name), { force: true });
+  }
+  requireExecutable(path);
+  return path;
+}
+
+/** Q1. */
+async function write(path: string, { compressed, sha256 }: Packed): Promise<void> {
+  await mkdir(dirname(path), { recursive: true, mode: 0o700 });
+  const partial = join(dirname(path), PARTIAL + randomUUID());
+  const file = await open(partial, 'wx', 0o700);
+  try {
+    requireExecutable(partial);
+    const hash = createHash('sha256');
+    for await (const chunk of createBrotliDecompress({ chunkSize: CHUNK_BYTES }).end(compressed)) {
+      hash.update(chunk);
+      await file.writeFile(chunk);
+    }
+    if (hash.digest('hex') !== sha256) {
+      throw new Error('the checksum is wrong, so this copy of RainStorm is damaged');
+    }
+    await file.sync();
+    await rename(partial, path);
+  } finally {
+    await file.close();
+    await rm(partial, { force: true });
+  }
+}
+
+function requireExecutable(path: string): void {
+  try {
+    accessSync(path, constants.X_OK);
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== 'EACCES') throw error;
+    throw new Error('files there cannot be executed, as on a disk that is mounted noexec');
+  }
+}
