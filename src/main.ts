@@ -16,7 +16,8 @@ function main(): void {
   leaveFirstProcess();
   tuneGarbageCollector();
   const words = process.argv.slice(2);
-  if (words.some((word) => word === 'run' || word.endsWith('.py'))) findPythonAhead(process.env);
+  if (words.some((word) => word === 'run' || word === 'sql' || word.endsWith('.py')))
+    findPythonAhead(process.env);
   void loadCommands().then(async ({ processIo, runCommandLine }) => {
     const io = processIo((code) => process.exit(code));
     const code = await runCommandLine(words, io, releaseVersion());

@@ -12,7 +12,7 @@ import { fetchFile } from './node-bases.mjs';
 
 /** The name of the asset in an executable. */
 export const SQL_LIBRARY = 'sql-library';
-/** The embedded text with the path of a library that needs no unpacking, for the program of the tests. */
+/** The embedded text with the path of a library that needs no extracting, for the program of the tests. */
 export const SQL_LIBRARY_PATH = 'sql-library-path';
 const FILE = 'libduckdb.so';
 

@@ -259,7 +259,7 @@ export async function followInCluster(followed: Followed, job: string): Promise<
   const meet = (members: readonly string[]): void => {
     target = { ...target, addresses: [...new Set([...target.addresses, ...members])] };
   };
-  const printer = new Printer(io);
+  const printer = new Printer(io, flags.format);
   for (;;) {
     const since = io.clock.now();
     try {

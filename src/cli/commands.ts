@@ -23,6 +23,7 @@ import { REACH_FLAGS } from './commands/reach.ts';
 import { savepointCommand, stateCommand } from './commands/savepoint.ts';
 import { scaleCommand } from './commands/scale.ts';
 import { serviceCommands } from './commands/service.ts';
+import { sqlCommand } from './commands/sql.ts';
 import { stopCommand } from './commands/stop.ts';
 import { tasksCommand } from './commands/tasks.ts';
 import { traceCommand } from './commands/trace.ts';
@@ -36,7 +37,7 @@ import { PAGE_FLAGS, withPage } from './serve-page.ts';
 const direct: Readonly<Record<string, Command>> = {
   run: {
     usage: 'run JOB.yaml',
-    summary: 'run a job file or a Python file; run it again to resume',
+    summary: 'run a job file, Python file or SQL file; run it again to resume',
     help: `A local job runs in this process and reads local files. Ctrl-C suspends it, and the same command
 resumes it. With --cluster, or with the --data directory of a cluster node, the job runs on the
 cluster and reads and writes HyDFS files. Its scripts and the files listed under \`files\` are
@@ -84,6 +85,8 @@ output for this run only; --restart discards the progress of an unfinished run.`
       'spreadsheet',
       'source',
       'follow',
+      'key',
+      'changes',
       'strict',
       'spark',
       'sparkConf',
@@ -139,6 +142,8 @@ output for this run only; --restart discards the progress of an unfinished run.`
 
 /** Every command by its name of one or two words. */
 export const commands: Readonly<Record<string, Command>> = {
+  run: direct.run,
+  sql: sqlCommand(direct.run),
   ...direct,
   ...serviceCommands(direct.run),
 };

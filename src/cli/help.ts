@@ -9,7 +9,7 @@ type Commands = Readonly<Record<string, Command>>;
 
 /** Manual pages are wrapped at this width. */
 const PAGE_COLUMNS = 80;
-const JOB_FILE = /\.(py|ya?ml)$/;
+const JOB_FILE = /\.(py|sql|ya?ml)$/;
 
 /**
  * The help page about `words`: one command, a group of commands, a topic of the manual, or the overview.

@@ -79,7 +79,7 @@ export class LocalRun {
     this.#spec = spec;
     this.#stored = spec;
     this.#io = io;
-    this.#printer = new Printer(io);
+    this.#printer = new Printer(io, flags.format);
     this.#flags = flags;
     this.#startedAt = io.clock.now();
     this.#piped = retry === null ? spec.sources.findIndex(({ file }) => isPipe(file)) : -1;

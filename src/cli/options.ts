@@ -74,6 +74,8 @@ export const options = {
   spreadsheet: flag('--spreadsheet', 'write CSV cells that look like formulas as text'),
   tasks: count('--tasks N', 'run the steps of a Python file in N parallel tasks (default 1)'),
   source: texts('--source NAME=PATH', 'read PATH for the source NAME; may be repeated'),
+  key: texts('--key TABLE=COLUMNS', 'in SQL, read TABLE as upserts by this key; may be repeated'),
+  changes: texts('--changes TABLE', 'in SQL, read TABLE as Debezium changes; needs --key'),
   follow: flag('--follow', 'keep reading the input files of a Python file as they grow'),
   strict: flag('--strict', 'fail if any record was late or went to the dead-letter queue'),
   spark: text('--spark MASTER', 'run a Python file on Apache Spark, as in spark://HOST:7077'),

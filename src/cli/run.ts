@@ -7,6 +7,7 @@ import { tagConnectors } from '../connectors/index.ts';
 import { closingAfter, fault, isFault, reasonOf, sleep } from '../core/index.ts';
 import {
   foreignFormat,
+  isQuery,
   type JobSpec,
   parseJobFile,
   parsePositional,
@@ -33,6 +34,7 @@ import { type Io, write } from './io.ts';
 import { LocalRun } from './local-run.ts';
 import type { Flags } from './options.ts';
 import { clusterOnHosts, givenHosts } from './provisioning.ts';
+import { queryJob } from './query-job.ts';
 import type { Retry } from './retried.ts';
 import { withSourcePaths } from './source-paths.ts';
 import { outputNameWarning, streamJob } from './stream-job.ts';
@@ -48,11 +50,16 @@ export async function run(line: CommandLine, io: Io): Promise<ExitCode> {
   try {
     return await runJob(line, io);
   } catch (error) {
-    const hasJobFile = !line.positional && !line.words[1].endsWith('.py');
+    const hasJobFile = !line.positional && line.words[0] !== 'sql' && !isScript(line.words[1]);
     if (hasJobFile || !isFault(error, 'DESTINATION_EXISTS')) throw error;
     const destination = String(error.parameters.destination);
     throw fault('DESTINATION_OCCUPIED', { destination }, error);
   }
+}
+
+/** Whether `file` is a job whose input and output the command line gives. */
+export function isScript(file: string): boolean {
+  return file.endsWith('.py') || isQuery(file);
 }
 
 async function runJob(line: CommandLine, io: Io): Promise<ExitCode> {
@@ -179,6 +186,10 @@ async function writtenSpec(line: CommandLine, io: Io): Promise<JobSpec> {
   }
   const [, job, ...data] = line.words;
   const { to, format, columns, types, spreadsheet, tasks, follow } = line.flags;
+  if (line.words[0] === 'sql' || isQuery(job)) return writtenQuery(line, io);
+  const forQuery = (['key', 'changes'] as const).find((name) => line.given.includes(name));
+  if (forQuery !== undefined)
+    throw fault('USAGE', { problem: `--${forQuery} can only be used with a SQL query` });
   if (job.endsWith('.py')) {
     const spec = streamJob({
       script: job,
@@ -192,9 +203,7 @@ async function writtenSpec(line: CommandLine, io: Io): Promise<JobSpec> {
       follow,
       cwd: io.cwd,
     });
-    const warning = format === undefined ? outputNameWarning(spec) : null;
-    if (warning !== null) await write(io.stderr, `${warning}\n`);
-    return spec;
+    return warnOfName(spec, line, io);
   }
   if (DATA_FILE.test(job)) {
     const problem = `${job} is a data file; name the Python file first: rainstorm run JOB.py ${job}`;
@@ -215,6 +224,21 @@ async function writtenSpec(line: CommandLine, io: Io): Promise<JobSpec> {
     throw fault('JOB_FILE_UNREADABLE', { path: job, reason: reasonOf(error) }, error);
   });
   return parseJobFile(text, job, dirname(path), (script) => existsSync(script) && isStream(script));
+}
+
+function writtenQuery(line: CommandLine, io: Io): Promise<JobSpec> {
+  const [command, word, ...data] = line.words;
+  const isThere = isQuery(word) && existsSync(resolve(io.cwd, word));
+  const isFile = command !== 'sql' || isThere || /^\S+\.sql$/.test(word);
+  if (isFile && !isThere) throw fault('USAGE', { problem: noFile(word, io.cwd) });
+  const query = isFile ? { file: word } : { text: word };
+  return warnOfName(queryJob({ query, data, flags: line.flags, cwd: io.cwd }), line, io);
+}
+
+async function warnOfName(spec: JobSpec, { flags }: CommandLine, io: Io): Promise<JobSpec> {
+  const warning = flags.format === undefined ? outputNameWarning(spec) : null;
+  if (warning !== null) await write(io.stderr, `${warning}\n`);
+  return spec;
 }
 
 /** Says that there is no file `path`, and suggests one that lies there. */

@@ -4,6 +4,7 @@ import { fault } from '../core/index.ts';
 import {
   COLUMN_TYPES_RULE,
   checkJob,
+  INLINE_QUERY,
   isColumnType,
   isParquetName,
   isPipe,
@@ -21,6 +22,9 @@ import {
 
 export interface StreamJobOptions {
   readonly script: string;
+  readonly args?: readonly string[];
+  /** default: from the name of the script */
+  readonly name?: string;
   /** none: stdin */
   readonly data: readonly string[];
   /** where the results go; undefined: stdout */
@@ -66,9 +70,10 @@ export function streamJob(options: StreamJobOptions): JobSpec {
     });
   }
   checkWords(data, to);
-  const name = nameFrom(script);
+  const { name = nameFrom(script), args } = options;
   // A bare name would be looked for among the bundled operators as well.
-  const run = isAbsolute(script) || script.includes(sep) ? script : `./${script}`;
+  const isExact = isAbsolute(script) || script.includes(sep) || script === INLINE_QUERY;
+  const run = isExact ? script : `./${script}`;
   const sources = (data.length === 0 ? ['-'] : data).map((file) => ({
     file,
     follow: follow && !isPipe(file),
@@ -81,7 +86,8 @@ export function streamJob(options: StreamJobOptions): JobSpec {
     ...(spreadsheet ? { spreadsheet } : {}),
     again: 'replace',
   };
-  const job = { name, sources, stages: [{ name, type: 'transform', run, tasks }], sink };
+  const stages = [{ name, type: 'transform', run, tasks, ...(args && { args }) }];
+  const job = { name, sources, stages, sink };
   return checkJob(job, script, cwd);
 }
 
@@ -110,15 +116,20 @@ function formatOf(options: StreamJobOptions): 'json' | 'csv' | 'parquet' {
   return format;
 }
 
-/** @throws USAGE */
-function parseTypes(list: string): Record<string, string> {
+/** The NAME=TYPE items of --types. */
+export function typeItems(list: string): string[] {
   const items: string[] = [];
   for (const part of list.split(',')) {
     // Only a comma inside a type is followed by no equals sign.
     const isInType = !part.includes('=') && /=.*[(<]/s.test(items.at(-1) ?? '');
     items.push(isInType ? `${items.pop()},${part}` : part);
   }
-  const types = items.map((item) => {
+  return items;
+}
+
+/** @throws USAGE */
+function parseTypes(list: string): Record<string, string> {
+  const types = typeItems(list).map((item) => {
     const [, name = '', type = ''] = /^(.+)=(.*)$/s.exec(item)?.map((part) => part.trim()) ?? [];
     if (name !== '' && isColumnType(type)) return [name, type];
     const problem = `--types must list NAME=TYPE, not '${item}'; a type is ${COLUMN_TYPES_RULE}`;

@@ -129,3 +129,4 @@ export { extentOf } from './text/text-extent.ts';
 export { hasCrc, type TextPosition } from './text/text-identity.ts';
 export { hasUnclosedArray } from './text/unclosed-array.ts';
 export { mapLeaves, unambiguous } from './types/forms.ts';
+export { type Field, membersOf, type Row } from './types/row.ts';

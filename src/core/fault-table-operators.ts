@@ -42,6 +42,16 @@ export const operatorFaults = {
     exit: 1,
     says: 'cannot read the requirements file {file} ({reason}); check its path in the job file',
   },
+  QUERY_UNREADABLE: {
+    domain: 'user',
+    exit: 2,
+    says: 'cannot run {query}; correct this error: {problem}',
+  },
+  QUERY_UNAVAILABLE: {
+    domain: 'environment',
+    exit: 1,
+    says: 'cannot run SQL on this machine; fix this first: {problem}',
+  },
   SQL_LIBRARY_MISSING: {
     domain: 'environment',
     exit: 1,
@@ -50,7 +60,7 @@ export const operatorFaults = {
   SQL_LIBRARY_UNAVAILABLE: {
     domain: 'environment',
     exit: 1,
-    says: 'cannot unpack the DuckDB library for SQL ({problems}); set XDG_CACHE_HOME to a folder of your own that has {megabytes} MB free and is not mounted noexec',
+    says: 'cannot extract the DuckDB library for SQL ({problems}); set XDG_CACHE_HOME to a folder of your own that has {megabytes} MB free and is not mounted noexec',
   },
   SCRIPT_NAME_TAKEN: {
     domain: 'user',

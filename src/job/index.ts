@@ -230,6 +230,7 @@ export {
   parsePositional,
 } from './positional.ts';
 export { POSITIONAL_FORM } from './positional-form.ts';
+export { INLINE_QUERY, isQuery, isQueryJob } from './query-stage.ts';
 export { recordTypes } from './record-types.ts';
 export {
   FIRST_RELEASE_FEATURES,

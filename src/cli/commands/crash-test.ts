@@ -4,13 +4,13 @@ import type { Command } from '../command.ts';
 export const crashTestCommand: Command = {
   usage: 'crash-test JOB.py [FILE...]',
   summary: 'check that kills and task counts do not change the results of a job',
-  help: `Runs a Python file with 1, 2 and 4 tasks, each time undisturbed and with SIGKILL for its Python
+  help: `Runs a Python or SQL file with 1, 2 and 4 tasks, each time undisturbed and with SIGKILL for its Python
 processes and for the engine, and compares the results. If they differ, it names the first step that
 differs and the likely cause, and exits with 1. All sinks are replaced by temporary files, but side
 effects inside steps are repeated. See \`rainstorm help guarantees\`.
 
   rainstorm crash-test revenue.py orders.csv`,
-  flags: ['tasks', 'source', 'json'],
+  flags: ['tasks', 'source', 'types', 'key', 'changes', 'json'],
   optionTexts: {
     tasks: { form: '--tasks N', says: 'compare 1 task with N tasks, instead of with 2 and 4' },
   },

@@ -6,7 +6,7 @@ import { write } from '../io.ts';
 
 export const opDuckdbCommand: Command = {
   usage: 'op duckdb [DIR]',
-  summary: 'unpack the library that runs SQL, and print its path',
+  summary: 'extract the library that runs SQL, and print its path',
   help: `A job with SQL does this by itself. The library goes to $XDG_CACHE_HOME/rainstorm, by default
 ~/.cache/rainstorm, or to DIR if that folder cannot be used. Run the command ahead of time to
 prepare a container image. See \`rainstorm help sql\`.`,

@@ -75,7 +75,19 @@ a stage of its own. No source is read and no output is touched. Python files are
 they can describe their steps. A Python file takes the same arguments as with \`rainstorm run\`:
 
   rainstorm plan revenue.py orders.csv --to revenue.jsonl`,
-  flags: ['to', 'format', 'columns', 'types', 'tasks', 'spreadsheet', 'source', 'follow', 'json'],
+  flags: [
+    'to',
+    'format',
+    'columns',
+    'types',
+    'tasks',
+    'spreadsheet',
+    'source',
+    'follow',
+    'key',
+    'changes',
+    'json',
+  ],
   optionTexts: {
     to: { form: '--to FILE', says: 'the output file of a Python file, instead of stdout' },
   },

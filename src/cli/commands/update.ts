@@ -14,14 +14,14 @@ import {
 import type { Command, ExitCode } from '../command.ts';
 import type { CommandLine } from '../command-line.ts';
 import { type Io, write } from '../io.ts';
-import { readSpec } from '../run.ts';
+import { isScript, readSpec } from '../run.ts';
 import { showTransfer } from '../transfer.ts';
 import { printResult } from './print.ts';
 import { ask, REACH_FLAGS } from './reach.ts';
 
 async function update(line: CommandLine, io: Io): Promise<ExitCode> {
   const [, word] = line.words;
-  const isFile = /\.(?:py|ya?ml|json)$/.test(word) && existsSync(resolve(io.cwd, word));
+  const isFile = /\.(?:py|sql|ya?ml|json)$/.test(word) && existsSync(resolve(io.cwd, word));
   const own = isFile ? await readSpec(line, io) : null;
   const { name } = line.flags;
   const file = own !== null && name !== undefined ? withName(own, name) : own;
@@ -62,10 +62,10 @@ async function send(service: Service, { job }: JobView, change: Change): Promise
   const { id, file, line, io } = change;
   const stored = await service.spec(job);
   const isCluster = stored.names === 'hydfs';
-  // A Python file alone does not give the job's inputs and options.
-  const isScript = line.words[1].endsWith('.py');
-  if (file !== null && isScript) checkScript(stored, file);
-  const given = file === null || isScript ? null : isCluster ? clusterSpec(file) : file;
+  // A Python or SQL file alone does not give the job's inputs and options.
+  const isOnlyScript = isScript(line.words[1]);
+  if (file !== null && isOnlyScript) checkScript(stored, file);
+  const given = file === null || isOnlyScript ? null : isCluster ? clusterSpec(file) : file;
   const { dropState = [], quiet } = line.flags;
   const request = { job, id, dropState, ...(given !== null && { spec: given }) };
   if (!isCluster || stored.code?.id === id) return service.update(request);

@@ -12,7 +12,7 @@ import { printJson } from '../commands/print.ts';
 import { ask } from '../commands/reach.ts';
 import { visibleLines } from '../format/index.ts';
 import { type Io, write } from '../io.ts';
-import { readSpec } from '../run.ts';
+import { isScript, readSpec } from '../run.ts';
 import { withSourcePaths } from '../source-paths.ts';
 import { type Call, causeOf, originOf } from './diagnosis.ts';
 import { type LineSet, lineSetOf, surplusLine } from './line-sets.ts';
@@ -33,8 +33,8 @@ interface Run {
 
 export async function crashTest(line: CommandLine, io: Io): Promise<ExitCode> {
   const [, script] = line.words;
-  if (!script.endsWith('.py')) {
-    const problem = `crash-test needs a Python file that uses the rainstorm package, not ${script}`;
+  if (!isScript(script)) {
+    const problem = `crash-test needs a Python file that uses the rainstorm package, or a SQL file, not ${script}`;
     throw fault('USAGE', { problem });
   }
   const spec = await readSpec(line, io);
@@ -76,7 +76,9 @@ class CrashTest {
     this.#options = options;
     const { words, flags } = options.line;
     this.#words = [
-      ...(flags.source ?? []).map((one) => `--source=${one}`),
+      ...(['source', 'types', 'key', 'changes'] as const).flatMap((name) =>
+        [flags[name] ?? []].flat().map((value) => `--${name}=${value}`),
+      ),
       '--',
       ...words.slice(1),
     ];

@@ -6,6 +6,7 @@ import { fault, releaseName } from '../../core/index.ts';
 import {
   FIRST_RELEASE_FEATURES,
   FORMAT_4_FEATURE,
+  isQueryJob,
   type JobSpec,
   missingFeatures,
   SECOND_RELEASE_FEATURES,
@@ -25,7 +26,8 @@ import { scriptOf } from './package-files.ts';
 export async function describeClient(spec: JobSpec): Promise<SubmitClient> {
   const stages = spec.stages.filter(({ protocol }) => protocol !== 'text');
   const scripts = await Promise.all(stages.map(({ run }) => scriptOf(spec, run)));
-  const hasStream = scripts.some((path) => path?.endsWith('.py') === true && isStream(path));
+  const hasStream =
+    isQueryJob(spec) || scripts.some((path) => path?.endsWith('.py') === true && isStream(path));
   return { features: [...supportedFeatures()], hasStream };
 }
 

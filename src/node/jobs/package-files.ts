@@ -17,7 +17,7 @@ import { access, constants, readdir, readFile, stat } from 'node:fs/promises';
 import { basename, dirname, join, relative, resolve, sep } from 'node:path';
 import { secretFiles } from '../../connectors/index.ts';
 import { fault, reasonOf } from '../../core/index.ts';
-import { type JobSpec, operatorCandidates, writtenStage } from '../../job/index.ts';
+import { isQuery, type JobSpec, operatorCandidates, writtenStage } from '../../job/index.ts';
 import { importedModules, namedEntries } from '../../operator/index.ts';
 import {
   PACKAGE_BYTES_MAX,
@@ -51,7 +51,8 @@ export async function collectPackage(spec: JobSpec): Promise<LocalPackage> {
   const { requirements } = spec;
   if (requirements !== '') await collected.addListed(requirements, 'the job');
   for (const { run, args } of spec.stages) {
-    await collected.addNamed(await scriptOf(spec, run), args);
+    // The files that a query names are sources.
+    if (!isQuery(run)) await collected.addNamed(await scriptOf(spec, run), args);
   }
   const { files, contents, left } = collected;
   return { manifest: { files: [...files.values()], scripts }, contents, left: [...left] };

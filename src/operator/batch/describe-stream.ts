@@ -11,6 +11,7 @@
  */
 import { assert, type Clock, fault, present, type Timer } from '../../core/index.ts';
 import type { PlanRequest } from '../../job/index.ts';
+import { queryFault } from '../command/query.ts';
 import { operatorName } from '../command/resolve-operator.ts';
 import { becauseOf } from '../command/why-not-started.ts';
 import { type Exit, OperatorProcess, type ProcessOptions } from '../operator-process.ts';
@@ -207,7 +208,9 @@ function start(command: OperatorCommand, clock: Clock, groupsFile?: string): Sta
     const trace = startTrace(said, operator);
     const ended = how + becauseOf(command, said);
     const why = code === 0 ? 'never called run() and exited' : ended;
-    const error = fault('OPERATOR_START_FAILED', { operator, how: why, trace });
+    const error =
+      queryFault(command, code, said) ??
+      fault('OPERATOR_START_FAILED', { operator, how: why, trace });
     reject(error);
     inspected.reject(error);
     asked?.reject(error);

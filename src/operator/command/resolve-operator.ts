@@ -14,7 +14,7 @@
 import { accessSync, constants, type Stats, statSync } from 'node:fs';
 import { basename, delimiter, dirname, isAbsolute, join, resolve } from 'node:path';
 import { fault, present } from '../../core/index.ts';
-import type { StageProtocol, StageType } from '../../job/index.ts';
+import { INLINE_QUERY, type StageProtocol, type StageType } from '../../job/index.ts';
 import { PASS_THROUGH } from '../pass-through.ts';
 import { neededArgs, takesOnlyText, textEnvironment } from '../text/programs.ts';
 import type { OperatorCommand } from '../types.ts';
@@ -22,6 +22,7 @@ import { execArgv } from './awk.ts';
 import { type BundledOperators, SHIM } from './bundled.ts';
 import { type HostEnvironment, operatorEnvironment, ownEnvironment } from './environment.ts';
 import { findPython } from './python.ts';
+import { isQueryPath, QUERY_SCRIPT, queryArguments } from './query.ts';
 import { hasWindowsLineEnds, pythonOf, shebangOf } from './shebang.ts';
 import { isStream, streamEnvironment } from './streams.ts';
 import { becauseOf } from './why-not-started.ts';
@@ -63,6 +64,7 @@ export interface ResolveOptions {
 export async function resolveOperator(options: ResolveOptions): Promise<OperatorCommand> {
   if (options.protocol === 'none') return PASS_THROUGH;
   const path = locate(options);
+  if (isQueryPath(path)) return resolveQuery(path, options);
   const isPython = path.endsWith('.py');
   if (isPython) requireReadable(path);
   else requireExecutable(path);
@@ -106,6 +108,23 @@ export async function resolveOperator(options: ResolveOptions): Promise<Operator
   return { ...common, argv, kind: 'python', shim: true };
 }
 
+async function resolveQuery(path: string, options: ResolveOptions): Promise<OperatorCommand> {
+  const { run, args, bundled, hostEnv, baseDirs } = options;
+  if (path !== INLINE_QUERY) requireReadable(path);
+  const python = await findPython(run, hostEnv);
+  const script = present(bundled.path(QUERY_SCRIPT), 'the script of queries is bundled');
+  const environmentOf = options.isOwn === true ? ownEnvironment : operatorEnvironment;
+  return {
+    protocol: 'batch',
+    name: basename(path),
+    cwd: options.cwd ?? baseDirs[0] ?? dirname(path),
+    env: streamEnvironment(environmentOf(hostEnv, options.env), bundled, hostEnv),
+    argv: [python.path, '-B', script, ...queryArguments(path), ...args],
+    kind: 'python',
+    shim: false,
+  };
+}
+
 /** What sentences call an operator. */
 export function operatorName({ argv, kind, shim, name }: OperatorCommand): string {
   return name ?? basename(argv[kind === 'exec' ? 0 : shim ? 4 : 2]);
@@ -129,6 +148,7 @@ export function startedBy(
 
 function locate(options: ResolveOptions): string {
   const { run, baseDirs } = options;
+  if (run === INLINE_QUERY) return run;
   const isPath = run.includes('/');
   const places = isAbsolute(run) ? [''] : isPath ? baseDirs.slice(0, 1) : baseDirs;
   for (const place of places) {

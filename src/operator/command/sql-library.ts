@@ -1,25 +1,25 @@
 /**
- * Unpacks DuckDB's library, which the Python package loads to run SQL. The package asks for it on first use
+ * Extracts DuckDB's library, which the Python package loads to run SQL. The package asks for it on first use
  * (`sql/locate.py`), so a job without SQL never touches it.
  *
  *   Q1  A file under the final name is complete: it is verified and synced before it is renamed.
- *   Q2  Any number of processes may unpack at once, each into a file of its own. Once the library is there, all such
+ *   Q2  Any number of processes may extract at once, each into a file of its own. Once the library is there, all such
  *       files are deleted, including those of killed processes.
  *   Q3  A folder that is full, read-only or mounted noexec is skipped.
  */
-import { createHash, randomUUID } from 'node:crypto';
+import { createHash } from 'node:crypto';
 import { accessSync, constants, statSync } from 'node:fs';
 import { mkdir, open, readdir, readFile, rename, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { getRawAsset, isSea } from 'node:sea';
 import { fileURLToPath } from 'node:url';
 import { createBrotliDecompress } from 'node:zlib';
-import { embedded, fault, ownCommand, reasonOf } from '../../core/index.ts';
+import { embedded, fault, ownCommand, randomId, reasonOf, systemRandom } from '../../core/index.ts';
 import { privateCache } from './cached-package.ts';
 import type { HostEnvironment } from './environment.ts';
 
 const ASSET = 'sql-library';
-const UNPACKED = 'sql-library-path';
+const EXTRACTED = 'sql-library-path';
 const FILE = 'libduckdb.so';
 const PARTIAL = 'partial-';
 const CHUNK_BYTES = 1024 * 1024;
@@ -32,12 +32,12 @@ interface Packed {
 
 /** Tells a Python process how to get the library. In the source tree it finds the one in node_modules. */
 export function sqlEnvironment(fallback: string, host: HostEnvironment): Record<string, string> {
-  const path = host.RAINSTORM_DUCKDB || embedded?.[UNPACKED];
+  const path = host.RAINSTORM_DUCKDB || embedded?.[EXTRACTED];
   if (path) return { RAINSTORM_DUCKDB: path };
   if (embedded === null) return {};
   const { XDG_CACHE_HOME: cache } = host;
   const command = [...ownCommand(), 'op', 'duckdb', fallback];
-  return { RAINSTORM_UNPACK_DUCKDB: JSON.stringify({ command, cache }) };
+  return { RAINSTORM_EXTRACT_DUCKDB: JSON.stringify({ command, cache }) };
 }
 
 /**
@@ -46,9 +46,9 @@ export function sqlEnvironment(fallback: string, host: HostEnvironment): Record<
  */
 export async function sqlLibrary(host: HostEnvironment, fallback?: string): Promise<string> {
   const installed = `../../../node_modules/@duckdb/node-bindings-linux-${process.arch}/${FILE}`;
-  const path = embedded === null ? new URL(installed, import.meta.url) : embedded[UNPACKED];
+  const path = embedded === null ? new URL(installed, import.meta.url) : embedded[EXTRACTED];
   if (path !== undefined) return typeof path === 'string' ? path : fileURLToPath(path);
-  return unpackLibrary(await packedLibrary(), host, fallback);
+  return extractLibrary(await packedLibrary(), host, fallback);
 }
 
 async function packedLibrary(): Promise<Buffer> {
@@ -60,10 +60,10 @@ async function packedLibrary(): Promise<Buffer> {
 }
 
 /**
- * Unpacks `asset`, which scripts/packaging/sql-library.mjs has written, unless that has been done.
+ * Extracts `asset`, which scripts/packaging/sql-library.mjs has written, unless that has been done.
  * @throws SQL_LIBRARY_UNAVAILABLE
  */
-export async function unpackLibrary(
+export async function extractLibrary(
   asset: Buffer,
   host: HostEnvironment,
   fallback?: string,
@@ -77,7 +77,7 @@ export async function unpackLibrary(
     try {
       folder ??= privateCache(host);
       if (folder === null) throw new Error('it is missing, or others can write to it');
-      return await unpackInto(join(folder, `duckdb-${packed.sha256.slice(0, 16)}`), packed);
+      return await extractInto(join(folder, `duckdb-${packed.sha256.slice(0, 16)}`), packed);
     } catch (error) {
       problems.push(`${folder ?? 'the cache folder'}: ${reasonOf(error)}`); // Q3
     }
@@ -86,7 +86,7 @@ export async function unpackLibrary(
   throw fault('SQL_LIBRARY_UNAVAILABLE', { problems: problems.join('; '), megabytes });
 }
 
-async function unpackInto(folder: string, packed: Packed): Promise<string> {
+async function extractInto(folder: string, packed: Packed): Promise<string> {
   const path = join(folder, FILE);
   const isThere = (): boolean => statSync(path, { throwIfNoEntry: false })?.size === packed.bytes;
   if (!isThere()) {
@@ -104,7 +104,7 @@ async function unpackInto(folder: string, packed: Packed): Promise<string> {
 /** Q1. */
 async function write(path: string, { compressed, sha256 }: Packed): Promise<void> {
   await mkdir(dirname(path), { recursive: true, mode: 0o700 });
-  const partial = join(dirname(path), PARTIAL + randomUUID());
+  const partial = join(dirname(path), PARTIAL + randomId(systemRandom));
   const file = await open(partial, 'wx', 0o700);
   try {
     requireExecutable(partial);

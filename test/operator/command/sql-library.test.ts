@@ -1,31 +1,38 @@
 import { randomBytes } from 'node:crypto';
-import { mkdirSync, readdirSync, readFileSync, statSync, truncateSync, writeFileSync } from 'node:fs';
+import {
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  statSync,
+  truncateSync,
+  writeFileSync,
+} from 'node:fs';
 import { dirname, join } from 'node:path';
 import test from 'ava';
 import { pack } from '../../../scripts/packaging/sql-library.mjs';
-import { unpackLibrary } from '../../../src/operator/command/sql-library.ts';
+import { extractLibrary } from '../../../src/operator/command/sql-library.ts';
 import { tmpDir } from '../../helpers/tmp-dir.ts';
 
 const library = Buffer.concat([randomBytes(1000), Buffer.alloc(3_000_000)]);
 const asset = await pack(library);
 
-test('concurrent unpacking leaves one complete library, which is then reused', async (t) => {
+test('concurrent extracting leaves one complete library, which is then reused', async (t) => {
   const host = { XDG_CACHE_HOME: tmpDir(t) };
-  const paths = await Promise.all([1, 2, 3, 4].map(() => unpackLibrary(asset, host)));
+  const paths = await Promise.all([1, 2, 3, 4].map(() => extractLibrary(asset, host)));
   const [path] = paths;
   t.is(new Set(paths).size, 1);
   t.true(readFileSync(path).equals(library));
   t.deepEqual(readdirSync(dirname(path)), ['libduckdb.so']);
   const { ino } = statSync(path);
-  t.is(statSync(await unpackLibrary(asset, host)).ino, ino);
+  t.is(statSync(await extractLibrary(asset, host)).ino, ino);
 });
 
 test('a truncated library is replaced, and what a killed process left is deleted', async (t) => {
   const host = { XDG_CACHE_HOME: tmpDir(t) };
-  const path = await unpackLibrary(asset, host);
+  const path = await extractLibrary(asset, host);
   truncateSync(path, 10);
   writeFileSync(join(dirname(path), 'partial-killed'), 'half');
-  t.true(readFileSync(await unpackLibrary(asset, host)).equals(library));
+  t.true(readFileSync(await extractLibrary(asset, host)).equals(library));
   t.deepEqual(readdirSync(dirname(path)), ['libduckdb.so']);
 });
 
@@ -36,7 +43,7 @@ test('a library with a wrong checksum is not installed', async (t) => {
     asset.subarray(0, asset.indexOf('\n')),
     other.subarray(other.indexOf('\n')),
   ]);
-  await t.throwsAsync(unpackLibrary(damaged, { XDG_CACHE_HOME: cache }), {
+  await t.throwsAsync(extractLibrary(damaged, { XDG_CACHE_HOME: cache }), {
     code: 'SQL_LIBRARY_UNAVAILABLE',
     message: /checksum is wrong/,
   });
@@ -49,6 +56,6 @@ test('without a usable cache the library goes to the fallback folder', async (t)
   mkdirSync(cache);
   writeFileSync(join(cache, 'rainstorm'), 'a file in place of the folder');
   const host = { XDG_CACHE_HOME: cache };
-  await t.throwsAsync(unpackLibrary(asset, host), { message: /set XDG_CACHE_HOME .* 4 MB free/ });
-  t.is(dirname(dirname(await unpackLibrary(asset, host, fallback))), fallback);
+  await t.throwsAsync(extractLibrary(asset, host), { message: /set XDG_CACHE_HOME .* 4 MB free/ });
+  t.is(dirname(dirname(await extractLibrary(asset, host, fallback))), fallback);
 });

@@ -1,0 +1,43 @@
+"""The one-step job behind `rainstorm sql` and NAME.sql: `rainstorm_sql.py (--file PATH | --text) [OPTIONS] [QUERY]`.
+
+OPTIONS is a JSON object with keyword arguments of `rainstorm.sql`.
+"""
+
+from __future__ import annotations
+
+import json
+import sys
+
+import rainstorm
+from rainstorm.graph.nodes import GraphError
+from rainstorm.sql.errors import LibraryError, SqlError
+
+# The engine shows the message of these exit codes as it is (src/operator/command/query.ts).
+INVALID = 65
+UNAVAILABLE = 69
+
+
+def _read(path: str) -> str:
+    try:
+        with open(path, encoding='utf-8-sig') as file:
+            return file.read()
+    except UnicodeDecodeError as error:
+        raise SqlError(f'byte {error.start} is not valid UTF-8; save the file as UTF-8') from None
+
+
+def _stream(words: list[str]) -> rainstorm.Stream:
+    query, rest = (_read(words[1]), words[2:]) if words[0] == '--file' else (words[-1], words[1:-1])
+    try:
+        options = dict(json.loads(rest[0])) if rest else {}
+    except (ValueError, TypeError):
+        raise SqlError('the argument of a query must be a JSON object, such as {"follow": true}') from None
+    return rainstorm.sql(query, **options)
+
+
+if __name__ == '__main__':
+    try:
+        stream = _stream(sys.argv[1:])
+    except (SqlError, GraphError) as error:
+        print(error, file=sys.stderr)
+        sys.exit(UNAVAILABLE if isinstance(error, LibraryError) else INVALID)
+    stream.run()

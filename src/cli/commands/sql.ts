@@ -1,0 +1,30 @@
+/** `rainstorm sql`. */
+import type { Command } from '../command.ts';
+import type { FlagName } from '../options.ts';
+
+const NOT_FOR_QUERIES: readonly FlagName[] = ['spark', 'sparkConf', 'files'];
+
+/** `run` with a query in place of a file. */
+export function sqlCommand(run: Command): Command {
+  return {
+    ...run,
+    usage: 'sql QUERY',
+    summary: 'run a SQL query over files, topics or tables; run it again to resume',
+    help: `The dialect is DuckDB's. A table name in single quotes is a source, and '-' is stdin:
+
+  rainstorm sql "SELECT country, sum(price) FROM 'orders.csv' GROUP BY 1"
+
+Results are JSON Lines, or an aligned table on a terminal. With --follow the query keeps reading
+its sources and updates its results. A query in a file NAME.sql is a job for \`run\`, \`plan\`,
+\`update\` and \`crash-test\`. \`rainstorm help sql\` has a tutorial.`,
+    flags: run.flags.filter((flag) => !NOT_FOR_QUERIES.includes(flag)),
+    optionTexts: {
+      ...run.optionTexts,
+      to: { form: '--to FILE', says: 'write the results to a file, table or topic' },
+      types: { form: '--types LIST', says: 'types of input columns, as in zip=VARCHAR,n=BIGINT' },
+      follow: { form: '--follow', says: 'keep reading the sources, and update the results' },
+      tasks: { form: '--tasks N', says: 'run the query with N threads (default 1)' },
+      name: { form: '--name NAME', says: 'job name (default: sql- and a hash of the command)' },
+    },
+  };
+}

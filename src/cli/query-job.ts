@@ -1,0 +1,72 @@
+/** The job that `rainstorm sql QUERY` or `rainstorm run NAME.sql` stands for. */
+import { createHash } from 'node:crypto';
+import { fault } from '../core/index.ts';
+import { INLINE_QUERY, isPipe, type JobSpec, refusePassword } from '../job/index.ts';
+import type { Flags } from './options.ts';
+import { streamJob, typeItems } from './stream-job.ts';
+
+export type QueryFlags = Partial<
+  Pick<
+    Flags,
+    'to' | 'format' | 'columns' | 'types' | 'spreadsheet' | 'tasks' | 'follow' | 'key' | 'changes'
+  >
+>;
+
+export interface QueryJobOptions {
+  readonly query: { readonly text: string } | { readonly file: string };
+  /** The files of the table '-'; none: stdin. */
+  readonly data: readonly string[];
+  readonly flags: QueryFlags;
+  readonly cwd: string;
+}
+
+/** @throws USAGE, URL_PASSWORD, and what `streamJob` throws */
+export function queryJob({ query, data, flags, cwd }: QueryJobOptions): JobSpec {
+  const { to, format, columns, spreadsheet = false, tasks, follow = false } = flags;
+  const options = JSON.stringify(queryOptions(flags));
+  const job = { data, to, format, columns, spreadsheet, tasks, cwd };
+  const common = { ...job, follow: follow && !data.every(isPipe) };
+  if ('file' in query) return streamJob({ ...common, script: query.file, args: [options] });
+  const { text } = query;
+  if (text.trim() === '') throw usage('the query is empty; pass one, as in "SELECT 1"');
+  for (const [url] of text.matchAll(/\b\w+:\/\/[^\s'"]+/g)) refusePassword(url);
+  // The same command resumes its job, and any other one can run beside it.
+  const identity = JSON.stringify([text, options, data, to, format, columns, spreadsheet, cwd]);
+  const name = `sql-${createHash('sha256').update(identity).digest('hex').slice(0, 10)}`;
+  return streamJob({ ...common, script: INLINE_QUERY, args: [options, text], name });
+}
+
+/** The keyword arguments of `rainstorm.sql`. */
+function queryOptions({ follow, types, key = [], changes = [] }: QueryFlags): object {
+  return {
+    ...(follow && { follow }),
+    ...(types !== undefined && { types: Object.fromEntries(typeItems(types).map(columnType)) }),
+    ...(key.length > 0 && { keys: Object.fromEntries(key.map(tableKey)) }),
+    ...(changes.length > 0 && { changes }),
+  };
+}
+
+function columnType(item: string): [string, string] {
+  const [name, type] = splitPair(item);
+  if (name !== '' && type !== '') return [name, type];
+  throw usage(
+    `--types must list COLUMN=TYPE, as in 'zip=VARCHAR,price=DECIMAL(9,2)', not '${item}'`,
+  );
+}
+
+function tableKey(item: string): [string, string[]] {
+  const [table, list] = splitPair(item);
+  const columns = list.split(',').map((name) => name.trim());
+  if (table !== '' && !columns.includes('')) return [table, columns];
+  throw usage(`--key must be TABLE=COLUMNS, as in kafka://broker/users=id, not '${item}'`);
+}
+
+/** Splits at the last equals sign, because a URL may contain others. */
+function splitPair(item: string): [string, string] {
+  const [, name = '', value = ''] = /^(.*)=(.*)$/s.exec(item) ?? [];
+  return [name.trim(), value.trim()];
+}
+
+function usage(problem: string): Error {
+  return fault('USAGE', { problem });
+}

@@ -1,0 +1,34 @@
+/** Stages that are a SQL query. They run `rainstorm_sql.py`, a job with one step that gets the query as data. */
+import { type Fault, fault } from '../../core/index.ts';
+import { INLINE_QUERY, isQuery } from '../../job/index.ts';
+import type { OperatorCommand } from '../types.ts';
+import { shebangOf } from './shebang.ts';
+
+export const QUERY_SCRIPT = 'rainstorm_sql.py';
+
+/** Exit codes of that script. */
+const INVALID = 65;
+const UNAVAILABLE = 69;
+
+/** A file NAME.sql that names its interpreter is a program like any other. */
+export function isQueryPath(path: string): boolean {
+  return path === INLINE_QUERY || (isQuery(path) && shebangOf(path).length === 0);
+}
+
+/** The first arguments of the script. */
+export function queryArguments(path: string): string[] {
+  return path === INLINE_QUERY ? ['--text'] : ['--file', path];
+}
+
+/** Why the process of a query has refused to start, in its own words; null for any other failure. */
+export function queryFault(
+  { name = '', protocol }: OperatorCommand,
+  code: number | null,
+  stderr: string,
+): Fault | null {
+  if (protocol !== 'batch' || !isQuery(name)) return null;
+  const problem = stderr.trimEnd();
+  if (code === UNAVAILABLE) return fault('QUERY_UNAVAILABLE', { problem });
+  const query = name === INLINE_QUERY ? 'the query' : name;
+  return code === INVALID ? fault('QUERY_UNREADABLE', { query, problem }) : null;
+}
