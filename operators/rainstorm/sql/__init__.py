@@ -1,0 +1,1 @@
+"""SQL whose results stay correct as the data changes. See README.md; `api.py` is the public module."""

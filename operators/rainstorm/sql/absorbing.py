@@ -1,0 +1,98 @@
+"""Adds a staged batch to the first stores, without its late rows and the rows that fail an expression."""
+
+from __future__ import annotations
+
+from .batch import Batch
+from .database import Database
+from .errors import DuckError
+from .plan import Input
+from .state import State, TableProgress
+from .text import bind
+
+# Finding out why a row fails takes a statement, so further rows of a batch get a general message.
+EXPLAINED_ROWS_MAX = 100
+
+
+def drop_late(database: Database, batch: Batch, spec: Input, table: TableProgress, split: str, is_ordered: bool) -> tuple[int, int | None]:
+    """Removes the rows below the watermark of their split or table. Returns their number, and the highest time."""
+    times = f'SELECT n, epoch_us(c{spec.time}) AS time FROM {batch.rows} WHERE is_put'
+    ((lowest, highest),) = database.rows(f'SELECT min(time), max(time) FROM ({times})')
+    if highest is None:
+        return 0, None
+    limits = [] if table.watermark is None else [table.watermark]
+    conditions = []
+    if spec.late is not None:
+        if is_ordered:
+            limits += [table.highest[split] - spec.late] if split in table.highest else []
+            if lowest < highest - spec.late:
+                conditions.append(f'time < max(time) OVER (ORDER BY n ROWS UNBOUNDED PRECEDING) - {spec.late}')
+        table.highest[split] = max(highest, table.highest.get(split, highest))
+    if limits and lowest < max(limits):
+        conditions.append(f'time < {max(limits)}')
+    if not conditions:
+        return 0, highest
+    late = f"SELECT n FROM (SELECT n, {' OR '.join(conditions)} AS is_late FROM ({times})) WHERE is_late"
+    count = database.run(f'CREATE OR REPLACE TEMP TABLE late AS {late}')
+    if count:
+        batch.remove('FROM late')
+    return count, highest
+
+
+class Insertion:
+    def __init__(self, database: Database, state: State, spec: Input, index: int, batch: Batch) -> None:
+        self._database, self._state, self._spec, self._batch = database, state, spec, batch
+        self._parameter, self._values = f'batch{index}', state.progress.parameters()
+
+    def run(self) -> dict[str, int]:
+        """Inserts the batch, and returns the number of rows added to each store."""
+        counts: dict[str, int] = {}
+        if self._attempt(None, counts) is not None:
+            self._reject_suspects()
+            self._halve(range(self._batch.count), counts)
+        return counts
+
+    def _reject_suspects(self) -> None:
+        values = {**self._values, self._parameter: self._batch.rows}
+        numbers = sorted({n for query in self._spec.suspects for (n,) in self._database.rows(bind(query, values))})
+        explained = {n: self._attempt(range(n, n + 1), None) for n in numbers[:EXPLAINED_ROWS_MAX]}
+        problems = {n: problem for n, problem in explained.items() if problem}
+        if len(problems) == len(explained) and problems:
+            general = f'an expression failed, as it did for an earlier row: {next(iter(problems.values()))}'
+            problems.update(dict.fromkeys(numbers[EXPLAINED_ROWS_MAX:], general))
+        self._batch.reject(problems)
+
+    def _halve(self, numbers: range, counts: dict[str, int]) -> None:
+        problem = self._attempt(numbers, counts)
+        if problem is not None and len(numbers) <= 1:
+            self._batch.reject(dict.fromkeys(numbers, problem))
+        elif problem is not None:
+            self._halve(numbers[: len(numbers) // 2], counts)
+            self._halve(numbers[len(numbers) // 2 :], counts)
+
+    def _attempt(self, numbers: range | None, counts: dict[str, int] | None) -> str | None:
+        """Inserts all of these rows or none, and returns why not. Without `counts` it is only a trial."""
+        database, rows = self._database, self._batch.rows
+        if numbers is not None:
+            # LIMIT keeps DuckDB from evaluating the query's own conditions before this one.
+            rows = f'(FROM {rows} WHERE n >= {numbers.start} AND n < {numbers.stop} LIMIT {2 * len(numbers)})'
+        values = {**self._values, self._parameter: rows}
+        is_transaction = counts is None or len(self._spec.inserts) > 1
+        if is_transaction:
+            database.run('BEGIN')
+        try:
+            for check in self._spec.checks:
+                database.rows(bind(check, values))
+            step = self._state.progress.step
+            added = [(name, self._state.stores[name].insert(bind(query, values), step)) for name, query in self._spec.inserts]
+        except DuckError as error:
+            if is_transaction:
+                database.run('ROLLBACK')
+            if not error.is_about_data:
+                raise
+            return error.summary
+        if is_transaction:
+            database.run('ROLLBACK' if counts is None else 'COMMIT')
+        for name, count in added:
+            if counts is not None:
+                counts[name] = counts.get(name, 0) + count
+        return None

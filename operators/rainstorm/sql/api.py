@@ -1,0 +1,45 @@
+"""Keeps the result of an SQL query current as its tables change. Other modules import only from here.
+
+    plan = compile_query('SELECT city, count(*) AS n FROM visits GROUP BY 1', {
+        'visits': Table({'city': 'string'}, followed=True),
+    })
+    view = View(plan)
+    view.absorb('visits', b'{"city": "Oslo"}\\n', JSON_LINES)
+    view.flush()
+    for lines in view.results('upserts'):
+        print(lines.kind, lines.data)  # put b'{"city":"Oslo","n":1}\\n'
+    entry = view.checkpoint()  # View(plan).restore(entry) continues from here
+"""
+
+from .compiler import compile_query, find_tables
+from .errors import SqlError
+from .inference import infer_columns, parse_sql_type
+from .input_formats import CHANGES, CSV_OBJECTS, JSON_LINES, PARQUET, Csv, Format
+from .library import LIBRARY_VARIABLE, LIBRARY_VERSION
+from .plan import Operator, Plan, Table
+from .references import Reference
+from .results import Lines
+from .view import Absorbed, View
+
+__all__ = [
+    'CHANGES',
+    'CSV_OBJECTS',
+    'JSON_LINES',
+    'LIBRARY_VARIABLE',
+    'LIBRARY_VERSION',
+    'PARQUET',
+    'Absorbed',
+    'Csv',
+    'Format',
+    'Lines',
+    'Operator',
+    'Plan',
+    'Reference',
+    'SqlError',
+    'Table',
+    'View',
+    'compile_query',
+    'find_tables',
+    'infer_columns',
+    'parse_sql_type',
+]

@@ -1,0 +1,213 @@
+"""Compiles a query into a `Plan`."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Mapping
+from contextlib import closing
+from dataclasses import replace
+
+from .._time import duration
+from ..formats.data_types import format_type, parse_type
+from .builder import Builder, Recomputation
+from .database import Database
+from .errors import DuckError, SqlError, UnreadablePlan, at_place
+from .library import LIBRARY_VERSION
+from .optimizers import FOR_PLANNING, allow_optimizers
+from .plan import RESULT, Input, Plan, Table
+from .reader import PlanReader, Sorted, used_columns
+from .references import Query, Reference, input_name
+from .relation import Relation
+from .rules import with_types
+from .sources import TIME_TYPES, source
+from .syntax import Syntax, Tree, walk
+from .text import columns, commas, distinct_names, identifier, parameter
+from .types import from_duck, parse_duck, to_duck
+
+
+def find_tables(sql: str) -> list[Reference]:
+    """The tables that a query names, each once.
+
+    Raises:
+        SqlError: The text is not a single query, or it reads files by itself.
+    """
+    with closing(Database()) as database:
+        return list(Query(Syntax(database), sql).references.values())
+
+
+def compile_query(sql: str, tables: Mapping[str, Table]) -> Plan:
+    """Compiles a query over `tables`, whose names are those that `find_tables` returns.
+
+    Raises:
+        SqlError: The query is invalid or refused.
+    """
+    with closing(Database()) as database:
+        return _Compiler(database, sql, tables).compile()
+
+
+class _Compiler:
+    def __init__(self, database: Database, sql: str, tables: Mapping[str, Table]) -> None:
+        self.database, self.syntax = database, Syntax(database)
+        self.query = Query(self.syntax, sql)
+        self.tables = {name: self._table(reference, tables) for name, reference in self.query.references.items()}
+        self.is_followed = any(table.followed for table in self.tables.values())
+        for n, table in enumerate(self.tables.values()):
+            types = [to_duck(parse_type(one)) for one in table.columns.values()]
+            fields = commas(f'{name} {kind}' for name, kind in zip(_column_names(table), types))
+            database.run(f'CREATE TABLE {input_name(n)} ({fields})')
+        self.text = self.syntax.query(self.query.node)
+        try:
+            self.described = database.describe(self.text)
+        except DuckError as error:
+            raise self._binding_error(error) from None
+
+    def _table(self, reference: Reference, tables: Mapping[str, Table]) -> Table:
+        """The table of a reference, with the event time that the query gives it."""
+        name, place = reference.name, self.query.places[reference.name]
+        table = tables.get(name) or next((one for known, one in tables.items() if known.lower() == name.lower()), None)
+        if table is None:
+            known = f'The tables are: {commas(tables)}.' if tables else "Name a source in quotes: FROM 'orders.csv'."
+            raise self.query.error(f'there is no table {name}. {known}', place)
+        if not table.columns:
+            raise self.query.error(f'{name} has no known columns. Declare their names and types.', place)
+        if table.changing and not table.key:
+            raise self.query.error(f'{name} changes, but has no key that identifies its rows.', place)
+        if reference.time is not None:
+            try:
+                late = duration(reference.late or '0s') / 1e6
+            except ValueError as error:
+                raise self.query.error(f"timed(): {str(error).removesuffix(', or a timedelta')}", place) from None
+            spelled = [one for one in table.columns if one.lower() == reference.time.lower()]
+            table = replace(table, time=reference.time if reference.time in table.columns or not spelled else spelled[0], late=late)
+        for column in (*table.key, *filter(None, [table.time])):
+            if column not in table.columns:
+                raise self.query.error(f'{name} has no column {column}. Its columns are: {commas(table.columns)}.', place)
+        if table.time is not None and table.columns[table.time] not in TIME_TYPES:
+            kind = table.columns[table.time]
+            raise self.query.error(f'the event time {table.time} of {name} has the type {kind}. Declare it as a timestamp.', place)
+        return table
+
+    def _binding_error(self, error: DuckError) -> SqlError:
+        """Binds the tree instead of the generated text, because its nodes know their place in the user's query."""
+        self.database.run('SET errors_as_json = true')
+        details = {'exception_message': error.summary}
+        try:
+            self.database.describe(f'FROM json_execute_serialized_sql({self.syntax.serialized(self.query.node)})')
+        except DuckError as again:
+            details = json.loads(str(again))
+        message = re.sub(r'\s*Candidate bindings:.*', '', details['exception_message']).strip()
+        if 'extension' in message and 'INSTALL' in message:
+            message = f"{message.partition(chr(10))[0]} RainStorm does not load DuckDB's extensions."
+        position = details.get('position')
+        text = str(at_place(f'invalid query: {message}', self.query.sql, int(position) if position else None))
+        if 'column' in message.lower():
+            text += ''.join(f'\nColumns of {name}: {commas(table.columns)}' for name, table in self.tables.items())
+        return SqlError(text)
+
+    def compile(self) -> Plan:
+        volatile = self.query.volatile({name.lower() for table in self.tables.values() for name in table.columns})
+        if volatile and self.is_followed:
+            raise self.query.error(
+                f'{volatile[0]} cannot be used on followed input, because the result would depend on when a row is '
+                'processed. Use a column of the input or a constant.',
+                volatile[1],
+            )
+        try:
+            if volatile:
+                raise UnreadablePlan(volatile[0])
+            return self._by_rules()
+        except (UnreadablePlan, DuckError) as error:
+            reason = error.summary if isinstance(error, DuckError) else str(error)
+        try:
+            return self._as_a_whole(reason)
+        except DuckError as error:
+            raise SqlError(f'cannot compile the query: {error.summary}') from None
+
+    def _by_rules(self) -> Plan:
+        if any(one.get('class') == 'COLLATE' for one in walk(self.query.node)):
+            raise UnreadablePlan('a collation')
+        allow_optimizers(self.database, FOR_PLANNING)
+        try:
+            optimized = self.syntax.parse(self.database.texts(f'EXPLAIN (SQL) {self.text}')[0][1])
+        except SqlError as error:
+            raise UnreadablePlan("DuckDB's plan") from error
+        # Event time frees state early in a bounded query too, but only if every result that it gives is final.
+        if self.is_followed or any(table.time for table in self.tables.values()):
+            plan = self._read(optimized, uses_time=True)
+            if self.is_followed or plan.append_only:
+                return plan
+        return self._read(optimized, uses_time=False)
+
+    def _sources(self, used: list[set[int]], static: list[bool]) -> tuple[Builder, list[tuple[Relation, list[int]]]]:
+        inputs, positions = [], []
+        for (name, table), read in zip(self.tables.items(), used):
+            names = list(table.columns)
+            needed = {*(table.key if table.changing else ()), table.time}
+            kept = [one for n, one in enumerate(names) if n in read or one in needed]
+            key = [kept.index(one) for one in table.key] if set(table.key) <= set(kept) else []
+            time = None if table.time is None else kept.index(table.time)
+            late = None if table.late is None else round(table.late * 1e6)
+            inferred = [one for one in kept if one in table.inferred]
+            inputs.append(Input(name, {one: table.columns[one] for one in kept}, inferred, key, table.changing, time, late))
+            positions.append([names.index(one) for one in kept])
+        builder = Builder(self.database, self.syntax, inputs)
+        return builder, [(source(builder, n, is_static), positions[n]) for n, is_static in enumerate(static)]
+
+    def _read(self, optimized: Tree, uses_time: bool) -> Plan:
+        static = [not (table.followed or (uses_time and table.time)) for table in self.tables.values()]
+        builder, sources = self._sources([used_columns(optimized, input_name(n)) for n in range(len(static))], static)
+        rows = PlanReader(builder, {input_name(n): one for n, one in enumerate(sources)}).query(optimized)
+        warnings = []
+        if self.is_followed and rows.directions:
+            rows = Sorted(rows.unsorted())
+            if {one['type'] for one in self.query.node['modifiers']} == {'ORDER_MODIFIER'}:
+                warnings.append('ORDER BY without LIMIT has no effect on followed input')
+        return self._plan(builder, rows, static, warnings, is_whole=False)
+
+    def _as_a_whole(self, reason: str) -> Plan:
+        """The whole query as one operator without a key."""
+        tables = list(self.tables.values())
+        static = [not table.followed for table in tables]
+        builder, sources = self._sources([set(range(len(table.columns))) for table in tables], static)
+        names = columns(len(self.described))
+        # Without its collation, a value that changes only in case is still a change.
+        selected = [f'{one} COLLATE "binary" AS {one}' if kind == 'VARCHAR' else one for one, (_, kind) in zip(names, self.described)]
+
+        def body(*inputs: str) -> str:
+            ctes = commas(
+                f'{input_name(n)}({commas(_column_names(table))}) AS (SELECT {commas(columns(len(table.columns)))} FROM ({rows}))'
+                for n, (table, rows) in enumerate(zip(tables, inputs))
+            )
+            return f"{'WITH ' if ctes else ''}{ctes} SELECT {commas(selected)} FROM ({self.text}) AS q({commas(names)})"
+
+        relation = builder.recompute(Recomputation('whole query', body, names), *(one for one, _ in sources))
+        warning = f'the whole query is recomputed after each change, which is slow on large input: no rule covers {reason}'
+        return self._plan(builder, Sorted(relation), static, [warning] * self.is_followed, is_whole=True)
+
+    def _plan(self, builder: Builder, rows: Sorted, static: list[bool], warnings: list[str], is_whole: bool) -> Plan:
+        names = distinct_names(name for name, _ in self.described)
+        result = with_types(builder, rows.relation, [kind for _, kind in self.described])
+        builder.store(result, dead=f"step <= {parameter('released')}", name=RESULT)
+        builder.stores[-1].merge = None  # Merging would mix released rows with others.
+        keys = [key for key in result.keys if all(n < len(names) for n in key)]
+        if not builder.operators:
+            builder.describe('select', 'applies to each change', (), 'none')
+        return Plan(
+            version=LIBRARY_VERSION,
+            columns={name: format_type(from_duck(parse_duck(kind))) for name, (_, kind) in zip(names, self.described)},
+            key=tuple(names[n] for n in sorted(keys[0])) if keys else None,
+            append_only=result.append_only,
+            operators=builder.operators,
+            warnings=warnings,
+            inputs=builder.inputs,
+            stores=builder.stores,
+            statements=builder.statements,
+            waits_for=[name for name, is_static in zip(self.tables, static) if is_static and builder.waits],
+            order=commas(rows.order),
+            is_whole=is_whole,
+        )
+
+
+def _column_names(table: Table) -> list[str]:
+    return [identifier(name) for name in distinct_names(table.columns)]

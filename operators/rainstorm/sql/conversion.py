@@ -1,0 +1,138 @@
+"""Converts input values to their column's type, exactly or not at all.
+
+DuckDB's own casts round: 1.5 becomes the integer 2, a timestamp becomes a date, and a time zone is ignored. So each
+conversion has a condition that checks the text.
+"""
+
+from __future__ import annotations
+
+from .text import commas, identifier, literal
+from .types import INTEGERS, DataType, decimal_shape, to_duck
+
+_NUMBER = r"'\s*[+-]?(\d+\.?\d*|\.\d+)([eE][+-]?\d{1,3})?\s*'"
+_MICROSECONDS = {None: 1_000_000, 's': 1_000_000, 'ms': 1000, 'us': 1}
+_ISO_UNITS = {
+    r'^P[^T]*?(-?\d+)Y': 'years',
+    r'^P[^T]*?(-?\d+)M': 'months',
+    r'^P[^T]*?(-?\d+)W': 'weeks',
+    r'^P[^T]*?(-?\d+)D': 'days',
+    r'T.*?(-?\d+)H': 'hours',
+    r'T.*?(-?\d+)M': 'minutes',
+    r'T.*?(-?[\d.]+)S': 'seconds',
+}
+_ISO_INTERVAL = r"'P(-?\d+[YMWD])*(T(-?\d+[HM])*(-?\d+(\.\d{1,6})?S)?)?'"
+
+
+def is_nested(data_type: DataType) -> bool:
+    """Whether the raw value is JSON. Other raw values are plain text."""
+    return data_type[0] in ('list', 'map', 'struct', 'json')
+
+
+def converted(raw: str, data_type: DataType, is_inferred: bool = False, depth: int = 0) -> str:
+    """An expression for a raw value as its type, which is null if the value does not fit."""
+    if is_nested(data_type):
+        return _nested(raw, data_type, is_inferred, depth)
+    kind, duck = data_type[0], to_duck(data_type)
+    if duck == 'VARCHAR':
+        return raw
+    if kind == 'binary':
+        return _binary(raw, data_type[1])
+    if duck == 'INTERVAL':
+        return _interval(raw) if kind == 'interval' else _duration(raw, data_type[1])
+    value = f'TRY_CAST({raw} AS {duck})'
+    exact = _is_exact(raw, value, data_type, is_inferred)
+    return f'CASE WHEN {exact} THEN {value} END' if exact else value
+
+
+def _is_exact(raw: str, value: str, data_type: DataType, is_inferred: bool) -> str | None:
+    kind, duck = data_type[0], to_duck(data_type)
+    # In a column that only looked numeric, 01234 is a code whose zero matters.
+    is_code = f"regexp_matches({raw}, '^\\s*[+-]?0\\d')" if is_inferred else 'false'
+    if duck in INTEGERS:
+        # JSON has read a number with a point as a double, which is exact only up to 2^53.
+        is_safe = f"({value} BETWEEN -9007199254740991 AND 9007199254740991 OR NOT regexp_matches({raw}, '[.eE]'))"
+        return f'CASE WHEN {value}::VARCHAR = {raw} THEN true ELSE {_has_scale(raw, 0)} AND {is_safe} AND NOT {is_code} END'
+    if kind == 'decimal':
+        scale = decimal_shape(data_type)[1]
+        return f'CASE WHEN {value}::VARCHAR = {raw} THEN true ELSE {_has_scale(raw, scale)} AND NOT {is_code} END'
+    if kind in ('float', 'double'):
+        is_suspect = f"length({raw}) > 15 OR {raw} < '1'" if is_inferred else 'false'
+        whole = f"CASE WHEN regexp_full_match({raw}, '-?\\d+') THEN TRY_CAST({raw} AS HUGEINT) END"
+        is_kept = f'NOT {is_code} AND coalesce({whole} = TRY_CAST({value} AS HUGEINT), true)'
+        return f"CASE WHEN isinf({value}) THEN {raw} ILIKE '%inf%' WHEN {is_suspect} THEN {is_kept} ELSE true END"
+    if kind == 'date':
+        return f"CASE WHEN length({raw}) <= 10 THEN true ELSE NOT regexp_matches({raw}, '\\d[T ].*[1-9]') END"
+    if kind.startswith('time'):
+        lost = [f"\\.\\d{{{9 if kind.endswith('_ns') else 6}}}\\d*[1-9]"]
+        if 'tz' not in kind:
+            lost.append(r':\d\d(\.\d*)? ?([+-][0:]*[1-9]|[A-Za-z]+/)')
+        if not kind.startswith('timestamp'):
+            return f"NOT regexp_matches({raw}, {literal('|'.join([*lost, '^[0-9]+-']))})"
+        return f"CASE WHEN length({raw}) < 19 THEN true ELSE NOT regexp_matches({raw}, {literal('|'.join(lost))}) END"
+    return None
+
+
+def _has_scale(raw: str, scale: int) -> str:
+    """Whether the text is a number with at most `scale` digits after the point, apart from zeros."""
+    fraction = f"length(rtrim(regexp_extract({raw}, '\\.(\\d*)', 1), '0'))"
+    exponent = f"coalesce(TRY_CAST(regexp_extract({raw}, '[eE]([+-]?\\d+)', 1) AS BIGINT), 0)"
+    general = f'regexp_full_match({raw}, {_NUMBER}) AND {fraction} <= {scale} + {exponent}'
+    return f"CASE WHEN regexp_full_match({raw}, '-?\\d+(\\.\\d{{0,{scale}}})?') THEN true ELSE {general} END"
+
+
+def _binary(raw: str, encoding: str) -> str:
+    if encoding == 'hex':
+        return f"CASE WHEN starts_with({raw}, '\\x') THEN try(unhex({raw}[3:])) END"
+    return f'encode({raw})' if encoding == 'utf8' else f'try(from_base64({raw}))'
+
+
+def _duration(raw: str, unit: str | None) -> str:
+    count = converted(raw, ('decimal', 28, 6))
+    if unit == 'ns':
+        return f'try(CASE WHEN {count} % 1000 = 0 THEN to_microseconds({count}::BIGINT // 1000) END)'
+    microseconds = f'({count} * {_MICROSECONDS[unit]})'
+    return f'try(CASE WHEN {microseconds} % 1 = 0 THEN to_microseconds({microseconds}::BIGINT) END)'
+
+
+def _interval(raw: str) -> str:
+    """From ISO 8601, from Parquet's months, days and milliseconds, or from PostgreSQL's text."""
+
+    def part(pattern: str, unit: str) -> str:
+        number = f"coalesce(nullif(regexp_extract({raw}, '{pattern}', 1), ''), '0')"
+        if unit == 'seconds':
+            return f'to_microseconds(({number}::DECIMAL(24,6) * 1000000)::BIGINT)'
+        return f'to_{unit}({number}::INTEGER)'
+
+    iso = ' + '.join(part(pattern, unit) for pattern, unit in _ISO_UNITS.items())
+    parts = ' + '.join(f"to_{unit}(({raw}->>'{unit}')::INTEGER)" for unit in ('months', 'days', 'milliseconds'))
+    return (
+        f"try(CASE WHEN regexp_full_match({raw}, {_ISO_INTERVAL}) THEN {iso} WHEN starts_with({raw}, '{{') THEN {parts} "
+        f"ELSE replace({raw}, '+', '')::INTERVAL END)"
+    )
+
+
+def _nested(raw: str, data_type: DataType, is_inferred: bool, depth: int) -> str:
+    kind, item = data_type[0], f'item{depth}'
+    if to_duck(data_type) == 'JSON':
+        return f'TRY_CAST({raw} AS JSON)'
+
+    def member(json: str, member_type: DataType) -> tuple[str, str]:
+        """A member's value, and whether it fits."""
+        text = f"({json}->>'$')"
+        value = converted(f'CASE WHEN {text} IS NOT NULL THEN {json} END' if is_nested(member_type) else text, member_type, is_inferred, depth + 1)
+        return value, f'({text} IS NULL OR ({value}) IS NOT NULL)'
+
+    if kind == 'struct':
+        pointers = {name: literal('/' + name.replace('~', '~0').replace('/', '~1')) for name in data_type[1]}
+        fields = {name: member(f'json_extract({raw}, {pointers[name]})', one) for name, one in data_type[1].items()}
+        value = f"struct_pack({commas(f'{identifier(name)} := {one}' for name, (one, _) in fields.items())})"
+        fits = ' AND '.join(one for _, one in fields.values())
+    else:
+        element, element_fits = member(item, data_type[-1])
+        items = f"json_extract({raw}, '{'$[*]' if kind == 'list' else '$.*'}')"
+        value = f'list_transform({items}, lambda {item}: {element})'
+        fits = f'false NOT IN list_transform({items}, lambda {item}: {element_fits})'
+        if kind == 'map':
+            value = f'map(list_transform(json_keys({raw}), lambda {item}: {converted(item, data_type[1])}), {value})'
+    shape = 'ARRAY' if kind == 'list' else 'OBJECT'
+    return f"try(CASE WHEN json_type({raw}) = '{shape}' AND {fits} THEN {value} END::{to_duck(data_type)})"

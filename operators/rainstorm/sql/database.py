@@ -1,0 +1,137 @@
+"""An in-memory DuckDB database that can reach no file, host or extension, except for its own `MemoryFile`."""
+
+from __future__ import annotations
+
+import ctypes
+import os
+import struct
+import tempfile
+from collections.abc import Iterator
+from ctypes import byref, c_char_p, c_void_p
+from typing import Any
+
+from .errors import DuckError
+from .library import Result, load_library
+from .text import literal
+
+_BIGINT, _VARCHAR, _BLOB = 5, 17, 18
+_STRING = struct.Struct('<I4xQ')  # the length, a prefix and a pointer
+_INLINED_BYTES_MAX = 12
+
+
+class MemoryFile:
+    """A nameless file through which bytes enter and leave DuckDB."""
+
+    def __init__(self) -> None:
+        if hasattr(os, 'memfd_create'):
+            self._file: Any = open(os.memfd_create('sql'), 'r+b', buffering=0)
+            self.path = f'/proc/self/fd/{self._file.fileno()}'
+        else:
+            self._file = tempfile.NamedTemporaryFile(buffering=0)
+            self.path = self._file.name
+
+    def write(self, data: bytes | memoryview) -> None:
+        self._file.seek(0)
+        rest = memoryview(data)
+        while rest:
+            rest = rest[self._file.write(rest) :]
+        self._file.truncate()
+
+    def read(self) -> bytes:
+        self._file.seek(0)
+        data: bytes = self._file.read()
+        return data
+
+    def close(self) -> None:
+        self._file.close()
+
+
+class Database:
+    """One connection. Selected columns must be BIGINT, VARCHAR or BLOB; the latter two arrive as bytes."""
+
+    def __init__(self, threads: int = 1, memory_limit: int | None = None, spill_directory: str | None = None) -> None:
+        self._library = load_library()
+        self._database, self._connection = c_void_p(), c_void_p()
+        settings = {
+            'threads': str(threads),
+            'autoinstall_known_extensions': 'false',
+            'autoload_known_extensions': 'false',
+            'temp_directory': spill_directory or '',
+        }
+        if memory_limit is not None:
+            settings['memory_limit'] = f'{memory_limit}B'
+        self._open(settings)
+        self.file = MemoryFile()
+        # The file is reused, so DuckDB must not cache it. Results must not depend on the machine's time zone.
+        self.run(
+            f'SET allowed_paths = [{literal(self.file.path)}]; SET enable_external_access = false;'
+            "SET enable_external_file_cache = false; SET TimeZone = 'UTC'; SET Calendar = 'gregorian'"
+        )
+
+    def _open(self, settings: dict[str, str]) -> None:
+        library, config, error = self._library, c_void_p(), c_char_p()
+        library.duckdb_create_config(byref(config))
+        try:
+            for name, value in settings.items():
+                if library.duckdb_set_config(config, name.encode(), value.encode()):
+                    raise DuckError(f'DuckDB does not accept {value!r} for {name}')
+            if library.duckdb_open_ext(None, byref(self._database), config, byref(error)):
+                raise DuckError((error.value or b'cannot open DuckDB').decode(errors='replace'))
+            if library.duckdb_connect(self._database, byref(self._connection)):
+                raise DuckError('cannot connect to DuckDB')
+        finally:
+            library.duckdb_destroy_config(byref(config))
+
+    def close(self) -> None:
+        self._library.duckdb_disconnect(byref(self._connection))
+        self._library.duckdb_close(byref(self._database))
+        self.file.close()
+
+    def run(self, sql: str) -> int:
+        """Runs statements, and returns the number of rows that the last one wrote."""
+        return next((row[0] for row in self.rows(sql) if isinstance(row[0], int)), 0)
+
+    def value(self, sql: str) -> Any:
+        """The first cell, or None without a row."""
+        rows = self.rows(sql)
+        return rows[0][0] if rows else None
+
+    def text(self, sql: str) -> str:
+        return str(self.value(sql).decode())
+
+    def texts(self, sql: str) -> list[tuple[str, ...]]:
+        return [tuple(cell.decode() for cell in row) for row in self.rows(sql)]
+
+    def rows(self, sql: str) -> list[tuple[Any, ...]]:
+        library, result = self._library, Result()
+        try:
+            if library.duckdb_query(self._connection, sql.encode(), byref(result)):
+                raise DuckError(library.duckdb_result_error(byref(result)).decode(errors='replace'))
+            kinds = [library.duckdb_column_type(byref(result), n) for n in range(library.duckdb_column_count(byref(result)))]
+            rows: list[tuple[Any, ...]] = []
+            while chunk := c_void_p(library.duckdb_fetch_chunk(result)):
+                try:
+                    rows += zip(*(self._column(chunk, n, kind) for n, kind in enumerate(kinds)))
+                finally:
+                    library.duckdb_destroy_data_chunk(byref(chunk))
+            return rows
+        finally:
+            library.duckdb_destroy_result(byref(result))
+
+    def _column(self, chunk: c_void_p, index: int, kind: int) -> Iterator[Any]:
+        vector = self._library.duckdb_data_chunk_get_vector(chunk, index)
+        validity, data = self._library.duckdb_vector_get_validity(vector), self._library.duckdb_vector_get_data(vector)
+        for row in range(self._library.duckdb_data_chunk_get_size(chunk)):
+            if validity and not ctypes.c_uint8.from_address(validity + row // 8).value >> row % 8 & 1:
+                yield None
+            elif kind == _BIGINT:
+                yield ctypes.c_int64.from_address(data + 8 * row).value
+            elif kind in (_VARCHAR, _BLOB):
+                size, pointer = _STRING.unpack(ctypes.string_at(data + 16 * row, 16))
+                yield ctypes.string_at(data + 16 * row + 4 if size <= _INLINED_BYTES_MAX else pointer, size)
+            else:
+                raise TypeError(f'cannot read a column of the DuckDB type {kind}')
+
+    def describe(self, query: str) -> list[tuple[str, ...]]:
+        """The name and type of each column of a query."""
+        return self.texts(f'SELECT column_name, column_type FROM (DESCRIBE {query}\n)')

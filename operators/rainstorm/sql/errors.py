@@ -1,0 +1,50 @@
+"""The errors of the SQL subpackage."""
+
+from __future__ import annotations
+
+
+class SqlError(Exception):
+    """A query cannot run. The message is complete and meant for the user."""
+
+
+class DuckError(Exception):
+    """DuckDB has refused or failed a statement."""
+
+    @property
+    def is_about_data(self) -> bool:
+        """Whether a value caused the error, as opposed to a lack of memory, a full disk or a bug."""
+        return str(self).startswith(_DATA_ERRORS)
+
+    @property
+    def summary(self) -> str:
+        """The first line, without the generated statement that DuckDB quotes after it."""
+        return str(self).partition('\n')[0]
+
+
+class UnreadablePlan(Exception):
+    """The rewriter has no rule for a part of the plan, so the query is recomputed as a whole."""
+
+
+_DATA_ERRORS = (
+    'Conversion Error',
+    'Invalid Input Error',
+    'Out of Range Error',
+    'Divide by Zero Error',
+    'Decimal Error',
+    'Invalid Error',
+    'Syntax Error',
+    'Not implemented Error',
+)
+
+
+def at_place(message: str, sql: str, offset: int | None) -> SqlError:
+    """An error that shows the line of `sql` with a caret at `offset`, which counts bytes."""
+    data = sql.encode()
+    if offset is None or offset > len(data):
+        return SqlError(message)
+    before = data[:offset].decode(errors='ignore').split('\n')
+    line = sql.split('\n')[len(before) - 1].replace('\t', ' ')
+    start = max(0, len(before[-1]) - 60)
+    label = f"LINE {len(before)}: {'...' if start else ''}"
+    shown = line[start : start + 100] + ('...' if len(line) > start + 100 else '')
+    return SqlError(f"{message}\n\n{label}{shown}\n{' ' * (len(label) + len(before[-1]) - start)}^")

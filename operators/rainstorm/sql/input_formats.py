@@ -1,0 +1,181 @@
+"""The formats of a batch, and queries that read its raw values from the database's file.
+
+DuckDB reads a batch strictly. If it refuses one, `repair` finds the malformed rows in Python, and leaves them out.
+"""
+
+from __future__ import annotations
+
+import csv
+import io
+import json
+import re
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any, Union
+
+from .conversion import is_nested
+from .database import Database
+from .results import json_text
+from .text import commas, identifier, literal
+from .types import DataType, parse_duck, to_duck
+
+Columns = Mapping[str, DataType]
+# A row as valid input, or why it is malformed, or None for a blank line.
+Repaired = Union[bytes, ValueError, None]
+_BUFFER_BYTES_MIN = 1 << 16
+
+
+@dataclass(frozen=True)
+class Raw:
+    """A FROM clause, and an expression for each column: text, or JSON if the type is nested."""
+
+    table: str
+    values: list[str]
+    # The positions of the values that already have their type.
+    typed: frozenset[int] = frozenset()
+
+
+@dataclass(frozen=True)
+class Csv:
+    """Whole rows in UTF-8, without a header. An empty field is null."""
+
+    columns: Sequence[str]
+    delimiter: str = ','
+    quote: str = '"'
+
+    def read(self, database: Database, data: bytes, wanted: Columns) -> Raw:
+        database.file.write(data)
+        fields = commas(f"f{n}: 'VARCHAR'" for n in range(len(self.columns)))
+        size = max(len(data) + 1, _BUFFER_BYTES_MIN)
+        table = (
+            f'read_csv({literal(database.file.path)}, columns = {{{fields}}}, header = false, auto_detect = false, '
+            f'delim = {literal(self.delimiter)}, quote = {literal(self.quote)}, escape = {literal(self.quote)}, '
+            f'strict_mode = true, max_line_size = {size}, buffer_size = {size}, parallel = false)'
+        )
+        return Raw(table, [f'f{self.columns.index(name)}' if name in self.columns else 'NULL::VARCHAR' for name in wanted])
+
+    def repair(self, data: bytes) -> Iterator[Repaired]:
+        csv.field_size_limit(max(csv.field_size_limit(), len(data)))
+        text = io.StringIO(data.decode(errors='surrogateescape'), newline='')
+        quoting: Any = {'quotechar': self.quote} if self.quote else {'quoting': csv.QUOTE_NONE}
+        for row in csv.reader(text, delimiter=self.delimiter, **quoting):
+            if not row and len(self.columns) > 1:
+                yield None
+            elif len(row or ['']) != len(self.columns):
+                yield ValueError(f'the row has {len(row)} fields instead of {len(self.columns)}')
+            else:
+                fields = (self.quote + one.replace(self.quote, self.quote * 2) + self.quote for one in row)
+                try:
+                    yield self.delimiter.join(fields).encode()
+                except UnicodeEncodeError:
+                    yield ValueError('the row is not valid UTF-8')
+
+
+@dataclass(frozen=True)
+class JsonLines:
+    """One object on each line. A value of any type may be given as a string."""
+
+    is_empty_null: bool = False
+
+    def read(self, database: Database, data: bytes, wanted: Columns) -> Raw:
+        if re.search(rb'(?:\A|\n)[ \t\r]*null', data) if b'\nnull' in data or data.startswith(b'null') else None:
+            data = b'[]'  # DuckDB would read a row of nulls. This makes it fail, so that `repair` is asked.
+        return Raw(*self._read(database, data, wanted, _fields(wanted), ''))
+
+    def _read(self, database: Database, data: bytes, wanted: Columns, fields: Mapping[str, str], prefix: str) -> tuple[str, list[str]]:
+        database.file.write(_with_exact_decimals(data, wanted))
+        listed = commas(f'{literal(name)}: {literal(kind)}' for name, kind in (fields or {'_': 'JSON'}).items())
+        table = (
+            f"read_json({literal(database.file.path)}, columns = {{{listed}}}, format = 'newline_delimited', "
+            f'records = true, maximum_object_size = {max(len(data) * 2, _BUFFER_BYTES_MIN)}) AS raw'
+        )
+        return table, [self.value(f'raw.{prefix}{identifier(name)}', kind) for name, kind in wanted.items()]
+
+    def value(self, field: str, data_type: DataType) -> str:
+        if is_nested(data_type):
+            is_text = f"json_type({field}) = 'VARCHAR'"
+            return f"CASE WHEN {is_text} THEN nullif({field}->>'$', '') ELSE {field}::VARCHAR END" if self.is_empty_null else field
+        return f"nullif({field}, '')" if self.is_empty_null or data_type[0] not in ('string', 'binary') else field
+
+    def repair(self, data: bytes) -> Iterator[Repaired]:
+        for line in data.split(b'\n'):
+            try:
+                yield self._checked(line) if line.strip() else None
+            except (ValueError, RecursionError) as error:
+                yield ValueError(f'the line is not a valid JSON object: {error}')
+
+    def _checked(self, line: bytes) -> bytes:
+        value = json.loads(line.decode(), object_pairs_hook=_without_duplicates, parse_int=str)
+        json.dumps(value, ensure_ascii=False).encode()  # refuses half of a surrogate pair
+        self._check_shape(value)
+        return line
+
+    def _check_shape(self, value: Any) -> None:
+        if not isinstance(value, dict):
+            raise ValueError('it is another kind of value')
+
+
+class Changes(JsonLines):
+    """JSON Lines with the fields `op`, `before`, `after` and `unchanged`."""
+
+    def read(self, database: Database, data: bytes, wanted: Columns) -> Raw:
+        row = f"STRUCT({commas(f'{identifier(name)} {kind}' for name, kind in _fields(wanted).items())})"
+        fields = {'op': 'VARCHAR', 'before': row, 'after': row, 'unchanged': 'VARCHAR[]'}
+        return Raw(*self._read(database, data, wanted, fields, '"after".'))
+
+    def _check_shape(self, value: Any) -> None:
+        super()._check_shape(value)
+        for name, kind in (('before', dict), ('after', dict), ('unchanged', list)):
+            if not isinstance(value.get(name), (kind, type(None))):
+                raise ValueError(f"its field {name} is not {'a list' if kind is list else 'an object'}")
+
+
+class Parquet:
+    """A whole Parquet file. A column that it lacks is null."""
+
+    def read(self, database: Database, data: bytes, wanted: Columns) -> Raw:
+        database.file.write(data)
+        table = f'read_parquet({literal(database.file.path)})'
+        found = {name: parse_duck(kind) for name, kind in database.describe(f'FROM {table}')}
+        values, typed = [], set()
+        for n, (name, data_type) in enumerate(wanted.items()):
+            if name not in found:
+                values.append('NULL::VARCHAR')
+            elif found[name] == parse_duck(to_duck(data_type)):
+                values.append(identifier(name))
+                typed.add(n)
+            else:
+                text = json_text(identifier(name), found[name])
+                values.append(text if is_nested(data_type) else f'{identifier(name)}::VARCHAR')
+        return Raw(table, values, frozenset(typed))
+
+
+Format = Union[Csv, JsonLines, Parquet]
+JSON_LINES = JsonLines()
+# The rows of a CSV file as objects of strings.
+CSV_OBJECTS = JsonLines(is_empty_null=True)
+CHANGES = Changes()
+PARQUET = Parquet()
+
+
+def _fields(wanted: Columns) -> dict[str, str]:
+    return {name: 'JSON' if is_nested(kind) else 'VARCHAR' for name, kind in wanted.items()}
+
+
+def _without_duplicates(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
+    fields = dict(pairs)
+    if len(fields) < len(pairs):
+        raise ValueError('it has a field twice')
+    return fields
+
+
+def _with_exact_decimals(data: bytes, wanted: Columns) -> bytes:
+    """Quotes the long numbers of decimal fields, which DuckDB's JSON parser would round to doubles."""
+    for name, data_type in wanted.items():
+        if data_type[0] == 'struct':
+            data = _with_exact_decimals(data, data_type[1])
+        elif data_type[0] == 'decimal':
+            for spelling in {json.dumps(name), json.dumps(name, ensure_ascii=False)}:
+                pattern = rb'(%b\s*:\s*)(-?[\d.]{17,}(?:[eE][+-]?\d+)?)' % re.escape(spelling.encode())
+                data = re.sub(pattern, rb'\1"\2"', data)
+    return data

@@ -1,0 +1,151 @@
+"""A compiled query: plain data that is stored with the job. `text.bind` fills in the parameters of its statements."""
+
+from __future__ import annotations
+
+import hashlib
+import json
+from collections.abc import Mapping
+from dataclasses import asdict, dataclass, field
+from typing import Any
+
+# What makes a statement due, beside the name of a store that has new rows.
+START = 'start'  # the first flush
+TIME = 'time'  # a watermark has moved
+
+RESULT = 'result'
+
+
+@dataclass(frozen=True)
+class Table:
+    """An input of a query.
+
+    Attributes:
+        columns: The name and RainStorm type of each column.
+        followed: Whether the table may never end.
+        key: Columns that identify a row and are never null.
+        changing: Whether input replaces and deletes rows by `key`. Otherwise it only adds rows.
+        time: The event-time column.
+        late: The allowed lateness in seconds. With None, the caller supplies the watermark.
+        inferred: The columns whose types were guessed from a sample. In these, 007 is not a number.
+    """
+
+    columns: Mapping[str, str]
+    followed: bool = False
+    key: tuple[str, ...] = ()
+    changing: bool = False
+    time: str | None = None
+    late: float | None = None
+    inferred: tuple[str, ...] = ()
+
+
+@dataclass(frozen=True)
+class Operator:
+    """Describes one operator for the user. `state` is 'none', 'bounded' or 'unbounded'."""
+
+    name: str
+    rule: str
+    key: tuple[str, ...]
+    state: str
+
+
+@dataclass
+class Input:
+    """How a batch of a table is absorbed. The batch's column cN is the Nth of `columns`, which the query reads."""
+
+    name: str
+    columns: dict[str, str]
+    inferred: list[str]
+    key: list[int]
+    changing: bool
+    time: int | None
+    late: int | None  # microseconds
+    # The store and query of each insertion.
+    inserts: list[tuple[str, str]] = field(default_factory=list)
+    # Queries that fail if a row of the batch would fail a later flush.
+    checks: list[str] = field(default_factory=list)
+    # Queries for the numbers of the rows that fail an expression.
+    suspects: list[str] = field(default_factory=list)
+    # For a changing table, a query for what is known about the keys in the table `wanted`.
+    known: str = ''
+
+
+@dataclass
+class StoreLayout:
+    """A table with the columns `h, c0, c1, ..., w, step`."""
+
+    name: str
+    types: list[str]
+    # A query for fewer rows that mean the same as the parameter `rows`.
+    merge: str | None
+    # A condition for flushed rows that will never be read again.
+    dead: str | None
+    # Whether compaction sorts by `h`, so that a lookup can skip most of the table.
+    is_sorted: bool
+
+
+@dataclass
+class Statement:
+    """Adds the rows of `query` to a store, in each flush in which one of `causes` has occurred."""
+
+    store: str
+    query: str
+    causes: list[str]
+
+
+@dataclass
+class Plan:
+    """A compiled query.
+
+    Attributes:
+        version: The version of DuckDB that compiled it.
+        columns: The name and RainStorm type of each result column.
+        key: The result columns that identify a row; () if there is at most one row, None if there is no key.
+        append_only: Whether no result is ever retracted.
+    """
+
+    version: str
+    columns: dict[str, str]
+    key: tuple[str, ...] | None
+    append_only: bool
+    operators: list[Operator]
+    warnings: list[str]
+    inputs: list[Input]
+    stores: list[StoreLayout]
+    statements: list[Statement]
+    # The tables that must end before the first flush.
+    waits_for: list[str]
+    # The ORDER BY of a bounded query, over the columns of the result's store.
+    order: str
+    # Whether the statements contain the user's query as it was written, and so need all of DuckDB's optimizers.
+    is_whole: bool
+
+    @property
+    def used(self) -> dict[str, list[str]]:
+        """The columns that the query reads, by table."""
+        return {one.name: list(one.columns) for one in self.inputs}
+
+    @property
+    def fingerprint(self) -> str:
+        """Equal for two plans if one can continue with the state and the emitted results of the other."""
+        inputs = [(list(one.columns), one.key, one.time, one.inserts) for one in self.inputs]
+        parts = [self.version, list(self.columns.items()), inputs, [*map(asdict, [*self.stores, *self.statements])]]
+        return hashlib.sha256(json.dumps(parts).encode()).hexdigest()[:32]
+
+    def to_json(self) -> dict[str, Any]:
+        # Columns are listed as pairs, because JavaScript reorders the names of an object that look like numbers.
+        data = asdict(self)
+        for owner in (data, *data['inputs']):
+            owner['columns'] = list(owner['columns'].items())
+        return dict(json.loads(json.dumps(data)))
+
+    @staticmethod
+    def from_json(data: Mapping[str, Any]) -> Plan:
+        parts = {
+            'columns': dict(data['columns']),
+            'key': None if data['key'] is None else tuple(data['key']),
+            'operators': [Operator(**{**one, 'key': tuple(one['key'])}) for one in data['operators']],
+            'inputs': [Input(**{**one, 'columns': dict(one['columns'])}) for one in data['inputs']],
+            'stores': [StoreLayout(**one) for one in data['stores']],
+            'statements': [Statement(**one) for one in data['statements']],
+        }
+        return Plan(**{**data, **parts})

@@ -1,0 +1,131 @@
+"""Turns the rows of the result's store into JSON Lines, with values in the form of RainStorm's type model."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+
+from .database import Database
+from .errors import SqlError
+from .plan import Plan
+from .text import commas, consolidated, expanded, literal
+from .types import INTEGERS, DuckType, parse_duck
+
+PIECE_BYTES = 4 << 20
+# More rows than these leave DuckDB in several goes.
+ROWS_AT_ONCE = 100_000
+
+
+@dataclass(frozen=True)
+class Lines:
+    """`count` JSON objects, each followed by a line feed. For the `kind` 'delete' they are keys, and otherwise rows."""
+
+    kind: str
+    count: int
+    data: bytes
+
+
+def json_text(value: str, duck: DuckType, depth: int = 0) -> str:
+    """An expression for the JSON text of a value, which is null for null."""
+    kind, item = duck[0], f'item{depth}'
+    if kind == 'LIST':
+        return f"'[' || {_joined(value, item, _or_null(item, duck[1], depth + 1))} || ']'"
+    if kind == 'MAP':
+        key = f"to_json(({json_text(f'{item}.key', duck[1], depth + 1)})::JSON->>'$')::VARCHAR"
+        entry = f"{key} || ':' || {_or_null(f'{item}.value', duck[2], depth + 1)}"
+        return f"'{{' || {_joined(f'map_entries({value})', item, entry)} || '}}'"
+    if kind == 'STRUCT':
+        fields = [(name, f'struct_extract({value}, {literal(name)})', field) for name, field in duck[1].items()]
+        return f'CASE WHEN {value} IS NOT NULL THEN {_object(fields, depth + 1)} END'
+    if kind in INTEGERS or kind in ('BOOLEAN', 'BIGNUM'):
+        return f'{value}::VARCHAR'
+    if kind.startswith('DECIMAL'):
+        digits, scale = kind[8:-1].split(',')
+        return f"regexp_replace({value}::VARCHAR, '^(-?)\\.', '\\10.')" if digits == scale else f'{value}::VARCHAR'
+    if kind in ('DOUBLE', 'FLOAT'):
+        special = f"""WHEN isnan({value}) THEN '"NaN"' WHEN {value} > 0 THEN '"Infinity"' WHEN {value} < 0 THEN '"-Infinity"'"""
+        return f'CASE WHEN isfinite({value}) THEN {value}::VARCHAR {special} END'
+    if kind.startswith('TIMESTAMP'):
+        text = f'{value}::VARCHAR'
+        if 'ZONE' in kind or 'TZ' in kind:
+            text = f"replace({text}, '+00', 'Z')"
+        return f"""'"' || replace({text}, ' ', 'T') || '"'"""
+    if kind == 'BLOB':
+        return f"""'"' || to_base64({value}) || '"'"""
+    if kind in ('JSON', 'VARIANT', 'TUPLE', 'UNION'):
+        return f'json(to_json({value}))::VARCHAR'
+    return f'to_json({value}::VARCHAR)::VARCHAR'
+
+
+def _or_null(value: str, duck: DuckType, depth: int) -> str:
+    return f"coalesce({json_text(value, duck, depth)}, 'null')"
+
+
+def _joined(items: str, item: str, text: str) -> str:
+    texts = f'list_transform({items}, lambda {item}: {text})'
+    return f"CASE WHEN len({items}) = 0 THEN '' ELSE list_aggr({texts}, 'string_agg', ',') END"
+
+
+def _object(fields: Sequence[tuple[str, str, DuckType]], depth: int = 0) -> str:
+    parts = []
+    for n, (name, value, duck) in enumerate(fields):
+        parts += [literal(f"{',' * (n > 0)}{json.dumps(name, ensure_ascii=False)}:"), _or_null(value, duck, depth)]
+    return f"concat({commas([literal('{'), *parts, literal('}')])})"
+
+
+def lines_query(plan: Plan, form: str, rows: str) -> str:
+    """A query for the column `line`. In the form 'upserts', a minus sign precedes the key of a deleted row."""
+    fields = [(name, f'c{n}', parse_duck(kind)) for n, (name, kind) in enumerate(zip(plan.columns, plan.stores[-1].types))]
+    row = _object(fields)
+    if form not in ('rows', 'changes', 'upserts'):
+        raise ValueError(f'unknown form of results: {form!r}')
+    if form == 'rows' and not plan.append_only:
+        raise SqlError('the results of this query change, so they cannot be written as plain rows')
+    if form == 'upserts' and plan.key is None:
+        raise SqlError('the results of this query have no key, so they cannot be written as upserts')
+    if plan.append_only:
+        line = f"""'{{"op":"insert","before":null,"after":' || {row} || '}}'""" if form == 'changes' else row
+        return f"SELECT {line} AS line FROM ({rows}){f' ORDER BY {plan.order}' if plan.order else ''}"
+    key = [field for name in plan.key or () for field in fields if field[0] == name]
+    values = [value for _, value, _ in key]
+    net = consolidated(f"SELECT {commas(values, f'{row} AS json', 'w')} FROM ({rows})", [*values, 'json'])
+    if plan.key is None:
+        sides = 'CASE WHEN w < 0 THEN json END AS old, CASE WHEN w > 0 THEN json END AS new'
+        pairs = expanded(f'SELECT {sides}, abs(w) AS w FROM ({net})')
+    else:
+        sides = commas(values, 'any_value(json) FILTER (w < 0) AS old', 'any_value(json) FILTER (w > 0) AS new')
+        pairs = f"SELECT {sides} FROM ({net}) GROUP BY {commas(values) or '()'} HAVING count(*) > 0"
+    if form == 'upserts':
+        line = f"coalesce(new, '-' || {_object(key)})"
+    else:
+        op = "CASE WHEN old IS NULL THEN 'insert' WHEN new IS NULL THEN 'delete' ELSE 'update' END"
+        line = f"""concat('{{"op":"', {op}, '","before":', coalesce(old, 'null'), ',"after":', coalesce(new, 'null'), '}}')"""
+    return f'SELECT {line} AS line FROM ({pairs}) ORDER BY new IS NOT NULL'
+
+
+def read_lines(database: Database, query: str, rows_max: int) -> Iterator[Lines]:
+    """The lines of a query, which is evaluated before the first piece is returned."""
+    if rows_max <= ROWS_AT_ONCE:
+        yield from _pieces(_copied(database, query))
+        return
+    count = database.run(f'CREATE OR REPLACE TEMP TABLE lines AS {query}')
+    for start in range(0, count, ROWS_AT_ONCE):
+        yield from _pieces(_copied(database, f'FROM lines WHERE rowid >= {start} AND rowid < {start + ROWS_AT_ONCE}'))
+    database.run('DROP TABLE lines')
+
+
+def _copied(database: Database, query: str) -> bytes:
+    options = "FORMAT csv, HEADER false, QUOTE '', ESCAPE '', USE_TMP_FILE false"
+    return database.file.read() if database.run(f'COPY ({query}) TO {literal(database.file.path)} ({options})') else b''
+
+
+def _pieces(data: bytes) -> Iterator[Lines]:
+    start = 0
+    puts = data.find(b'\n', data.rfind(b'\n-') + 1) + 1 if data.startswith(b'-') else 0
+    while start < len(data):
+        limit = puts if start < puts else len(data)
+        end = data.find(b'\n', min(start + PIECE_BYTES, limit) - 1) + 1
+        piece = data[start + 1 : end].replace(b'\n-', b'\n') if start < puts else data[start:end]
+        yield Lines('delete' if start < puts else 'put', piece.count(b'\n'), piece)
+        start = end

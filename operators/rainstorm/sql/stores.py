@@ -1,0 +1,67 @@
+"""Stores: tables that are only appended to, in which each row has the step that added it."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from .database import Database
+from .plan import StoreLayout
+from .text import bind, commas, literal, parameter, union_all
+from .types import parquet_safe, parse_duck
+
+
+def create_store(database: Database, layout: StoreLayout) -> None:
+    fields = commas('h UBIGINT', [f'c{n} {kind}' for n, kind in enumerate(layout.types)], 'w BIGINT', 'step BIGINT')
+    database.run(f'CREATE OR REPLACE TABLE {layout.name} ({fields})')
+
+
+class StoredRows:
+    """A store of a running query. Its methods take the present values of the statements' parameters."""
+
+    def __init__(self, database: Database, layout: StoreLayout) -> None:
+        create_store(database, layout)
+        self._database, self._layout = database, layout
+        self.count = 0
+        self._count_after_compaction = 0
+        self._is_live = f"NOT (step <= {parameter('flushed')} AND {layout.dead})" if layout.dead else 'true'
+        exact = [f'c{n}::{parquet_safe(parse_duck(kind))} AS c{n}' if _is_inexact(kind) else f'c{n}' for n, kind in enumerate(layout.types)]
+        self._exported = commas('h', exact, 'w', 'step')
+
+    def insert(self, query: str, step: int) -> int:
+        return self._database.run(f'INSERT INTO {self._layout.name} SELECT *, {step} FROM ({query})')
+
+    def live_count(self, values: Mapping[str, str]) -> int:
+        if not self._layout.dead or not self.count:
+            return self.count
+        return int(self._database.value(bind(f'SELECT count(*) FROM {self._layout.name} WHERE {self._is_live}', values)))
+
+    def export(self, condition: str, values: Mapping[str, str]) -> bytes:
+        """The rows that meet a condition and are still needed, as Parquet, or nothing if there are none."""
+        rows = bind(f'SELECT {self._exported} FROM {self._layout.name} WHERE {condition} AND {self._is_live}', values)
+        options = 'FORMAT parquet, USE_TMP_FILE false, DICTIONARY_SIZE_LIMIT 0'
+        file = self._database.file
+        return file.read() if self._database.run(f'COPY ({rows}) TO {literal(file.path)} ({options})') else b''
+
+    def load(self, data: memoryview) -> None:
+        self._database.file.write(data)
+        self.count += self._database.run(f'INSERT INTO {self._layout.name} FROM read_parquet({literal(self._database.file.path)})')
+
+    def compact_if_doubled(self, slack: int, boundaries: set[int], values: Mapping[str, str]) -> None:
+        """Drops dead rows and merges the others. Rows on different sides of a step in `boundaries` stay apart."""
+        layout = self._layout
+        if self.count <= 2 * self._count_after_compaction + slack or not (layout.merge or layout.dead or layout.is_sorted):
+            return
+        rows = bind(f'FROM {layout.name} WHERE {self._is_live}', values)
+        if layout.merge:
+            steps = sorted(boundaries)
+            parts = []
+            for after, until in zip([-1, *steps], steps):
+                part = f'SELECT * EXCLUDE (step) {rows} AND step > {after} AND step <= {until}'
+                parts.append(f"SELECT *, {until}::BIGINT AS step FROM ({bind(layout.merge, {'rows': part})})")
+            rows = f'FROM ({union_all(parts)})'
+        order = ' ORDER BY step, h' if layout.is_sorted and layout.merge else ' ORDER BY h' * layout.is_sorted
+        self.count = self._count_after_compaction = self._database.run(f'CREATE OR REPLACE TABLE {layout.name} AS {rows}{order}')
+
+
+def _is_inexact(kind: str) -> bool:
+    return parquet_safe(parse_duck(kind)).count('VARCHAR') != kind.count('VARCHAR')

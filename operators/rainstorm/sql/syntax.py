@@ -1,0 +1,146 @@
+"""DuckDB's syntax trees, as `json_serialize_sql` returns them, and their conversion from and to text."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Callable, Iterator
+from typing import Any
+
+from .database import Database
+from .errors import SqlError, UnreadablePlan, at_place
+from .text import literal
+
+Tree = dict[str, Any]
+
+
+def walk(tree: Any) -> Iterator[Tree]:
+    """Every node in a tree or list of trees, parents first."""
+    if isinstance(tree, dict):
+        yield tree
+    if isinstance(tree, (dict, list)):
+        for child in tree.values() if isinstance(tree, dict) else tree:
+            yield from walk(child)
+
+
+def replaced(tree: Any, change: Callable[[Tree], Tree | None]) -> Any:
+    """A copy in which the outermost nodes for which `change` returns a tree are replaced."""
+    if isinstance(tree, list):
+        return [replaced(one, change) for one in tree]
+    if not isinstance(tree, dict):
+        return tree
+    return change(tree) or {name: replaced(one, change) for name, one in tree.items()}
+
+
+def column(index: int) -> Tree:
+    return {'class': 'COLUMN_REF', 'type': 'COLUMN_REF', 'alias': '', 'column_names': [f'c{index}']}
+
+
+def column_index(tree: Tree) -> int | None:
+    """The N of a reference to the column cN."""
+    names = tree['column_names'] if tree.get('class') == 'COLUMN_REF' else ()
+    return int(names[0][1:]) if len(names) == 1 and names[0][:1] == 'c' and names[0][1:].isdigit() else None
+
+
+def columns_in(tree: Any) -> list[int]:
+    return sorted({index for index in map(column_index, walk(tree)) if index is not None})
+
+
+def substituted(tree: Any, expression: Callable[[int], Tree]) -> Any:
+    """A copy with `expression(N)` in place of each column cN."""
+    return replaced(tree, lambda one: None if (index := column_index(one)) is None else expression(index))
+
+
+def function_name(tree: Tree) -> str:
+    """The name of a called function, or '' for any other node."""
+    return str(tree['function_name']).lower() if tree.get('class') == 'FUNCTION' else ''
+
+
+def arguments(call: Tree) -> list[Tree]:
+    return [one['expression'] for one in call.get('arguments') or ()]
+
+
+def conjuncts(condition: Tree | None) -> list[Tree]:
+    """The conditions that are joined by AND, with BETWEEN as two comparisons."""
+    if condition is None:
+        return []
+    if condition['type'] == 'CONJUNCTION_AND':
+        return [one for child in condition['children'] for one in conjuncts(child)]
+    if condition['type'] == 'COMPARE_BETWEEN':
+        bounds = ('COMPARE_GREATERTHANOREQUALTO', 'lower'), ('COMPARE_LESSTHANOREQUALTO', 'upper')
+        shared = {'class': 'COMPARISON', 'alias': '', 'left': condition['input']}
+        return [{**shared, 'type': kind, 'right': condition[bound]} for kind, bound in bounds]
+    return [condition]
+
+
+_OPERATORS = {
+    'COMPARE_EQUAL': ('=', '='),
+    'COMPARE_NOT_DISTINCT_FROM': ('is', 'is'),
+    'COMPARE_LESSTHAN': ('<', '>'),
+    'COMPARE_LESSTHANOREQUALTO': ('<=', '>='),
+    'COMPARE_GREATERTHAN': ('>', '<'),
+    'COMPARE_GREATERTHANOREQUALTO': ('>=', '<='),
+}
+
+
+def comparisons(condition: Tree | None) -> Iterator[tuple[Tree, str, Tree]]:
+    """Each comparison that must hold, in both directions. 'is' stands for IS NOT DISTINCT FROM."""
+    for one in conjuncts(condition):
+        if one['class'] == 'COMPARISON' and one['type'] in _OPERATORS:
+            operator, mirrored = _OPERATORS[one['type']]
+            yield one['left'], operator, one['right']
+            yield one['right'], mirrored, one['left']
+
+
+class Syntax:
+    """Parses and prints with DuckDB's own parser."""
+
+    def __init__(self, database: Database) -> None:
+        self._database = database
+        self._template = self.parse('SELECT 1')
+        self._texts: dict[str, str] = {}
+
+    def parse(self, sql: str) -> Tree:
+        """The node of a single query."""
+        if '\0' in sql:
+            raise at_place('the query contains a NUL character', sql.replace('\0', ' '), sql.encode().index(0))
+        parsed = json.loads(self._database.value(f'SELECT json_serialize_sql({literal(sql)})::VARCHAR'))
+        if parsed['error'] and parsed['error_type'] != 'not implemented':
+            position = parsed.get('position')
+            raise at_place(f"invalid SQL: {parsed['error_message']}", sql, position and int(position))
+        if parsed['error'] or len(parsed['statements']) != 1:
+            raise SqlError(
+                'the SQL must be a single query, such as SELECT ... FROM ...; other statements cannot run as a job. '
+                'A PIVOT must list its values: ON column IN (...).'
+            )
+        node: Tree = parsed['statements'][0]['node']
+        return node
+
+    @staticmethod
+    def serialized(node: Tree) -> str:
+        """A query as a string literal for DuckDB's functions."""
+        return literal(json.dumps({'error': False, 'statements': [{'node': node}]}))
+
+    def query(self, node: Tree) -> str:
+        text = self._database.text(f'SELECT json_deserialize_sql({self.serialized(node)})')
+        if '\0' in text:
+            raise UnreadablePlan('a string with a NUL character')
+        return text
+
+    def text(self, expression: Tree) -> str:
+        """An expression as text. Equal expressions have equal text."""
+        if (index := column_index(expression)) is not None:
+            return f'c{index}'
+        known = json.dumps(expression)
+        if known not in self._texts:
+            query = self.query({**self._template, 'select_list': [{**expression, 'alias': ''}]})
+            self._texts[known] = query.removeprefix('SELECT ')
+        return self._texts[known]
+
+    def table(self, table: Tree) -> str:
+        """An item of a FROM clause as text."""
+        return self.query({**self._template, 'from_table': table}).removeprefix('SELECT 1 FROM ')
+
+    def evaluate(self, sql: str) -> str | None:
+        """The value of a constant expression as text."""
+        value = self._database.value(f'SELECT ({sql})::VARCHAR')
+        return None if value is None else str(value.decode())

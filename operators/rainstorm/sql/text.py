@@ -1,0 +1,72 @@
+"""Pieces of SQL text. In generated queries the columns of a relation are `c0, c1, ...`, and `w` is a row's weight."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+
+
+def literal(text: str) -> str:
+    return "'" + text.replace("'", "''") + "'"
+
+
+def identifier(name: str) -> str:
+    return '"' + name.replace('"', '""') + '"'
+
+
+def columns(count: int, start: int = 0) -> list[str]:
+    return [f'c{n}' for n in range(start, start + count)]
+
+
+def commas(*parts: str | Iterable[str]) -> str:
+    return ', '.join(one for part in parts for one in ([part] if isinstance(part, str) else part))
+
+
+def as_columns(expressions: Iterable[str]) -> list[str]:
+    return [f'{one} AS c{n}' for n, one in enumerate(expressions)]
+
+
+def union_all(queries: Iterable[str]) -> str:
+    return ' UNION ALL '.join(f'({query})' for query in queries)
+
+
+def parameter(name: str) -> str:
+    """A place in a statement that `bind` fills in. No query contains NUL, so user text cannot imitate one."""
+    return f'\0{name}\0'
+
+
+def bind(statement: str, values: Mapping[str, str]) -> str:
+    parts = statement.split('\0')
+    parts[1::2] = [values[name] for name in parts[1::2]]
+    return ''.join(parts)
+
+
+def hashed(key: Sequence[str]) -> str:
+    return f'hash({commas(key)})' if key else '0::UBIGINT'
+
+
+def consolidated(rows: str, names: Sequence[str]) -> str:
+    """Equal rows as one row with the sum of their weights, unless that is zero."""
+    grouping = f' GROUP BY {commas(names)}' if names else ''
+    return f"SELECT {commas(names, 'sum(w)::BIGINT AS w')} FROM ({rows}){grouping} HAVING sum(w) <> 0"
+
+
+def expanded(rows: str) -> str:
+    """Each row as often as its weight says, with the weight 1."""
+    return f'SELECT * EXCLUDE (copy) REPLACE (1::BIGINT AS w) FROM (SELECT *, unnest(range(w)) AS copy FROM ({rows}))'
+
+
+def with_keys_of(rows: str, others: str, join: str = 'SEMI') -> str:
+    """The stored rows whose key's hash `h` occurs in `others`, or with 'ANTI' those whose does not."""
+    return f'SELECT * FROM ({rows}) {join} JOIN (SELECT h FROM ({others})) USING (h)'
+
+
+def distinct_names(names: Iterable[str]) -> list[str]:
+    """Renames empty and repeated names as DuckDB does, ignoring case: `id`, `id_1`."""
+    found: dict[str, str] = {}
+    for position, name in enumerate(names):
+        candidate, number = name or f'column{position}', 0
+        while candidate.lower() in found:
+            number += 1
+            candidate = f'{name}_{number}'
+        found[candidate.lower()] = candidate
+    return list(found.values())

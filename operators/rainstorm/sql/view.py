@@ -1,0 +1,225 @@
+"""A running query."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass
+
+from .absorbing import Insertion, drop_late
+from .batch import Batch
+from .database import Database
+from .errors import DuckError, SqlError
+from .input_formats import Changes, Format
+from .library import LIBRARY_VERSION
+from .optimizers import FOR_CHANGES, allow_optimizers
+from .plan import RESULT, START, TIME, Plan
+from .results import Lines, lines_query, read_lines
+from .sources import truncation
+from .state import State
+from .text import bind
+from .unchanged import fill_unchanged
+
+# A store is compacted when it has this many rows more than twice what the last compaction kept.
+SLACK_ROWS = 20_000
+# Until the first flush nothing looks up rows, so only memory limits the slack.
+SLACK_ROWS_WHILE_LOADING = 500_000
+
+
+@dataclass(frozen=True)
+class Absorbed:
+    """What became of a batch.
+
+    Attributes:
+        rows: The number of its rows, including the late and rejected ones.
+        late: The number of rows that were dropped for being below the watermark.
+        rejected: The position in the batch and the problem of each row that was left out. Blank lines count.
+        max_time: The highest event time, in microseconds since 1970.
+    """
+
+    rows: int
+    late: int
+    rejected: list[tuple[int, str]]
+    max_time: int | None
+
+
+class View:
+    """Keeps the result of a plan current. After it has raised an error, restore a new one.
+
+    Args:
+        plan: The compiled query.
+        threads: How many threads DuckDB may use.
+        memory_limit: The bytes beyond which state moves to `spill_directory`.
+        spill_directory: A directory for this view alone. It holds nothing that is needed after a restart.
+        slack: Overrides how many superfluous rows a store may have.
+    """
+
+    def __init__(
+        self,
+        plan: Plan,
+        threads: int = 1,
+        memory_limit: int | None = None,
+        spill_directory: str | None = None,
+        slack: int | None = None,
+    ) -> None:
+        if plan.version != LIBRARY_VERSION:
+            raise SqlError(
+                f'the query was compiled by DuckDB {plan.version}, and this is {LIBRARY_VERSION}. '
+                'Resume it with the release that started it, or start it again as a new job.'
+            )
+        self._plan, self._indexes = plan, {one.name: n for n, one in enumerate(plan.inputs)}
+        if slack is None:
+            slack = SLACK_ROWS_WHILE_LOADING if len(plan.waits_for) == len(plan.inputs) else SLACK_ROWS
+        with _reported():
+            self._database = Database(threads, memory_limit, spill_directory)
+            self._state = State(self._database, plan, slack)
+            allow_optimizers(self._database, FOR_CHANGES)
+
+    def close(self) -> None:
+        self._database.close()
+
+    def absorb(self, table: str, data: bytes, format: Format, split: str | None = None, is_ordered: bool = True) -> Absorbed:
+        """Takes a batch of rows or changes. They reach the result in the next flush.
+
+        Args:
+            table: The table's name in the query.
+            data: Whole rows.
+            format: A `Csv`, `JSON_LINES`, `CSV_OBJECTS`, `PARQUET`, or for a changing table `CHANGES`.
+            split: The file or partition. A row is late if it is too far behind an earlier one of its split. With a
+                split, the caller advances the table's watermark, since only it knows which splits are to come.
+            is_ordered: False for rows without an order, such as a table's snapshot. They do not make each other late.
+        """
+        index = self._indexes[table]
+        spec, progress = self._plan.inputs[index], self._state.progress.tables[index]
+        if progress.has_ended or (isinstance(format, Changes) and not spec.changing):
+            raise ValueError(f"{table} {'has ended' if progress.has_ended else 'is not a changing table'}")
+        if not data:
+            return Absorbed(0, 0, [], None)
+        with _reported():
+            batch = Batch(self._database, spec, data, format)
+            if batch.is_truncating:
+                self.truncate(table)
+            if isinstance(format, Changes):
+                batch.reject(fill_unchanged(self._database, spec, bind(spec.known, self._state.progress.parameters())))
+            late, highest = 0, None
+            if spec.time is not None:
+                late, highest = drop_late(self._database, batch, spec, progress, split or '', is_ordered)
+            for store, count in Insertion(self._database, self._state, spec, index, batch).run().items():
+                self._added(store, count)
+            progress.position += 2 * batch.count * spec.changing
+            if spec.late is not None and split is None and is_ordered and highest is not None:
+                self.advance(table, progress.highest[''] - spec.late)
+            self._state.compact()
+        return Absorbed(batch.total, late, batch.rejected(), highest)
+
+    def _added(self, store: str, count: int) -> None:
+        self._state.added(store, count)
+        if store == RESULT:
+            self._state.progress.unreleased += count
+
+    def truncate(self, table: str) -> None:
+        """Deletes all rows of a changing table."""
+        index = self._indexes[table]
+        if not self._plan.inputs[index].changing:
+            raise ValueError(f'{table} is not a changing table')
+        progress = self._state.progress.tables[index]
+        progress.cut = progress.position
+        self._state.cause(truncation(index))
+
+    def advance(self, table: str, watermark: int) -> None:
+        """Raises the watermark of a timed table, in microseconds since 1970. Earlier rows are late from now on."""
+        progress = self._state.progress.tables[self._indexes[table]]
+        if progress.watermark is None or watermark > progress.watermark:
+            progress.watermark = watermark
+            self._state.cause(TIME)
+
+    def end(self, table: str) -> None:
+        """Declares that a table gets no more input, which closes its windows."""
+        progress = self._state.progress.tables[self._indexes[table]]
+        if not progress.has_ended:
+            progress.has_ended = True
+            self._state.cause(TIME)
+
+    @property
+    def needs_flush(self) -> bool:
+        """Whether `flush` has work. It has none until the tables in `Plan.waits_for` have ended."""
+        tables = self._state.progress.tables
+        return bool(self._state.progress.causes) and all(tables[self._indexes[one]].has_ended for one in self._plan.waits_for)
+
+    def flush(self) -> None:
+        """Brings the result up to date.
+
+        Raises:
+            SqlError: An expression failed, and no single input row is to blame.
+        """
+        if not self.needs_flush:
+            return
+        state, progress = self._state, self._state.progress
+        values = progress.parameters()
+        # In the first flush no side of a join is known to be small.
+        is_large = self._plan.is_whole or (START in progress.causes and bool(self._plan.statements))
+        with _reported():
+            if is_large:
+                allow_optimizers(self._database, None)
+            for statement in self._plan.statements:
+                if any(cause in progress.causes for cause in statement.causes):
+                    self._added(statement.store, state.stores[statement.store].insert(bind(statement.query, values), progress.step))
+            if is_large:
+                allow_optimizers(self._database, FOR_CHANGES)
+            progress.flushed, progress.step, progress.causes = progress.step, progress.step + 1, []
+            for table in progress.tables:
+                table.flushed_watermark, table.had_ended, table.cut = table.watermark, table.has_ended, -1
+            if not all(table.has_ended for table in progress.tables):
+                state.compact()
+
+    def results(self, form: str) -> Iterator[Lines]:
+        """Hands out what the flushes have produced since the last call. Read it to the end before any other call.
+
+        Args:
+            form: 'rows' for an append-only plan, 'changes' for objects with `op`, `before` and `after`, or for a
+                plan with a key 'upserts', which gives the keys of deleted rows and then the new rows.
+        """
+        progress = self._state.progress
+        rows = f'FROM {RESULT} WHERE step > {progress.released} AND step <= {progress.flushed}'
+        query = lines_query(self._plan, form, rows)
+        is_sorting = self._plan.order and not all(table.had_ended for table in progress.tables)
+        if is_sorting or not progress.unreleased or progress.released == progress.flushed:
+            return
+        with _reported():
+            yield from read_lines(self._database, query, progress.unreleased)
+        progress.released = progress.flushed
+        if RESULT not in progress.causes:
+            progress.unreleased = 0
+
+    def checkpoint(self) -> bytes:
+        """The next entry of the changelog, which is empty if nothing has changed."""
+        with _reported():
+            return self._state.checkpoint()
+
+    def snapshot(self) -> Iterator[bytes]:
+        """The state at the checkpoint that was just taken, in pieces. Other calls may come between the pieces."""
+        return self._state.snapshot()
+
+    def restore(self, data: bytes) -> None:
+        """Applies pieces of a snapshot, and then entries of the changelog. An entry that is known is skipped."""
+        with _reported():
+            self._state.restore(data)
+
+    @property
+    def state_rows(self) -> int:
+        """The number of stored rows that are still needed, as a snapshot would have them."""
+        values = self._state.progress.parameters()
+        return sum(store.live_count(values) for store in self._state.stores.values())
+
+
+@contextmanager
+def _reported() -> Iterator[None]:
+    try:
+        yield
+    except DuckError as error:
+        remedy = ''
+        if error.is_about_data:
+            remedy = ' No single input row is to blame. Wrap the expression in try(...) to get null instead.'
+        elif str(error).startswith('Out of Memory'):
+            remedy = ' Allow the job more memory.'
+        raise SqlError(f"the query failed: {error.summary.rstrip('.')}.{remedy}") from error
