@@ -10,7 +10,7 @@ import sys
 
 import rainstorm
 from rainstorm.graph.nodes import GraphError
-from rainstorm.sql.errors import LibraryError, SqlError
+from rainstorm.sql.api import LibraryError, SqlError
 
 # The engine shows the message of these exit codes as it is (src/operator/command/query.ts).
 INVALID = 65
@@ -39,5 +39,5 @@ if __name__ == '__main__':
         stream = _stream(sys.argv[1:])
     except (SqlError, GraphError) as error:
         print(error, file=sys.stderr)
-        sys.exit(UNAVAILABLE if isinstance(error, LibraryError) else INVALID)
+        sys.exit(UNAVAILABLE if isinstance(error.__context__ or error, LibraryError) else INVALID)
     stream.run()

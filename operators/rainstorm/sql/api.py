@@ -12,10 +12,11 @@
 """
 
 from .compiler import compile_query, find_tables
-from .errors import SqlError
+from .errors import LibraryError, SqlError
 from .inference import infer_columns, parse_sql_type
 from .input_formats import CHANGES, CSV_OBJECTS, JSON_LINES, PARQUET, Csv, Format
-from .library import LIBRARY_VARIABLE, LIBRARY_VERSION
+from .library import LIBRARY_VERSION
+from .locate import LIBRARY_VARIABLE
 from .plan import Operator, Plan, Table
 from .references import Reference
 from .results import Lines
@@ -31,6 +32,7 @@ __all__ = [
     'Absorbed',
     'Csv',
     'Format',
+    'LibraryError',
     'Lines',
     'Operator',
     'Plan',

@@ -7,6 +7,10 @@ class SqlError(Exception):
     """A query cannot run. The message is complete and meant for the user."""
 
 
+class LibraryError(SqlError):
+    """DuckDB cannot be found or loaded on this machine."""
+
+
 class DuckError(Exception):
     """DuckDB has refused or failed a statement."""
 
