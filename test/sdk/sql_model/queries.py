@@ -1,0 +1,44 @@
+"""Random queries over the tables a and b. Every subquery has the integer columns k, v and t, and no ties that matter."""
+
+TABLES = ('SELECT k, v, epoch(ts)::BIGINT AS t FROM a', 'SELECT k, v, epoch(ts)::BIGINT AS t FROM b')
+AGGREGATES = (
+    'sum(v)', 'count(*)', 'count(v)', 'min(v)', 'max(t)', 'count(DISTINCT v)', 'sum(v) FILTER (t % 2 = 0)',
+    'floor(avg(v) * 8 + 0.001)', 'median(v) * 2', 'sum(v / 4) * 4', 'sum(v::DECIMAL(9,2))',
+)  # fmt: skip
+CHOICES = {
+    'f': AGGREGATES,
+    'g': AGGREGATES,
+    'side': ('INNER', 'LEFT', 'RIGHT', 'FULL'),
+    'on': ('x.k = y.k', 'x.k = y.k AND x.v < y.v', 'x.k = y.k AND y.t BETWEEN x.t - 3 AND x.t + 4', 'x.t = y.t + 1'),
+    'no': ('', 'NOT'),
+    'op': ('UNION', 'UNION ALL', 'EXCEPT', 'EXCEPT ALL', 'INTERSECT', 'INTERSECT ALL'),
+    'rank': ('row_number', 'rank', 'dense_rank'),
+    'by': ('k', 't // 5'),
+}
+SHAPES = (
+    'SELECT k, v + 1 AS v, t FROM ({x}) WHERE v <> 3',
+    'SELECT {by} AS k, ({f})::BIGINT AS v, ({g})::BIGINT AS t FROM ({x}) GROUP BY 1',
+    'SELECT count(*) AS k, ({f})::BIGINT AS v, ({g})::BIGINT AS t FROM ({x})',
+    'SELECT k, ({f})::BIGINT AS v, grouping(k) AS t FROM ({x}) GROUP BY ROLLUP (k)',
+    'SELECT DISTINCT k, v % 2 AS v, t // 5 AS t FROM ({x})',
+    'SELECT DISTINCT ON (k) k, v, t FROM ({x}) ORDER BY k, v DESC, t',
+    'SELECT x.k, y.v, x.t FROM ({x}) x {side} JOIN ({y}) y ON {on}',
+    'SELECT y.k, x.v, y.t FROM ({x}) x {side} JOIN ({y}) y ON {on}',
+    'SELECT x.k, y.t AS v, x.t FROM ({x}) x ASOF LEFT JOIN ({y}) y ON x.k = y.k AND x.t >= y.t',
+    'FROM ({x}) x WHERE {no} EXISTS (FROM ({y}) y WHERE {on})',
+    'FROM ({x}) WHERE v {no} IN (SELECT k FROM ({y}) WHERE t % 3 = 0)',
+    'SELECT k, (SELECT max(y.v) FROM ({y}) y WHERE {on}) AS v, t FROM ({x}) x',
+    '({x}) {op} ({y})',
+    'FROM ({x}) QUALIFY {rank}() OVER (PARTITION BY {by} ORDER BY v DESC, t, k) <= 2',
+    'FROM ({x}) QUALIFY v = max(v) OVER (PARTITION BY {by})',
+    'SELECT k, (sum(v) OVER (PARTITION BY {by} ORDER BY t))::BIGINT AS v, t FROM ({x})',
+    'FROM ({x}) ORDER BY v, t DESC, k LIMIT 4 OFFSET 1',
+    'SELECT k, u AS v, t FROM ({x}), unnest([k, v]) n(u)',
+)
+
+
+def random_query(rng, depth):
+    if depth == 0:
+        return rng.choice(TABLES)
+    parts = {name: rng.choice(options) for name, options in CHOICES.items()}
+    return rng.choice(SHAPES).format(x=random_query(rng, depth - 1), y=random_query(rng, rng.randrange(depth)), **parts)

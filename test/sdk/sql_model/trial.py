@@ -1,0 +1,91 @@
+"""Runs a query under random changes and restores, and compares it with DuckDB's batch answer after each flush."""
+
+import json
+import random
+from collections import Counter
+from contextlib import closing
+
+from rainstorm.sql.api import CHANGES, JSON_LINES, Plan, Table, View, compile_query
+from rainstorm.sql.database import Database
+
+COLUMNS = {'id': 'int64', 'k': 'int64', 'v': 'int64', 'ts': 'timestamp'}
+STEPS = 6
+MODES = ('changing', 'appending', 'timed', 'bounded')
+
+
+def table(mode):
+    time = {'time': 'ts', 'late': 4} if mode == 'timed' else {}
+    return Table(COLUMNS, mode != 'bounded', ('id',), mode == 'changing', **time)
+
+
+class Trial:
+    def __init__(self, sql, modes, seed):
+        self.sql, self.rng, self.modes = sql, random.Random(seed), dict(zip('ab', modes))
+        self.plan = Plan.from_json(compile_query(sql, {n: table(mode) for n, mode in self.modes.items()}).to_json())
+        self.rows = {name: {} for name in self.plan.used}
+        self.result, self.log, self.snapshot, self.ended = Counter(), [], [], set()
+        self.view = View(self.plan, slack=self.rng.choice([0, 0, 1000]))
+
+    def run(self):
+        for step in range(STEPS):
+            pieces = self.view.snapshot() if self.rng.random() < 0.3 else None
+            for name in sorted(self.rows.keys() - self.ended):
+                self.feed(name, step)
+                if step == (1 if self.modes[name] == 'bounded' else STEPS - 1):
+                    self.view.end(name)
+                    self.ended.add(name)
+            if step == STEPS - 1 or self.rng.random() < 0.75:
+                self.flush()
+            self.log.append(self.view.checkpoint())
+            self.snapshot = list(pieces) if pieces else self.snapshot
+            if self.rng.random() < 0.3:
+                self.view.close()
+                self.view = View(self.plan, slack=0)
+                for data in self.snapshot + self.log:
+                    self.view.restore(data)
+        self.view.close()
+
+    def feed(self, name, step):
+        rng, rows, lines, is_changing = self.rng, self.rows[name], [], self.modes[name] == 'changing'
+        for _ in range(rng.randrange(9)):
+            row = {'id': rng.randrange(14) if is_changing else len(rows), 'k': rng.choice([None, 0, 1, 2, 3])}
+            row.update(v=rng.choice([None, *range(6)]), ts=f'1970-01-01T00:00:{3 * step + rng.randrange(5):02}')
+            line, dice = {'op': 'u', 'after': dict(row)} if is_changing else row, rng.random() if is_changing else 1
+            if dice < 0.02:
+                line, row = {'op': 't'}, rows.clear()
+            elif dice < 0.5 and rows:
+                old = rows.pop(rng.choice(sorted(rows)))
+                line.update(before={'id': old['id']}, unchanged=['v'])
+                row['v'] = old['v']
+                if dice < 0.25:
+                    line, row = {'op': 'd', 'before': line['before']}, None
+            if row:
+                rows[row['id']] = row
+            lines.append(json.dumps(line) + '\n')
+        absorbed = self.view.absorb(name, ''.join(lines).encode(), CHANGES if is_changing else JSON_LINES)
+        assert (absorbed.rows, absorbed.late, absorbed.rejected) == (len(lines), 0, []), absorbed
+
+    def flush(self):
+        self.view.flush()
+        for lines in self.view.results('changes'):
+            for change in map(json.loads, lines.data.splitlines()):
+                for side, weight in (('before', -1), ('after', 1)):
+                    if change[side] is not None:
+                        self.result[tuple(change[side].values())] += weight
+        assert not -self.result, 'a row was retracted that had not been emitted'
+        if self.plan.key is not None:
+            positions = [list(self.plan.columns).index(name) for name in self.plan.key]
+            keys = [tuple(row[n] for n in positions) for row in self.result.elements()]
+            assert len(keys) == len(set(keys)), f'{self.plan.key} is no key'
+        is_held_back = any('watermark' in one.rule for one in self.plan.operators) and self.ended != self.rows.keys()
+        if not is_held_back and self.ended >= set(self.plan.waits_for):
+            expected = self.batch_answer()
+            assert +self.result == expected, f'extra: {self.result - expected}, missing: {expected - self.result}'
+
+    def batch_answer(self):
+        with closing(Database()) as database:
+            for name, rows in self.rows.items():
+                shape = '[{"id": "BIGINT", "k": "BIGINT", "v": "BIGINT", "ts": "TIMESTAMP"}]'
+                listed = f"from_json('{json.dumps(list(rows.values()))}', '{shape}')"
+                database.run(f'CREATE TABLE {name} AS SELECT unnest({listed}, recursive := true)')
+            return Counter(database.rows(f'SELECT COLUMNS(*)::BIGINT FROM ({self.sql})'))

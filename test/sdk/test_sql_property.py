@@ -1,0 +1,54 @@
+"""Random queries equal DuckDB's batch answer. SQL_SEEDS=FROM:UNTIL runs other seeds, as `npm run soak:sql` does."""
+
+import os
+import random
+import unittest
+from unittest import mock
+
+from rainstorm.sql import event_time, joins, state
+from rainstorm.sql.api import SqlError
+from sql_model.queries import random_query
+from sql_model.trial import MODES, Trial
+
+WINDOWS = 'SELECT epoch(ts)::BIGINT // 5, count(*) FROM a GROUP BY 1'
+
+
+class RandomQueries(unittest.TestCase):
+    def test_results_equal_the_batch_answer(self):
+        for seed in range(*map(int, os.environ.get('SQL_SEEDS', '0:6').split(':'))):
+            rng = random.Random(seed)
+            sql = random_query(rng, rng.choice([1, 2, 2]))
+            modes = rng.choices(MODES, k=2) if seed % 2 else [rng.choice(MODES[:3])] * 2
+            with self.subTest(seed=seed, modes=modes, sql=sql):
+                trial = Trial(sql, modes, seed)
+                trial.run()
+                self.assertFalse(trial.plan.is_whole, trial.plan.warnings)
+
+    def test_a_recursive_query_is_recomputed_with_a_warning(self):
+        sql = 'WITH RECURSIVE r(n) AS (SELECT 1::BIGINT UNION SELECT v FROM r JOIN a ON k = n) FROM r'
+        trial = Trial(sql, ['changing'], 1)
+        trial.run()
+        self.assertIn('the whole query is recomputed', trial.plan.warnings[0])
+
+
+class PlantedBugs(unittest.TestCase):
+    def detects(self, bug, sql, mode):
+        with bug, self.assertRaises((AssertionError, SqlError)):
+            for seed in range(8):
+                Trial(sql, [mode] * 2, seed).run()
+
+    def test_applying_an_entry_twice(self):
+        self.detects(mock.patch.object(state.State, '_is_next', lambda *_: True), WINDOWS, 'appending')
+
+    def test_closing_a_window_early(self):
+        exceeds = event_time.Floor.exceeds
+        early = mock.patch.object(event_time.Floor, 'exceeds', lambda *given: exceeds(*given).replace(' < ', ' <= '))
+        self.detects(early, WINDOWS, 'timed')
+
+    def test_ignoring_the_weights_of_a_right_side(self):
+        bug = mock.patch.object(joins, 'expanded', lambda rows: rows)
+        self.detects(bug, 'SELECT a.id, b.k FROM a LEFT JOIN b USING (k)', 'changing')
+
+
+if __name__ == '__main__':
+    unittest.main()
