@@ -11,6 +11,7 @@ from sql_model.queries import random_query
 from sql_model.trial import MODES, Trial
 
 WINDOWS = 'SELECT epoch(ts)::BIGINT // 5, count(*) FROM a GROUP BY 1'
+COUNTS = 'SELECT k, count(*) FROM a GROUP BY 1'
 
 
 class RandomQueries(unittest.TestCase):
@@ -38,7 +39,7 @@ class PlantedBugs(unittest.TestCase):
                 Trial(sql, [mode] * 2, seed).run()
 
     def test_applying_an_entry_twice(self):
-        self.detects(mock.patch.object(state.State, '_is_next', lambda *_: True), WINDOWS, 'appending')
+        self.detects(mock.patch.object(state.State, '_is_next', lambda *_: True), COUNTS, 'appending')
 
     def test_closing_a_window_early(self):
         exceeds = event_time.Floor.exceeds

@@ -13,7 +13,9 @@ from .text import bind
 EXPLAINED_ROWS_MAX = 100
 
 
-def drop_late(database: Database, batch: Batch, spec: Input, table: TableProgress, split: str, is_ordered: bool) -> tuple[int, int | None]:
+def drop_late(
+    database: Database, batch: Batch, spec: Input, table: TableProgress, split: str, is_ordered: bool
+) -> tuple[int, int | None]:
     """Removes the rows below the watermark of their split or table. Returns their number, and the highest time."""
     times = f'SELECT n, epoch_us(c{spec.time}) AS time FROM {batch.rows} WHERE is_put'
     ((lowest, highest),) = database.rows(f'SELECT min(time), max(time) FROM ({times})')
@@ -31,7 +33,7 @@ def drop_late(database: Database, batch: Batch, spec: Input, table: TableProgres
         conditions.append(f'time < {max(limits)}')
     if not conditions:
         return 0, highest
-    late = f"SELECT n FROM (SELECT n, {' OR '.join(conditions)} AS is_late FROM ({times})) WHERE is_late"
+    late = f'SELECT n FROM (SELECT n, {" OR ".join(conditions)} AS is_late FROM ({times})) WHERE is_late'
     count = database.run(f'CREATE OR REPLACE TEMP TABLE late AS {late}')
     if count:
         batch.remove('FROM late')
@@ -83,7 +85,9 @@ class Insertion:
             for check in self._spec.checks:
                 database.rows(bind(check, values))
             step = self._state.progress.step
-            added = [(name, self._state.stores[name].insert(bind(query, values), step)) for name, query in self._spec.inserts]
+            added = [
+                (name, self._state.stores[name].insert(bind(query, values), step)) for name, query in self._spec.inserts
+            ]
         except DuckError as error:
             if is_transaction:
                 database.run('ROLLBACK')

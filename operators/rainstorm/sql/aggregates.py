@@ -18,7 +18,9 @@ _SUMS = ('sum', 'avg', 'mean')
 _FLOATS = ('DOUBLE', 'FLOAT')
 
 
-def aggregate(builder: Builder, relation: Relation, groups: list[Tree], sets: list[list[int]], calls: list[Tree]) -> Relation:
+def aggregate(
+    builder: Builder, relation: Relation, groups: list[Tree], sets: list[list[int]], calls: list[Tree]
+) -> Relation:
     """The output has the groups, then the calls. `sets` are the grouping sets, as positions in `groups`."""
     everything = list(range(len(groups)))
     is_plain = len(sets) <= 1 and sorted(sets[0] if sets else everything) == everything
@@ -43,13 +45,22 @@ def _grouping_set_keys(
     flags = {len(groups) + n: one for n, one in enumerate(calls) if one['type'] == 'GROUPING_FUNCTION'}
     flagged = {builder.syntax.text(child) for one in flags.values() for child in one['children']}
     for n, group in enumerate(groups):
-        if n not in grouped.not_null and builder.syntax.text(group) not in flagged and any(n not in one for one in sets):
+        if (
+            n not in grouped.not_null
+            and builder.syntax.text(group) not in flagged
+            and any(n not in one for one in sets)
+        ):
             return ()
     return (frozenset([*range(len(groups)), *flags]),)
 
 
 def _from_rows(
-    builder: Builder, relation: Relation, groups: list[Tree], sets: list[list[int]], calls: list[Tree], labels: list[str]
+    builder: Builder,
+    relation: Relation,
+    groups: list[Tree],
+    sets: list[list[int]],
+    calls: list[Tree],
+    labels: list[str],
 ) -> Relation:
     text, used = builder.syntax.text, columns_in(calls)
     group_texts = [text(one) for one in groups]
@@ -61,7 +72,7 @@ def _from_rows(
         return found
 
     selected = commas(columns(len(groups)), [text(moved(one)) for one in calls])
-    grouping = commas(f"({commas(f'c{n}' for n in one)})" for one in sets)
+    grouping = commas(f'({commas(f"c{n}" for n in one)})' for one in sets)
 
     def body(rows: str) -> str:
         query = f'SELECT {selected} FROM ({rows}) GROUP BY GROUPING SETS ({grouping})'
@@ -109,7 +120,7 @@ class _Partials:
         if self.append_only:
             return self._partial(f'sum({value})')
         if kind not in _FLOATS:
-            wide = 'HUGEINT' if kind in INTEGERS else f"DECIMAL(38,{kind.partition(',')[2]}"
+            wide = 'HUGEINT' if kind in INTEGERS else f'DECIMAL(38,{kind.partition(",")[2]}'
             return self._partial(f'sum({value}::{wide} * w)')
         # A float cannot be subtracted again: 1e17 + 1.25 - 1e17 is 0. So each range of 32 exponents has an exact
         # integer sum, in units of a power of two. An infinity or NaN is its own unit.
@@ -131,7 +142,9 @@ class _Partials:
         return f'{combine}(p{self.partials.index((first, combine))})'
 
 
-def _from_partials(builder: Builder, relation: Relation, groups: list[Tree], calls: list[Tree], labels: list[str]) -> Relation | None:
+def _from_partials(
+    builder: Builder, relation: Relation, groups: list[Tree], calls: list[Tree], labels: list[str]
+) -> Relation | None:
     operands = [_operand(builder, one) for one in calls]
     if None in operands:
         return None
@@ -141,7 +154,9 @@ def _from_partials(builder: Builder, relation: Relation, groups: list[Tree], cal
     rows = replace(relation.then(step), floors=grouped.floors)
     types, split = builder.expression_types(rows, rows.columns), _Partials(relation.append_only)
     finals = []
-    for call, operand, kind in zip(calls, operands, builder.expression_types(relation, [*map(builder.syntax.text, calls)])):
+    for call, operand, kind in zip(
+        calls, operands, builder.expression_types(relation, [*map(builder.syntax.text, calls)])
+    ):
         index = len(groups) + expressions.index(str(operand))
         final = split.final(call, f'c{index}', types[index])
         if final is None:
@@ -156,16 +171,21 @@ def _operand(builder: Builder, call: Tree) -> str | None:
     if call['class'] != 'FUNCTION' or len(given) > 1 or call['order_bys']['orders'] or call['export_state']:
         return None
     value = builder.syntax.text(given[0]) if given else '1'
-    return f"CASE WHEN {builder.syntax.text(call['filter'])} THEN {value} END" if call['filter'] else value
+    return f'CASE WHEN {builder.syntax.text(call["filter"])} THEN {value} END' if call['filter'] else value
 
 
-def _combine(builder: Builder, rows: Relation, groups: int, split: _Partials, finals: Sequence[str], labels: list[str]) -> Relation:
+def _combine(
+    builder: Builder, rows: Relation, groups: int, split: _Partials, finals: Sequence[str], labels: list[str]
+) -> Relation:
     key, by = columns(groups), columns(groups + len(split.values))
     stored = columns(len(split.partials), len(by))
     firsts = commas(key, split.values, [first for first, _ in split.partials], 'sum(w)::BIGINT')
-    grouping = f"GROUP BY {commas(str(n + 1) for n in range(len(by))) or '()'}"
+    grouping = f'GROUP BY {commas(str(n + 1) for n in range(len(by))) or "()"}'
     terms = tuple(
-        replace(term, query=f"FROM (SELECT {firsts} FROM ({term.query}) {grouping} HAVING count(*) > 0) t({commas(by, stored, 'w')})")
+        replace(
+            term,
+            query=f'FROM (SELECT {firsts} FROM ({term.query}) {grouping} HAVING count(*) > 0) t({commas(by, stored, "w")})',
+        )
         for term in rows.terms
     )
     partials = replace(rows, terms=terms, labels=('',) * len(by + stored), keys=())
@@ -176,11 +196,13 @@ def _combine(builder: Builder, rows: Relation, groups: int, split: _Partials, fi
 
     def merge(stored_rows: str) -> str:
         selected = commas('h', by, combined, 'sum(w)::BIGINT AS w')
-        return f"SELECT {selected} FROM ({stored_rows}) t GROUP BY {commas('h', by)} HAVING {remains}"
+        return f'SELECT {selected} FROM ({stored_rows}) t GROUP BY {commas("h", by)} HAVING {remains}'
 
     def body(merged: str) -> str:
-        names = commas('h', key, [f'v{n}' for n in range(len(split.values))], [f'p{n}' for n in range(len(stored))], 'w')
-        return f"SELECT {commas(as_columns([*key, *finals]))} FROM ({merged}) t({names}) GROUP BY {commas(key) or '()'}"
+        names = commas(
+            'h', key, [f'v{n}' for n in range(len(split.values))], [f'p{n}' for n in range(len(stored))], 'w'
+        )
+        return f'SELECT {commas(as_columns([*key, *finals]))} FROM ({merged}) t({names}) GROUP BY {commas(key) or "()"}'
 
     counts_values = any('DISTINCT' in one for one in finals)
     rule = 'keeps a count for each value' if counts_values else 'keeps partial results'

@@ -1,14 +1,14 @@
 """Keeps the result of an SQL query current as its tables change. Other modules import only from here.
 
-    plan = compile_query('SELECT city, count(*) AS n FROM visits GROUP BY 1', {
-        'visits': Table({'city': 'string'}, followed=True),
-    })
-    view = View(plan)
-    view.absorb('visits', b'{"city": "Oslo"}\\n', JSON_LINES)
-    view.flush()
-    for lines in view.results('upserts'):
-        print(lines.kind, lines.data)  # put b'{"city":"Oslo","n":1}\\n'
-    entry = view.checkpoint()  # View(plan).restore(entry) continues from here
+plan = compile_query('SELECT city, count(*) AS n FROM visits GROUP BY 1', {
+    'visits': Table({'city': 'string'}, followed=True),
+})
+view = View(plan)
+view.absorb('visits', b'{"city": "Oslo"}\\n', JSON_LINES)
+view.flush()
+for lines in view.results('upserts'):
+    print(lines.kind, lines.data)  # put b'{"city":"Oslo","n":1}\\n'
+entry = view.checkpoint()  # View(plan).restore(entry) continues from here
 """
 
 from .compiler import compile_query, find_tables

@@ -39,7 +39,9 @@ class Batch:
         else:
             self._reject_problems()
         self._table, self._number = ('changes', 'n') if isinstance(input_format, Changes) else ('staged', 'rowid')
-        self.rows = 'changes' if isinstance(input_format, Changes) else '(SELECT rowid AS n, *, true AS is_put FROM staged)'
+        self.rows = (
+            'changes' if isinstance(input_format, Changes) else '(SELECT rowid AS n, *, true AS is_put FROM staged)'
+        )
 
     def _repaired(self) -> bytes:
         assert not isinstance(self._format, Parquet)
@@ -53,26 +55,30 @@ class Batch:
 
     def _misfit(self, name: str, raw: str, value: str) -> str:
         """A WHEN clause for the problem of a value that does not fit."""
-        message = f"{literal(f'column {name}: ')} || to_json(left({raw}::VARCHAR, 80)) || "
-        return f"WHEN {value} IS NULL AND {raw} IS NOT NULL THEN {message}{literal(f' does not fit the type {self._spec.columns[name]}')}"
+        message = f'{literal(f"column {name}: ")} || to_json(left({raw}::VARCHAR, 80)) || '
+        return f'WHEN {value} IS NULL AND {raw} IS NOT NULL THEN {message}{literal(f" does not fit the type {self._spec.columns[name]}")}'
 
     def _stage(self, data: bytes) -> int:
         spec, names = self._spec, list(self._types)
         raw = self._format.read(self._database, data, self._types)
         raws = [f'{one} AS r{n}' for n, one in enumerate(raw.values)]
-        values = [f"{f'r{n}' if n in raw.typed else self._typed(name, f'r{n}')} AS c{n}" for n, name in enumerate(names)]
+        values = [
+            f'{f"r{n}" if n in raw.typed else self._typed(name, f"r{n}")} AS c{n}' for n, name in enumerate(names)
+        ]
         problems = [self._misfit(name, f'r{n}', f'c{n}') for n, name in enumerate(names) if self._can_misfit(raw, n)]
         for n in spec.key if spec.changing else ():
-            problems.append(f"WHEN c{n} IS NULL THEN {literal(f'the key column {names[n]} has no value')}")
+            problems.append(f'WHEN c{n} IS NULL THEN {literal(f"the key column {names[n]} has no value")}')
         if spec.time is not None:
-            missing = f"{literal(f'the event time {names[spec.time]} has no finite value')}"
+            missing = f'{literal(f"the event time {names[spec.time]} has no finite value")}'
             problems.append(f'WHEN NOT coalesce(isfinite(c{spec.time}), false) THEN {missing}')
         kept = columns(len(names))
         if isinstance(self._format, Changes):
             self._add_change_fields(raws, values, problems, kept)
-        problem = f"CASE {' '.join(problems)} END" if problems else 'NULL::VARCHAR'
-        rows = f"SELECT {commas('*', values)} FROM (SELECT {commas(raws, 'true')} FROM {raw.table})"
-        return self._database.run(f"CREATE OR REPLACE TEMP TABLE staged AS SELECT {commas(kept, f'{problem} AS problem')} FROM ({rows})")
+        problem = f'CASE {" ".join(problems)} END' if problems else 'NULL::VARCHAR'
+        rows = f'SELECT {commas("*", values)} FROM (SELECT {commas(raws, "true")} FROM {raw.table})'
+        return self._database.run(
+            f'CREATE OR REPLACE TEMP TABLE staged AS SELECT {commas(kept, f"{problem} AS problem")} FROM ({rows})'
+        )
 
     def _can_misfit(self, raw: Raw, index: int) -> bool:
         return index not in raw.typed and to_duck(list(self._types.values())[index]) != 'VARCHAR'
@@ -81,12 +87,19 @@ class Batch:
         """Adds the operation, the old key `k0, k1, ...`, and the positions of the unchanged columns."""
         assert isinstance(self._format, Changes)
         names, key = list(self._types), self._spec.key
-        positions = f"list_transform(raw.unchanged, lambda one: list_position([{commas(map(literal, names))}], one) - 1)"
-        raws += ['lower(raw.op) AS op', f'coalesce(list_filter({positions}, lambda one: one IS NOT NULL), []) AS unchanged']
+        positions = (
+            f'list_transform(raw.unchanged, lambda one: list_position([{commas(map(literal, names))}], one) - 1)'
+        )
+        raws += [
+            'lower(raw.op) AS op',
+            f'coalesce(list_filter({positions}, lambda one: one IS NOT NULL), []) AS unchanged',
+        ]
         first = [f'WHEN op IN {_TRUNCATIONS} THEN NULL']
         for n in key:
-            raws.append(f"""{self._format.value(f'raw."before".{identifier(names[n])}', self._types[names[n]])} AS old{n}""")
-            values.append(f"{self._typed(names[n], f'old{n}')} AS k{n}")
+            raws.append(
+                f"""{self._format.value(f'raw."before".{identifier(names[n])}', self._types[names[n]])} AS old{n}"""
+            )
+            values.append(f'{self._typed(names[n], f"old{n}")} AS k{n}')
             first.append(self._misfit(names[n], f'old{n}', f'k{n}'))
         lacks_key = ' OR '.join(f'coalesce(k{n}, c{n}) IS NULL' for n in key)
         first.append(f"WHEN op IN {_DELETES} THEN CASE WHEN {lacks_key} THEN 'the delete has no key' END")
@@ -105,7 +118,7 @@ class Batch:
         old_key = commas(f'k{n}' for n in key)
         deleted = commas(f'k{n}' if n in key else 'NULL' for n in range(len(self._types)))
         database.run(
-            f"CREATE OR REPLACE TEMP TABLE changes AS SELECT rowid AS n, {commas(columns(len(self._types)))}, "
+            f'CREATE OR REPLACE TEMP TABLE changes AS SELECT rowid AS n, {commas(columns(len(self._types)))}, '
             f'true AS is_put, unchanged, {old_key} {rows} AND NOT {is_delete} UNION ALL '
             f'SELECT rowid, {deleted}, false, [], {old_key} {rows} AND ({is_delete} OR {is_moved})'
         )
@@ -123,7 +136,7 @@ class Batch:
     def reject(self, problems: dict[int, str]) -> None:
         if problems:
             self._problems.update(problems)
-            self.remove(f"SELECT unnest([{commas(map(str, problems))}])")
+            self.remove(f'SELECT unnest([{commas(map(str, problems))}])')
 
     @property
     def total(self) -> int:

@@ -95,7 +95,7 @@ class Builder:
             return relation.labels[index]
         name = str(expression.get('function_name', ''))
         operands = commas(relation.labels[n] for n in columns_in(expression) if n < relation.width)
-        return f"{name if name.isidentifier() else 'expression'}({operands})"
+        return f'{name if name.isidentifier() else "expression"}({operands})'
 
     def filter(self, relation: Relation, condition: Tree | None) -> Relation:
         if condition is None:
@@ -107,7 +107,9 @@ class Builder:
     def project(self, relation: Relation, expressions: Sequence[Tree]) -> Relation:
         step = Step(tuple(map(self.syntax.text, expressions)))
         projected = relation.then(step, [self.label(relation, one) for one in expressions])
-        floors = {n: floor for n, one in enumerate(expressions) if (floor := floor_of(self.syntax, one, relation.floors))}
+        floors = {
+            n: floor for n, one in enumerate(expressions) if (floor := floor_of(self.syntax, one, relation.floors))
+        }
         unnests = any(function_name(one) in ('unnest', 'unlist') for one in walk(list(expressions)))
         return replace(projected, floors=floors, keys=() if unnests else projected.keys)
 
@@ -135,7 +137,7 @@ class Builder:
         return store
 
     def insert(self, store: Store, term: Term, names: Sequence[str], key: Sequence[str]) -> None:
-        query = f"SELECT {commas(f'{hashed(key)} AS h', names, 'w')} FROM ({term.query})"
+        query = f'SELECT {commas(f"{hashed(key)} AS h", names, "w")} FROM ({term.query})'
         self.types_of(query)  # A statement that does not bind must fail now, not in the job.
         if term.causes:
             self.statements.append(Statement(store.name, query, sorted(term.causes)))
@@ -149,7 +151,7 @@ class Builder:
         """Lets `absorb` find the rows of a batch that fail one of the steps."""
         while steps and not steps[-1].can_fail:
             steps.pop()
-        batch = f"SELECT {commas(columns(len(source.columns)))}, n AS w FROM {parameter(f'batch{term.table}')}"
+        batch = f'SELECT {commas(columns(len(source.columns)))}, n AS w FROM {parameter(f"batch{term.table}")}'
         batch += ' WHERE is_put' * source.changing
         if steps and source.changing:
             rows = batch
@@ -221,7 +223,7 @@ class Builder:
         names = columns(width)
         output = self.store(Relation((fresh,), ('',) * width, False), key)
         self.statements.pop()
-        retracted = f"SELECT {commas(names, '-w AS w')} FROM ({stale(output)})"
+        retracted = f'SELECT {commas(names, "-w AS w")} FROM ({stale(output)})'
         self.insert(output, replace(fresh, query=consolidated(union_all([fresh.query, retracted]), names)), names, key)
         return output
 
@@ -230,7 +232,7 @@ class Builder:
         floors = {n: relation.floors[n] for n in operator.key if n in relation.floors}
 
         def closed(when: str) -> str:
-            return f"({' OR '.join(floor.exceeds(f'c{n}', when) for n, floor in floors.items())})"
+            return f'({" OR ".join(floor.exceeds(f"c{n}", when) for n, floor in floors.items())})'
 
         store = self.store(relation, merge=operator.merge, dead=closed(BEFORE))
         rows = store.merge(f'{store.all} WHERE {closed(NOW)} AND NOT {closed(BEFORE)}')

@@ -77,15 +77,21 @@ class _Compiler:
             try:
                 late = duration(reference.late or '0s') / 1e6
             except ValueError as error:
-                raise self.query.error(f"timed(): {str(error).removesuffix(', or a timedelta')}", place) from None
+                raise self.query.error(f'timed(): {str(error).removesuffix(", or a timedelta")}', place) from None
             spelled = [one for one in table.columns if one.lower() == reference.time.lower()]
-            table = replace(table, time=reference.time if reference.time in table.columns or not spelled else spelled[0], late=late)
+            table = replace(
+                table, time=reference.time if reference.time in table.columns or not spelled else spelled[0], late=late
+            )
         for column in (*table.key, *filter(None, [table.time])):
             if column not in table.columns:
-                raise self.query.error(f'{name} has no column {column}. Its columns are: {commas(table.columns)}.', place)
+                raise self.query.error(
+                    f'{name} has no column {column}. Its columns are: {commas(table.columns)}.', place
+                )
         if table.time is not None and table.columns[table.time] not in TIME_TYPES:
             kind = table.columns[table.time]
-            raise self.query.error(f'the event time {table.time} of {name} has the type {kind}. Declare it as a timestamp.', place)
+            raise self.query.error(
+                f'the event time {table.time} of {name} has the type {kind}. Declare it as a timestamp.', place
+            )
         return table
 
     def _binding_error(self, error: DuckError) -> SqlError:
@@ -149,7 +155,9 @@ class _Compiler:
             time = None if table.time is None else kept.index(table.time)
             late = None if table.late is None else round(table.late * 1e6)
             inferred = [one for one in kept if one in table.inferred]
-            inputs.append(Input(name, {one: table.columns[one] for one in kept}, inferred, key, table.changing, time, late))
+            inputs.append(
+                Input(name, {one: table.columns[one] for one in kept}, inferred, key, table.changing, time, late)
+            )
             positions.append([names.index(one) for one in kept])
         builder = Builder(self.database, self.syntax, inputs)
         return builder, [(source(builder, n, is_static), positions[n]) for n, is_static in enumerate(static)]
@@ -172,23 +180,28 @@ class _Compiler:
         builder, sources = self._sources([set(range(len(table.columns))) for table in tables], static)
         names = columns(len(self.described))
         # Without its collation, a value that changes only in case is still a change.
-        selected = [f'{one} COLLATE "binary" AS {one}' if kind == 'VARCHAR' else one for one, (_, kind) in zip(names, self.described)]
+        selected = [
+            f'{one} COLLATE "binary" AS {one}' if kind == 'VARCHAR' else one
+            for one, (_, kind) in zip(names, self.described)
+        ]
 
         def body(*inputs: str) -> str:
             ctes = commas(
                 f'{input_name(n)}({commas(_column_names(table))}) AS (SELECT {commas(columns(len(table.columns)))} FROM ({rows}))'
                 for n, (table, rows) in enumerate(zip(tables, inputs))
             )
-            return f"{'WITH ' if ctes else ''}{ctes} SELECT {commas(selected)} FROM ({self.text}) AS q({commas(names)})"
+            return f'{"WITH " if ctes else ""}{ctes} SELECT {commas(selected)} FROM ({self.text}) AS q({commas(names)})'
 
         relation = builder.recompute(Recomputation('whole query', body, names), *(one for one, _ in sources))
-        warning = f'the whole query is recomputed after each change, which is slow on large input: no rule covers {reason}'
+        warning = (
+            f'the whole query is recomputed after each change, which is slow on large input: no rule covers {reason}'
+        )
         return self._plan(builder, Sorted(relation), static, [warning] * self.is_followed, is_whole=True)
 
     def _plan(self, builder: Builder, rows: Sorted, static: list[bool], warnings: list[str], is_whole: bool) -> Plan:
         names = distinct_names(name for name, _ in self.described)
         result = with_types(builder, rows.relation, [kind for _, kind in self.described])
-        builder.store(result, dead=f"step <= {parameter('released')}", name=RESULT)
+        builder.store(result, dead=f'step <= {parameter("released")}', name=RESULT)
         builder.stores[-1].merge = None  # Merging would mix released rows with others.
         keys = [key for key in result.keys if all(n < len(names) for n in key)]
         if not builder.operators:

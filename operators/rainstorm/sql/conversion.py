@@ -63,12 +63,12 @@ def _is_exact(raw: str, value: str, data_type: DataType, is_inferred: bool) -> s
     if kind == 'date':
         return f"CASE WHEN length({raw}) <= 10 THEN true ELSE NOT regexp_matches({raw}, '\\d[T ].*[1-9]') END"
     if kind.startswith('time'):
-        lost = [f"\\.\\d{{{9 if kind.endswith('_ns') else 6}}}\\d*[1-9]"]
+        lost = [f'\\.\\d{{{9 if kind.endswith("_ns") else 6}}}\\d*[1-9]']
         if 'tz' not in kind:
             lost.append(r':\d\d(\.\d*)? ?([+-][0:]*[1-9]|[A-Za-z]+/)')
         if not kind.startswith('timestamp'):
-            return f"NOT regexp_matches({raw}, {literal('|'.join([*lost, '^[0-9]+-']))})"
-        return f"CASE WHEN length({raw}) < 19 THEN true ELSE NOT regexp_matches({raw}, {literal('|'.join(lost))}) END"
+            return f'NOT regexp_matches({raw}, {literal("|".join([*lost, "^[0-9]+-"]))})'
+        return f'CASE WHEN length({raw}) < 19 THEN true ELSE NOT regexp_matches({raw}, {literal("|".join(lost))}) END'
     return None
 
 
@@ -119,13 +119,18 @@ def _nested(raw: str, data_type: DataType, is_inferred: bool, depth: int) -> str
     def member(json: str, member_type: DataType) -> tuple[str, str]:
         """A member's value, and whether it fits."""
         text = f"({json}->>'$')"
-        value = converted(f'CASE WHEN {text} IS NOT NULL THEN {json} END' if is_nested(member_type) else text, member_type, is_inferred, depth + 1)
+        value = converted(
+            f'CASE WHEN {text} IS NOT NULL THEN {json} END' if is_nested(member_type) else text,
+            member_type,
+            is_inferred,
+            depth + 1,
+        )
         return value, f'({text} IS NULL OR ({value}) IS NOT NULL)'
 
     if kind == 'struct':
         pointers = {name: literal('/' + name.replace('~', '~0').replace('/', '~1')) for name in data_type[1]}
         fields = {name: member(f'json_extract({raw}, {pointers[name]})', one) for name, one in data_type[1].items()}
-        value = f"struct_pack({commas(f'{identifier(name)} := {one}' for name, (one, _) in fields.items())})"
+        value = f'struct_pack({commas(f"{identifier(name)} := {one}" for name, (one, _) in fields.items())})'
         fits = ' AND '.join(one for _, one in fields.values())
     else:
         element, element_fits = member(item, data_type[-1])

@@ -107,7 +107,9 @@ class Database:
         try:
             if library.duckdb_query(self._connection, sql.encode(), byref(result)):
                 raise DuckError(library.duckdb_result_error(byref(result)).decode(errors='replace'))
-            kinds = [library.duckdb_column_type(byref(result), n) for n in range(library.duckdb_column_count(byref(result)))]
+            kinds = [
+                library.duckdb_column_type(byref(result), n) for n in range(library.duckdb_column_count(byref(result)))
+            ]
             rows: list[tuple[Any, ...]] = []
             while chunk := c_void_p(library.duckdb_fetch_chunk(result)):
                 try:

@@ -49,6 +49,6 @@ def at_place(message: str, sql: str, offset: int | None) -> SqlError:
     before = data[:offset].decode(errors='ignore').split('\n')
     line = sql.split('\n')[len(before) - 1].replace('\t', ' ')
     start = max(0, len(before[-1]) - 60)
-    label = f"LINE {len(before)}: {'...' if start else ''}"
+    label = f'LINE {len(before)}: {"..." if start else ""}'
     shown = line[start : start + 100] + ('...' if len(line) > start + 100 else '')
-    return SqlError(f"{message}\n\n{label}{shown}\n{' ' * (len(label) + len(before[-1]) - start)}^")
+    return SqlError(f'{message}\n\n{label}{shown}\n{" " * (len(label) + len(before[-1]) - start)}^')

@@ -35,8 +35,8 @@ class Floor:
         conditions = []
         for table, bound in self.bounds:
             limit = bound.replace(WATERMARK, parameter(f'{when}.watermark{table}'))
-            conditions.append(f"({parameter(f'{when}.ended{table}')} OR coalesce({value} < {limit}, false))")
-        return f"({' AND '.join(conditions)})"
+            conditions.append(f'({parameter(f"{when}.ended{table}")} OR coalesce({value} < {limit}, false))')
+        return f'({" AND ".join(conditions)})'
 
     def mapped(self, rising: str) -> Floor:
         """The floor of an expression of one column that never falls when the column rises."""
@@ -79,7 +79,9 @@ def _rising_step(syntax: Syntax, expression: Tree) -> tuple[Tree, str] | None:
             return (operand, f'(c0 // {size} * {size})') if is_whole else None
     if len(variable) != 1 or not _is_rising(syntax, name, given, variable[0]):
         return None
-    shown = [{**one, 'expression': column(0)} if n in variable else one for n, one in enumerate(expression['arguments'])]
+    shown = [
+        {**one, 'expression': column(0)} if n in variable else one for n, one in enumerate(expression['arguments'])
+    ]
     return given[variable[0]], syntax.text({**expression, 'arguments': shown})
 
 

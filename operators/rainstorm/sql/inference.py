@@ -72,7 +72,9 @@ def infer_columns(data: bytes, format: Format) -> dict[str, str]:
         strings = {name: kind for name, kind in types.items() if kind == ('string',)}
         if rows and strings:
             raw = format.read(database, b'\n'.join(rows) + b'\n', strings)
-            database.run(f"CREATE TABLE sample AS SELECT {commas(f'{one} AS c{n}' for n, one in enumerate(raw.values))} FROM {raw.table}")
+            database.run(
+                f'CREATE TABLE sample AS SELECT {commas(f"{one} AS c{n}" for n, one in enumerate(raw.values))} FROM {raw.table}'
+            )
             types.update({name: _text_type(database, f'c{n}', patterns) for n, name in enumerate(strings)})
         return {name: format_type(kind) for name, kind in types.items()}
 
@@ -84,7 +86,7 @@ def _text_type(database: Database, column: str, patterns: dict[str, str]) -> Dat
     values = f"FROM sample WHERE {column} <> ''"
     matches = commas(holds(f'regexp_full_match({column}, {literal(one)})') for one in patterns.values())
     for kind, is_match in zip(patterns, database.rows(f'SELECT {matches} {values}')[0]):
-        if is_match and database.value(f"SELECT {holds(f'({converted(column, (kind,), True)}) IS NOT NULL')} {values}"):
+        if is_match and database.value(f'SELECT {holds(f"({converted(column, (kind,), True)}) IS NOT NULL")} {values}'):
             return (kind,)
     return ('string',)
 

@@ -52,7 +52,9 @@ class Csv:
             f'delim = {literal(self.delimiter)}, quote = {literal(self.quote)}, escape = {literal(self.quote)}, '
             f'strict_mode = true, max_line_size = {size}, buffer_size = {size}, parallel = false)'
         )
-        return Raw(table, [f'f{self.columns.index(name)}' if name in self.columns else 'NULL::VARCHAR' for name in wanted])
+        return Raw(
+            table, [f'f{self.columns.index(name)}' if name in self.columns else 'NULL::VARCHAR' for name in wanted]
+        )
 
     def repair(self, data: bytes) -> Iterator[Repaired]:
         csv.field_size_limit(max(csv.field_size_limit(), len(data)))
@@ -82,7 +84,9 @@ class JsonLines:
             data = b'[]'  # DuckDB would read a row of nulls. This makes it fail, so that `repair` is asked.
         return Raw(*self._read(database, data, wanted, _fields(wanted), ''))
 
-    def _read(self, database: Database, data: bytes, wanted: Columns, fields: Mapping[str, str], prefix: str) -> tuple[str, list[str]]:
+    def _read(
+        self, database: Database, data: bytes, wanted: Columns, fields: Mapping[str, str], prefix: str
+    ) -> tuple[str, list[str]]:
         database.file.write(_with_exact_decimals(data, wanted))
         listed = commas(f'{literal(name)}: {literal(kind)}' for name, kind in (fields or {'_': 'JSON'}).items())
         table = (
@@ -94,7 +98,11 @@ class JsonLines:
     def value(self, field: str, data_type: DataType) -> str:
         if is_nested(data_type):
             is_text = f"json_type({field}) = 'VARCHAR'"
-            return f"CASE WHEN {is_text} THEN nullif({field}->>'$', '') ELSE {field}::VARCHAR END" if self.is_empty_null else field
+            return (
+                f"CASE WHEN {is_text} THEN nullif({field}->>'$', '') ELSE {field}::VARCHAR END"
+                if self.is_empty_null
+                else field
+            )
         return f"nullif({field}, '')" if self.is_empty_null or data_type[0] not in ('string', 'binary') else field
 
     def repair(self, data: bytes) -> Iterator[Repaired]:
@@ -119,7 +127,7 @@ class Changes(JsonLines):
     """JSON Lines with the fields `op`, `before`, `after` and `unchanged`."""
 
     def read(self, database: Database, data: bytes, wanted: Columns) -> Raw:
-        row = f"STRUCT({commas(f'{identifier(name)} {kind}' for name, kind in _fields(wanted).items())})"
+        row = f'STRUCT({commas(f"{identifier(name)} {kind}" for name, kind in _fields(wanted).items())})'
         fields = {'op': 'VARCHAR', 'before': row, 'after': row, 'unchanged': 'VARCHAR[]'}
         return Raw(*self._read(database, data, wanted, fields, '"after".'))
 
@@ -127,7 +135,7 @@ class Changes(JsonLines):
         super()._check_shape(value)
         for name, kind in (('before', dict), ('after', dict), ('unchanged', list)):
             if not isinstance(value.get(name), (kind, type(None))):
-                raise ValueError(f"its field {name} is not {'a list' if kind is list else 'an object'}")
+                raise ValueError(f'its field {name} is not {"a list" if kind is list else "an object"}')
 
 
 class Parquet:

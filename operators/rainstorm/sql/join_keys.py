@@ -28,7 +28,8 @@ def cross_comparisons(condition: Tree | None, left_width: int) -> list[Compariso
     return [
         Comparison(left, operator, substituted(right, lambda n: column(n - left_width)))
         for left, operator, right in comparisons(condition)
-        if {n < left_width for n in columns_in(left)} == {True} and {n < left_width for n in columns_in(right)} == {False}
+        if {n < left_width for n in columns_in(left)} == {True}
+        and {n < left_width for n in columns_in(right)} == {False}
     ]
 
 

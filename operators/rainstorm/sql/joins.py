@@ -41,13 +41,15 @@ class Join:
 
     def swapped(self, kind: str) -> Join:
         total = self.left.width + self.right.width
-        return Join(self.right, self.left, kind, substituted(self.condition, lambda n: column((n + self.right.width) % total)))
+        return Join(
+            self.right, self.left, kind, substituted(self.condition, lambda n: column((n + self.right.width) % total))
+        )
 
 
 def join(builder: Builder, spec: Join) -> Relation:
     left, right = spec.left, spec.right
     if spec.kind not in _KINDS or (spec.is_asof and spec.kind in ('RIGHT', 'FULL')):
-        raise UnreadablePlan(f"{'an as-of' if spec.is_asof else 'a'} {spec.kind.lower()} join")
+        raise UnreadablePlan(f'{"an as-of" if spec.is_asof else "a"} {spec.kind.lower()} join')
     is_lookup_on_left = (left.is_constant, left.is_static) > (right.is_constant, right.is_static)
     if spec.kind == 'RIGHT' or (spec.is_inner and is_lookup_on_left):
         output = join(builder, spec.swapped('LEFT' if spec.kind == 'RIGHT' else 'INNER'))
@@ -89,7 +91,7 @@ class _Expiry:
     floors: dict[int, Floor]
 
     def condition(self, when: str) -> str:
-        return f"({' OR '.join(f'{value} IS NULL OR {floor.exceeds(value, when)}' for value, floor in self.limits)})"
+        return f'({" OR ".join(f"{value} IS NULL OR {floor.exceeds(value, when)}" for value, floor in self.limits)})'
 
     @property
     def dead(self) -> str | None:
@@ -101,7 +103,9 @@ class _JoinRule:
         self.builder, self.spec = builder, spec
         self.comparisons = cross_comparisons(spec.condition, spec.left.width)
         # For IN, a null on the right changes the mark of every left row.
-        self.equalities = [one for one in self.comparisons if one.operator == 'is' or (one.operator == '=' and spec.kind != 'MARK')]
+        self.equalities = [
+            one for one in self.comparisons if one.operator == 'is' or (one.operator == '=' and spec.kind != 'MARK')
+        ]
         self.left_key = [builder.syntax.text(one.left) for one in self.equalities]
         self.right_key = [builder.syntax.text(one.right) for one in self.equalities]
         if builder.expression_types(spec.left, self.left_key) != builder.expression_types(spec.right, self.right_key):
@@ -115,14 +119,14 @@ class _JoinRule:
     def _describe(self, rule: str, state: str) -> None:
         name = {'MARK': 'subquery', 'SINGLE': 'subquery'}.get(self.spec.kind, self.spec.kind.lower())
         key = [self.builder.label(self.spec.left, one.left) for one in self.equalities]
-        self.builder.describe(f"{'as-of ' * self.spec.is_asof}{name} join", rule, key, state)
+        self.builder.describe(f'{"as-of " * self.spec.is_asof}{name} join', rule, key, state)
 
     def _clause(self, right_rows: str) -> str:
         """`JOIN right ON condition`, for right rows of the weight 1."""
         kind = self.spec.kind
         if self.spec.is_asof:
             right_rows = self._without_ties(right_rows)
-        word = f'JOIN BY (TYPE {kind})' if kind in ('MARK', 'SINGLE') else f"{'ASOF ' * self.spec.is_asof}{kind} JOIN"
+        word = f'JOIN BY (TYPE {kind})' if kind in ('MARK', 'SINGLE') else f'{"ASOF " * self.spec.is_asof}{kind} JOIN'
         return f' {word} ({right_rows}) AS r({self.right_names}) ON {self.on}'
 
     def _without_ties(self, rows: str) -> str:
@@ -142,14 +146,16 @@ class _JoinRule:
         left, right = f'AS l({self.left_names})', f'AS r({self.right_names})'
         first, second = (left, right) if is_left_large else (right, left)
         on = f'left_h = right_h AND {self.on}' if self.equalities else self.on
-        return f"SELECT {commas(self.outputs, 'w * right_w AS w')} FROM ({large}) {first} JOIN ({small}) {second} ON {on}"
+        return (
+            f'SELECT {commas(self.outputs, "w * right_w AS w")} FROM ({large}) {first} JOIN ({small}) {second} ON {on}'
+        )
 
     def _relation(self, query: str, causes: list[str], append_only: bool, floors: Mapping[int, Floor]) -> Relation:
         return Relation((Term(query, frozenset(causes), is_costly=True),), self.spec.labels, append_only, floors=floors)
 
     def with_constant(self) -> Relation:
         right = self.spec.right
-        rows = union_all(f"SELECT {commas('0', right.columns, 'w')} FROM ({term.query})" for term in right.terms)
+        rows = union_all(f'SELECT {commas("0", right.columns, "w")} FROM ({term.query})' for term in right.terms)
         self._describe('joins each change with constant rows', 'none')
         return self.spec.left.then(Step(tuple(self.outputs), joined=self._clause(rows)), self.spec.labels)
 
@@ -182,7 +188,9 @@ class _JoinRule:
         query = union_all([self._probe(right.old, left.new, False), self._probe(left.all, right.new, True)])
         append_only = spec.left.append_only and spec.right.append_only
         floors = {**ours.floors, **{spec.left.width + n: floor for n, floor in theirs.floors.items()}}
-        return self._relation(query if append_only else consolidated(query, self.outputs), [left.name, right.name], append_only, floors)
+        return self._relation(
+            query if append_only else consolidated(query, self.outputs), [left.name, right.name], append_only, floors
+        )
 
     def when_closed(self) -> Relation | None:
         """Joins each left row once, when no later right row can match it."""
@@ -192,11 +200,15 @@ class _JoinRule:
         if not ours.limits or not spec.left.floors or has_null_marks:
             return None
         theirs = self._expiry(spec.right, ours.floors, [one.mirrored() for one in self.comparisons])
-        self._describe('emits each left row once, when the watermark has passed it', 'bounded' if theirs.limits else 'unbounded')
+        self._describe(
+            'emits each left row once, when the watermark has passed it', 'bounded' if theirs.limits else 'unbounded'
+        )
         left = self.builder.store(spec.left, self.left_key, dead=ours.dead)
         right = self.builder.store(spec.right, self.right_key, dead=theirs.dead)
         closing = f'{left.all} WHERE {ours.condition(NOW)} AND (step > {FLUSHED} OR NOT {ours.condition(BEFORE)})'
-        return self._relation(self._joined(closing, with_keys_of(right.all, closing)), [TIME, left.name], True, ours.floors)
+        return self._relation(
+            self._joined(closing, with_keys_of(right.all, closing)), [TIME, left.name], True, ours.floors
+        )
 
     def redoing(self) -> Relation:
         """Each left row has results of its own: join the new ones, and redo all whose key changed on the right."""

@@ -58,12 +58,17 @@ class PlanReader:
         outer = dict(self._tables)
         for cte in node['cte_map']['map']:
             rows = self.query(cte['value']['query_node'])
-            self._tables[cte['key']] = replace(rows, relation=self._builder.shared(rows.relation)), list(range(rows.width))
+            self._tables[cte['key']] = (
+                replace(rows, relation=self._builder.shared(rows.relation)),
+                list(range(rows.width)),
+            )
         modifiers = {one['type']: one for one in node['modifiers']}
         if node['type'] == 'SET_OPERATION_NODE' and not modifiers and node['setop_type'] != 'UNION_BY_NAME':
             inputs = [self.query(one).unsorted() for one in node['children']]
             rows = Sorted(rules.set_operation(self._builder, node['setop_type'], node['setop_all'], inputs))
-        elif node['type'] == 'SELECT_NODE' and modifiers.keys() <= _MODIFIERS and not (node['sample'] or node['qualify']):
+        elif (
+            node['type'] == 'SELECT_NODE' and modifiers.keys() <= _MODIFIERS and not (node['sample'] or node['qualify'])
+        ):
             rows = self._select(node, modifiers, None if modifiers else wanted)
         else:
             raise UnreadablePlan('a recursive CTE' if node['type'] == 'RECURSIVE_CTE_NODE' else 'this kind of query')
@@ -76,7 +81,9 @@ class PlanReader:
         targets = modifiers.get('DISTINCT_MODIFIER', {}).get('distinct_on_targets', [])
         aliases = {(one['alias'],): one for one in node['select_list']}
         extra = [aliases.get(_name(one), one) for one in [*(order['expression'] for order in orders), *targets]]
-        outputs, having, groups = _resolved([node['select_list'] + extra, node['having'], node['group_expressions']], scope)
+        outputs, having, groups = _resolved(
+            [node['select_list'] + extra, node['having'], node['group_expressions']], scope
+        )
         relation = self._builder.filter(source.relation, _resolved(node['where_clause'], scope))
         directions, shown = tuple(map(_direction, orders)), len(node['select_list'])
         if source.directions and any(map(_depends_on_order, walk(outputs))):
@@ -180,7 +187,7 @@ class PlanReader:
     def _join(self, table: Tree, used: set[tuple[str, ...]]) -> tuple[Relation, Scope]:
         kind, other = table['join_type'], table['right']
         if table['ref_type'] not in ('REGULAR', 'CROSS', 'ASOF') or table['using_columns']:
-            raise UnreadablePlan(f"a {table['ref_type'].lower()} join")
+            raise UnreadablePlan(f'a {table["ref_type"].lower()} join')
         left_rows, ours = self._from(table['left'], used)
         left = left_rows.unsorted()
         if other['type'] == 'TABLE_FUNCTION' and _references(other) and table['ref_type'] == 'CROSS':
@@ -191,7 +198,9 @@ class PlanReader:
             return replace(left.then(step, [*left.labels, *(['item'] * len(theirs))]), keys=()), ours + theirs
         right_rows, theirs = self._from(other, used)
         condition = _resolved(table['condition'], ours + theirs)
-        spec = Join(left, right_rows.unsorted(), 'FULL' if kind == 'OUTER' else kind, condition, table['ref_type'] == 'ASOF')
+        spec = Join(
+            left, right_rows.unsorted(), 'FULL' if kind == 'OUTER' else kind, condition, table['ref_type'] == 'ASOF'
+        )
         added: dict[str, Scope] = {'SEMI': [], 'ANTI': [], 'MARK': [(MARKER,)]}
         return join(self._builder, spec), ours + added.get(kind, theirs)
 
@@ -227,7 +236,7 @@ def _resolved(tree: Any, scope: Scope) -> Any:
 
 
 def _direction(order: Tree) -> str:
-    return f"{'DESC' if order['type'] == 'DESCENDING' else 'ASC'} NULLS {'FIRST' if 'FIRST' in order['null_order'] else 'LAST'}"
+    return f'{"DESC" if order["type"] == "DESCENDING" else "ASC"} NULLS {"FIRST" if "FIRST" in order["null_order"] else "LAST"}'
 
 
 def _is_aggregate(node: Tree) -> bool:

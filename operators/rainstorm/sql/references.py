@@ -83,13 +83,13 @@ class Query:
 
     def _query(self, node: Tree, ctes: frozenset[str]) -> Tree:
         if node['type'] not in _QUERY_NODES:
-            raise SqlError(f"the SQL must be a query; {node['type'].partition('_')[0]} cannot run as a job.")
+            raise SqlError(f'the SQL must be a query; {node["type"].partition("_")[0]} cannot run as a job.')
         definitions = []
         for cte in node['cte_map']['map']:
             definitions.append(self._rewritten(cte, ctes))
             ctes |= {cte['key'].lower()}
         if node['type'] == 'RECURSIVE_CTE_NODE':
-            ctes |= {node['cte_name'].lower(), f"recurring.{node['cte_name'].lower()}"}
+            ctes |= {node['cte_name'].lower(), f'recurring.{node["cte_name"].lower()}'}
         names = sorted(node.keys() - {'cte_map'}, key=lambda name: (name != 'from_table', name))
         return {**{name: self._rewritten(node[name], ctes) for name in names}, 'cte_map': {'map': definitions}}
 
@@ -115,7 +115,7 @@ class Query:
     def _late(self, node: Tree) -> str:
         is_interval = function_name(node).startswith('to_') or node['class'] == 'CAST'
         if is_interval and not columns_in(node):
-            return f"{self._syntax.evaluate(f'epoch(({self._syntax.text(node)})::INTERVAL)')}s"
+            return f'{self._syntax.evaluate(f"epoch(({self._syntax.text(node)})::INTERVAL)")}s'
         return self._word(node)
 
     def _input(self, table: Tree, reference: Reference) -> Tree:

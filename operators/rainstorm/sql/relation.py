@@ -23,7 +23,7 @@ class Step:
 
     def applied_to(self, rows: str) -> str:
         where = f' WHERE {self.condition}' if self.condition else ''
-        return f"SELECT {commas(as_columns(self.expressions), 'w')} FROM ({rows}){self.joined}{where}"
+        return f'SELECT {commas(as_columns(self.expressions), "w")} FROM ({rows}){self.joined}{where}'
 
     @property
     def can_fail(self) -> bool:

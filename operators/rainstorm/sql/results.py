@@ -70,13 +70,15 @@ def _joined(items: str, item: str, text: str) -> str:
 def _object(fields: Sequence[tuple[str, str, DuckType]], depth: int = 0) -> str:
     parts = []
     for n, (name, value, duck) in enumerate(fields):
-        parts += [literal(f"{',' * (n > 0)}{json.dumps(name, ensure_ascii=False)}:"), _or_null(value, duck, depth)]
-    return f"concat({commas([literal('{'), *parts, literal('}')])})"
+        parts += [literal(f'{"," * (n > 0)}{json.dumps(name, ensure_ascii=False)}:'), _or_null(value, duck, depth)]
+    return f'concat({commas([literal("{"), *parts, literal("}")])})'
 
 
 def lines_query(plan: Plan, form: str, rows: str) -> str:
     """A query for the column `line`. In the form 'upserts', a minus sign precedes the key of a deleted row."""
-    fields = [(name, f'c{n}', parse_duck(kind)) for n, (name, kind) in enumerate(zip(plan.columns, plan.stores[-1].types))]
+    fields = [
+        (name, f'c{n}', parse_duck(kind)) for n, (name, kind) in enumerate(zip(plan.columns, plan.stores[-1].types))
+    ]
     row = _object(fields)
     if form not in ('rows', 'changes', 'upserts'):
         raise ValueError(f'unknown form of results: {form!r}')
@@ -86,16 +88,16 @@ def lines_query(plan: Plan, form: str, rows: str) -> str:
         raise SqlError('the results of this query have no key, so they cannot be written as upserts')
     if plan.append_only:
         line = f"""'{{"op":"insert","before":null,"after":' || {row} || '}}'""" if form == 'changes' else row
-        return f"SELECT {line} AS line FROM ({rows}){f' ORDER BY {plan.order}' if plan.order else ''}"
+        return f'SELECT {line} AS line FROM ({rows}){f" ORDER BY {plan.order}" if plan.order else ""}'
     key = [field for name in plan.key or () for field in fields if field[0] == name]
     values = [value for _, value, _ in key]
-    net = consolidated(f"SELECT {commas(values, f'{row} AS json', 'w')} FROM ({rows})", [*values, 'json'])
+    net = consolidated(f'SELECT {commas(values, f"{row} AS json", "w")} FROM ({rows})', [*values, 'json'])
     if plan.key is None:
         sides = 'CASE WHEN w < 0 THEN json END AS old, CASE WHEN w > 0 THEN json END AS new'
         pairs = expanded(f'SELECT {sides}, abs(w) AS w FROM ({net})')
     else:
         sides = commas(values, 'any_value(json) FILTER (w < 0) AS old', 'any_value(json) FILTER (w > 0) AS new')
-        pairs = f"SELECT {sides} FROM ({net}) GROUP BY {commas(values) or '()'} HAVING count(*) > 0"
+        pairs = f'SELECT {sides} FROM ({net}) GROUP BY {commas(values) or "()"} HAVING count(*) > 0'
     if form == 'upserts':
         line = f"coalesce(new, '-' || {_object(key)})"
     else:

@@ -33,7 +33,7 @@ def distinct(builder: Builder, relation: Relation) -> Relation:
 
 def with_common_types(builder: Builder, inputs: Sequence[Relation]) -> list[Relation]:
     names = inputs[0].columns
-    common = builder.types_of(union_all(f"SELECT {commas(names, 'w')} FROM ({one.terms[0].query})" for one in inputs))
+    common = builder.types_of(union_all(f'SELECT {commas(names, "w")} FROM ({one.terms[0].query})' for one in inputs))
     return [with_types(builder, one, common[:-1]) for one in inputs]
 
 
@@ -64,7 +64,7 @@ def set_operation(builder: Builder, kind: str, keeps_duplicates: bool, inputs: S
     inputs = with_common_types(builder, inputs)
     if kind == 'UNION':
         return concatenate(inputs) if keeps_duplicates else distinct(builder, concatenate(inputs))
-    first, word = inputs[0], f" {kind}{' ALL' * keeps_duplicates} "
+    first, word = inputs[0], f' {kind}{" ALL" * keeps_duplicates} '
     builder.waits |= kind == 'EXCEPT' and any(one.is_static for one in inputs[1:])
     others_only_add = all(one.append_only if kind == 'INTERSECT' else one.is_static for one in inputs[1:])
     operator = Recomputation(
@@ -81,7 +81,9 @@ def set_operation(builder: Builder, kind: str, keeps_duplicates: bool, inputs: S
 def window(builder: Builder, relation: Relation, calls: list[Tree], condition: Tree | None) -> Relation:
     """Appends a column for each call. Rows that fail `condition`, which may read these columns, are left out."""
     text, width = builder.syntax.text, relation.width
-    shared = [one for one in calls[0]['partitions'] if all(text(one) in map(text, call['partitions']) for call in calls)]
+    shared = [
+        one for one in calls[0]['partitions'] if all(text(one) in map(text, call['partitions']) for call in calls)
+    ]
     computed = [one for one in shared if column_index(one) is None]
     stored = builder.project(relation, [*map(column, range(width)), *computed])
     key = [width + computed.index(one) if (index := column_index(one)) is None else index for one in shared]
@@ -91,7 +93,7 @@ def window(builder: Builder, relation: Relation, calls: list[Tree], condition: T
 
     def body(rows: str) -> str:
         selected = commas(as_columns([*stored.columns, *map(text, calls)]))
-        return f"SELECT {selected} FROM ({rows}){f' QUALIFY {qualify}' if qualify else ''}"
+        return f'SELECT {selected} FROM ({rows}){f" QUALIFY {qualify}" if qualify else ""}'
 
     labels = [*stored.labels, *(builder.label(relation, one) for one in calls)]
     operator = Recomputation('window', body, labels, key)
@@ -113,7 +115,7 @@ def _winners(builder: Builder, calls: list[Tree], condition: Tree | None, width:
             continue
         if call['function_name'] in _RANKS and operator in ('<', '<=', '=') and not columns_in(right):
             if not call.get('arg_orders'):
-                is_first = builder.syntax.evaluate(f"{text(right)} <= {2 if operator == '<' else 1}") == 'true'
+                is_first = builder.syntax.evaluate(f'{text(right)} <= {2 if operator == "<" else 1}') == 'true'
                 return f'{text(call)} <= {text(right)}', is_first
         is_whole = (call['start'], call['end'], call['exclude_clause']) == _DEFAULT_FRAME and not call['orders']
         if call['function_name'] in ('min', 'max') and operator == '=' and is_whole and not call.get('filter_expr'):
@@ -143,7 +145,7 @@ def _total_order(relation: Relation, order: Sequence[str]) -> str:
 
 
 def distinct_on(builder: Builder, relation: Relation, key: Sequence[int], order: Sequence[str]) -> Relation:
-    first = f"row_number() OVER (PARTITION BY {commas(f'c{n}' for n in key)} {_total_order(relation, order)}) = 1"
+    first = f'row_number() OVER (PARTITION BY {commas(f"c{n}" for n in key)} {_total_order(relation, order)}) = 1'
     body = f'SELECT {commas(relation.columns)} FROM ({{}}) QUALIFY '
     operator = Recomputation('distinct on', lambda rows: body.format(rows) + first, relation.labels, key)
     output = builder.recompute(_top(operator, first) if relation.append_only else operator, relation)
@@ -154,13 +156,16 @@ def limit(builder: Builder, relation: Relation, order: Sequence[str], count: int
     # Without ORDER BY and deletes, the first rows to arrive are the result.
     takes_first = relation.append_only and not order
     ordering = '' if takes_first else _total_order(relation, order)
-    tail = f"{ordering}{'' if count is None else f' LIMIT {count}'} OFFSET {offset}"
+    tail = f'{ordering}{"" if count is None else f" LIMIT {count}"} OFFSET {offset}'
     names = commas(relation.columns)
     operator = Recomputation('limit', lambda rows: f'SELECT {names} FROM ({rows}) {tail}', relation.labels)
     if relation.append_only and count is not None:
         leading = f'{ordering} LIMIT {count + offset}'
         operator = replace(
-            operator, merge=lambda rows: f'SELECT * FROM ({rows}) {leading}', rule='keeps only the leading rows', is_small=True
+            operator,
+            merge=lambda rows: f'SELECT * FROM ({rows}) {leading}',
+            rule='keeps only the leading rows',
+            is_small=True,
         )
     output = builder.recompute(replace(operator, only_adds=takes_first), relation)
     keys = (frozenset[int](),) if count == 1 else relation.keys

@@ -32,7 +32,7 @@ def source(builder: Builder, table: int, is_static: bool) -> Relation:
     types = [to_duck(parse_type(one)) for one in spec.columns.values()]
     shape = commas([f'c{n} {kind}' for n, kind in enumerate(types)], 'n BIGINT', 'is_put BOOLEAN')
     builder.database.run(f'CREATE OR REPLACE TABLE shape{table} ({shape})')
-    rows = f"SELECT {commas(columns(len(types)), '1::BIGINT AS w')} FROM {parameter(f'batch{table}')}"
+    rows = f'SELECT {commas(columns(len(types)), "1::BIGINT AS w")} FROM {parameter(f"batch{table}")}'
     relation = Relation((Term(rows, frozenset(), table),), tuple(spec.columns), True, is_static)
     if spec.changing:
         relation = _upserts(builder, table, relation)
@@ -58,13 +58,13 @@ def _upserts(builder: Builder, table: int, batch: Relation) -> Relation:
         return f'SELECT * FROM ({rows}) QUALIFY {position} = max({position}) OVER (PARTITION BY {commas(key)})'
 
     events = (
-        f"SELECT {commas(names)}, {parameter(f'position{table}')} + 2 * n + is_put::BIGINT AS {position}, "
-        f"(CASE WHEN is_put THEN 1 ELSE -1 END)::BIGINT AS w FROM {parameter(f'batch{table}')}"
+        f'SELECT {commas(names)}, {parameter(f"position{table}")} + 2 * n + is_put::BIGINT AS {position}, '
+        f'(CASE WHEN is_put THEN 1 ELSE -1 END)::BIGINT AS w FROM {parameter(f"batch{table}")}'
     )
     log = Relation((Term(events, frozenset(), table),), (*batch.labels, ''), True)
     pending = builder.store(log, key, merge=latest, dead='true')
     waiting = f'{pending.new} AND {position} >= {cut}'
-    puts = f"SELECT {commas(names, 'w')} FROM ({latest(waiting)}) WHERE w > 0"
+    puts = f'SELECT {commas(names, "w")} FROM ({latest(waiting)}) WHERE w > 0'
     spec.known = with_keys_of(waiting, 'FROM wanted')
     if batch.is_static:
         builder.waits = True
@@ -76,9 +76,9 @@ def _upserts(builder: Builder, table: int, batch: Relation) -> Relation:
 
     builder.describe(f'table {spec.name}', 'keeps the current row of each key', shown, 'unbounded')
     current = builder.replacing(Term(puts, frozenset({pending.name})), batch.width, key, stale)
-    emptied = consolidated(f"SELECT {commas(names, '-w AS w')} FROM ({current.all})", names)
+    emptied = consolidated(f'SELECT {commas(names, "-w AS w")} FROM ({current.all})', names)
     builder.insert(current, Term(emptied, frozenset({truncation(table)})), names, key)
     builder.statements.insert(-1, builder.statements.pop())  # The truncation comes before the waiting rows.
     stored = current.merge(with_keys_of(current.all, 'FROM wanted'))
-    spec.known = union_all([spec.known, f"SELECT {commas('h', names)}, -1, w FROM ({stored}) WHERE -1 >= {cut}"])
+    spec.known = union_all([spec.known, f'SELECT {commas("h", names)}, -1, w FROM ({stored}) WHERE -1 >= {cut}'])
     return replace(batch, terms=(replace(current.changes()[0], table=table),), append_only=False)

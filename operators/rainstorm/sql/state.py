@@ -64,7 +64,7 @@ class Progress:
             values[f'position{n}'], values[f'cut{n}'] = str(table.position), str(table.cut)
             clocks = (NOW, table.watermark, table.has_ended), (BEFORE, table.flushed_watermark, table.had_ended)
             for when, watermark, has_ended in clocks:
-                values[f'{when}.watermark{n}'] = f"({'NULL' if watermark is None else watermark})::BIGINT"
+                values[f'{when}.watermark{n}'] = f'({"NULL" if watermark is None else watermark})::BIGINT'
                 values[f'{when}.ended{n}'] = str(has_ended)
         return values
 
@@ -116,7 +116,9 @@ class State:
         self._snapshots.add(pieces)
         return pieces
 
-    def _pieces(self, progress: dict[str, Any], counts: dict[str, int], values: dict[str, str]) -> Generator[bytes, None, None]:
+    def _pieces(
+        self, progress: dict[str, Any], counts: dict[str, int], values: dict[str, str]
+    ) -> Generator[bytes, None, None]:
         number = 0
         for name, count in counts.items():
             start, rows = 0, _FIRST_PIECE_ROWS

@@ -23,8 +23,11 @@ class StoredRows:
         self._database, self._layout = database, layout
         self.count = 0
         self._count_after_compaction = 0
-        self._is_live = f"NOT (step <= {parameter('flushed')} AND {layout.dead})" if layout.dead else 'true'
-        exact = [f'c{n}::{parquet_safe(parse_duck(kind))} AS c{n}' if _is_inexact(kind) else f'c{n}' for n, kind in enumerate(layout.types)]
+        self._is_live = f'NOT (step <= {parameter("flushed")} AND {layout.dead})' if layout.dead else 'true'
+        exact = [
+            f'c{n}::{parquet_safe(parse_duck(kind))} AS c{n}' if _is_inexact(kind) else f'c{n}'
+            for n, kind in enumerate(layout.types)
+        ]
         self._exported = commas('h', exact, 'w', 'step')
 
     def insert(self, query: str, step: int) -> int:
@@ -33,7 +36,9 @@ class StoredRows:
     def live_count(self, values: Mapping[str, str]) -> int:
         if not self._layout.dead or not self.count:
             return self.count
-        return int(self._database.value(bind(f'SELECT count(*) FROM {self._layout.name} WHERE {self._is_live}', values)))
+        return int(
+            self._database.value(bind(f'SELECT count(*) FROM {self._layout.name} WHERE {self._is_live}', values))
+        )
 
     def export(self, condition: str, values: Mapping[str, str]) -> bytes:
         """The rows that meet a condition and are still needed, as Parquet, or nothing if there are none."""
@@ -44,12 +49,16 @@ class StoredRows:
 
     def load(self, data: memoryview) -> None:
         self._database.file.write(data)
-        self.count += self._database.run(f'INSERT INTO {self._layout.name} FROM read_parquet({literal(self._database.file.path)})')
+        self.count += self._database.run(
+            f'INSERT INTO {self._layout.name} FROM read_parquet({literal(self._database.file.path)})'
+        )
 
     def compact_if_doubled(self, slack: int, boundaries: set[int], values: Mapping[str, str]) -> None:
         """Drops dead rows and merges the others. Rows on different sides of a step in `boundaries` stay apart."""
         layout = self._layout
-        if self.count <= 2 * self._count_after_compaction + slack or not (layout.merge or layout.dead or layout.is_sorted):
+        if self.count <= 2 * self._count_after_compaction + slack or not (
+            layout.merge or layout.dead or layout.is_sorted
+        ):
             return
         rows = bind(f'FROM {layout.name} WHERE {self._is_live}', values)
         if layout.merge:
@@ -57,10 +66,12 @@ class StoredRows:
             parts = []
             for after, until in zip([-1, *steps], steps):
                 part = f'SELECT * EXCLUDE (step) {rows} AND step > {after} AND step <= {until}'
-                parts.append(f"SELECT *, {until}::BIGINT AS step FROM ({bind(layout.merge, {'rows': part})})")
+                parts.append(f'SELECT *, {until}::BIGINT AS step FROM ({bind(layout.merge, {"rows": part})})')
             rows = f'FROM ({union_all(parts)})'
         order = ' ORDER BY step, h' if layout.is_sorted and layout.merge else ' ORDER BY h' * layout.is_sorted
-        self.count = self._count_after_compaction = self._database.run(f'CREATE OR REPLACE TABLE {layout.name} AS {rows}{order}')
+        self.count = self._count_after_compaction = self._database.run(
+            f'CREATE OR REPLACE TABLE {layout.name} AS {rows}{order}'
+        )
 
 
 def _is_inexact(kind: str) -> bool:

@@ -106,7 +106,7 @@ class Syntax:
         parsed = json.loads(self._database.value(f'SELECT json_serialize_sql({literal(sql)})::VARCHAR'))
         if parsed['error'] and parsed['error_type'] != 'not implemented':
             position = parsed.get('position')
-            raise at_place(f"invalid SQL: {parsed['error_message']}", sql, position and int(position))
+            raise at_place(f'invalid SQL: {parsed["error_message"]}', sql, position and int(position))
         if parsed['error'] or len(parsed['statements']) != 1:
             raise SqlError(
                 'the SQL must be a single query, such as SELECT ... FROM ...; other statements cannot run as a job. '

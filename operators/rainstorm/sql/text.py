@@ -47,7 +47,7 @@ def hashed(key: Sequence[str]) -> str:
 def consolidated(rows: str, names: Sequence[str]) -> str:
     """Equal rows as one row with the sum of their weights, unless that is zero."""
     grouping = f' GROUP BY {commas(names)}' if names else ''
-    return f"SELECT {commas(names, 'sum(w)::BIGINT AS w')} FROM ({rows}){grouping} HAVING sum(w) <> 0"
+    return f'SELECT {commas(names, "sum(w)::BIGINT AS w")} FROM ({rows}){grouping} HAVING sum(w) <> 0'
 
 
 def expanded(rows: str) -> str:

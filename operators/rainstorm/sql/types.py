@@ -53,7 +53,7 @@ _FROM_DUCK = {duck: kind for kind, duck in _TO_DUCK.items()} | {
 INTEGERS = frozenset(duck for duck, kind in _FROM_DUCK.items() if re.fullmatch(r'u?int\d+|integer', kind)) - {'BIGNUM'}
 # Parquet would round these: it stores a HUGEINT as a double, and an interval in milliseconds.
 _INEXACT_IN_PARQUET = ('HUGEINT', 'UHUGEINT', 'BIGNUM', 'INTERVAL', 'BIT', 'TIME WITH TIME ZONE', 'TIMESTAMPTZ_NS')
-_TOKEN = re.compile(r'''"(?:[^"]|"")*"|'(?:[^']|'')*'|\[\d*\]|\w+|\S''')
+_TOKEN = re.compile(r""""(?:[^"]|"")*"|'(?:[^']|'')*'|\[\d*\]|\w+|\S""")
 
 
 def to_duck(data_type: DataType) -> str:
@@ -104,7 +104,7 @@ def parquet_safe(duck: DuckType) -> str:
     if kind == 'TUPLE':
         return f'TUPLE({commas(map(parquet_safe, duck[1]))})'
     if kind in ('STRUCT', 'UNION'):
-        return f"{kind}({commas(f'{identifier(name)} {parquet_safe(field)}' for name, field in duck[1].items())})"
+        return f'{kind}({commas(f"{identifier(name)} {parquet_safe(field)}" for name, field in duck[1].items())})'
     return 'VARCHAR' if kind in _INEXACT_IN_PARQUET else str(kind)
 
 

@@ -20,10 +20,10 @@ def fill_unchanged(database: Database, spec: Input, known: str) -> dict[int, str
         return {}
     position, everything = f'c{len(names)}', f'range({len(names)})'
     stored = (
-        f"SELECT {commas('-row_number() OVER () AS id', names, 'w > 0 AS is_put', '[]::BIGINT[] AS unchanged', key)} FROM "
+        f'SELECT {commas("-row_number() OVER () AS id", names, "w > 0 AS is_put", "[]::BIGINT[] AS unchanged", key)} FROM '
         f'(FROM ({known}) QUALIFY {position} = max({position}) OVER (PARTITION BY {commas(key)}))'
     )
-    staged = f"SELECT {commas('2 * n + is_put::BIGINT AS id', names, 'is_put', 'unchanged', old_key)} FROM changes"
+    staged = f'SELECT {commas("2 * n + is_put::BIGINT AS id", names, "is_put", "unchanged", old_key)} FROM changes'
     same_key = ' AND '.join(f'later.k{n} = earlier.c{n}' for n in spec.key)
     # A delete knows no value and has no predecessor. A move reads the version before its own delete.
     database.run(
@@ -33,7 +33,9 @@ def fill_unchanged(database: Database, spec: Input, known: str) -> dict[int, str
         'CASE WHEN later.is_put AND later.id > 0 THEN earlier.id END AS previous '
         f'FROM everything later ASOF LEFT JOIN everything earlier ON {same_key} AND later.id - 1 > earlier.id'
     )
-    copied = commas(f'{c} = CASE WHEN {n} IN later.unchanged THEN earlier.{c} ELSE later.{c} END' for n, c in enumerate(names))
+    copied = commas(
+        f'{c} = CASE WHEN {n} IN later.unchanged THEN earlier.{c} ELSE later.{c} END' for n, c in enumerate(names)
+    )
     while database.run(
         f'UPDATE versions later SET {copied}, previous = earlier.previous, '
         'unchanged = list_intersect(later.unchanged, earlier.unchanged) '
@@ -41,8 +43,10 @@ def fill_unchanged(database: Database, spec: Input, known: str) -> dict[int, str
     ):
         pass
     database.run(
-        f"UPDATE changes SET {commas(f'{c} = versions.{c}' for c in [*names, 'unchanged'])} FROM versions "
+        f'UPDATE changes SET {commas(f"{c} = versions.{c}" for c in [*names, "unchanged"])} FROM versions '
         'WHERE versions.id = 2 * n + 1 AND changes.is_put AND len(changes.unchanged) > 0'
     )
     missing = database.rows(f'SELECT n, unchanged[1]::BIGINT FROM changes WHERE {_IS_OPEN}')
-    return {n: f'the update leaves {list(spec.columns)[index]} unchanged, but its row is not known' for n, index in missing}
+    return {
+        n: f'the update leaves {list(spec.columns)[index]} unchanged, but its row is not known' for n, index in missing
+    }

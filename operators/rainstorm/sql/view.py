@@ -78,7 +78,9 @@ class View:
     def close(self) -> None:
         self._database.close()
 
-    def absorb(self, table: str, data: bytes, format: Format, split: str | None = None, is_ordered: bool = True) -> Absorbed:
+    def absorb(
+        self, table: str, data: bytes, format: Format, split: str | None = None, is_ordered: bool = True
+    ) -> Absorbed:
         """Takes a batch of rows or changes. They reach the result in the next flush.
 
         Args:
@@ -92,7 +94,7 @@ class View:
         index = self._indexes[table]
         spec, progress = self._plan.inputs[index], self._state.progress.tables[index]
         if progress.has_ended or (isinstance(format, Changes) and not spec.changing):
-            raise ValueError(f"{table} {'has ended' if progress.has_ended else 'is not a changing table'}")
+            raise ValueError(f'{table} {"has ended" if progress.has_ended else "is not a changing table"}')
         if not data:
             return Absorbed(0, 0, [], None)
         with _reported():
@@ -144,7 +146,9 @@ class View:
     def needs_flush(self) -> bool:
         """Whether `flush` has work. It has none until the tables in `Plan.waits_for` have ended."""
         tables = self._state.progress.tables
-        return bool(self._state.progress.causes) and all(tables[self._indexes[one]].has_ended for one in self._plan.waits_for)
+        return bool(self._state.progress.causes) and all(
+            tables[self._indexes[one]].has_ended for one in self._plan.waits_for
+        )
 
     def flush(self) -> None:
         """Brings the result up to date.
@@ -163,7 +167,10 @@ class View:
                 allow_optimizers(self._database, None)
             for statement in self._plan.statements:
                 if any(cause in progress.causes for cause in statement.causes):
-                    self._added(statement.store, state.stores[statement.store].insert(bind(statement.query, values), progress.step))
+                    self._added(
+                        statement.store,
+                        state.stores[statement.store].insert(bind(statement.query, values), progress.step),
+                    )
             if is_large:
                 allow_optimizers(self._database, FOR_CHANGES)
             progress.flushed, progress.step, progress.causes = progress.step, progress.step + 1, []
@@ -222,4 +229,4 @@ def _reported() -> Iterator[None]:
             remedy = ' No single input row is to blame. Wrap the expression in try(...) to get null instead.'
         elif str(error).startswith('Out of Memory'):
             remedy = ' Allow the job more memory.'
-        raise SqlError(f"the query failed: {error.summary.rstrip('.')}.{remedy}") from error
+        raise SqlError(f'the query failed: {error.summary.rstrip(".")}.{remedy}') from error

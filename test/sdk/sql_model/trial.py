@@ -27,6 +27,12 @@ class Trial:
         self.view = View(self.plan, slack=self.rng.choice([0, 0, 1000]))
 
     def run(self):
+        try:
+            self.steps()
+        finally:
+            self.view.close()
+
+    def steps(self):
         for step in range(STEPS):
             pieces = self.view.snapshot() if self.rng.random() < 0.3 else None
             for name in sorted(self.rows.keys() - self.ended):
@@ -43,7 +49,6 @@ class Trial:
                 self.view = View(self.plan, slack=0)
                 for data in self.snapshot + self.log:
                     self.view.restore(data)
-        self.view.close()
 
     def feed(self, name, step):
         rng, rows, lines, is_changing = self.rng, self.rows[name], [], self.modes[name] == 'changing'
