@@ -39,6 +39,7 @@ with kept_bytecode():
 
         _gc.set_threshold(_YOUNG_OBJECTS, 20, 20)  # before the imports, which only create live objects
 
+    from . import sql as _sql  # loaded first, because that binds the name which the function `sql` needs
     from ._report import count
     from ._rows import Row
     from .variables.unwatched import unwatched
@@ -48,6 +49,8 @@ with kept_bytecode():
     from .formats.record import Record
     from .graph.time import ARRIVAL
     from .graph.timers import Timer
+
+    del globals()['sql']
 
     if IS_STARTED:
         from . import _connection as _connection
@@ -59,11 +62,12 @@ if TYPE_CHECKING:
 
     from . import agg
     from ._changes import Delete
+    from .api.query import sql
 
     log: Logger
 
 __all__ = ['ARRIVAL', 'Delete', 'Message', 'Record', 'Row', 'Stream', 'Timer', 'agg', 'changes', 'count', 'csv', 'jsonl',
-           'lines', 'log', 'run', 'source', 'timer', 'union', 'unwatched']
+           'lines', 'log', 'run', 'source', 'sql', 'timer', 'union', 'unwatched']
 
 
 def __getattr__(name: str) -> Any:
@@ -78,6 +82,12 @@ def __getattr__(name: str) -> Any:
 
         globals()['Delete'] = Delete
         return Delete
+    if name == 'sql':
+        with kept_bytecode():
+            from .api.query import sql
+
+        globals()['sql'] = sql
+        return sql
     if name != 'log':
         raise AttributeError(f'module {__name__!r} has no attribute {name!r}')
     from ._log import log

@@ -10,7 +10,7 @@ import io
 import os
 import struct
 import sys
-from _queue import SimpleQueue
+from _queue import Empty, SimpleQueue
 from _socket import MSG_WAITALL, SO_SNDBUF, SOL_SOCKET, socket
 from _thread import allocate_lock, start_new_thread
 from functools import partial
@@ -76,14 +76,23 @@ class Connection:
         self.socket = socket(fileno=fd)
         self.socket.setsockopt(SOL_SOCKET, SO_SNDBUF, SEND_BYTES)
         self.frames: SimpleQueue[tuple[bytes, bytes] | None] = SimpleQueue()
+        self.peeked: list[tuple[bytes, bytes] | None] = []
         self.lock = allocate_lock()
         self.wrote = monotonic()
         start_new_thread(self.read_ahead, ())
 
     def read(self) -> tuple[dict[str, Any], bytes] | None:
         """The next frame, or None at the end."""
-        frame = self.frames.get()
+        frame = self.peeked.pop() if self.peeked else self.frames.get()
         return None if frame is None else (decode_head(frame[0]), frame[1])
+
+    def has_batch(self, seconds: float) -> bool:
+        """Whether the next frame is a batch, and arrives within `seconds`."""
+        try:
+            self.peeked = self.peeked or [self.frames.get(timeout=seconds)]
+        except Empty:
+            return False
+        return self.peeked[0] is not None and decode_head(self.peeked[0][0])['kind'] == 'batch'
 
     def read_ahead(self) -> None:
         while sizes := self.exactly(SIZES.size):

@@ -31,6 +31,8 @@ ENGINE_ENCODINGS = {'utf-8-sig': 'utf-8', 'utf-16-le': 'utf-16le', 'utf-16-be': 
 class Format:
     """How the records of a source are written."""
 
+    is_detected = False  # it is read as CSV unless the engine finds JSON or Parquet
+
     def __init__(self, kind: str, encoding: str | None = None, skip: int = 0,
                  dialect: Dialect | None = None, typed: bool = False, columns: Sequence[str] | None = None) -> None:
         self.kind = kind
@@ -49,6 +51,8 @@ class Format:
         if self.dialect is not None:
             source.update(delimiter=self.dialect.delimiter or 'auto', header='auto' if self.dialect.header is None else self.dialect.header,
                           decimal=self.dialect.decimal)
+        if self.is_detected:
+            source['detect'] = True
         if self.typed:
             source['typed'] = True
         if self.columns is not None:

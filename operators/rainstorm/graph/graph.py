@@ -40,7 +40,7 @@ class Graph:
     def check(self, declared: Iterable[Node] = ()) -> None:
         """Raise GraphError unless the graph can run. `declared` are further nodes that must be part of it."""
         for node in reachable([*self.nodes, *declared], lambda node: (*node.inputs, *node.readers)):
-            # A mirror reads the text of its source, without the step that parses it.
+            # A mirror or a query reads the text of its source, without the step that parses it.
             is_bypassed = node.is_hidden and node.kind == 'transform' and node.inputs[0] in self.consumers
             if node not in self.consumers and not node.readers and not is_bypassed:
                 what = f'the stream {node.label}' if isinstance(node, Source) else f'the output of {node.label}'

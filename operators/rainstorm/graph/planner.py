@@ -1,6 +1,6 @@
 """Cuts a graph into parts, each of which runs as one stage. `plan` is a pure function.
 
-Without parallelism, the whole graph is one part. Otherwise:
+Without parallelism, or with a query, which uses threads instead, the whole graph is one part. Otherwise:
 
 1. Each source starts a part, in which several processes can run the stateless steps that follow it.
 2. Each keyed step starts a part whose tasks share its keys.
@@ -35,7 +35,7 @@ class Part:
 def plan(graph: Graph, parallel: bool = False, split_sources: Collection[str] = ()) -> list[Part]:
     """The parts, with producers before their consumers. `split_sources` have several splits, or clock ticks."""
     is_stateful = any(node.is_stateful or node.is_limited for node in graph.nodes)
-    if parallel and is_stateful:
+    if parallel and is_stateful and all(node.kind != 'sql' for node in graph.nodes):
         placed = place_steps(graph, _place_sources(graph, split_sources))
     else:
         placed = dict.fromkeys(graph.nodes, Part('main', 'serial' if is_stateful else 'stateless'))

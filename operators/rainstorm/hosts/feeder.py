@@ -46,4 +46,6 @@ def feed(
             records += left - length_hint(piece.cursor)
             if length_hint(piece.cursor):
                 pieces[index] = piece
+            else:
+                runner.settle()
     return records

@@ -46,6 +46,7 @@ def run_test(graph: Graph, records: Sequence[Any], named: Mapping[str, Iterable[
     )
     for clock in clocks if until is not None else ():
         clock.release_until(max(clock.watermark, clock.node.reader.read_any(until) + 1))
+    runner.settle()
     return list(map(value_of, results))
 
 

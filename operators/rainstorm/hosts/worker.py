@@ -54,6 +54,7 @@ if TYPE_CHECKING:
         wrote: float
 
         def read(self) -> tuple[Head, bytes] | None: ...
+        def has_batch(self, seconds: float) -> bool: ...
         def write(self, kind: str, data: bytes = b'', **members: Any) -> None: ...
 
 
@@ -155,6 +156,12 @@ class Worker:
         self.runner = Runner(builder)
         self._migration = Migration(self.runner)
 
+    def on_compile(self, head: Head, data: bytes) -> None:
+        with kept_bytecode():
+            from .compiling import compile_queries
+
+            self.connection.write('compiled', **compile_queries(self.graph, head, data))
+
     def on_take(self, head: Head, _: bytes) -> None:
         from .functions import GeneratorServer
 
@@ -246,6 +253,9 @@ class Worker:
             self.runner.notify(index, notice, True)
         if head.get('ended'):
             self.runner.end_input(index)
+        if self.built.queries:
+            self.done = lambda: int(monotonic())  # a flush takes as long as DuckDB needs
+            self.runner.settle(self.connection.has_batch)
         self._answer(records - self._answered)
         self.done = None
         self._blanks_at_end = self._blanks_before(records)

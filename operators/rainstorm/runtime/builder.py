@@ -35,6 +35,7 @@ if TYPE_CHECKING:
     from .frames import FrameBatches
     from .merge import Merge
     from .mirror import Transactions
+    from .query import QueryOperator
     from .received import Decoded
     from .reloaded_join import ReloadedJoin, TableVersions
     from .waypoints import Waypoint
@@ -52,6 +53,7 @@ class Builder:
         self.clocks: list[Clock] = []
         self.tables: list[TableVersions] = []
         self.transactions: list[Transactions] = []
+        self.queries: list[QueryOperator] = []
         self.generations: dict[str, ReloadedJoin] = {}  # by the edge on which they learn of a new generation
         self.inlets: dict[str, Inlet] = {}
         self.outlets: list[Outlet] = []
@@ -75,6 +77,7 @@ class Builder:
         for join in self.generations.values():
             join.inlet = self.inlets[self._edge(join.node, MAIN)]
         self.operators.sort(key=lambda operator: operator.node.number)
+        self.queries.sort(key=lambda operator: operator.node.number)
         names: set[str] = set()
         for operator in self.operators:
             while operator.name in names:
@@ -203,6 +206,11 @@ class Builder:
             return CallsOperator(context, node, node.step)
         if isinstance(node, Timed):
             return self._clock(node)
+        if node.kind == 'sql':
+            from .query import QueryOperator
+
+            self.queries.append(QueryOperator(context, node))  # type: ignore[arg-type]
+            return self.queries[-1]
         if isinstance(node, Aggregate) and node.size:
             from .count_windows import CountWindows
 
@@ -220,7 +228,8 @@ class Builder:
     def _sink_of(self, node: Sink) -> Operator:
         sink = self._sink(node)
         terms, is_mirror = self.context.transactions.get(self.graph.names[node]), node.options.get('apply')
-        if terms is None and not is_mirror:
+        # A query makes each flush a transaction.
+        if (terms is None and not is_mirror) or any(one.kind == 'sql' for one in self.graph.upstream(node)):
             return sink
         from .mirror import Mirror, Transactions
 

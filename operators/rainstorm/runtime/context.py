@@ -84,6 +84,8 @@ class Context:
         self.is_counted = is_counted
         self.is_short = is_short  # the input is small and complete, so windows can wait for its end
         self.unbounded = unbounded
+        self.followed: Collection[Source] = [source for source in graph.sources if source.follow]
+        self.queries: Mapping[str, Mapping[str, Any]] = {}  # by step, as the job has stored them
         self.dropped: Mapping[str, int] = {}  # by step, the revision of the job in which its state was dropped
         self.reloaded: Collection[Source] = ()  # the lookup tables that come in versions
         self.transactions: Mapping[str, Mapping[str, bool]] = {}  # by name, the sinks that take them whole

@@ -120,8 +120,12 @@ class Runner:
         return self._parsed[1]
 
     def take_text(self, index: int, data: bytes, count: int, form: dict[str, Any], read: Callable[[], Piece]) -> bool:
-        """Give `count` records of source text to a step that takes a frame. False if they must be read one by one."""
+        """Give `count` records of source text to a query or a step that takes a frame. False if neither can."""
         source = self.context.inputs[index].source
+        for query in self.built.queries if source is not None and self.context.graph.sole_consumer(source) else ():
+            if source in query.node.inputs:
+                self._prepare(index)
+                return query.take_text(query.node.inputs.index(source), data, count, form, read)
         reader = self.built.frame_readers.get(source)
         frame = reader and reader.parse(data, count, form, read)
         if source is None or reader is None or frame is None:
@@ -181,6 +185,8 @@ class Runner:
         self.context.now = None if 'now' not in notice else notice['now'] * 1000
         for sink in self.built.transactions if 'transaction' in notice and not is_after else ():
             sink.notify(index, notice)
+        for query in self.built.queries if 'transaction' in notice and not is_after else ():
+            query.notify(self.context.inputs[index].source, notice['transaction'])
         for table in self.built.tables:
             table.notify(index, notice, is_after)
         for clock in self.built.clocks:
@@ -194,6 +200,8 @@ class Runner:
         self.ended |= {index}
         if self._state is not None:
             self._state.put('ended', self.ended)
+        for query in self.built.queries:
+            query.notify(self.context.inputs[index].source, 'end')
         for entry in self.built.entries.values():
             if index in entry.producers and self.ended.issuperset(entry.producers):
                 entry.forward(FOREVER)
@@ -203,6 +211,13 @@ class Runner:
         for inlet in self.built.inlets.values():
             if index in inlet.producers:
                 inlet.advance(inlet.producers.index(index), FOREVER)
+
+    def settle(self, has_batch: Callable[[float], bool] | None = None) -> None:
+        """Let the queries emit their results after a batch; see `QueryOperator.settle`."""
+        for query in self.built.queries:
+            self._prepare(self.context.input)
+            self.context.is_retried = False
+            query.settle(has_batch)
 
     def finish(self) -> None:
         for index in range(len(self.context.inputs)):

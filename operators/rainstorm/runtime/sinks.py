@@ -76,6 +76,10 @@ class LineSink(Operator):
         if data:
             self.write(count, data)
 
+    def write_lines(self, count: int, data: bytes, types: str) -> None:
+        """Write lines that are already formatted. `types` is the JSON text of their field types, or empty."""
+        self.write(count, self._typed(data, types if self.is_typed else ''))
+
     def _encode(self, records: Sequence[Any], failed: Failed) -> list[Run]:
         """The lines of records."""
         if self.is_typed:

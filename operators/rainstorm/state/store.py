@@ -67,6 +67,10 @@ class StepState:
         self._permanent: set[Any] = set()
         self.task = self.table(TASK)
 
+    def rows(self) -> int:
+        """The number of entries that it keeps outside its tables."""
+        return 0
+
     def table(self, name: Any) -> Table:
         self._permanent.add(name)
         return self.temporary(name)
@@ -179,7 +183,8 @@ class Store:
     def size(self) -> int:
         """The number of entries at the last call of `changes`: keys, keys per window, and buffered records."""
         tables = (named for step in self.steps.values() for named in step.tables.items())
-        return sum(table.size() for name, table in tables if name not in (TASK, 'splits'))
+        entries = sum(table.size() for name, table in tables if name not in (TASK, 'splits'))
+        return entries + sum(step.rows() for step in self.steps.values())
 
     def changes(self) -> Changes:
         """What has changed since the last call."""

@@ -1,0 +1,194 @@
+"""`rainstorm.sql`."""
+
+from __future__ import annotations
+
+import os
+
+from .._bytecode import IS_STARTED
+from .._files import Format
+from .._table import Dialect
+from ..graph.nodes import GraphError, Node, Source
+from ..graph.query import CHANGES, MESSAGES, ROWS, Query, TableInput
+from ..graph.time import Timed
+from ..sql.api import SqlError, find_tables, parse_sql_type
+from .functions import source
+from .running import declare
+from .stream import Stream, node_of
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Mapping, Sequence
+    from typing import Any
+
+    from ..sql.api import Reference
+
+POSTGRES = ('postgres', 'postgresql')
+JSON_EXTENSIONS = ('json', 'jsonl', 'ndjson')
+COMPRESSED = ('gz', 'gzip', 'zst', 'zstd', 'bz2', 'xz', 'zip')
+
+
+def sql(
+    query: str,
+    /,
+    *,
+    follow: bool | Sequence[str] = False,
+    types: Mapping[str, str | Mapping[str, str]] | None = None,
+    keys: Mapping[str, str | Sequence[str]] | None = None,
+    changes: Sequence[str] = (),
+    name: str = 'sql',
+    **tables: Stream,
+) -> Stream:
+    """Return a new stream with the results of a query in DuckDB's dialect.
+
+    Bounded input gives the final rows. Followed input gives rows if none can ever be retracted, and otherwise changes
+    with `op`, `before` and `after`. A table, a Kafka topic or a file with `keep='last'` holds the current rows.
+
+    Args:
+        query: A SELECT statement. A table name in single quotes is a file, folder, pattern or URL; '-' is stdin.
+        follow: True follows all quoted sources; a list follows those that it names.
+        types: SQL types by column, as in `{'price': 'DECIMAL(9,2)'}`, or by table and column.
+        keys: By table, the columns of its key. A record replaces the row with its key, and a tombstone deletes it.
+        changes: The tables whose records are changes, such as those of Debezium. Each needs a key.
+        name: The name of the step.
+        tables: The stream of each table name without quotes.
+
+    Example:
+        >>> import rainstorm
+        >>> orders = rainstorm.csv()
+        >>> rainstorm.sql('SELECT item, sum(n) AS n FROM orders GROUP BY 1', orders=orders).test('item,n', 'tea,2')
+        [{'item': 'tea', 'n': 2}]
+    """
+    try:
+        references = find_tables(query)
+        own_types = {table: _parsed(given) for table, given in (types or {}).items() if not isinstance(given, str)}
+        shared_types = _parsed({column: given for column, given in (types or {}).items() if isinstance(given, str)})
+    except SqlError as error:
+        raise GraphError(str(error)) from None
+    followed = [one.name for one in references if one.is_quoted] if follow is True else _names(follow or ())
+    keys, changes = keys or {}, _names(changes)
+    _check_names('follow=', followed, [one.name for one in references if one.is_quoted])
+    for option, given in (('types=', own_types), ('keys=', keys), ('changes=', changes)):
+        _check_names(option, list(given), [one.name for one in references])
+    _check_names('an argument', [table.lower() for table in tables], [one.name.lower() for one in references])
+    inputs = []
+    for reference in references:
+        table = reference.name
+        key, is_changes = _names(keys.get(table, ())), table in changes
+        if reference.is_quoted:
+            node: Node = _source(table, table in followed, has_tombstones=bool(key) and not is_changes)
+        else:
+            node = _stream_node(table, tables)
+        inputs.append(TableInput(table, node, own_types.get(table, {}), key, CHANGES if is_changes else ROWS))
+        _settle_form(inputs[-1])
+        _add_clock(inputs[-1], reference)
+    nodes = [one.node for one in inputs] or [node_of(source(_no_table, bounded=True), 'sql()')]
+    return Stream(Query(query, inputs, nodes, shared_types, name))
+
+
+def _no_table(position: int = 0) -> Iterator[Any]:
+    """The source of a query without tables, because every job has one."""
+    yield from ()
+
+
+def _names(names: str | Sequence[str]) -> list[str]:
+    return [names] if isinstance(names, str) else list(names)
+
+
+def _parsed(types: Mapping[str, str]) -> dict[str, str]:
+    return {column: parse_sql_type(text) for column, text in types.items()}
+
+
+def _check_names(option: str, given: Sequence[str], known: Sequence[str]) -> None:
+    for name in given:
+        if name not in known:
+            choice = f'choose from: {", ".join(known)}' if known else 'remove it'
+            raise GraphError(f'{option} of sql() names {name!r}, which is no such table of the query; {choice}')
+
+
+def _stream_node(table: str, streams: Mapping[str, Stream]) -> Node:
+    """A JSON source that no step has changed gives the query its text."""
+    stream = next((one for name, one in streams.items() if name.lower() == table.lower()), None)
+    if stream is None:
+        remedy = f"name a source in quotes, as in FROM '{table}.csv', or pass a stream, as in sql(..., {table}=stream)"
+        raise GraphError(f'there is no table {table}; {remedy}')
+    node = node_of(stream, f'the table {table}')
+    return node.inputs[0] if node.is_hidden and node.kind == 'transform' else node
+
+
+def _scheme(path: str | None) -> str:
+    scheme, colon, _ = (path or '').partition(':')
+    return scheme.lower().partition('+')[0] if colon else ''
+
+
+def _source(path: str, follow: bool, has_tombstones: bool) -> Source:
+    scheme = _scheme(path)
+    is_messages = scheme == 'kafka' and has_tombstones
+    envelope = is_messages or (scheme in POSTGRES and follow)
+    node = Source(_format_of(path, follow), None if path == '-' else path, follow, None, envelope)
+    node.is_named = True
+    declare(node)
+    return node
+
+
+def _format_of(path: str, follow: bool) -> Format:
+    """By name. Otherwise the engine looks at the beginning of the data, and plain Python at that of the first file."""
+    scheme = _scheme(path)
+    extensions = [one for one in path.partition('?')[0].lower().split('.')[1:] if one not in COMPRESSED]
+    is_listener = scheme in ('http', 'https') and follow
+    if scheme in (*POSTGRES, 'sqlite', 'kafka') or is_listener or (extensions and extensions[-1] in JSON_EXTENSIONS):
+        return Format('jsonl')
+    if not IS_STARTED and _begins_with_json(path):
+        return Format('jsonl')
+    form = Format('csv', dialect=Dialect(decimal='auto'))
+    form.is_detected = True
+    return form
+
+
+def _begins_with_json(path: str) -> bool:
+    from ..formats.archives import text_bytes
+    from ..hosts.inputs import files_of, needs_engine
+
+    if path == '-' or needs_engine(path):
+        return False
+    first = files_of(path)[0] if os.path.isdir(path) or set('*?[') & set(path) else path
+    if not os.path.isfile(first):
+        return False
+    with open(first, 'rb') as file:
+        return text_bytes(file.read1, first)(4096).lstrip(b'\xef\xbb\xbf \t\r\n')[:1] in (b'{', b'[')
+
+
+def _settle_form(table: TableInput) -> None:
+    origin = table.origin
+    if table.form == ROWS and isinstance(origin, Source) and origin.envelope:
+        if _scheme(origin.path) != 'kafka':
+            table.form = CHANGES
+        elif table.key:
+            table.form = MESSAGES
+
+
+def _add_clock(table: TableInput, reference: Reference) -> None:
+    """Each partition or file needs a watermark of its own, which only a `Timed` node keeps."""
+    origin = table.origin
+    if reference.time is None or table.form != ROWS or not isinstance(origin, Source) or table.node.is_timed:
+        return
+    path = origin.path or ''
+    has_one_split = '.' in os.path.basename(path) and not (_scheme(path) or set('*?[') & set(path))
+    if has_one_split or origin.path is None:
+        return
+    if table.node is origin and origin.form.kind == 'jsonl':
+        table.node = _parser_of(origin)
+    table.node = Timed(table.node, reference.time, reference.late, None, None)
+    table.node.attach()
+    table.has_own_clock = True
+
+
+def _parser_of(node: Source) -> Node:
+    from .._json_lines import record
+    from .._steps import Transform
+    from ..graph.nodes import Map
+
+    parser = next((one for one in node.readers if one.is_hidden and one.kind == 'transform'), None)
+    if parser is None:
+        parser = Map(node, Transform(record), is_hidden=True)
+        parser.attach()
+    return parser

@@ -1,0 +1,99 @@
+"""Answers the `compile` frame, in which the engine says what it knows about the sources of a new job."""
+
+from __future__ import annotations
+
+import io
+
+from .._encoding import Unreadable
+from .._files import Format, pieces_of
+from .._table import Dialect, TableReader
+from ..graph.nodes import Source
+from ..graph.query import CHANGES, ROWS, Query
+from ..runtime.query_binding import Binding, Schema, compile_known, summary_of
+from ..runtime.query_rows import rows_of
+from ..sql.api import SqlError
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+    from typing import Any
+
+    from ..graph.graph import Graph
+    from ..graph.query import TableInput
+
+    Head = dict[str, Any]
+
+
+def compile_queries(graph: Graph, head: Head, samples: bytes) -> Head:
+    """The members of the `compiled` frame. A query in `stored` keeps the columns that were found for it."""
+    bindings: dict[Any, Binding] = {}
+    try:
+        for node in (one for one in graph.nodes if isinstance(one, Query)):
+            stored = head['stored'].get(graph.names[node])
+            schemas = Binding.decode(stored).schemas if stored else None
+            if schemas is None or len(schemas) != len(node.tables):
+                schemas = [_schema(graph, table, head['sources'], samples) for table in node.tables]
+            for table, schema in zip(node.tables, schemas):
+                if table.origin in bindings and (plan := bindings[table.origin].plan):
+                    schema.follow(plan, table.name)
+            bindings[node] = Binding(schemas, compile_known(node, schemas))
+    except SqlError as error:
+        return {'queries': [], 'error': str(error)}
+    return {
+        'queries': [
+            {
+                'step': graph.names[node],
+                'digest': node.digest,
+                'binding': binding.encode(),
+                'plan': binding.plan and summary_of(binding.plan),
+            }
+            for node, binding in bindings.items()
+        ]
+    }
+
+
+def _schema(graph: Graph, table: TableInput, sources: Mapping[str, Head], samples: bytes) -> Schema:
+    upstream = [sources.get(graph.names[one], {}) for one in graph.upstream(table.node) if isinstance(one, Source)]
+    schema = Schema(table.form, any(one.get('follow') for one in upstream))
+    origin = table.origin
+    if not isinstance(origin, Source):
+        return schema
+    facts = sources.get(graph.names[origin], {})
+    if facts.get('connector') == 'postgres' and facts['follow'] and not facts['envelope']:
+        raise SqlError(f'{table.name} would miss the deletions of its table. Read it with rainstorm.changes().')
+    if facts.get('connector') == 'postgres' and facts['envelope']:
+        schema.form = CHANGES
+    schema.is_csv = 'csv' in facts
+    if origin.form.kind == 'lines':
+        schema.columns = {'line': 'string'}
+    elif 'types' in facts and (schema.form == ROWS or 'key' in facts):
+        schema.columns = dict(facts['types'])
+        # Only PostgreSQL enforces that a primary key is never null, and only among the rows of one table.
+        schema.key = facts.get('key', []) if facts.get('connector') == 'postgres' and facts['isSole'] else []
+    elif 'sample' in facts:
+        records = _records(facts, samples[slice(*facts['sample'])])
+        schema.sample(rows_of(records, table, schema.form, table.key, schema.is_csv).data)
+        if schema.columns is None and schema.is_csv and not facts['follow']:
+            schema.columns = dict.fromkeys(facts['csv']['names'], 'string')
+    if schema.columns is not None:
+        schema.columns.update((one['name'], 'int64' if one['isInteger'] else 'string') for one in facts['partitions'])
+    return schema
+
+
+def _records(facts: Head, sample: bytes) -> list[Any]:
+    """Those of the beginning of a source, which may end inside a record."""
+    sample = sample if facts['isAll'] else sample[: sample.rfind(b'\n') + 1] or sample
+    if layout := facts.get('csv'):
+        reader = TableReader(Dialect(), 'the source')
+        reader.delimiter, reader.decimals = layout['delimiter'], layout['decimals']
+        reader.name_columns(tuple(layout['names']))
+        reader.header = layout.get('repeated', [])
+        piece = reader.take(sample.decode('utf-8', 'replace'), facts['isAll'])
+        return list(piece.records) if piece else []
+    records: list[Any] = []
+    try:
+        for piece in pieces_of(io.BytesIO(sample), 'the source', Format('jsonl', 'utf-8')):
+            records += piece.records
+    except Unreadable:
+        pass  # the sample ends inside an array; the job reports any other fault when it reads the source
+    return records

@@ -1,0 +1,254 @@
+"""Runs an SQL query: feeds its tables to a view, and decides when that is flushed.
+
+1. A batch is only absorbed. Results come from a flush, which never happens inside a source's transaction.
+2. A flush is postponed only while another batch is waiting, so that none is left over when the input pauses.
+3. Flushes take at most half of the time. Until the next one is due, the host waits for more input.
+4. Until the columns of all tables are known, their records wait in the store.
+"""
+
+from __future__ import annotations
+
+from contextlib import contextmanager
+from time import monotonic
+
+from .._rows import Row
+from .._warnings import warn
+from ..graph.nodes import Source
+from ..graph.query import ROWS, Query
+from ..sql.api import CHANGES, JSON_LINES, Csv, SqlError
+from ..state.store import IncompatibleJobError
+from .chunk import FOREVER, Chunk
+from .context import Failure, UnsupportedError
+from .operator import StatefulOperator
+from .query_binding import SAMPLE_BYTES, Binding, Schema, compile_final, compile_known
+from .query_results import Results
+from .query_rows import is_plain_csv, is_plain_json, rows_of
+from .query_state import ViewState
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterator, Mapping
+    from typing import Any
+
+    from .._pieces import Piece
+    from .context import Context
+
+# How long results may be postponed while batches keep coming.
+FLUSH_SECONDS = 0.05
+TIME_RANGE = (-(1 << 62), 1 << 62)
+
+
+class RowError(ValueError):
+    """A record does not fit the columns of its table, or fails an expression."""
+
+
+@contextmanager
+def _refusing() -> Iterator[None]:
+    try:
+        yield
+    except SqlError as error:
+        raise UnsupportedError(str(error)) from None
+
+
+class QueryOperator(StatefulOperator):
+    node: Query
+    state: ViewState
+
+    def __init__(self, context: Context, node: Query) -> None:
+        super().__init__(context, node)
+        stored = context.queries.get(self.name, {})
+        with _refusing():
+            binding = Binding.decode(stored['binding']) if stored else Binding(self._open_schemas())
+            if not stored or stored['digest'] != node.digest:
+                self._recompile(binding, is_stored=bool(stored))
+        signature = f'the query {binding.plan.fingerprint if binding.plan else node.digest}'
+        self.state = ViewState(context.store, self.state.name, signature, binding, stored.get('threads', 1))
+        context.store.steps[self.state.name] = self.state
+        self._held = self.state.table('held')  # (4)
+        self._results: Results | None = None
+        self._sources = set(context.graph.upstream(node))
+        self._pending_since: float | None = None
+        self._rests_until = 0.0
+        context.chunk_records = None
+        context.least_records = 1 << 30 if not context.graph.user_steps() else context.least_records
+
+    def _open_schemas(self) -> list[Schema]:
+        graph, followed = self.context.graph, self.context.followed
+        return [Schema(one.form, not set(followed).isdisjoint(graph.upstream(one.node))) for one in self.node.tables]
+
+    def _recompile(self, binding: Binding, is_stored: bool) -> None:
+        before = binding.plan
+        is_alike = len(binding.schemas) == len(self.node.tables)
+        binding.plan = compile_known(self.node, binding.schemas) if is_alike else None
+        if is_stored and not (before and binding.plan and before.fingerprint == binding.plan.fingerprint):
+            raise IncompatibleJobError(self.name, 'the query has changed')
+
+    def _task(self, name: str) -> frozenset[Any]:
+        return frozenset(self.state.task.data.get(name, ()))
+
+    # Input.
+
+    def take_text(self, side: int, data: bytes, count: int, form: Mapping[str, Any], read: Callable[[], Piece]) -> bool:
+        """Absorb a batch of a source without creating its records. False if they must be read one by one."""
+        if self.state.binding.plan is None or self.node.inputs[side].form.kind == 'lines':  # type: ignore[attr-defined]
+            return False
+        schema = self.state.binding.schemas[side]
+        layout: Any
+        if form['format'] == 'columns':
+            piece = read()
+            self.push(side, Chunk([piece.original(at) for at in range(count)]), is_batch=True)
+            return True
+        if form['format'] == 'csv':
+            if b'"' not in data:
+                data = data.replace(b'\r\n', b'\n')
+            if schema.form != ROWS or not is_plain_csv(data, count, form):
+                return False
+            layout = Csv(columns=tuple(form['names']), delimiter=form['delimiter'])
+        elif form.get('isText') or schema.is_csv or not is_plain_json(data, schema.form):
+            return False
+        else:
+            layout = JSON_LINES if schema.form == ROWS else CHANGES
+        rejected = self._absorb(side, data, layout)
+        self.count(self.node, count, 0)
+        records = (read().origins if form['format'] == 'csv' else data.split(b'\n')) if rejected else ()
+        for index, error in rejected:
+            record = records[index]
+            self._reject(index, error, record.decode() if isinstance(record, bytes) else record)
+        return True
+
+    def _reject(self, line: int | None, error: Exception, record: Any) -> None:
+        failure = Failure(error, record, {0: self.node.label})
+        failure.line, failure.is_whole = line, True
+        self.context.failed(failure)
+
+    def push(self, side: int, chunk: Chunk, is_batch: bool = False) -> None:
+        """With `is_batch`, the chunk has exactly the records of the engine's batch."""
+        if side >= len(self.node.tables):
+            return
+        records = chunk.values
+        table, schema = self.node.tables[side], self.state.binding.schemas[side]
+        self.count(self.node, len(records), 0)
+        if self.state.binding.plan is None:
+            self._take_upstream_plans()
+        if schema.columns is None and records:
+            schema.is_csv = isinstance(records[0], Row) and not getattr(getattr(table.origin, 'form', 0), 'typed', 0)
+        rows = rows_of(records, table, schema.form, table.key, schema.is_csv)
+        if self.context.is_retried and (schema.form != ROWS or table.key):
+            error = RowError('a change cannot be retried, because its row may have changed again; write the row anew')
+            rows.data, rows.failed = b'', [(index, error, record) for index, record in enumerate(records)]
+        if rows.data and self.state.binding.plan is None:
+            self._held.put(len(self._held.data), (side, rows.data, schema.is_csv))
+            self._bind()
+        elif rows.data:
+            rejected = self._absorb(side, rows.data, JSON_LINES if schema.form == ROWS else CHANGES)
+            rows.failed += [(rows.picks[at], error, records[rows.picks[at]]) for at, error in rejected]
+        if is_batch:
+            for index, problem, record in rows.failed:
+                self._reject(index, problem, record)
+        elif rows.failed:
+            self.side = side
+            failed = sorted(rows.failed, key=lambda one: one[0])
+            self.report(chunk, failed, {0: self.node.label})
+
+    def _absorb(self, side: int, data: bytes, layout: Any) -> list[tuple[int, Exception]]:
+        with _refusing():
+            absorbed = self.state.view.absorb(self.node.tables[side].name, data, layout)
+        if absorbed.late:
+            self.context.late[self.node] += absorbed.late
+        return [(index, RowError(message)) for index, message in absorbed.rejected]
+
+    def advance(self, side: int, watermark: int) -> None:
+        if watermark == FOREVER:
+            self.state.task.put('ended', self._task('ended') | {side})
+        if self.state.binding.plan is None:
+            self._bind()
+        else:
+            self._advance_view(side, watermark)
+        if len(self._task('ended')) == len(self.node.inputs):
+            self.flush()
+            self.forward(FOREVER)
+
+    def _advance_view(self, side: int, watermark: int) -> None:
+        if side >= len(self.node.tables):
+            return
+        table, plan = self.node.tables[side], self.state.binding.plan
+        assert plan is not None
+        if watermark == FOREVER:
+            self.state.view.end(table.name)
+        elif any(one.name == table.name and one.time is not None and one.late is None for one in plan.inputs):
+            self.state.view.advance(table.name, min(max(watermark, TIME_RANGE[0]), TIME_RANGE[1]))
+
+    # Tables whose columns were unknown at submission (4).
+
+    def _take_upstream_plans(self) -> None:
+        for table, schema in zip(self.node.tables, self.state.binding.schemas):
+            name = self.context.graph.state_names.get(table.origin) if isinstance(table.origin, Query) else None
+            upstream = self.context.store.steps.get(name or '')
+            if isinstance(upstream, ViewState) and upstream.binding.plan is not None:
+                with _refusing():
+                    schema.follow(upstream.binding.plan, table.name)
+
+    def _bind(self, is_due: bool = False) -> None:
+        """Compile the query once each table has a sample. With `is_due`, a followed one takes what has come."""
+        binding, ended = self.state.binding, self._task('ended')
+        self._take_upstream_plans()
+        samples: dict[int, list[tuple[int, bytes, bool]]] = {}
+        for side, schema in enumerate(binding.schemas):
+            if schema.columns is None:
+                samples[side] = held = [one for one in self._held.data.values() if one[0] == side]
+                is_enough = sum(len(one[1]) for one in held) >= SAMPLE_BYTES or (is_due and schema.followed and held)
+                if not (is_enough or side in ended):
+                    return
+        with _refusing():
+            for side, held in samples.items():
+                data = b''.join(one[1] for one in held)
+                binding.schemas[side].is_csv = any(one[2] for one in held)
+                binding.schemas[side].sample(data[: data.find(b'\n', SAMPLE_BYTES) + 1 or None])
+                if binding.schemas[side].columns is None and side not in ended:
+                    return
+            binding.plan = compile_final(self.node, binding.schemas)
+        for number, message in enumerate(binding.plan.warnings):
+            warn(f'{self.name} {number}', message)
+        for _, (side, data, _) in sorted(self._held.clear().items()):
+            for index, error in self._absorb(side, data, JSON_LINES if binding.schemas[side].form == ROWS else CHANGES):
+                self._reject_held(side, error, data.split(b'\n', index + 1)[index].decode())
+        for side in ended:
+            self._advance_view(side, FOREVER)
+
+    def _reject_held(self, side: int, error: Exception, line: str) -> None:
+        failure = Failure(error, line, {0: self.node.label})
+        failure.retry = self.name, side, (line, None, None, None, None)
+        self.context.failed(failure)
+
+    # Flushing.
+
+    def notify(self, source: Source | None, transaction: str) -> None:
+        """Call this before the records of a batch whose notice has `transaction`."""
+        if source is not None and source in self._sources:
+            name, before = self.context.graph.names[source], self._task('open')
+            now = before - {name} if transaction == 'end' else before | {name}
+            if now != before:
+                self.state.task.put('open', now)
+
+    def settle(self, has_batch: Callable[[float], bool] | None = None) -> None:
+        """Call this after a batch. `has_batch` waits up to some seconds for the next; without it, flush now."""
+        if self._task('open'):  # (1)
+            return
+        if self.state.binding.plan is None and self._held.data:
+            self._bind(is_due=has_batch is None or not has_batch(0))
+        if self.state.binding.plan is None or not self.state.view.needs_flush:
+            return
+        now = monotonic()
+        self._pending_since = self._pending_since or now
+        is_due = now >= max(self._pending_since + FLUSH_SECONDS, self._rests_until)
+        if has_batch is None or is_due or not has_batch(max(0, self._rests_until - now)):  # (2), (3)
+            self.flush()
+
+    def flush(self) -> None:
+        binding, began = self.state.binding, monotonic()
+        assert binding.plan is not None
+        self._results = self._results or Results(self, binding.plan, any(one.followed for one in binding.schemas))
+        with _refusing():
+            self.state.view.flush()
+            self.count(self.node, 0, self._results.drain(self.state.view))
+        self._pending_since, self._rests_until = None, 2 * monotonic() - began

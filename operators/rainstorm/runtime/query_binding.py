@@ -1,0 +1,151 @@
+"""Decides the columns and key of each table of a query, and compiles it.
+
+What a source declares comes first, then a sample; `types=` overrides both. A table that has neither at submission,
+such as the output of a Python step, is sampled from its first records, and the query is compiled then.
+"""
+
+from __future__ import annotations
+
+import json
+import zlib
+from base64 import b64decode, b64encode
+from dataclasses import dataclass, field
+
+from ..graph.query import CHANGES, ROWS
+from ..sql.api import JSON_LINES, LIBRARY_VERSION, Csv, Plan, SqlError, Table, compile_query, infer_columns
+from .query_rows import as_csv, current_rows
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+    from typing import Any
+
+    from ..graph.query import Query, TableInput
+
+SAMPLE_BYTES = 256 * 1024
+TIME_TYPES = ('timestamp', 'timestamp_ns', 'timestamptz', 'timestamptz_ns', 'date')
+# Stands for the columns that `types=` does not name.
+UNDECLARED = 'a column that is not in types'
+
+
+@dataclass
+class Schema:
+    """What is known about a table apart from the user's options. `columns` is None until there is a sample."""
+
+    form: str
+    followed: bool
+    columns: dict[str, str] | None = None
+    key: list[str] = field(default_factory=list)
+    is_inferred: bool = False
+    is_csv: bool = False  # an empty field is null
+
+    def sample(self, data: bytes) -> None:
+        """Infer the columns from what `rows_of` has made of some records."""
+        data = data if self.form == ROWS else current_rows(data)
+        if not data:
+            return
+        if self.is_csv:
+            text, names = as_csv(data)
+            self.columns = infer_columns(text, Csv(columns=names))
+        else:
+            self.columns = infer_columns(data, JSON_LINES)
+        self.is_inferred = True
+
+    def follow(self, plan: Plan, name: str) -> None:
+        """The table `name` is the result of another query."""
+        self.columns = dict(plan.columns)
+        if not plan.append_only and not plan.key:
+            raise SqlError(f'{name} is the changing result of a query without a key. Combine both queries with WITH.')
+        if not plan.append_only:
+            self.form, self.key = CHANGES, list(plan.key or ())
+
+
+@dataclass
+class Binding:
+    """A schema for each table, and the plan once all are known."""
+
+    schemas: list[Schema]
+    plan: Plan | None = None
+
+    def encode(self) -> str:
+        """As text, because JavaScript would reorder the names of columns that look like numbers."""
+        data = {'schemas': [vars(one) for one in self.schemas], 'plan': self.plan and self.plan.to_json()}
+        return b64encode(zlib.compress(json.dumps(data).encode())).decode()
+
+    @staticmethod
+    def decode(text: str) -> Binding:
+        data = json.loads(zlib.decompress(b64decode(text)))
+        if data['plan'] and data['plan']['version'] != LIBRARY_VERSION:
+            raise SqlError(
+                f"the query was compiled by DuckDB {data['plan']['version']}, and this release has {LIBRARY_VERSION}. "
+                'Use the release that started the job, or run it again with --restart.'
+            )
+        return Binding([Schema(**one) for one in data['schemas']], data['plan'] and Plan.from_json(data['plan']))
+
+
+def compile_known(node: Query, schemas: Sequence[Schema]) -> Plan | None:
+    """The plan, if it does not depend on columns that are still unknown. Raises SqlError."""
+    unknown = [table for table, schema in zip(node.tables, schemas) if schema.columns is None]
+    if not unknown:
+        return compile_final(node, schemas)
+    if not all(table.types or node.types for table in unknown):
+        return None
+    try:
+        probe = _compile(node, schemas, {UNDECLARED: 'string'})
+    except SqlError:
+        return None  # if the query is at fault, the error returns once the columns are known
+    return None if any(UNDECLARED in columns for columns in probe.used.values()) else _compile(node, schemas, {})
+
+
+def compile_final(node: Query, schemas: Sequence[Schema]) -> Plan:
+    """A table without a sample has only the columns in `types=`. Raises SqlError."""
+    known = [_columns(node, table, schema) for table, schema in zip(node.tables, schemas)]
+    for name in node.types:
+        if not any(name in columns for columns in known):
+            listed = ', '.join(dict.fromkeys(column for columns in known for column in columns))
+            raise SqlError(f'a type is declared for {name}, but no table has that column. The columns are: {listed}.')
+    return _compile(node, schemas, {})
+
+
+def _columns(node: Query, table: TableInput, schema: Schema) -> dict[str, str]:
+    shared = {name: kind for name, kind in node.types.items() if schema.columns is None or name in schema.columns}
+    return {**(schema.columns or {}), **shared, **table.types}
+
+
+def _compile(node: Query, schemas: Sequence[Schema], extra: dict[str, str]) -> Plan:
+    tables = {table.name: _table(node, table, schema, extra) for table, schema in zip(node.tables, schemas)}
+    plan = compile_query(node.text, tables)
+    clocked = {table.name for table in node.tables if table.has_own_clock}
+    for one in plan.inputs:
+        if one.name in clocked:
+            one.late = None
+    return plan
+
+
+def _table(node: Query, table: TableInput, schema: Schema, extra: dict[str, str]) -> Table:
+    columns = {**_columns(node, table, schema), **(extra if schema.columns is None else {})}
+    key, changing = table.key or tuple(schema.key), schema.form != ROWS or bool(table.key)
+    if changing and not key:
+        raise SqlError(f'{table.name} changes, but has no primary key. Add one, or name unique columns with keys=.')
+    inferred = tuple(name for name in columns if name not in node.types and name not in table.types)
+    return Table(
+        columns,
+        followed=schema.followed,
+        key=key,
+        changing=changing,
+        time=table.time if not changing and columns.get(table.time or '') in TIME_TYPES else None,
+        inferred=inferred if schema.is_inferred else (),
+    )
+
+
+def summary_of(plan: Plan) -> dict[str, Any]:
+    """What the engine reads of a plan (`src/job/queries.ts`)."""
+    return {
+        'version': plan.version,
+        'fingerprint': plan.fingerprint,
+        'columns': list(plan.columns),
+        'key': plan.key,
+        'appendOnly': plan.append_only,
+        'operators': [vars(one) for one in plan.operators],
+        'warnings': plan.warnings,
+    }

@@ -1,0 +1,134 @@
+"""Passes the results of a flush to the sinks and steps after a query, each in the form that it takes."""
+
+from __future__ import annotations
+
+import json
+from decimal import Decimal
+
+from .._changes import BEGIN, END
+from ..formats.record import Record
+from ..formats.typed_values import MISFITS, converters
+from ..formats.values import Digits, JsonWriter
+from .chunk import CHUNK_RECORDS, Chunk
+from .context import UnsupportedError
+from .operator import Operator
+from .sinks import LineSink
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Iterator, Sequence
+    from typing import Any
+
+    from ..sql.api import Lines, Plan, View
+
+_decode_digits = json.JSONDecoder(parse_float=Digits, parse_int=Digits).decode
+
+
+class Results:
+    def __init__(self, operator: Operator, plan: Plan, is_followed: bool) -> None:
+        self._operator, self._plan = operator, plan
+        consumers = [consumer for consumer, _ in operator.outputs]
+        sinks = [one for one in consumers if isinstance(one, LineSink)]
+        self._steps = [(one, side) for one, side in operator.outputs if not isinstance(one, LineSink)]
+        self._upserting = [one for one in sinks if not plan.append_only and not isinstance(one.key, str)]
+        self._appending = [one for one in sinks if one not in self._upserting]
+        self._atomic = _sinks_after(operator) if is_followed else []
+        self._types = json.dumps(plan.columns)
+        self._converters = converters({'types': plan.columns})
+        self._has_decimals = 'decimal' in self._types
+        for sink in self._appending if not plan.append_only else ():
+            if operator.context.transactions.get(operator.context.graph.names[sink.node], {}).get('isTable'):
+                raise UnsupportedError(
+                    f'the results of {operator.name} change, and their key was unknown when the job started; declare '
+                    "the columns that the query reads with types=, or give the table keep='last' and a key"
+                )
+        is_keyed = plan.key is not None and all(set(one.key) == set(plan.key) for one in self._upserting)
+        is_upserted = is_keyed and len(self._upserting) == len(consumers)
+        self._form = 'rows' if plan.append_only else 'upserts' if is_upserted else 'changes'
+
+    def drain(self, view: View) -> int:
+        """Return the number of results."""
+        total = 0
+        changes: list[bytes] = []
+        for lines in view.results(self._form):
+            if not total:
+                self._mark(BEGIN)
+            total += lines.count
+            if self._form == 'upserts':
+                self._write(self._upserting, lines.count, lines.data, lines.kind == 'delete')
+                continue
+            for sink in self._appending:
+                sink.write_lines(lines.count, lines.data, self._types if self._form == 'rows' else '')
+            self._emit(lines)
+            changes += [lines.data] if self._upserting else []
+        if changes:
+            self._apply([_decode_digits(line) for line in _lines_in(changes)])
+        if total:
+            self._mark(END)
+        return total
+
+    def _mark(self, signal: Any) -> None:
+        for sink in self._atomic:
+            sink.push(0, Chunk([signal]))
+
+    def _write(self, sinks: Sequence[LineSink], count: int, data: bytes, is_delete: bool) -> None:
+        if is_delete:
+            data = b'\xffD' + data[:-1].replace(b'\n', b'\n\xffD') + b'\n'
+        for sink in sinks:
+            sink.write_lines(count, data, self._types)
+
+    def _apply(self, changes: Sequence[dict[str, Any]]) -> None:
+        """For sinks whose key is not the plan's, or that share the results with others. Deletions go first."""
+        text = JsonWriter().text
+        puts = [change['after'] for change in changes if change['after'] is not None]
+        for sink in self._upserting:
+            missing = [name for name in sink.key if name not in self._plan.columns]
+            if missing:
+                raise UnsupportedError(f'the key of a sink is {missing[0]!r}, which is no column of the query')
+            olds = [change['before'] for change in changes if change['before'] is not None]
+            kept = {text({name: row[name] for name in sink.key}) for row in puts}
+            gone = [key for row in olds if (key := text({name: row[name] for name in sink.key})) not in kept]
+            for lines, is_delete in ((gone, True), (list(map(text, puts)), False)):
+                if lines:
+                    self._write([sink], len(lines), '\n'.join([*lines, '']).encode(), is_delete)
+
+    def _emit(self, lines: Lines) -> None:
+        """Each step gets records of its own. Another query reads the text."""
+        texts = list(_lines_in([lines.data])) if self._steps else []
+        for start in range(0, len(texts), CHUNK_RECORDS):
+            some = texts[start : start + CHUNK_RECORDS]
+            for step, side in self._steps:
+                step.push(side, Chunk(some if step.node.kind == 'sql' else list(map(self._record, some))))
+
+    def _record(self, line: str) -> Any:
+        fields = json.loads(line)
+        exact = json.loads(line, parse_float=Decimal) if self._has_decimals else fields
+        if self._form == 'rows':
+            return self._typed(fields, exact)
+        rows = {side: fields[side] and self._typed(fields[side], exact[side]) for side in ('before', 'after')}
+        return Record(op=fields['op'], **rows)
+
+    def _typed(self, fields: dict[str, Any], exact: dict[str, Any]) -> Record:
+        for name, convert in self._converters.items():
+            if (value := (exact if self._plan.columns[name].startswith('decimal') else fields)[name]) is not None:
+                try:
+                    fields[name] = convert(str(value) if isinstance(value, Decimal) else value)
+                except MISFITS as error:
+                    problem = f'Python cannot represent the value {value} of the result column {name} ({error})'
+                    raise UnsupportedError(f'{problem}; cast the column to VARCHAR in the query') from None
+        return Record(fields)
+
+
+def _lines_in(blocks: Iterable[bytes]) -> Iterator[str]:
+    return (line for data in blocks for line in data.decode().split('\n')[:-1])
+
+
+def _sinks_after(operator: Operator) -> list[LineSink]:
+    """Those that take transactions, unless another query on the way marks its own."""
+    found: dict[LineSink, None] = {}
+    for consumer, _ in operator.outputs:
+        if isinstance(consumer, LineSink) and consumer.has_controls:
+            found[consumer] = None
+        elif consumer.node.kind != 'sql':
+            found.update(dict.fromkeys(_sinks_after(consumer)))
+    return list(found)

@@ -1,0 +1,152 @@
+"""Turns the records of a table into the bytes that DuckDB reads, where the source's own bytes will not do."""
+
+from __future__ import annotations
+
+import csv
+import io
+import json
+import re
+
+from .._results import lines_of
+from .._rows import Row
+from ..formats.values import Digits
+from ..graph.query import CHANGES, MESSAGES
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Mapping, Sequence
+    from typing import Any
+
+    from ..graph.query import TableInput
+
+# Numbers keep their digits.
+_decode = json.JSONDecoder(parse_float=Digits, parse_int=Digits).decode
+_OPERATIONS = frozenset(('snapshot', 'insert', 'update', 'delete', 'truncate', 'c', 'u', 'r', 'd', 't'))
+_BLANK_LINE = re.compile(rb'\n[ \t\r]*\n')
+
+
+def is_utf8(data: bytes) -> bool:
+    try:
+        return data.isascii() or bool(data.decode())
+    except UnicodeDecodeError:
+        return False
+
+
+def is_plain_json(data: bytes, form: str) -> bool:
+    """Whether each line of a batch can go to DuckDB as it is."""
+    is_wrapped = form == MESSAGES or (form == CHANGES and b'"payload"' in data)
+    return not is_wrapped and data[:1] == b'{' and not _BLANK_LINE.search(data) and is_utf8(data)
+
+
+def is_plain_csv(data: bytes, count: int, layout: Mapping[str, Any]) -> bool:
+    """Whether DuckDB finds the same rows and fields in a batch as the package's reader would."""
+    delimiter, header = layout['delimiter'].encode(), layout.get('repeated')
+    if len(delimiter) > 1 or layout.get('decimals') or b'\r' in data or not is_utf8(data):
+        return False
+    if header and max(header, key=len).partition('"')[0].encode() in data:
+        return False
+    if re.search(b'\n[ %s]*\n' % re.escape(delimiter), b'\n' + data):
+        return False
+    if b'"' in data:
+        field = b'(?<![^%s\n])"[^"]*(?:""[^"]*)*"(?![^%s\n])' % (re.escape(delimiter), re.escape(delimiter))
+        data = re.sub(field, b'', data)
+    row = delimiter * (len(layout['names']) - 1) + b'\n'
+    return data.translate(None, bytes(set(range(256)) - {delimiter[0], *b'"\n'})) == row * count
+
+
+class Rows:
+    """JSON Lines for some records. `picks` has the index of each line's record."""
+
+    def __init__(self) -> None:
+        self.data = b''
+        self.picks: list[int] = []
+        self.failed: list[tuple[int, Exception, Any]] = []
+
+
+def rows_of(records: Sequence[Any], table: TableInput, form: str, key: Sequence[str], is_csv: bool) -> Rows:
+    """A text record is a line of JSON, unless it comes from `lines()`; then it is the column `line`."""
+    rows, objects = Rows(), []
+    is_text = getattr(getattr(table.origin, 'form', None), 'kind', '') == 'lines'
+    for index, record in enumerate(records):
+        try:
+            fields = {'line': record} if is_text else _fields_of(record, is_csv)
+            if fields is not None and form in (CHANGES, MESSAGES):
+                fields = _change_of(fields) if form == CHANGES else _message_change(fields, key)
+        except ValueError as error:
+            rows.failed.append((index, error, record))
+            continue
+        if fields is not None:
+            objects.append(fields)
+            rows.picks.append(index)
+    errors: dict[int, Exception] = {}
+    _, rows.data = lines_of(objects, True, lambda error, one: errors.update({id(one): error}))
+    if errors:
+        pairs = list(zip(rows.picks, map(id, objects)))
+        rows.failed += [(index, errors[one], records[index]) for index, one in pairs if one in errors]
+        rows.picks = [index for index, one in pairs if one not in errors]
+    return rows
+
+
+def _fields_of(record: Any, is_csv: bool) -> Any:
+    """None for a blank line."""
+    if isinstance(record, Row):
+        return {name: None if is_csv and value == '' else value for name, value in zip(record._names, record)}
+    if isinstance(record, str):
+        if not record.strip():
+            return None
+        record = _decode(record)
+    if isinstance(record, dict) or hasattr(record, '_fields') or hasattr(record, '__dataclass_fields__'):
+        return record
+    raise ValueError('a row of a table must be a dictionary or a JSON object')
+
+
+def _change_of(fields: Any) -> Any:
+    """Debezium's JSON converter wraps a change in `payload`, beside its schema."""
+    change = fields.get('payload') if isinstance(fields, dict) and 'op' not in fields else fields
+    if not isinstance(change, dict) or change.get('op') not in _OPERATIONS:
+        raise ValueError("a change must be a dictionary with 'op', 'before' and 'after'")
+    return change
+
+
+def _message_change(message: Mapping[str, Any], key: Sequence[str]) -> dict[str, Any]:
+    value = message['value']
+    if value is None:
+        return {'op': 'delete', 'before': _key_fields(message['key'], key), 'after': None}
+    if not isinstance(value, dict):
+        raise ValueError('the value of a message must be a JSON object')
+    if not value.keys() >= set(key):
+        value = {**_key_fields(message['key'], key), **value}
+    return {'op': 'update', 'before': None, 'after': value}
+
+
+def _key_fields(text: Any, key: Sequence[str]) -> dict[str, Any]:
+    """A message's key is an object with the key's columns, their only value, or their values as a row of CSV."""
+    if text is None:
+        raise ValueError(f'the message has no key, so its {", ".join(key)} is unknown')
+    fields = _decode(text) if isinstance(text, str) and text.startswith('{') else text
+    if isinstance(fields, dict):
+        return fields
+    values = next(csv.reader([fields])) if len(key) > 1 and isinstance(fields, str) else [fields]
+    if len(values) != len(key):
+        raise ValueError(f"the message's key does not have a value for each of {', '.join(key)}")
+    return dict(zip(key, values))
+
+
+def current_rows(data: bytes) -> bytes:
+    """The rows in lines of changes, as a sample."""
+    changes = [_decode(line) for line in data.decode().split('\n')[:-1]]
+    rows = [one['after'] for one in changes if isinstance(one.get('after'), dict)]
+    return lines_of(rows, False, _ignore)[1]
+
+
+def as_csv(data: bytes) -> tuple[bytes, tuple[str, ...]]:
+    """Lines of text fields as CSV, from which DuckDB infers numbers, and the names of its columns."""
+    rows = [json.loads(line) for line in data.split(b'\n')[:-1]]
+    names = tuple(dict.fromkeys(name for row in rows for name in row))
+    text = io.StringIO()
+    csv.writer(text, lineterminator='\n').writerows([row.get(name) for name in names] for row in rows)
+    return text.getvalue().encode('utf-8', 'replace'), names
+
+
+def _ignore(error: Exception, record: Any) -> None:
+    """The record fails again when the job reads it."""

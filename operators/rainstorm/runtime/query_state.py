@@ -1,0 +1,85 @@
+"""Keeps the state of a query in the engine's log. The rows are in DuckDB; the store only carries their bytes."""
+
+from __future__ import annotations
+
+from ..sql.api import View
+from ..state.store import StepState
+from ..state.table import Operation
+from .query_binding import Binding
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+    from typing import Any
+
+    from ..state.store import Store, TableChanges
+
+# The table that stands for the view. Its `binding` begins an empty view, and each `piece` is restored into that.
+VIEW = 'view'
+
+
+class ViewChange(Operation):
+    """As an operation, a changelog entry is not kept as the base of patches."""
+
+    def __init__(self, values: dict[str, Any]) -> None:
+        self.values = values
+
+
+class ViewState(StepState):
+    def __init__(self, store: Store, name: str, signature: str, binding: Binding, threads: int) -> None:
+        super().__init__(store, name, signature)
+        self.binding = binding
+        self._threads = threads
+        self._view: View | None = None
+        self._is_binding_logged = binding.plan is not None  # the job has stored it
+        self.table(VIEW)
+
+    @property
+    def view(self) -> View:
+        if self._view is None:
+            assert self.binding.plan is not None
+            store = self.store
+            self._view = View(self.binding.plan, self._threads, memory_for(store.memory), store.folder)
+        return self._view
+
+    def rows(self) -> int:
+        return 0 if self._view is None else self._view.state_rows
+
+    def changes(self) -> dict[Any, TableChanges]:
+        changes = super().changes()
+        values: dict[str, Any] = {}
+        if self.binding.plan is not None and not self._is_binding_logged:
+            values['binding'], self._is_binding_logged = self.binding.encode(), True
+        if self._view is not None and (entry := self._view.checkpoint()):
+            values['piece'] = entry
+        if values:
+            changes[VIEW] = {}, [ViewChange(values)]
+        return changes
+
+    def parts(self, name: Any) -> Iterator[dict[Any, Any]]:
+        if name != VIEW:
+            yield from super().parts(name)
+        elif self.binding.plan is not None:
+            pieces = self.view.snapshot()
+            yield {'binding': self.binding.encode()}
+            yield from ({'piece': piece} for piece in pieces)
+
+    def apply(self, changes: dict[Any, TableChanges]) -> None:
+        values, operations = changes.get(VIEW, ({}, []))
+        if 'binding' in values and self._view is not None:  # a snapshot that extends another replaces its view
+            self._view.close()
+            self._view = None
+        values = operations[0].values if operations else values
+        if 'binding' in values and self.binding.plan is None:
+            self.binding, self._is_binding_logged = Binding.decode(values['binding']), True
+        if 'piece' in values:
+            self.view.restore(values['piece'])
+        super().apply({name: change for name, change in changes.items() if name != VIEW})
+
+
+# DuckDB cannot spill what a single statement needs at once.
+MEMORY_BYTES_MIN = 256 * 1024 * 1024
+
+
+def memory_for(limit: int | None) -> int | None:
+    return None if limit is None else max(limit, MEMORY_BYTES_MIN)

@@ -1,0 +1,47 @@
+/** The SQL queries of a job. The Python package compiles each one when the job is accepted. */
+import { z } from 'zod';
+import type { JobSpec, StageSpec } from './job-spec.ts';
+
+const texts = z.array(z.string()).readonly();
+
+const queryPlan = z.strictObject({
+  /** The version of DuckDB. */
+  version: z.string(),
+  /** Equal for two plans if one can continue with the state of the other. */
+  fingerprint: z.string(),
+  columns: texts,
+  /** The columns that identify a result; none if there is at most one, null if nothing does. */
+  key: texts.nullable(),
+  /** No result is ever retracted. */
+  appendOnly: z.boolean(),
+  operators: z
+    .array(z.strictObject({ name: z.string(), rule: z.string(), key: texts, state: z.string() }))
+    .readonly(),
+  warnings: texts,
+});
+
+/** As the `compiled` frame has it. */
+export const compiledQuery = z.strictObject({
+  step: z.string(),
+  /** Of the query's text and options. */
+  digest: z.string(),
+  /** The columns of its tables and its statements, which only the package reads. */
+  binding: z.string(),
+  /** Null if the columns of a table are known only from its first records. */
+  plan: queryPlan.nullable(),
+});
+
+/** `of` is the written stage of its Python file. */
+export const storedQuery = compiledQuery.extend({ of: z.string(), threads: z.int().min(1) });
+
+export type QueryPlan = z.output<typeof queryPlan>;
+export type CompiledQuery = z.output<typeof compiledQuery>;
+export type StoredQuery = z.output<typeof storedQuery>;
+
+/** The queries that `stage` runs. A file with a query is a single part. */
+export function queriesOf(
+  { queries = [] }: Pick<JobSpec, 'queries'>,
+  { part }: Pick<StageSpec, 'part'>,
+): StoredQuery[] {
+  return queries.filter(({ of }) => of === part?.of);
+}
