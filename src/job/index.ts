@@ -230,6 +230,13 @@ export {
   parsePositional,
 } from './positional.ts';
 export { POSITIONAL_FORM } from './positional-form.ts';
+export {
+  type CompiledQuery,
+  compiledQuery,
+  type QueryPlan,
+  queriesOf,
+  type StoredQuery,
+} from './queries.ts';
 export { INLINE_QUERY, isQuery, isQueryJob } from './query-stage.ts';
 export { recordTypes } from './record-types.ts';
 export {

@@ -12,6 +12,7 @@ import { createHash } from 'node:crypto';
 import { isAbsolute, join } from 'node:path';
 import type { FieldTypes } from './data-types.ts';
 import type { JobCode } from './job-code.ts';
+import type { StoredQuery } from './queries.ts';
 import type { StagePart } from './stage-part.ts';
 
 /** What a stage does to a tuple; only `aggregate` keeps state. */
@@ -329,6 +330,8 @@ export interface JobSpec {
   readonly pythonApi?: 2 | 3 | 4 | undefined;
   /** The format of the job's logs and channels, set on submission; absent: format 3 or earlier. */
   readonly dataFormat?: 4 | undefined;
+  /** Its SQL queries, set on submission. */
+  readonly queries?: readonly StoredQuery[] | undefined;
   /** Set by the first update. */
   readonly code?: JobCode | undefined;
   /** Rises when the job must read its lookup tables again before it joins another record; absent means 0. */

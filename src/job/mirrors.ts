@@ -12,7 +12,8 @@ interface Job {
 /** The sinks that stage `stage` feeds and that take whole transactions, by the name of its output. */
 export function transactionalOutputs(job: Job, stage: number): ReadonlyMap<string, JobSink> {
   const { stages, dataFormat, sources } = job.spec;
-  if (sources.every(({ connector }) => connector === undefined)) return new Map();
+  const isPlain = sources.every(({ connector }) => connector === undefined);
+  if (isPlain && job.spec.queries === undefined) return new Map();
   const sinks = sinksOf(job).filter(({ sink }) => sink.apply === true || namesTable(sink.file));
   const outputs = dataFormat === undefined ? [] : (stages[stage - 1].part?.outputs ?? []);
   return new Map(

@@ -1,6 +1,6 @@
 /** The SQL queries of a job. The Python package compiles each one when the job is accepted. */
 import { z } from 'zod';
-import type { JobSpec, StageSpec } from './job-spec.ts';
+import type { StagePart } from './stage-part.ts';
 
 const texts = z.array(z.string()).readonly();
 
@@ -40,8 +40,8 @@ export type StoredQuery = z.output<typeof storedQuery>;
 
 /** The queries that `stage` runs. A file with a query is a single part. */
 export function queriesOf(
-  { queries = [] }: Pick<JobSpec, 'queries'>,
-  { part }: Pick<StageSpec, 'part'>,
+  { queries = [] }: { readonly queries?: readonly StoredQuery[] | undefined },
+  { part }: { readonly part?: StagePart | undefined },
 ): StoredQuery[] {
   return queries.filter(({ of }) => of === part?.of);
 }

@@ -17,6 +17,7 @@ import {
   stageList,
 } from './job-schema.ts';
 import { FOUND_SETTINGS, type JobSpec, STORED } from './job-spec.ts';
+import { storedQuery } from './queries.ts';
 import { nulFree } from './schema-fields.ts';
 import { stagePartSchema } from './stage-part.ts';
 
@@ -94,6 +95,7 @@ const storedJob = z.strictObject({
   }),
   ...jobFields,
   sourcePaths: z.record(z.string(), z.string()).optional(),
+  queries: z.array(storedQuery).optional(),
   code: jobCodeSchema.optional(),
   tableGeneration: z.int().min(1).optional(),
   pythonApi: z.literal([2, 3, 4]).optional(),

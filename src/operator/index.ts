@@ -18,6 +18,7 @@
  */
 
 export {
+  compileQueries,
   describeAhead,
   describeStream,
   endAhead,

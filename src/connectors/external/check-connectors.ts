@@ -82,6 +82,7 @@ export async function checkConnectors(
   job: Job & { readonly fs: FileSystem },
   host: ConnectorHost,
   withSources?: (sources: readonly SourceSpec[]) => Promise<JobSpec>,
+  only?: 'sources' | 'sinks',
 ): Promise<{ readonly spec: JobSpec; readonly notes: readonly string[] }> {
   const { spec } = job;
   guaranteesOf(spec);
@@ -91,7 +92,7 @@ export async function checkConnectors(
   };
   const checkedSource = async (source: SourceSpec, i: number): Promise<SourceSpec> => {
     const bound = boundSource(job, i);
-    if (bound === null) return source;
+    if (bound === null || only === 'sinks') return source;
     retryLimitMs({ ...bound.endpoint, ...host }); // refuses an invalid limit before it is needed
     const checked = await limited(bound, host, (signal) =>
       bound.side.check({ ...bound.context(host, signal), note }),
@@ -106,7 +107,7 @@ export async function checkConnectors(
   };
   const checkedSink = async (output: JobSink): Promise<SinkSpec> => {
     const bound = boundSink(output);
-    if (bound === null) return output.sink;
+    if (bound === null || only === 'sources') return output.sink;
     retryLimitMs({ ...bound.endpoint, ...host });
     const checked = await limited(bound, host, (signal) =>
       bound.side.check({ ...bound.context(host, signal), note }),
@@ -121,7 +122,10 @@ export async function checkConnectors(
     checkingSources,
     Promise.all(sinksOf({ id: job.id, spec: completed }).map(checkedSink)),
   ]);
-  return { spec: withSinks({ ...spec, sources }, sinks), notes: [...notes, ...retainedBy(job)] };
+  return {
+    spec: withSinks({ ...spec, sources }, sinks),
+    notes: [...notes, ...(only === 'sinks' ? [] : retainedBy(job))],
+  };
 }
 
 /** Repeats the check of an external source. @throws what `checkConnectors` throws */

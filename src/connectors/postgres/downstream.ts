@@ -4,12 +4,14 @@ import {
   type JobPlan,
   type JobSpec,
   originOf,
+  queriesOf,
   sinksOf,
+  sourceReaders,
   sourcesReaching,
 } from '../../job/index.ts';
 
 /** The kinds of Python steps whose results depend on earlier records. */
-const STATEFUL_KINDS = ['aggregate', 'process', 'unique', 'join'];
+const STATEFUL_KINDS = ['aggregate', 'process', 'unique', 'join', 'sql'];
 
 export interface Downstream {
   /** The name of the first stateful step that the records reach. */
@@ -18,6 +20,8 @@ export interface Downstream {
   readonly onlyUpserts: boolean;
   /** How many of the sinks that they reach mirror the table, with `apply`. */
   readonly mirrors: 'none' | 'some' | 'all';
+  /** A stage with a query reads them, so the snapshot is one transaction. */
+  readonly isQueried: boolean;
 }
 
 export function downstreamOf(job: Pick<JobPlan, 'id' | 'spec'>, source: number): Downstream {
@@ -26,7 +30,10 @@ export function downstreamOf(job: Pick<JobPlan, 'id' | 'spec'>, source: number):
   const onlyUpserts = statefulStep === null && sinks.every(({ sink }) => isUpsert(sink));
   const applying = sinks.filter(({ sink }) => sink.apply === true).length;
   const mirrors = applying === 0 ? 'none' : applying < sinks.length ? 'some' : 'all';
-  return { statefulStep, onlyUpserts, mirrors };
+  const isQueried = sourceReaders(job.spec.stages, source).some(
+    (stage) => queriesOf(job.spec, job.spec.stages[stage - 1]).length > 0,
+  );
+  return { statefulStep, onlyUpserts, mirrors, isQueried };
 }
 
 function firstStatefulStep(spec: JobSpec, source: number): string | null {

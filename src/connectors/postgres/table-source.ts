@@ -182,7 +182,8 @@ export class TableSource implements Source {
       const isIdle = lines.length === 0 && !this.isInTransaction;
       return isIdle ? undefined : { hasEnded: after.partial === null, types };
     }
-    if (after.kind === 'start' || this.#downstream.mirrors === 'none') return undefined;
+    const { mirrors, isQueried } = this.#downstream;
+    if (after.kind === 'start' || (mirrors === 'none' && !isQueried)) return undefined;
     const beginsSnapshot = before.kind === 'start' && before.isRepeated !== true;
     return { hasEnded: after.offset === after.end, beginsSnapshot, types };
   }

@@ -31,6 +31,7 @@ import { readColumns } from './read-columns.ts';
 import { notesOnMirrors } from './resolve-mirror.ts';
 import { isShort } from './resolve-order.ts';
 import { resolveParquetSinks } from './resolve-parquet.ts';
+import { withDetectedFormats, withQueries } from './resolve-queries.ts';
 import { resolveSinks } from './resolve-sink.ts';
 import {
   lookAhead,
@@ -41,6 +42,7 @@ import {
 import { withSharedNames } from './shared-names.ts';
 import { withSourceTypes } from './source-types.ts';
 import { type DescribedJob, describeJob } from './streams/describe-job.ts';
+import { hasQuery } from './streams/limit-tasks.ts';
 import { type InputFacts, planStreams } from './streams/plan-streams.ts';
 import { withoutPartitions } from './streams/source-readers.ts';
 
@@ -108,9 +110,21 @@ export async function resolveJob(
     (await isShort(measured, { fs, clock, host, stdinBytes: job.stdinBytes }));
   const planned = await planStreams(job, { ...job.inherited, sources: listed, anyOrder }, clock);
   checkStorable(planned.spec);
-  const checked = await withChecks({ id, fs, ...planned }, streams, host);
-  const spec = await withPartitionColumns({ id, spec: checked.spec }, fs);
-  const readers = planned.readers.map((reader, i) => withoutPartitions(reader, spec.sources[i]));
+  // The sinks of a query are checked once its plan has given them their keys.
+  const isQueried = streams.some((stream) => stream !== null && hasQuery(stream));
+  const checked = await withChecks(
+    { id, fs, ...planned },
+    streams,
+    host,
+    isQueried ? 'sources' : undefined,
+  );
+  const partitioned = await withPartitionColumns({ id, spec: checked.spec }, fs);
+  const detected = await withDetectedFormats(
+    { id, fs, host, spec: partitioned, readers: planned.readers },
+    streams,
+  );
+  const { spec } = detected;
+  const readers = detected.readers.map((reader, i) => withoutPartitions(reader, spec.sources[i]));
   const bundled = bundledOf(spec, commands);
   const keys = resolveKeys(spec, bundled);
   const { exactlyOnce, notes: deliveryNotes } = resolveDelivery(spec);
@@ -133,7 +147,15 @@ export async function resolveJob(
   ];
   const found = { exactlyOnce, sources: sources.map(({ source }) => source), stages: keys.stages };
   await refuseCutJson({ ...spec, ...found }, fs);
-  const withSinks = await resolveSinks({ ...spec, ...found }, streams, (numbers) =>
+  const compiled = await withQueries({ ...spec, ...found }, job, {
+    clock,
+    stored: job.inherited?.queries,
+    sampled: { id, fs, host },
+  });
+  const completed = isQueried
+    ? await withChecks({ id, fs, spec: compiled }, streams, host, 'sinks')
+    : { spec: compiled, notes: [] };
+  const withSinks = await resolveSinks(completed.spec, streams, (numbers) =>
     readColumns(optionsOf, found.sources, numbers),
   );
   const { spec: resolved, notes: typeNotes } = withSourceTypes(
@@ -150,6 +172,10 @@ export async function resolveJob(
     notes: [
       ...planned.notes,
       ...checked.notes,
+      ...completed.notes,
+      ...(compiled.queries ?? [])
+        .flatMap(({ plan }) => plan?.warnings ?? [])
+        .map((text) => `warning: ${text}`),
       ...notes.filter((note) => note !== null),
       ...keys.notes,
       ...deliveryNotes,
@@ -165,18 +191,21 @@ async function withChecks(
   { id, spec, fs }: Pick<ResolveSourceOptions, 'id' | 'spec' | 'fs'>,
   streams: OpenedJob['streams'],
   host: ConnectorHost,
+  only?: 'sources' | 'sinks',
 ): Promise<ResolvedJob> {
   const sinks = sinkSpecs(spec);
   if ([...spec.sources, ...sinks].every(({ connector }) => !connector)) return { spec, notes: [] };
-  const keyed = await resolveSinks(spec, streams, async () => null);
-  const withSources = sinks.some(({ apply }) => apply)
-    ? (sources: readonly SourceSpec[]) =>
-        resolveSinks({ ...spec, sources }, streams, async () => null)
-    : undefined;
+  const keyed = only === 'sources' ? spec : await resolveSinks(spec, streams, async () => null);
+  const withSources =
+    only === undefined && sinks.some(({ apply }) => apply)
+      ? (sources: readonly SourceSpec[]) =>
+          resolveSinks({ ...spec, sources }, streams, async () => null)
+      : undefined;
   const { spec: checked, notes } = await checkConnectors(
     { id, spec: keyed, fs },
     host,
     withSources,
+    only,
   );
   const tagged = sinkSpecs(checked).map(({ connector }, i) => ({
     ...sinks[i],
@@ -220,7 +249,11 @@ export async function resolveStages(
   const { spec, notes } = await planStreams(job, facts, clock);
   const { stages, notes: keyNotes } = resolveKeys(spec, bundledOf(spec, commands));
   const { exactlyOnce, notes: deliveryNotes } = resolveDelivery(spec);
-  const withSinks = await resolveSinks({ ...spec, stages, exactlyOnce }, streams, async () => null);
+  const compiled = await withQueries({ ...spec, stages, exactlyOnce }, job, {
+    clock,
+    stored: facts.queries,
+  });
+  const withSinks = await resolveSinks(compiled, streams, async () => null);
   return {
     spec: resolveParquetSinks(withSinks),
     notes: [...notes, ...keyNotes, ...deliveryNotes],

@@ -96,7 +96,8 @@ async function sourceFacts(
   const inputs = spec.stages.flatMap(({ part }) => (part?.of === of ? part.inputs : []));
   for (const { source: name, numbers, stages } of inputs) {
     const upstream = spec.stages.flatMap((stage, i) =>
- stages.includes(stage.name) ? sourcesReaching(spec, i + 1) : []);
+      stages.includes(stage.name) ? sourcesReaching(spec, i + 1) : [],
+    );
     const follow = [...numbers, ...upstream].some((number) => spec.sources[number].follow);
     sources[name] = { follow, partitions: [] };
     if (stages.length > 0) continue;
@@ -119,7 +120,8 @@ function declaredFacts({ connector, types, key, partitions = [] }: SourceSpec): 
     connector: connector?.kind,
     envelope,
     // The record of another connector's envelope is not the row whose types it declares.
-    types: types && (!envelope || connector?.kind === 'postgres') ? Object.entries(types) : undefined,
+    types:
+      types && (!envelope || connector?.kind === 'postgres') ? Object.entries(types) : undefined,
     key,
     partitions,
   };
@@ -142,7 +144,8 @@ function sampleText(job: SampledJob, index: number): Promise<Buffer> {
  * @throws GRAPH_UNSUPPORTED
  */
 export function sinkOfQuery(spec: JobSpec, sink: SinkSpec, plan: QueryPlan): SinkSpec {
-  const isTopic = sink.connector?.kind === 'kafka' && (plan.key?.length ?? 0) + sink.keyBy.length > 0;
+  const isTopic =
+    sink.connector?.kind === 'kafka' && (plan.key?.length ?? 0) + sink.keyBy.length > 0;
   const isKept = isUpsert(sink) || (!plan.appendOnly && (namesTable(sink.file) || isTopic));
   if (!isKept) return sink;
   const unknown = sink.keyBy.find((name) => !plan.columns.includes(String(name)));

@@ -11,6 +11,7 @@ import {
   NO_FIELD,
   namesTable,
   planJob,
+  queriesOf,
   type SinkHeader,
   type SinkSpec,
   SOURCE_STAGE,
@@ -21,6 +22,7 @@ import {
 } from '../../job/index.ts';
 import type { StreamDescription } from '../../operator/index.ts';
 import { resolveMirror } from './resolve-mirror.ts';
+import { fieldsOfQuery, sinkOfQuery } from './resolve-queries.ts';
 import { type Streams, unsupported } from './streams/connect-streams.ts';
 
 /** Column names of input files that the stored job may hold; they only order the output columns. */
@@ -59,7 +61,8 @@ export async function resolveSinks(
     const each: SinkSpec[] = [];
     for (const maker of makers) {
       const read = hasColumnsOfSources(output.sink, maker) ? await headersOf(maker.sources) : null;
-      each.push(sinkFor(withMirror(output, maker), maker, read, makers.length > 1));
+      const [sink, stream] = withQuery(output, maker) ?? [withMirror(output, maker), maker.stream];
+      each.push(sinkFor(sink, { ...maker, stream }, read, makers.length > 1));
     }
     sinks.push(each.length === 1 ? each[0] : merged(output, makers, each));
   }
@@ -85,6 +88,19 @@ function makersOf({ spec, stage: writer }: JobSink, streams: Streams): Maker[] {
     const sources = input?.stages.length === 0 ? input.numbers : [];
     return { stage, name, stream: { steps: sink.steps.map((i) => stream.steps[i]) }, sources };
   });
+}
+
+/** If the results come straight from a compiled query: the sink with their key, and a step with their fields. */
+function withQuery({ spec, sink }: JobSink, { stage, stream }: Maker): [SinkSpec, Stream] | null {
+  const last = stream?.steps.at(-1);
+  if (last?.kind !== 'sql') return null;
+  const plan = queriesOf(spec, spec.stages[stage - 1]).find(({ step }) => step === last.name)?.plan;
+  if (!plan) return null;
+  const keyed = sinkOfQuery(spec, sink, plan);
+  return [
+    keyed,
+    { steps: [{ ...last, kind: 'aggregate', fields: [...fieldsOfQuery(keyed, plan)] }] },
+  ];
 }
 
 function withMirror({ spec, sink }: JobSink, { stream, sources }: Maker): SinkSpec {
@@ -192,7 +208,8 @@ function checkSelection(sink: SinkSpec, stage: string, known: readonly string[])
 }
 
 function hasColumnsOfSources({ format }: SinkSpec, { stream, sources }: Maker): boolean {
-  if (stream === null || stream.steps.some(({ kind }) => kind === 'aggregate')) return false;
+  if (stream === null || stream.steps.some(({ kind }) => ['aggregate', 'sql'].includes(kind)))
+    return false;
   return format === 'csv' && sources.length > 0;
 }
 

@@ -265,6 +265,7 @@ class BatchSession implements ProtocolSession {
       case 'inspected':
       case 'measured':
       case 'planned':
+      case 'compiled':
       case 'checked':
         return;
       case 'confirmed':

@@ -32,7 +32,14 @@ const WAITING_MAX = 8;
 /** Steps, each with a variable that its source appears to change. */
 export type SuspectedState = readonly (readonly [step: string, variable: string])[];
 
+/** `sources` has what is known of each source by name, and `stored` the bindings that steps keep. */
+interface CompileRequest {
+  readonly sources: Readonly<Record<string, object>>;
+  readonly stored: Readonly<Record<string, string>>;
+}
+
 type Question =
+  | ({ readonly kind: 'compile' } & CompileRequest)
   | ({ readonly kind: 'plan' } & PlanRequest)
   | { readonly kind: 'measure'; readonly sizes: readonly (number | null)[] };
 
@@ -43,8 +50,8 @@ interface Started {
   readonly description: Promise<StreamDescription>;
   /** Resolves with its answer to an `inspect` frame. */
   readonly inspected: Promise<SuspectedState>;
-  /** Sends a `plan` or `measure` frame and resolves with the answer. One request at a time. */
-  ask(request: Question): Promise<ProcessMessage>;
+  /** Sends a `plan`, `measure` or `compile` frame and resolves with the answer. One request at a time. */
+  ask(request: Question, data: Buffer): Promise<ProcessMessage>;
   /** Ends it when it says nothing, and then when no task wants it. */
   timer: Timer;
 }
@@ -102,18 +109,35 @@ export async function isShortInput(
   return answer.short;
 }
 
+/**
+ * The queries of the file of `command`.
+ * @param samples the text to which the sources of `request` refer
+ * @throws OPERATOR_START_FAILED
+ */
+export async function compileQueries(
+  command: OperatorCommand,
+  clock: Clock,
+  request: CompileRequest,
+  samples: Buffer,
+): Promise<Extract<ProcessMessage, { kind: 'compiled' }>> {
+  const answer = await ask(command, clock, { kind: 'compile', ...request }, samples);
+  assert(answer.kind === 'compiled', 'a compile frame is answered with the queries');
+  return answer;
+}
+
 /** Asks the process that described the file, if that still waits. */
 async function ask(
   command: OperatorCommand,
   clock: Clock,
   question: Question,
+  data: Buffer = Buffer.alloc(0),
 ): Promise<ProcessMessage> {
   const found = waiting.get(command);
   waiting.delete(command);
   found?.timer.cancel();
   const started = found?.process.isAlive === true ? found : start(command, clock);
   await started.description;
-  const answer = await started.ask(question);
+  const answer = await started.ask(question, data);
   keepWaiting(command, started, clock);
   return answer;
 }
@@ -227,7 +251,7 @@ function start(command: OperatorCommand, clock: Clock, groupsFile?: string): Sta
           const message = readMessage(head);
           if (message.kind === 'stream') resolve(message);
           if (message.kind === 'inspected') inspected.resolve(message.changes);
-          if (message.kind === 'planned' || message.kind === 'measured') asked?.resolve(message);
+          if (['planned', 'measured', 'compiled'].includes(message.kind)) asked?.resolve(message);
         }
       },
       began: () => undefined,
@@ -246,9 +270,9 @@ function start(command: OperatorCommand, clock: Clock, groupsFile?: string): Sta
       process.kill();
     },
   );
-  const ask = (question: Question): Promise<ProcessMessage> => {
+  const ask = (question: Question, data: Buffer): Promise<ProcessMessage> => {
     asked = Promise.withResolvers();
-    process.write(frameHead({ ...question }));
+    process.write(frameHead({ ...question }, data.length), data);
     return asked.promise;
   };
   return { process, said, description: promise, inspected: inspected.promise, ask, timer: late };

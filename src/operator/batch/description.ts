@@ -1,6 +1,12 @@
 /** What a Python file says about its graph: the `stream` and `planned` messages. */
 import { z } from 'zod';
-import { COLUMN_TYPES_RULE, isColumnType, PART_MODES, SINK_KEEP } from '../../job/index.ts';
+import {
+  COLUMN_TYPES_RULE,
+  compiledQuery,
+  isColumnType,
+  PART_MODES,
+  SINK_KEEP,
+} from '../../job/index.ts';
 
 const count = z.number().int().min(0);
 const text = z.string();
@@ -18,6 +24,8 @@ const sourceOptions = z.object({
   /** for a connector: records are whole messages or changes */
   envelope: z.boolean().optional(),
   typed: z.boolean().optional(),
+  /** for `csv`: the engine decides whether it is JSON or Parquet instead */
+  detect: z.boolean().optional(),
   /** of Parquet: the only fields to read */
   columns: texts.optional(),
 });
@@ -122,6 +130,13 @@ export const streamMessage = z.object({
 
 /** The answer to a `plan` frame: the parts in topological order. */
 export const plannedMessage = z.object({ kind: z.literal('planned'), parts: z.array(part).min(1) });
+
+/** The answer to a `compile` frame. `error` is a message for the user. */
+export const compiledMessage = z.object({
+  kind: z.literal('compiled'),
+  queries: z.array(compiledQuery),
+  error: text.optional(),
+});
 
 export type StreamDescription = Omit<z.output<typeof streamMessage>, 'kind'>;
 export type DescribedSource = z.output<typeof source>;

@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import { declaredLayout } from '../../job/index.ts';
 import type { Refusal } from '../protocol.ts';
-import { plannedMessage, streamMessage } from './description.ts';
+import { compiledMessage, plannedMessage, streamMessage } from './description.ts';
 
 const count = z.number().int().min(0);
 const text = z.string();
@@ -110,6 +110,7 @@ const ended = z.object({
 const message = z.discriminatedUnion('kind', [
   streamMessage,
   plannedMessage,
+  compiledMessage,
   results,
   inspected,
   snapshot,

@@ -1,5 +1,5 @@
 /** What the `open` frame tells a process about the part that it runs. */
-import type { PlanRequest, SinkFeed } from '../../job/index.ts';
+import type { PlanRequest, SinkFeed, StoredQuery } from '../../job/index.ts';
 import type { BatchTags } from '../batch-tags.ts';
 import type { RecordsFormat } from './records.ts';
 
@@ -34,6 +34,8 @@ export interface PartOpening {
   readonly transactions?: Readonly<
     Record<string, { readonly replaces: boolean; readonly isTable: boolean }>
   >;
+  /** By step. */
+  readonly queries?: Readonly<Record<string, Pick<StoredQuery, 'digest' | 'binding' | 'threads'>>>;
   /** The file's sources that are followed or read a pipe, whichever part reads them. */
   readonly unbounded: readonly string[];
   /** Those of them that are followed. */

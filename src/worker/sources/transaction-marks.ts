@@ -1,12 +1,18 @@
 /**
- * Tells Python parts where the transactions of a source end, so that a table sink gets each of them whole.
+ * Tells Python parts where the transactions of a source end, so that a table sink or a query gets each of them whole.
  *
  * 1. Blocks say that a transaction is open, and only a marker says that it has ended. So a block may be cut anywhere.
  * 2. A marker is logged in the same entry as the position after the commit.
  * 3. Only a stage with one task gets the marks, because the results of several tasks are interleaved.
  */
 import type { SourceRecords } from '../../connectors/index.ts';
-import { type JobPlan, sourceReaders, stageOf, transactionalOutputs } from '../../job/index.ts';
+import {
+  type JobPlan,
+  queriesOf,
+  sourceReaders,
+  stageOf,
+  transactionalOutputs,
+} from '../../job/index.ts';
 import type { RoutedBlock } from '../../kernels/index.ts';
 import { isMarker, markerBlock, type SplitNotice, withNotice } from '../../tuples/index.ts';
 import type { ChannelPort } from '../channels/output-port.ts';
@@ -18,7 +24,10 @@ export class TransactionMarks {
 
   constructor(plan: JobPlan, source: number, ports: readonly Pick<ChannelPort, 'toStage'>[]) {
     const stages = sourceReaders(plan.spec.stages, source).filter(
-      (stage) => stageOf(plan, stage).tasks === 1 && transactionalOutputs(plan, stage).size > 0,
+      (stage) =>
+        stageOf(plan, stage).tasks === 1 &&
+        (transactionalOutputs(plan, stage).size > 0 ||
+          queriesOf(plan.spec, plan.spec.stages[stage - 1]).length > 0),
     );
     this.#source = source;
     this.#consumers = ports.flatMap(({ toStage }, port) => (stages.includes(toStage) ? port : []));

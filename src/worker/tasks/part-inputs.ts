@@ -4,6 +4,7 @@ import {
   isPipe,
   type JobPlan,
   namesTable,
+  queriesOf,
   type SourceSpec,
   type StagePart,
   sinkFeeds,
@@ -30,12 +31,17 @@ export function partOpening(plan: JobPlan, stage: number): PartOpening | undefin
   const { code, stages, pythonApi, dataFormat } = plan.spec;
   const names = stages.flatMap((each) => (each.part?.of === part.of ? each.part.name : []));
   const reloaded = reloadedSources(plan, part);
+  const queries = queriesOf(plan.spec, { part }).map(({ step, digest, binding, threads }) => [
+    step,
+    { digest, binding, threads },
+  ]);
   return {
     part: { name: part.name, plan: part.plan, outputs, ...(code && { names }) },
     ...(code?.dropped && { dropped: code.dropped }),
     ...(reloaded.length > 0 && { reloaded }),
     ...(pythonApi && { pythonApi }),
     ...(dataFormat && { dataFormat }),
+    ...(queries.length > 0 && { queries: Object.fromEntries(queries) }),
     inputs,
     sinks: sinkFeeds(plan.spec, stage),
     ...transactionsOf(plan, stage),

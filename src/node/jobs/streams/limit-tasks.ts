@@ -34,6 +34,7 @@ export function limitTasks(job: Job, notes: string[], upserting: readonly string
     const needs = windows === undefined ? sinkNeeds : `the windows of ${windows.name} need`;
     const one = needs === undefined ? stage : inOrder(stage, written, needs, notes);
     if (stream === null) return withFixedTasks(one, notes);
+    if (hasQuery(stream)) return { ...stage, ...oneTask(written), processes: 1, keyBy: [] };
     const state = ownStateOf(stream);
     return state === null ? one : inOneProcess(one, written, state, notes);
   });
@@ -68,6 +69,11 @@ export function ownStateOf({ steps, suspected }: InspectedStream): string | null
 
 export function hasMirror({ sinks }: InspectedStream): boolean {
   return sinks.some(({ options }) => options.apply === true);
+}
+
+/** Such a file runs in one process, and its tasks become DuckDB's threads. */
+export function hasQuery({ steps }: InspectedStream): boolean {
+  return steps.some(({ kind }) => kind === 'sql');
 }
 
 /** True when written stage `stage` reads its inputs for event time. */

@@ -39,13 +39,16 @@ export interface InputFacts {
   readonly perFile?: boolean;
   /** False for an update of a job that may have been stored with several tasks before an upsert sink. */
   readonly ordersUpserts?: boolean;
+  /** Those of the job that this one continues. */
+  readonly queries?: JobSpec['queries'];
 }
 
 /** What was decided when `stored` was accepted, and cannot change within the life of its state. */
-export function storedFacts({ stages }: JobSpec): Omit<InputFacts, 'sources'> {
+export function storedFacts({ stages, queries }: JobSpec): Omit<InputFacts, 'sources'> {
   return {
     anyOrder: stages.some(({ anyOrder }) => anyOrder),
     perFile: stages.some(({ part }) => part?.plan.perFile === true),
+    ...(queries && { queries }),
   };
 }
 

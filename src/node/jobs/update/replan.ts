@@ -56,6 +56,7 @@ export async function replan(
   const written = keepingOneTask(job.written, stored);
   const { spec: planned } = await resolveStages({ ...job, written }, facts, clock);
   refuse(changedStages(stored, planned));
+  refuse(changedQuery(stored, planned));
   const plannedSinks = sinkSpecs(planned);
   for (const [i, sink] of sinkSpecs(stored).entries()) refuse(changedSink(sink, plannedSinks[i]));
   const sources = stored.sources.map((before, i): SourceSpec => {
@@ -68,7 +69,12 @@ export async function replan(
     return { ...source, splits };
   });
   const stages = stored.stages.map((stage, i) => withSteps(stage, planned.stages[i]));
-  const updated = { ...stored, sources, stages };
+  const updated = {
+    ...stored,
+    sources,
+    stages,
+    ...(planned.queries && { queries: planned.queries }),
+  };
   for (const output of sinksOf({ id: '', spec: updated })) {
     const { file, sourceTypes, keepsRecords: kept } = output.sink;
     const [column] =
@@ -104,6 +110,17 @@ function changedParsing(
     if (setting !== null) return `${file} would be parsed differently (${setting.trim()})`;
   }
   return null;
+}
+
+/** A query that has no plan yet is known only by its text. */
+function changedQuery(
+  { queries: before = [] }: JobSpec,
+  { queries: now = [] }: JobSpec,
+): string | null {
+  const [was, is] = [before, now].map((queries) =>
+    queries.map(({ step, plan, digest }) => `${step} ${plan?.fingerprint ?? digest}`).join(),
+  );
+  return was === is ? null : 'its query would keep other state or give other results';
 }
 
 function changedStages(stored: JobSpec, planned: JobSpec): string | null {
