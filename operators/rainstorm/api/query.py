@@ -173,7 +173,7 @@ def _add_clock(table: TableInput, reference: Reference) -> None:
         return
     path = origin.path or ''
     has_one_split = '.' in os.path.basename(path) and not (_scheme(path) or set('*?[') & set(path))
-    if has_one_split or origin.path is None:
+    if has_one_split or reference.name == '-':
         return
     if table.node is origin and origin.form.kind == 'jsonl':
         table.node = _parser_of(origin)

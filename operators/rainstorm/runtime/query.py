@@ -133,9 +133,8 @@ class QueryOperator(StatefulOperator):
         if schema.columns is None and records:
             schema.is_csv = isinstance(records[0], Row) and not getattr(getattr(table.origin, 'form', 0), 'typed', 0)
         rows = rows_of(records, table, schema.form, table.key, schema.is_csv)
-        if self.context.is_retried and (schema.form != ROWS or table.key):
-            error = RowError('a change cannot be retried, because its row may have changed again; write the row anew')
-            rows.data, rows.failed = b'', [(index, error, record) for index, record in enumerate(records)]
+        if self.context.is_retried and (reason := self._obstacle_to_retry(side)):
+            rows.data, rows.failed = b'', [(index, RowError(reason), one) for index, one in enumerate(records)]
         if rows.data and self.state.binding.plan is None:
             self._held.put(len(self._held.data), (side, rows.data, schema.is_csv))
             self._bind()
@@ -150,9 +149,17 @@ class QueryOperator(StatefulOperator):
             failed = sorted(rows.failed, key=lambda one: one[0])
             self.report(chunk, failed, {0: self.node.label})
 
+    def _obstacle_to_retry(self, side: int) -> str | None:
+        table = self.node.tables[side]
+        if self.state.binding.schemas[side].form != ROWS or table.key:
+            return 'a change cannot be retried, because its row may have changed again; write the row anew'
+        return f'{table.name} has been read to its end; run the job again' if side in self._task('ended') else None
+
     def _absorb(self, side: int, data: bytes, layout: Any) -> list[tuple[int, Exception]]:
+        table = self.node.tables[side]
+        is_ordered = self.context.graph.names[table.origin] not in self._task('snapshot')
         with _refusing():
-            absorbed = self.state.view.absorb(self.node.tables[side].name, data, layout)
+            absorbed = self.state.view.absorb(table.name, data, layout, is_ordered=is_ordered)
         if absorbed.late:
             self.context.late[self.node] += absorbed.late
         return [(index, RowError(message)) for index, message in absorbed.rejected]
@@ -224,11 +231,14 @@ class QueryOperator(StatefulOperator):
 
     def notify(self, source: Source | None, transaction: str) -> None:
         """Call this before the records of a batch whose notice has `transaction`."""
-        if source is not None and source in self._sources:
-            name, before = self.context.graph.names[source], self._task('open')
+        if source is None or source not in self._sources:
+            return
+        name = self.context.graph.names[source]
+        for phase in ('open',) if transaction == 'open' else ('open', 'snapshot'):
+            before = self._task(phase)
             now = before - {name} if transaction == 'end' else before | {name}
             if now != before:
-                self.state.task.put('open', now)
+                self.state.task.put(phase, now)
 
     def settle(self, has_batch: Callable[[float], bool] | None = None) -> None:
         """Call this after a batch. `has_batch` waits up to some seconds for the next; without it, flush now."""
@@ -241,7 +251,8 @@ class QueryOperator(StatefulOperator):
         now = monotonic()
         self._pending_since = self._pending_since or now
         is_due = now >= max(self._pending_since + FLUSH_SECONDS, self._rests_until)
-        if has_batch is None or is_due or not has_batch(max(0, self._rests_until - now)):  # (2), (3)
+        is_free = not self.state.binding.plan.statements  # its results are ready, and would be logged as state
+        if has_batch is None or is_free or is_due or not has_batch(max(0, self._rests_until - now)):  # (2), (3)
             self.flush()
 
     def flush(self) -> None:

@@ -12,8 +12,8 @@ from base64 import b64decode, b64encode
 from dataclasses import dataclass, field
 
 from ..graph.query import CHANGES, ROWS
-from ..sql.api import JSON_LINES, LIBRARY_VERSION, Csv, Plan, SqlError, Table, compile_query, infer_columns
-from .query_rows import as_csv, current_rows
+from ..sql.api import CSV_OBJECTS, JSON_LINES, Plan, SqlError, Table, compile_query, infer_columns
+from .query_rows import current_rows
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -44,11 +44,7 @@ class Schema:
         data = data if self.form == ROWS else current_rows(data)
         if not data:
             return
-        if self.is_csv:
-            text, names = as_csv(data)
-            self.columns = infer_columns(text, Csv(columns=names))
-        else:
-            self.columns = infer_columns(data, JSON_LINES)
+        self.columns = infer_columns(data, CSV_OBJECTS if self.is_csv else JSON_LINES)
         self.is_inferred = True
 
     def follow(self, plan: Plan, name: str) -> None:
@@ -75,11 +71,6 @@ class Binding:
     @staticmethod
     def decode(text: str) -> Binding:
         data = json.loads(zlib.decompress(b64decode(text)))
-        if data['plan'] and data['plan']['version'] != LIBRARY_VERSION:
-            raise SqlError(
-                f"the query was compiled by DuckDB {data['plan']['version']}, and this release has {LIBRARY_VERSION}. "
-                'Use the release that started the job, or run it again with --restart.'
-            )
         return Binding([Schema(**one) for one in data['schemas']], data['plan'] and Plan.from_json(data['plan']))
 
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import csv
-import io
 import json
 import re
 
@@ -137,15 +136,6 @@ def current_rows(data: bytes) -> bytes:
     changes = [_decode(line) for line in data.decode().split('\n')[:-1]]
     rows = [one['after'] for one in changes if isinstance(one.get('after'), dict)]
     return lines_of(rows, False, _ignore)[1]
-
-
-def as_csv(data: bytes) -> tuple[bytes, tuple[str, ...]]:
-    """Lines of text fields as CSV, from which DuckDB infers numbers, and the names of its columns."""
-    rows = [json.loads(line) for line in data.split(b'\n')[:-1]]
-    names = tuple(dict.fromkeys(name for row in rows for name in row))
-    text = io.StringIO()
-    csv.writer(text, lineterminator='\n').writerows([row.get(name) for name in names] for row in rows)
-    return text.getvalue().encode('utf-8', 'replace'), names
 
 
 def _ignore(error: Exception, record: Any) -> None:

@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import os
+from time import monotonic
+
 from ..sql.api import View
 from ..state.store import StepState
 from ..state.table import Operation
@@ -16,6 +19,10 @@ if TYPE_CHECKING:
 
 # The table that stands for the view. Its `binding` begins an empty view, and each `piece` is restored into that.
 VIEW = 'view'
+# DuckDB cannot spill what a single statement needs at once.
+MEMORY_BYTES_MIN = 256 * 1024 * 1024
+# Counting the stored rows reads all of them.
+COUNT_SECONDS = 5.0
 
 
 class ViewChange(Operation):
@@ -32,18 +39,22 @@ class ViewState(StepState):
         self._threads = threads
         self._view: View | None = None
         self._is_binding_logged = binding.plan is not None  # the job has stored it
+        self._rows, self._next_count = 0, 0.0
         self.table(VIEW)
 
     @property
     def view(self) -> View:
         if self._view is None:
             assert self.binding.plan is not None
-            store = self.store
-            self._view = View(self.binding.plan, self._threads, memory_for(store.memory), store.folder)
+            memory = self.store.memory and max(self.store.memory, MEMORY_BYTES_MIN)
+            folder = os.path.join(self.store.folder, f'duckdb-{os.urandom(8).hex()}')
+            self._view = View(self.binding.plan, self._threads, memory, folder)
         return self._view
 
     def rows(self) -> int:
-        return 0 if self._view is None else self._view.state_rows
+        if self._view is not None and monotonic() >= self._next_count:
+            self._rows, self._next_count = self._view.state_rows, monotonic() + COUNT_SECONDS
+        return self._rows
 
     def changes(self) -> dict[Any, TableChanges]:
         changes = super().changes()
@@ -75,11 +86,3 @@ class ViewState(StepState):
         if 'piece' in values:
             self.view.restore(values['piece'])
         super().apply({name: change for name, change in changes.items() if name != VIEW})
-
-
-# DuckDB cannot spill what a single statement needs at once.
-MEMORY_BYTES_MIN = 256 * 1024 * 1024
-
-
-def memory_for(limit: int | None) -> int | None:
-    return None if limit is None else max(limit, MEMORY_BYTES_MIN)

@@ -2,22 +2,24 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { listFiles, locate } from '../../connectors/index.ts';
+import { listFiles, locate, resolveInputLists } from '../../connectors/index.ts';
 import { type Clock, closingAfter, isFault, silentLog } from '../../core/index.ts';
 import { type FileSystem, LocalFileSystem } from '../../hydfs/index.ts';
 import { isPipe, type JobSpec } from '../../job/index.ts';
 import { bundledOperators, type OperatorCommand } from '../../operator/index.ts';
 import { nodeDisk } from '../../storage/index.ts';
 import { dataDir } from '../data-dir.ts';
+import { checkSources } from './checks.ts';
 import { OperatorCommands, pythonEnvironments } from './operators.ts';
-import { type ResolvedJob, resolveStages } from './resolve-job.ts';
+import { type ResolvedJob, resolveJob, resolveStages } from './resolve-job.ts';
 import { isShort } from './resolve-order.ts';
 import { type DescribedJob, describeJob } from './streams/describe-job.ts';
+import { hasQuery } from './streams/limit-tasks.ts';
 import type { InputFacts } from './streams/plan-streams.ts';
 
 const ID = 'preview';
 
-/** Python streams are imported to describe themselves; no source is read and no sink is opened. */
+/** Python streams are imported to describe themselves; no sink is opened, and only the sources of a query are read. */
 export async function previewJob(spec: JobSpec, clock: Clock): Promise<ResolvedJob> {
   const dir = dataDir(await mkdtemp(join(tmpdir(), 'rainstorm-plan-')));
   const environments = pythonEnvironments({ dir, clock, log: silentLog, vm: 'this machine' });
@@ -33,6 +35,21 @@ export async function previewJob(spec: JobSpec, clock: Clock): Promise<ResolvedJ
       log: silentLog,
       sync: 'os',
     });
+    const isQueried = job.streams.some((stream) => stream !== null && hasQuery(stream));
+    if (isQueried && !job.spec.sources.some(({ file }) => isPipe(file))) {
+      return await closingAfter(
+        () => fs.close(),
+        async () => {
+          await checkSources(job.spec, fs);
+          const { spec: listed } = await resolveInputLists(fs, ID, job.spec, null);
+          return resolveJob(ID, { ...job, ahead: [], isPreview: true }, listed.sources, {
+            operators,
+            fs,
+            clock,
+          });
+        },
+      );
+    }
     const facts = await closingAfter(
       () => fs.close(),
       () => inputFacts(job, fs, clock),

@@ -69,6 +69,8 @@ export interface OpenedJob extends DescribedJob {
   readonly inherited?: Omit<InputFacts, 'sources'>;
   /** The size of stdin, if that is a regular file. */
   readonly stdinBytes?: number | undefined;
+  /** The sinks of a query are not opened. */
+  readonly isPreview?: boolean;
 }
 
 /** Finds all sources and sinks of `written`. @throws what `JobOperators` and `describeJob` throw */
@@ -152,9 +154,10 @@ export async function resolveJob(
     stored: job.inherited?.queries,
     sampled: { id, fs, host },
   });
-  const completed = isQueried
-    ? await withChecks({ id, fs, spec: compiled }, streams, host, 'sinks')
-    : { spec: compiled, notes: [] };
+  const completed =
+    isQueried && !job.isPreview
+      ? await withChecks({ id, fs, spec: compiled }, streams, host, 'sinks')
+      : { spec: compiled, notes: [] };
   const withSinks = await resolveSinks(completed.spec, streams, (numbers) =>
     readColumns(optionsOf, found.sources, numbers),
   );
