@@ -4,6 +4,7 @@ import { inputNames } from './job-graph.ts';
 import { type JobPlan, planJob, producersOf, stageOf, stageSpecOf } from './job-plan.ts';
 import { sinksOf } from './job-sinks.ts';
 import type { FieldRef, JobSpec, SourceSpec } from './job-spec.ts';
+import { type QueryPlan, queriesOf } from './queries.ts';
 import type { StagePart } from './stage-part.ts';
 
 export interface ExplainedStage {
@@ -16,6 +17,8 @@ export interface ExplainedStage {
   readonly tasksMax: number;
   /** For a part of a Python file: the written stage, how the part runs, and its steps. */
   readonly part?: Pick<StagePart, 'of' | 'mode' | 'steps'>;
+  /** Its SQL steps. A plan is null while the columns of a table are unknown. */
+  readonly queries?: readonly { readonly step: string; readonly plan: QueryPlan | null }[];
   readonly processes: number;
   /** `single`: one task gets every record. `hash`: the key chooses the task. */
   readonly routing: 'single' | 'hash';
@@ -88,6 +91,7 @@ function explainStage(plan: JobPlan, stage: number): ExplainedStage {
   const { name, kind, tasks, tasksAtFirst } = stageOf(plan, stage);
   const { run, protocol, keyBy, processes, part } = stageSpecOf(plan, stage);
   const from = inputNames(plan.spec, stage);
+  const queries = queriesOf(plan.spec, { part }).map((one) => ({ step: one.step, plan: one.plan }));
   return {
     name,
     kind: protocol === 'none' ? 'pass-through' : kind,
@@ -96,6 +100,7 @@ function explainStage(plan: JobPlan, stage: number): ExplainedStage {
     tasks: tasksAtFirst,
     tasksMax: tasks,
     ...(part && { part: { of: part.of, mode: part.mode, steps: part.steps } }),
+    ...(queries.length > 0 && { queries }),
     processes,
     routing: tasks === 1 ? 'single' : 'hash',
     keyBy,

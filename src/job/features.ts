@@ -41,6 +41,9 @@ export type ClusterFeature = (typeof CLUSTER_FEATURES)[number];
 /** The version of the Python package that is embedded in this release. */
 export const PYTHON_API = 4;
 
+/** The version of DuckDB in this release. Stored statements and hashes work only with the one that made them. */
+export const SQL_VERSION = '2.0.0';
+
 /** Features that the schema does not show (F2), each with the jobs that use it. */
 const BEHAVIOURS: Readonly<Record<string, (spec: JobSpec) => boolean>> = {
   [TASK_LOG_FEATURE]: () => true,
@@ -56,6 +59,7 @@ export function supportedFeatures(): ReadonlySet<string> {
     ...schemaFeatures(z.toJSONSchema(jobSpecSchema, { io: 'input' }), ''),
     ...Object.keys(BEHAVIOURS),
     ...CLUSTER_FEATURES,
+    `sqlVersion=${SQL_VERSION}`,
   ]);
   return supported;
 }
@@ -66,7 +70,8 @@ export function usedFeatures(spec: JobSpec): string[] {
     supportedFeatures().has(name),
   );
   const behaviours = Object.keys(BEHAVIOURS).filter((name) => BEHAVIOURS[name](spec));
-  return [...new Set([...fields, ...behaviours])];
+  const library = spec.sqlVersion === undefined ? [] : [`sqlVersion=${spec.sqlVersion}`];
+  return [...new Set([...fields, ...behaviours, ...library])];
 }
 
 /** The features of `needed` that `offered` lacks, without the values and parts of a missing field. */

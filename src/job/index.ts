@@ -54,6 +54,7 @@ export {
   FORMAT_4_FEATURE,
   missingFeatures,
   PYTHON_API,
+  SQL_VERSION,
   supportedFeatures,
   TASK_LOG_FEATURE,
   UPDATE_FEATURE,

@@ -99,6 +99,7 @@ const storedJob = z.strictObject({
   code: jobCodeSchema.optional(),
   tableGeneration: z.int().min(1).optional(),
   pythonApi: z.literal([2, 3, 4]).optional(),
+  sqlVersion: z.string().optional(),
   dataFormat: z.literal(4).optional(),
   savepoint: z.strictObject({ id: z.string(), generation: z.int().min(1) }).optional(),
   sink: storedSink.optional(),

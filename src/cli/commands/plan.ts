@@ -6,11 +6,12 @@ import {
   type ExplainedStage,
   explainPlan,
   formatDuration,
+  type QueryPlan,
 } from '../../job/index.ts';
 import { previewJob } from '../../node/index.ts';
 import type { Command, ExitCode } from '../command.ts';
 import type { CommandLine } from '../command-line.ts';
-import { visibleLines } from '../format/index.ts';
+import { renderTable, visibleLines } from '../format/index.ts';
 import type { Io } from '../io.ts';
 import { readSpec } from '../run.ts';
 import { withSourcePaths } from '../source-paths.ts';
@@ -55,6 +56,33 @@ function stageLines(stage: ExplainedStage): string[] {
     `  tasks     ${tasks}${tasksMax > tasks ? `, up to ${tasksMax}` : ''}${processes > 1 ? `, with ${processes} processes${tasks > 1 ? ' each' : ''}` : ''}`,
     `  routing   ${routing === 'single' ? 'all records to one task' : `hash of ${key.join(', ') || byDefault}`}`,
     `  boundary  ${reason}`,
+    ...(stage.queries ?? []).flatMap(({ step, plan: query }) => queryLines(step, query)),
+  ];
+}
+
+const STATE: Readonly<Record<string, string>> = { unbounded: 'grows without bound' };
+
+function queryLines(step: string, query: QueryPlan | null): string[] {
+  if (query === null)
+    return [`query ${step}: planned when its first rows arrive, because its columns are unknown`];
+  const { columns, key, appendOnly, operators } = query;
+  const titles = ['operator', 'rule', 'key', 'state'].map((title) => ({ title }));
+  const rows = operators.map(({ name, rule, key: own, state }) => [
+    name,
+    rule,
+    own.join(', '),
+    STATE[state] ?? state,
+  ]);
+  const identity = key === null ? 'none' : key.join(', ') || 'a single row';
+  return [
+    `query ${step}: ${appendOnly ? 'rows that are never retracted' : 'changing rows'}`,
+    `  columns   ${columns.join(', ')}`,
+    `  key       ${identity}`,
+    ...(rows.length === 0
+      ? []
+      : renderTable(titles, rows)
+          .split('\n')
+          .map((row) => `  ${row}`)),
   ];
 }
 
@@ -74,7 +102,10 @@ export const planCommand: Command = {
 a stage of its own. No source is read and no output is touched. Python files are imported so that
 they can describe their steps. A Python file takes the same arguments as with \`rainstorm run\`:
 
-  rainstorm plan revenue.py orders.csv --to revenue.jsonl`,
+  rainstorm plan revenue.py orders.csv --to revenue.jsonl
+
+For SQL, it reads the column types or a sample of each source, and shows each operator's rule, key
+and state.`,
   flags: [
     'to',
     'format',

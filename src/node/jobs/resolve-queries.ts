@@ -9,6 +9,7 @@ import {
   type QueryPlan,
   type SinkSpec,
   type SourceSpec,
+  SQL_VERSION,
   type StoredQuery,
   sourcesReaching,
 } from '../../job/index.ts';
@@ -82,7 +83,7 @@ export async function withQueries(
       ...answer.queries.map((query) => ({ ...query, of, threads: Math.max(tasks, processes) })),
     );
   }
-  return queries.length === 0 ? spec : { ...spec, queries };
+  return queries.length === 0 ? spec : { ...spec, queries, sqlVersion: SQL_VERSION };
 }
 
 /** By the name in the Python file `of`. Of several sources under one name, the first gives the columns. */
