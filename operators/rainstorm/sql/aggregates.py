@@ -181,10 +181,11 @@ def _combine(
     stored = columns(len(split.partials), len(by))
     firsts = commas(key, split.values, [first for first, _ in split.partials], 'sum(w)::BIGINT')
     grouping = f'GROUP BY {commas(str(n + 1) for n in range(len(by))) or "()"}'
+    aliases = commas(by, stored, 'w')
     terms = tuple(
         replace(
             term,
-            query=f'FROM (SELECT {firsts} FROM ({term.query}) {grouping} HAVING count(*) > 0) t({commas(by, stored, "w")})',
+            query=f'FROM (SELECT {firsts} FROM ({term.query}) {grouping} HAVING count(*) > 0) t({aliases})',
         )
         for term in rows.terms
     )

@@ -56,7 +56,8 @@ class Batch:
     def _misfit(self, name: str, raw: str, value: str) -> str:
         """A WHEN clause for the problem of a value that does not fit."""
         message = f'{literal(f"column {name}: ")} || to_json(left({raw}::VARCHAR, 80)) || '
-        return f'WHEN {value} IS NULL AND {raw} IS NOT NULL THEN {message}{literal(f" does not fit the type {self._spec.columns[name]}")}'
+        message += literal(f' does not fit the type {self._spec.columns[name]}')
+        return f'WHEN {value} IS NULL AND {raw} IS NOT NULL THEN {message}'
 
     def _stage(self, data: bytes) -> int:
         spec, names = self._spec, list(self._types)

@@ -102,7 +102,7 @@ class Builder:
             return relation
         fixed = {column_index(a) for a, operator, b in comparisons(condition) if operator == '=' and not columns_in(b)}
         filtered = relation.pick(range(relation.width), self.syntax.text(condition))
-        return replace(filtered, keys=smallest_keys(key - fixed for key in relation.keys))
+        return replace(filtered, keys=smallest_keys(key.difference(fixed) for key in relation.keys))
 
     def project(self, relation: Relation, expressions: Sequence[Tree]) -> Relation:
         step = Step(tuple(map(self.syntax.text, expressions)))
@@ -151,7 +151,8 @@ class Builder:
         """Lets `absorb` find the rows of a batch that fail one of the steps."""
         while steps and not steps[-1].can_fail:
             steps.pop()
-        batch = f'SELECT {commas(columns(len(source.columns)))}, n AS w FROM {parameter(f"batch{term.table}")}'
+        selected = commas(columns(len(source.columns)), 'n AS w')
+        batch = f'SELECT {selected} FROM {parameter(f"batch{term.table}")}'
         batch += ' WHERE is_put' * source.changing
         if steps and source.changing:
             rows = batch

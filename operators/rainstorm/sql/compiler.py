@@ -187,7 +187,8 @@ class _Compiler:
 
         def body(*inputs: str) -> str:
             ctes = commas(
-                f'{input_name(n)}({commas(_column_names(table))}) AS (SELECT {commas(columns(len(table.columns)))} FROM ({rows}))'
+                f'{input_name(n)}({commas(_column_names(table))}) '
+                f'AS (SELECT {commas(columns(len(table.columns)))} FROM ({rows}))'
                 for n, (table, rows) in enumerate(zip(tables, inputs))
             )
             return f'{"WITH " if ctes else ""}{ctes} SELECT {commas(selected)} FROM ({self.text}) AS q({commas(names)})'

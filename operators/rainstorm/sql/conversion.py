@@ -51,7 +51,8 @@ def _is_exact(raw: str, value: str, data_type: DataType, is_inferred: bool) -> s
     if duck in INTEGERS:
         # JSON has read a number with a point as a double, which is exact only up to 2^53.
         is_safe = f"({value} BETWEEN -9007199254740991 AND 9007199254740991 OR NOT regexp_matches({raw}, '[.eE]'))"
-        return f'CASE WHEN {value}::VARCHAR = {raw} THEN true ELSE {_has_scale(raw, 0)} AND {is_safe} AND NOT {is_code} END'
+        is_whole = f'{_has_scale(raw, 0)} AND {is_safe} AND NOT {is_code}'
+        return f'CASE WHEN {value}::VARCHAR = {raw} THEN true ELSE {is_whole} END'
     if kind == 'decimal':
         scale = decimal_shape(data_type)[1]
         return f'CASE WHEN {value}::VARCHAR = {raw} THEN true ELSE {_has_scale(raw, scale)} AND NOT {is_code} END'
@@ -106,7 +107,8 @@ def _interval(raw: str) -> str:
     iso = ' + '.join(part(pattern, unit) for pattern, unit in _ISO_UNITS.items())
     parts = ' + '.join(f"to_{unit}(({raw}->>'{unit}')::INTEGER)" for unit in ('months', 'days', 'milliseconds'))
     return (
-        f"try(CASE WHEN regexp_full_match({raw}, {_ISO_INTERVAL}) THEN {iso} WHEN starts_with({raw}, '{{') THEN {parts} "
+        f'try(CASE WHEN regexp_full_match({raw}, {_ISO_INTERVAL}) THEN {iso} '
+        f"WHEN starts_with({raw}, '{{') THEN {parts} "
         f"ELSE replace({raw}, '+', '')::INTERVAL END)"
     )
 

@@ -1,4 +1,4 @@
-"""What the rewriter knows about the functions of the pinned DuckDB. A test compares it with the catalog."""
+"""What the rewriter knows about the functions of the pinned DuckDB."""
 
 AGGREGATES = frozenset(
     """

@@ -12,7 +12,7 @@ from .database import Database
 from .errors import DuckError, SqlError
 from .input_formats import Csv, Format, JsonLines, Parquet
 from .syntax import Syntax
-from .text import commas, literal
+from .text import as_columns, commas, literal
 from .types import DataType, from_duck, parse_duck
 
 _DAY = r'\d{4}-\d\d-\d\d'
@@ -72,9 +72,7 @@ def infer_columns(data: bytes, format: Format) -> dict[str, str]:
         strings = {name: kind for name, kind in types.items() if kind == ('string',)}
         if rows and strings:
             raw = format.read(database, b'\n'.join(rows) + b'\n', strings)
-            database.run(
-                f'CREATE TABLE sample AS SELECT {commas(f"{one} AS c{n}" for n, one in enumerate(raw.values))} FROM {raw.table}'
-            )
+            database.run(f'CREATE TABLE sample AS SELECT {commas(as_columns(raw.values))} FROM {raw.table}')
             types.update({name: _text_type(database, f'c{n}', patterns) for n, name in enumerate(strings)})
         return {name: format_type(kind) for name, kind in types.items()}
 

@@ -80,7 +80,7 @@ class JsonLines:
     is_empty_null: bool = False
 
     def read(self, database: Database, data: bytes, wanted: Columns) -> Raw:
-        if re.search(rb'(?:\A|\n)[ \t\r]*null', data) if b'\nnull' in data or data.startswith(b'null') else None:
+        if b'\nnull' in data or data.startswith(b'null'):
             data = b'[]'  # DuckDB would read a row of nulls. This makes it fail, so that `repair` is asked.
         return Raw(*self._read(database, data, wanted, _fields(wanted), ''))
 

@@ -128,7 +128,12 @@ class Plan:
     def fingerprint(self) -> str:
         """Equal for two plans if one can continue with the state and the emitted results of the other."""
         inputs = [(list(one.columns), one.key, one.time, one.inserts) for one in self.inputs]
-        parts = [self.version, list(self.columns.items()), inputs, [*map(asdict, [*self.stores, *self.statements])]]
+        parts = [
+            self.version,
+            list(self.columns.items()),
+            inputs,
+            [*map(asdict, self.stores), *map(asdict, self.statements)],
+        ]
         return hashlib.sha256(json.dumps(parts).encode()).hexdigest()[:32]
 
     def to_json(self) -> dict[str, Any]:

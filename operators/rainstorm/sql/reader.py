@@ -1,4 +1,4 @@
-"""Reads the optimized plan, which DuckDB prints as SQL with resolved names and explicit casts, and applies the rules."""
+"""Reads the optimized plan, which DuckDB prints as SQL with resolved names, and applies the rules."""
 
 from __future__ import annotations
 
@@ -79,7 +79,7 @@ class PlanReader:
         source, scope = self._from(node['from_table'], _references(node), node['where_clause'])
         orders = modifiers.get('ORDER_MODIFIER', {}).get('orders', [])
         targets = modifiers.get('DISTINCT_MODIFIER', {}).get('distinct_on_targets', [])
-        aliases = {(one['alias'],): one for one in node['select_list']}
+        aliases: dict[tuple[str, ...], Tree] = {(one['alias'],): one for one in node['select_list']}
         extra = [aliases.get(_name(one), one) for one in [*(order['expression'] for order in orders), *targets]]
         outputs, having, groups = _resolved(
             [node['select_list'] + extra, node['having'], node['group_expressions']], scope
@@ -236,7 +236,8 @@ def _resolved(tree: Any, scope: Scope) -> Any:
 
 
 def _direction(order: Tree) -> str:
-    return f'{"DESC" if order["type"] == "DESCENDING" else "ASC"} NULLS {"FIRST" if "FIRST" in order["null_order"] else "LAST"}'
+    direction = 'DESC' if order['type'] == 'DESCENDING' else 'ASC'
+    return f'{direction} NULLS {"FIRST" if "FIRST" in order["null_order"] else "LAST"}'
 
 
 def _is_aggregate(node: Tree) -> bool:

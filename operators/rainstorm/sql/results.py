@@ -44,7 +44,8 @@ def json_text(value: str, duck: DuckType, depth: int = 0) -> str:
         digits, scale = kind[8:-1].split(',')
         return f"regexp_replace({value}::VARCHAR, '^(-?)\\.', '\\10.')" if digits == scale else f'{value}::VARCHAR'
     if kind in ('DOUBLE', 'FLOAT'):
-        special = f"""WHEN isnan({value}) THEN '"NaN"' WHEN {value} > 0 THEN '"Infinity"' WHEN {value} < 0 THEN '"-Infinity"'"""
+        special = f"""WHEN isnan({value}) THEN '"NaN"' """
+        special += f"""WHEN {value} > 0 THEN '"Infinity"' WHEN {value} < 0 THEN '"-Infinity"'"""
         return f'CASE WHEN isfinite({value}) THEN {value}::VARCHAR {special} END'
     if kind.startswith('TIMESTAMP'):
         text = f'{value}::VARCHAR'
@@ -102,7 +103,8 @@ def lines_query(plan: Plan, form: str, rows: str) -> str:
         line = f"coalesce(new, '-' || {_object(key)})"
     else:
         op = "CASE WHEN old IS NULL THEN 'insert' WHEN new IS NULL THEN 'delete' ELSE 'update' END"
-        line = f"""concat('{{"op":"', {op}, '","before":', coalesce(old, 'null'), ',"after":', coalesce(new, 'null'), '}}')"""
+        images = """'","before":', coalesce(old, 'null'), ',"after":', coalesce(new, 'null')"""
+        line = f"""concat('{{"op":"', {op}, {images}, '}}')"""
     return f'SELECT {line} AS line FROM ({pairs}) ORDER BY new IS NOT NULL'
 
 

@@ -37,7 +37,7 @@ def column(index: int) -> Tree:
 
 def column_index(tree: Tree) -> int | None:
     """The N of a reference to the column cN."""
-    names = tree['column_names'] if tree.get('class') == 'COLUMN_REF' else ()
+    names = tree['column_names'] if tree.get('class') == 'COLUMN_REF' else []
     return int(names[0][1:]) if len(names) == 1 and names[0][:1] == 'c' and names[0][1:].isdigit() else None
 
 

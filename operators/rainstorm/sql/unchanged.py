@@ -20,7 +20,7 @@ def fill_unchanged(database: Database, spec: Input, known: str) -> dict[int, str
         return {}
     position, everything = f'c{len(names)}', f'range({len(names)})'
     stored = (
-        f'SELECT {commas("-row_number() OVER () AS id", names, "w > 0 AS is_put", "[]::BIGINT[] AS unchanged", key)} FROM '
+        f'SELECT {commas("-row_number() OVER () AS id", names, "w > 0 AS is_put", "[]::BIGINT[]", key)} FROM '
         f'(FROM ({known}) QUALIFY {position} = max({position}) OVER (PARTITION BY {commas(key)}))'
     )
     staged = f'SELECT {commas("2 * n + is_put::BIGINT AS id", names, "is_put", "unchanged", old_key)} FROM changes'

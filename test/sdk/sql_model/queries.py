@@ -1,4 +1,4 @@
-"""Random queries over the tables a and b. Every subquery has the integer columns k, v and t, and no ties that matter."""
+"""Random queries over the tables a and b. Every subquery has the integer columns k, v and t."""
 
 TABLES = ('SELECT k, v, epoch(ts)::BIGINT AS t FROM a', 'SELECT k, v, epoch(ts)::BIGINT AS t FROM b')
 AGGREGATES = (

@@ -1,0 +1,101 @@
+"""Types, rejected rows, refusals, keys and state of SQL views."""
+
+import json
+import tempfile
+import unittest
+from contextlib import closing
+
+from rainstorm.sql.api import JSON_LINES, Csv, SqlError, Table, View, compile_query
+from rainstorm.sql.database import Database
+from rainstorm.sql.errors import DuckError
+
+# A type, a value that fits it, that value as a result, and a value that does not fit.
+VALUES = [
+    ('int64', '1e3', '1000', '1.5'),
+    ('integer', '9007199254740993', '9007199254740993', '"x"'),
+    ('decimal(30,20)', '0.12345678901234567891', '0.12345678901234567891', '0.123456789012345678912'),
+    ('decimal(2,2)', '"-0.5"', '-0.50', '1'),
+    ('double', '"-Infinity"', '"-Infinity"', '"1e999"'),
+    ('date', '"2026-03-01"', '"2026-03-01"', '"2026-03-01 10:00"'),
+    ('timestamp', '"2026-03-01T10:00:00Z"', '"2026-03-01T10:00:00"', '"2026-03-01T10:00:00+02:00"'),
+    ('timestamptz', '"2026-03-01T10:00:00+02:00"', '"2026-03-01T08:00:00Z"', '"2026-03-01T10:00:00.0000001Z"'),
+    ('interval', '"P1DT0.000001S"', '"1 day 00:00:00.000001"', '"soon"'),
+    ('binary(hex)', r'"\\x00ff"', '"AP8="', '"zz"'),
+    ('list<int32>', '[1,null]', '[1,null]', '[1.5]'),
+    ('struct<a:integer,b:list<string>>', '{"a":1,"b":[]}', '{"a":1,"b":[]}', '{"a":0.5}'),
+    ('map<string,int8>', '{"a":1}', '{"a":1}', '{"a":300}'),
+]
+TRIPS = {'trips': Table({'id': 'int64', 'km': 'double', 'ts': 'timestamp'}, followed=True)}
+
+
+def output(view, form='rows'):
+    view.flush()
+    return b''.join(lines.data for lines in view.results(form)).decode()
+
+
+class Views(unittest.TestCase):
+    def view(self, sql, tables, **options):
+        view = View(compile_query(sql, tables), **options)
+        self.addCleanup(view.close)
+        return view
+
+    def test_a_value_is_stored_exactly_or_rejected(self):
+        plan = compile_query('FROM t', {'t': Table({f'x{n}': one[0] for n, one in enumerate(VALUES)})})
+        good, shown, bad = ([f'"x{n}":{one[i]}' for n, one in enumerate(VALUES)] for i in (1, 2, 3))
+        with closing(View(plan)) as view, closing(View(plan)) as restored:
+            absorbed = view.absorb('t', ''.join(f'{{{one}}}\n' for one in [*bad, ','.join(good)]).encode(), JSON_LINES)
+            self.assertEqual([n for n, _ in absorbed.rejected], list(range(len(VALUES))), absorbed)
+            restored.restore(view.checkpoint())
+            self.assertEqual(output(restored), f'{{{",".join(shown)}}}\n')
+
+    def test_malformed_and_failing_rows_are_rejected_with_their_position(self):
+        view = self.view('SELECT code::INT AS n FROM t', {'t': Table({'id': 'int64', 'code': 'string'})})
+        absorbed = view.absorb('t', b'1,7\r\n\n2\n3,x\n4,\xff\n5,8\n', Csv(('id', 'code')))
+        self.assertEqual(([n for n, _ in absorbed.rejected], output(view)), ([2, 3, 4], '{"n":7}\n{"n":8}\n'))
+
+    def test_a_float_is_retracted_exactly(self):
+        view = self.view(
+            'SELECT sum(km) AS s FROM t', {'t': Table({'id': 'int8', 'km': 'double'}, True, ('id',), True)}
+        )
+        for rows in (b'1,1e17\n2,1.25\n', b'1,0\n'):
+            view.absorb('t', rows, Csv(('id', 'km')))
+            last = output(view, 'upserts')
+        self.assertEqual(last, '{"s":1.25}\n')
+
+    def test_an_interval_join_and_its_windows_free_their_state(self):
+        view = self.view(
+            "SELECT time_bucket(INTERVAL '1 min', a.ts) AS m, count(b.id) AS n FROM timed(trips, ts) a LEFT JOIN "
+            "trips b ON a.id = b.id AND b.ts BETWEEN a.ts AND a.ts + INTERVAL '1 min' GROUP BY 1",
+            TRIPS,
+        )
+        view.absorb('trips', ''.join(f'1,2026-01-01 00:{n:02}:00\n' for n in range(50)).encode(), Csv(('id', 'ts')))
+        self.assertEqual([json.loads(line)['n'] for line in output(view).splitlines()], [2] * 48)
+        self.assertLess(view.state_rows, 10)
+        self.assertEqual(view.absorb('trips', b'1,2026-01-01 00:48:00\n', Csv(('id', 'ts'))).late, 1)
+
+    def test_state_may_exceed_the_memory_limit(self):
+        with tempfile.TemporaryDirectory() as folder:
+            tables = {'t': Table({'n': 'int64'})}
+            sql = "SELECT n, repeat(n::VARCHAR, 200) AS s FROM t UNION ALL SELECT count(*), '' FROM t"
+            view = self.view(sql, tables, memory_limit=48 << 20, spill_directory=folder)
+            for start in range(0, 80_000, 5000):
+                view.absorb('t', ''.join(f'{n}\n' for n in range(start, start + 5000)).encode(), Csv(('n',)))
+            view.end('t')
+            view.flush()
+            self.assertEqual(sum(lines.count for lines in view.results('rows')), 80_001)
+
+    def test_refusals(self):
+        for sql, message in [
+            ('SELECT now() FROM trips', r'now\(\) cannot be used on followed input'),
+            ('DROP TABLE trips', 'must be a single query'),
+            ("FROM read_csv('trips.csv')", r'read_csv\(\) is not available'),
+            ('SELECT miles FROM trips', r'SELECT miles FROM trips\n {15}\^\nColumns of trips: id, km, ts'),
+        ]:
+            with self.subTest(sql), self.assertRaisesRegex(SqlError, message):
+                compile_query(sql, TRIPS)
+        with closing(Database()) as database, self.assertRaisesRegex(DuckError, 'Permission'):
+            database.run(f"SELECT count(*) FROM read_text('{__file__}')")
+
+
+if __name__ == '__main__':
+    unittest.main()
