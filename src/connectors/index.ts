@@ -22,6 +22,7 @@ export {
   checkConnectors,
   checkSource,
   guaranteesOf,
+  peekAt,
   release,
   retainedBy,
   sampleOf,

@@ -8,7 +8,7 @@ from .._encoding import Unreadable
 from .._files import Format, pieces_of
 from .._table import Dialect, TableReader
 from ..graph.nodes import Source
-from ..graph.query import CHANGES, ROWS, Query
+from ..graph.query import CHANGES, MESSAGES, ROWS, Query
 from ..runtime.query_binding import Binding, Schema, compile_known, summary_of
 from ..runtime.query_rows import rows_of
 from ..sql.api import SqlError
@@ -66,7 +66,7 @@ def _schema(graph: Graph, table: TableInput, sources: Mapping[str, Head], sample
     schema.is_csv = 'csv' in facts
     if origin.form.kind == 'lines':
         schema.columns = {'line': 'string'}
-    elif 'types' in facts and (schema.form == ROWS or 'key' in facts):
+    elif facts.get('types') and _declares_rows(facts, schema.form):
         schema.columns = dict(facts['types'])
         # Only PostgreSQL enforces that a primary key is never null, and only among the rows of one table.
         schema.key = facts.get('key', []) if facts.get('connector') == 'postgres' and facts['isSole'] else []
@@ -78,6 +78,11 @@ def _schema(graph: Graph, table: TableInput, sources: Mapping[str, Head], sample
     if schema.columns is not None:
         schema.columns.update((one['name'], 'int64' if one['isInteger'] else 'string') for one in facts['partitions'])
     return schema
+
+
+def _declares_rows(facts: Head, form: str) -> bool:
+    """The types of a topic are those of its values."""
+    return bool(facts.get('connector') == 'postgres' or form == (MESSAGES if facts['envelope'] else ROWS))
 
 
 def _records(facts: Head, sample: bytes) -> list[Any]:

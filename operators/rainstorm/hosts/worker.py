@@ -253,12 +253,21 @@ class Worker:
             self.runner.notify(index, notice, True)
         if head.get('ended'):
             self.runner.end_input(index)
-        if self.built.queries:
-            self.done = lambda: int(monotonic())  # a flush takes as long as DuckDB needs
-            self.runner.settle(self.connection.has_batch)
+        self._settle(is_whole=True)
         self._answer(records - self._answered)
         self.done = None
         self._blanks_at_end = self._blanks_before(records)
+
+    def _settle(self, is_whole: bool) -> None:
+        """Flush the queries that are due. Input that will be replayed must leave none pending, then or now."""
+        if not self.built.queries:
+            return
+        done, self.done = self.done, lambda: int(monotonic())  # a flush takes as long as DuckDB needs
+        if self._guard.state():
+            self.runner.settle()
+        elif is_whole:
+            self.runner.settle(self.connection.has_batch)
+        self.done = done
 
     def on_end(self, head: Head, _: bytes) -> None:
         self.built.route(head)
@@ -319,6 +328,7 @@ class Worker:
             self._slice_records = max(1, min(fitting, GROWTH * max(before - after, self._slice_records)))
             begin, before = now, after
             if now - part >= PART_SECONDS * self._stretch() and after:
+                self._settle(is_whole=False)
                 self._answer(records - after - self._answered)
                 part = begin = self._busy_time()  # logging a large state must not make the slices shrink
 

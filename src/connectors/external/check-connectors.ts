@@ -176,6 +176,22 @@ export async function sampleOf(
   return withTimeout(sampling, { clock: host.clock, ms: CALL_MS, late });
 }
 
+/** The oldest records of a source of messages; null for any other source. */
+export async function peekAt(
+  job: Job,
+  index: number,
+  host: ConnectorHost,
+  bytes: number,
+): Promise<Uint8Array | null> {
+  const bound = boundSource(job, index);
+  if (bound === null) return null;
+  return limited(
+    bound,
+    host,
+    async (signal) => bound.side.peek?.(bound.context(host, signal), bytes) ?? null,
+  );
+}
+
 /** What the sources of a job keep in external systems while it can still resume. */
 export function retainedBy(job: Job): string[] {
   return job.spec.sources.flatMap((_, i) => {

@@ -6,6 +6,7 @@ import { invalid } from '../external/errors.ts';
 import { type Cluster, withCluster } from './cluster.ts';
 import { translating } from './failures.ts';
 import { checkRead } from './fetch.ts';
+import { firstMessages } from './first-messages.ts';
 import { type CheckedSink, KafkaDestination, transactionalId } from './kafka-destination.ts';
 import { KafkaSource } from './kafka-source.ts';
 import { kafka } from './load-kafka.ts';
@@ -49,6 +50,12 @@ export const kafkaSource: SourceConnector<KafkaSourceOptions, CheckedSource> = {
       return withCluster(context, null, (cluster) => checkSource(context, cluster));
     }),
   declare: (context) => new MessageDecoder(context).declared(),
+  peek: (context, bytes) =>
+    translating(context, () =>
+      withCluster(context, context.checked.cluster, (cluster) =>
+        firstMessages(context, cluster, bytes),
+      ),
+    ),
   open: (context, task) => translating(context, () => KafkaSource.open(context, task)),
 };
 

@@ -1,5 +1,5 @@
 /** Has the SQL queries of a job compiled, from what its sources declare or begin with. */
-import { isExternal } from '../../connectors/index.ts';
+import { type ConnectorHost, peekAt } from '../../connectors/index.ts';
 import type { Clock } from '../../core/index.ts';
 import {
   isUpsert,
@@ -25,7 +25,7 @@ import { readingSources, type SourceReader } from './streams/source-readers.ts';
 const SAMPLE_BYTES = 256 * 1024;
 const BEGINS_WITH_JSON = /^\s*[{[]/;
 
-type SampledJob = Parameters<typeof SourceSample.with>[0];
+type SampledJob = Parameters<typeof SourceSample.with>[0] & { readonly host: ConnectorHost };
 
 interface Readers {
   readonly spec: JobSpec;
@@ -104,7 +104,7 @@ async function sourceFacts(
     if (stages.length > 0) continue;
     const source = spec.sources[numbers[0]];
     sources[name] = { ...declaredFacts(source), follow, isSole: numbers.length === 1 };
-    if (sampled === undefined || source.types !== undefined) continue;
+    if (sampled === undefined || (source.types && source.connector?.kind !== 'kafka')) continue;
     const text = await sampleText({ ...sampled, spec }, numbers[0]);
     const format = recordFormatOf(source);
     const csv = format.kind === 'table' ? format : undefined;
@@ -120,20 +120,19 @@ function declaredFacts({ connector, types, key, partitions = [] }: SourceSpec): 
   return {
     connector: connector?.kind,
     envelope,
-    // The record of another connector's envelope is not the row whose types it declares.
-    types:
-      types && (!envelope || connector?.kind === 'postgres') ? Object.entries(types) : undefined,
+    types: Object.entries(types ?? {}),
     key,
     partitions,
   };
 }
 
-function sampleText(job: SampledJob, index: number): Promise<Buffer> {
+async function sampleText(job: SampledJob, index: number): Promise<Uint8Array> {
+  const messages = await peekAt(job, index, job.host, SAMPLE_BYTES);
+  if (messages !== null) return messages;
   const source = job.spec.sources[index];
   return SourceSample.with(job, index, async (sample) => {
     const pieces: Uint8Array[] = [];
-    const encoding = isExternal(source) && source.encoding === 'auto' ? 'utf-8' : source.encoding;
-    for await (const piece of sample.pieces(encoding, SAMPLE_BYTES, source.skip)) {
+    for await (const piece of sample.pieces(source.encoding, SAMPLE_BYTES, source.skip)) {
       pieces.push(piece);
     }
     return Buffer.concat(pieces);
