@@ -237,6 +237,10 @@ export interface SinkSpec {
   readonly apply?: boolean | undefined;
   /** With `apply` and no step in between: the source's own definitions of its columns. Set when the job is accepted. */
   readonly mirrored?: MirroredColumns | undefined;
+  /** It has `keep: last` and takes the results of a query, whose key may be null or have no columns. */
+  readonly ofQuery?: boolean | undefined;
+  /** With `ofQuery`: a table that holds only those results, so the job begins by emptying it. */
+  readonly isMaintained?: boolean | undefined;
   /** With `csv`: cells that a spreadsheet would run as formulas are written as text. */
   readonly spreadsheet?: boolean | undefined;
   /** With `parquet`: the declared types of columns, by name (`data-types.ts`). */

@@ -52,6 +52,8 @@ const connector = z
 const storedSink = sink.extend({
   sourceTypes: z.record(z.string(), z.string()).optional(),
   infersNested: z.boolean().optional(),
+  ofQuery: z.boolean().optional(),
+  isMaintained: z.boolean().optional(),
   keepsRecords: z.boolean().optional(),
   createdBy: z.string().optional(),
   apply: z.boolean().optional(),

@@ -261,5 +261,8 @@ class QueryOperator(StatefulOperator):
         self._results = self._results or Results(self, binding.plan, any(one.followed for one in binding.schemas))
         with _refusing():
             self.state.view.flush()
-            self.count(self.node, 0, self._results.drain(self.state.view))
+            is_first = 'has flushed' not in self.state.task.data
+            self.count(self.node, 0, self._results.drain(self.state.view, is_first))
+        if is_first:
+            self.state.task.put('has flushed', True)
         self._pending_since, self._rests_until = None, 2 * monotonic() - began

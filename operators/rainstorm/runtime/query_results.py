@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 from decimal import Decimal
 
-from .._changes import BEGIN, END
+from .._changes import BEGIN, END, TRUNCATE
 from ..formats.record import Record
 from ..formats.typed_values import MISFITS, converters
 from ..formats.values import Digits, JsonWriter
@@ -16,7 +16,7 @@ from .sinks import LineSink
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator, Sequence
+    from collections.abc import Iterable, Iterator, Mapping, Sequence
     from typing import Any
 
     from ..sql.api import Lines, Plan, View
@@ -37,7 +37,7 @@ class Results:
         self._converters = converters({'types': plan.columns})
         self._has_decimals = 'decimal' in self._types
         for sink in self._appending if not plan.append_only else ():
-            if operator.context.transactions.get(operator.context.graph.names[sink.node], {}).get('isTable'):
+            if self._terms(sink).get('isTable'):
                 raise UnsupportedError(
                     f'the results of {operator.name} change, and their key was unknown when the job started; declare '
                     "the columns that the query reads with types=, or give the table keep='last' and a key"
@@ -46,13 +46,21 @@ class Results:
         is_upserted = is_keyed and len(self._upserting) == len(consumers)
         self._form = 'rows' if plan.append_only else 'upserts' if is_upserted else 'changes'
 
-    def drain(self, view: View) -> int:
-        """Return the number of results."""
+    def _terms(self, sink: LineSink) -> Mapping[str, bool]:
+        context = self._operator.context
+        return context.transactions.get(context.graph.names[sink.node], {})
+
+    def drain(self, view: View, is_first: bool) -> int:
+        """Return the number of results. The first flush empties the tables that hold only these results."""
         total = 0
         changes: list[bytes] = []
+        tables = [one for one in (*self._upserting, *self._appending) if self._terms(one).get('isMaintained')]
+        emptied = [one for one in tables if is_first and self._terms(one)['replaces']]
+        for sink in emptied:
+            sink.push(0, Chunk([BEGIN, TRUNCATE]))
         for lines in view.results(self._form):
-            if not total:
-                self._mark(BEGIN)
+            for sink in () if total else self._atomic:
+                sink.push(0, Chunk([BEGIN]))
             total += lines.count
             if self._form == 'upserts':
                 self._write(self._upserting, lines.count, lines.data, lines.kind == 'delete')
@@ -63,13 +71,9 @@ class Results:
             changes += [lines.data] if self._upserting else []
         if changes:
             self._apply([_decode_digits(line) for line in _lines_in(changes)])
-        if total:
-            self._mark(END)
+        for sink in dict.fromkeys([*emptied, *(self._atomic if total else ())]):
+            sink.push(0, Chunk([END]))
         return total
-
-    def _mark(self, signal: Any) -> None:
-        for sink in self._atomic:
-            sink.push(0, Chunk([signal]))
 
     def _write(self, sinks: Sequence[LineSink], count: int, data: bytes, is_delete: bool) -> None:
         if is_delete:

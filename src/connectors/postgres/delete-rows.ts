@@ -13,8 +13,17 @@ export interface KeyedTable {
 export async function deleteRows(
   connection: Connection,
   { table, keys }: KeyedTable,
-  values: Values,
+  given: Values,
 ): Promise<void> {
+  const values = given.filter((key) => !key.includes(null));
+  for (const key of given.filter((each) => each.includes(null))) {
+    const known = key.filter((value) => value !== null);
+    let number = 0;
+    const tests = keys.map(
+      (name, i) => `${quoteName(name)} ${key[i] === null ? 'IS NULL' : `= $${++number}`}`,
+    );
+    await connection.query(`DELETE FROM ${rowsOf(table)} WHERE ${tests.join(' AND ')}`, known);
+  }
   const matches = keys.map((key, i) => `t.${quoteName(key)} = given.c${i}`).join(' AND ');
   const rowsMax = Math.floor(PARAMETERS_MAX / keys.length);
   for (let first = 0; first < values.length; first += rowsMax) {

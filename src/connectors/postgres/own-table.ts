@@ -89,6 +89,28 @@ export async function adaptTable(
   return describeTable(connection, target);
 }
 
+/** Replaces the table's primary key, if it still has one, with a unique constraint. */
+export async function allowNullKeys(
+  connection: Connection,
+  target: TableName & { readonly keys: readonly string[] },
+): Promise<void> {
+  const table = quoteTable(target);
+  const [primary] = await connection.query(
+    "SELECT conname FROM pg_constraint WHERE contype = 'p' AND conrelid = $1::regclass",
+    [table],
+  );
+  if (primary === undefined) return;
+  const nullable = target.keys.map((key) => `ALTER COLUMN ${quoteName(key)} DROP NOT NULL`);
+  await connection.query(
+    `SET LOCAL statement_timeout = 0;
+     ALTER TABLE ${table} DROP CONSTRAINT ${quoteName(primary.conname)};
+     ALTER TABLE ${table} ${nullable}, ADD UNIQUE (${nameList(target.keys)}), REPLICA IDENTITY FULL;
+     SET LOCAL statement_timeout TO DEFAULT`,
+    [],
+    null,
+  );
+}
+
 interface Change {
   /** `retype` is for a column that gets its first value, and `widen` for a number that its column cannot hold. */
   readonly kind: 'add' | 'retype' | 'widen';

@@ -100,7 +100,7 @@ async function checkTarget(context: Context, connection: Connection): Promise<Ch
       `${context.url} is unlogged, so a crash of the server empties it, and ${outcome}; to keep the results, use ALTER TABLE ... SET LOGGED`,
     );
   }
-  if (table === null || !context.spec.apply) return { schema };
+  if (table === null || !(context.spec.apply || context.spec.isMaintained)) return { schema };
   if (!(await holds(connection, "has_table_privilege($1::oid, 'DELETE')", [table.oid]))) {
     throw failed(context, 'the user lacks the DELETE privilege on the table; grant it');
   }

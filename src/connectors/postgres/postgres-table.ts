@@ -13,7 +13,7 @@ import { type Connection, serverError } from './connection.ts';
 import type { CrashMarker } from './crash-marker.ts';
 import { deleteAll, deleteRows, type KeyedTable, moveRow } from './delete-rows.ts';
 import { createMirror } from './mirror-table.ts';
-import { adaptTable, isOwnTable } from './own-table.ts';
+import { adaptTable, allowNullKeys, isOwnTable } from './own-table.ts';
 import { blamesRow } from './sqlstate.ts';
 import { upsert, type Values } from './upsert.ts';
 import { BEGIN } from './write-transaction.ts';
@@ -93,6 +93,10 @@ export class PostgresTable implements SqlTable {
       if (isOwnTable(known)) {
         this.#definition = await adaptTable(this.#connection, this.#target, known, rows);
         if (this.#definition !== known) this.#isDescribed = false;
+        const hasNullKey = (row: Row) =>
+          this.#target.keys.some((key) => row.get(key)?.kind === 'null');
+        if (isOwnTable(this.#definition) && rows.some(hasNullKey))
+          await allowNullKeys(this.#connection, this.#target);
       }
       await this.#writeRows(present(this.#definition, 'the table has been created'), rows);
     } catch (error) {

@@ -14,6 +14,8 @@ export interface RowRules {
   readonly reader: RowReader;
   readonly keys: readonly string[];
   readonly isMirror: boolean;
+  /** A key may be null, as that of a group. Without `keys`, the table has one row. */
+  readonly ofQuery?: boolean;
 }
 
 interface IndexedRow {
@@ -106,8 +108,9 @@ export class BatchWriter {
     const read = reader.read(record, block?.typesAt(index));
     const row = this.#rules.isMirror ? withJsonNulls(read, record) : read;
     if (this.unseen.size > 0) for (const name of row.keys()) this.unseen.delete(name);
+    if (this.#rules.ofQuery && block?.operationAt(index) === 'delete') return row;
     if (row.size === 0) throw new RowRejected('the record has no fields to write');
-    for (const key of keys) {
+    for (const key of this.#rules.ofQuery ? [] : keys) {
       const kind = row.get(key)?.kind ?? 'null';
       if (kind === 'null') throw new RowRejected(`the key field '${key}' is missing or null`);
     }
@@ -158,10 +161,26 @@ export class BatchWriter {
     const table = this.#table;
     const [{ operation, index }] = run;
     const rows = run.map(({ row }) => row);
-    if (operation === 'put') return table.write(rows);
+    const { ofQuery, keys } = this.#rules;
+    if (operation === 'put') return ofQuery ? this.#replace(rows) : table.write(rows);
     if (!table.exists) return;
-    if (operation === 'truncate') return table.deleteAll();
+    if (operation === 'truncate' || (ofQuery && keys.length === 0)) return table.deleteAll();
     return operation === 'move' ? table.move(rows[0], this.#rowAt(index + 1)) : table.delete(rows);
+  }
+
+  /** An upsert finds no row by a null key, or without a key, so those are deleted first. */
+  async #replace(rows: readonly Row[]): Promise<void> {
+    const [table, { keys }] = [this.#table, this.#rules];
+    const hasKey = (row: Row): boolean =>
+      keys.length > 0 && keys.every((key) => (row.get(key)?.kind ?? 'null') !== 'null');
+    const { keyed = [], other = [] } = Object.groupBy(rows, (row) =>
+      hasKey(row) ? 'keyed' : 'other',
+    );
+    if (keyed.length > 0) await table.write(keyed);
+    for (const row of keys.length === 0 ? other.slice(-1) : other) {
+      if (table.exists) await (keys.length === 0 ? table.deleteAll() : table.delete([row]));
+      await table.write([row]);
+    }
   }
 }
 

@@ -98,6 +98,7 @@ class TableDestination implements Destination {
     this.#rules = {
       reader: new RowReader(context.spec),
       keys: keyColumns(context),
+      ofQuery: context.spec.ofQuery === true,
       isMirror: context.spec.apply === true,
     };
   }

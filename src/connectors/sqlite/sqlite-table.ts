@@ -107,7 +107,7 @@ export class SqliteTable implements SqlTable {
         `\`keep: last\` needs ${index}; create one, or choose a new table`,
       );
     });
-    if (!this.#context.spec.apply) return {};
+    if (!(this.#context.spec.apply || this.#context.spec.isMaintained)) return {};
     return {
       hasRows: (await this.query(`SELECT 1 FROM ${quoteName(this.#name)} LIMIT 1`)).length > 0,
     };
@@ -176,7 +176,10 @@ export class SqliteTable implements SqlTable {
       );
       // SQLite would generate a key, or store a row that no upsert finds.
       const keys = this.#keys.map((key) => group.columns.map(folded).indexOf(folded(key)));
-      if (runs.some((run) => keys.some((place) => run[place] === null))) {
+      if (
+        !this.#context.spec.ofQuery &&
+        runs.some((run) => keys.some((place) => run[place] === null))
+      ) {
         throw new RowRejected('a key field is empty, and its column cannot hold text');
       }
       const isPartial = set.length < columns.length;
@@ -186,7 +189,7 @@ export class SqliteTable implements SqlTable {
   }
 
   async delete(rows: readonly Row[]): Promise<void> {
-    const sql = `DELETE FROM ${quoteName(this.#name)} WHERE ${this.#keyEquals(0).join(' AND ')}`;
+    const sql = `DELETE FROM ${quoteName(this.#name)} WHERE ${this.#keyEquals(0, 'IS').join(' AND ')}`;
     await this.#writeRows(
       sql,
       rows.map((row) => this.#keyOf(row)),
@@ -235,9 +238,9 @@ export class SqliteTable implements SqlTable {
   }
 
   /** Compares the key columns with the key that comes at place `turn` among the parameters. */
-  #keyEquals(turn: number): string[] {
+  #keyEquals(turn: number, operator = '='): string[] {
     const first = turn * this.#keys.length + 1;
-    return this.#keys.map((key, i) => `${quoteName(key)} = ?${first + i}`);
+    return this.#keys.map((key, i) => `${quoteName(key)} ${operator} ?${first + i}`);
   }
 
   /** @throws RowRejected */
@@ -324,7 +327,9 @@ export class SqliteTable implements SqlTable {
       return `${quoteName(name)} ${declaredType(type, keepsRecords)}`.trimEnd();
     });
     if (this.#columns.size === 0) {
-      const key = this.#keys.length === 0 ? '' : `, PRIMARY KEY (${nameList(this.#keys)})`;
+      // An integer primary key would replace null with a number.
+      const unique = this.#context.spec.ofQuery ? 'UNIQUE' : 'PRIMARY KEY';
+      const key = this.#keys.length === 0 ? '' : `, ${unique} (${nameList(this.#keys)})`;
       await this.query(
         `CREATE TABLE ${table} (/* ${OWN_TABLE_MARK} */ ${columns.join(', ')}${key})`,
       );

@@ -61,13 +61,13 @@ function keyProblem(
 }
 
 /**
- * A mirror begins by deleting what its sink holds. That needs consent, unless an earlier run of the job has written it.
+ * A mirror, like the table of a query, begins by deleting what its sink holds. That needs consent, unless an earlier run of the job has written it.
  * @throws MIRROR_OCCUPIED
  */
 export function refuseOccupiedMirrors(spec: JobSpec, delivered: readonly string[]): void {
   for (const output of sinksOf({ id: '', spec })) {
-    const { file, apply, again, connector } = output.sink;
-    if (apply !== true || again === 'append' || delivered.includes(file)) continue;
+    const { file, apply, isMaintained, again, connector } = output.sink;
+    if (!(apply || isMaintained) || again === 'append' || delivered.includes(file)) continue;
     if (boundSink(output)?.side.hasRows?.(connector?.checked))
       throw fault('MIRROR_OCCUPIED', { url: file });
   }

@@ -153,9 +153,17 @@ export function sinkOfQuery(spec: JobSpec, sink: SinkSpec, plan: QueryPlan): Sin
     const problem = `the key of ${sink.file} is '${unknown}', but the query has only ${plan.columns.join(', ')}`;
     throw unsupported(spec, problem);
   }
-  if (sink.keyBy.length > 0) return { ...sink, keep: 'last' };
+  const isSingle = plan.key?.length === 0 && sink.keyBy.every((name) => name === NO_FIELD);
+  const isMaintained = namesTable(sink.file) && (!plan.appendOnly || isSingle);
+  const kept: SinkSpec = {
+    ...sink,
+    keep: 'last',
+    ofQuery: true,
+    ...(isMaintained && { isMaintained }),
+  };
+  if (sink.keyBy.length > 0) return kept;
   if (plan.key !== null) {
-    return { ...sink, keep: 'last', keyBy: plan.key.length > 0 ? plan.key : [NO_FIELD] };
+    return { ...kept, keyBy: plan.key.length > 0 ? plan.key : [NO_FIELD] };
   }
   throw unsupported(
     spec,

@@ -53,7 +53,11 @@ export function partOpening(plan: JobPlan, stage: number): PartOpening | undefin
 function transactionsOf(plan: JobPlan, stage: number): Pick<PartOpening, 'transactions'> {
   const terms = [...transactionalOutputs(plan, stage)].map(([name, { sink }]) => [
     name,
-    { replaces: sink.again !== 'append', isTable: namesTable(sink.file) },
+    {
+      replaces: sink.again !== 'append',
+      isTable: namesTable(sink.file),
+      isMaintained: sink.isMaintained,
+    },
   ]);
   return terms.length === 0 ? {} : { transactions: Object.fromEntries(terms) };
 }
