@@ -27,7 +27,11 @@ export async function previewJob(spec: JobSpec, clock: Clock): Promise<ResolvedJ
   try {
     const commands: OperatorCommand[] = [];
     for (const i of spec.stages.keys()) commands.push(await operators.of({ id: ID, spec }, i + 1));
-    const job = await describeJob(spec, commands, clock);
+    const described = await describeJob(spec, commands, clock);
+    const isQueried = described.streams.some((stream) => stream !== null && hasQuery(stream));
+    const job: DescribedJob = isQueried
+      ? { ...described, spec: { ...described.spec, dataFormat: 4 } }
+      : described;
     const fs = await LocalFileSystem.open({
       disk: nodeDisk,
       root: dir.hydfs,
@@ -35,7 +39,6 @@ export async function previewJob(spec: JobSpec, clock: Clock): Promise<ResolvedJ
       log: silentLog,
       sync: 'os',
     });
-    const isQueried = job.streams.some((stream) => stream !== null && hasQuery(stream));
     if (isQueried && !job.spec.sources.some(({ file }) => isPipe(file))) {
       return await closingAfter(
         () => fs.close(),
