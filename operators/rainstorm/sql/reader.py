@@ -246,5 +246,6 @@ def _is_aggregate(node: Tree) -> bool:
 
 def _depends_on_order(node: Tree) -> bool:
     if node.get('class') == 'WINDOW':
-        return not node['orders']
+        is_total = node['function_name'] in AGGREGATES - ORDER_SENSITIVE and 'ROWS' not in node['start'] + node['end']
+        return not node['orders'] and not is_total
     return function_name(node) in ORDER_SENSITIVE and not node['order_bys']['orders']
