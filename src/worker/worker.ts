@@ -72,7 +72,7 @@ import type { OutputSample } from './tasks/output-samples.ts';
 import { producerIndex } from './tasks/producers.ts';
 import { StageTask } from './tasks/stage-task.ts';
 import type { Task, TaskContext, TaskServices, TaskState } from './tasks/task-context.ts';
-import { TaskJournal } from './tasks/task-journal.ts';
+import { TaskDiagnostics } from './tasks/task-diagnostics.ts';
 import { TupleRates } from './tuple-rates.ts';
 import { type StageTotals, WorkTotals } from './work-totals.ts';
 
@@ -97,7 +97,7 @@ interface Running {
   readonly attempt: Attempt;
   readonly plan: JobPlan;
   readonly task: Task;
-  readonly journal: TaskJournal;
+  readonly diagnostics: TaskDiagnostics;
   noted: TaskState | null;
   /** The external system that it waits for. A report carries it as the fault of a task that has not failed. */
   outage: Fault | null;
@@ -299,12 +299,12 @@ export class Worker {
       const address = routes.get(port);
       if (address !== undefined) this.#routes.update(job, to.stage, [[to.index, address]]);
     }
-    const journal = this.#openJournal(plan, attempt);
+    const diagnostics = this.#openDiagnostics(plan, attempt);
     const running: Running = {
       attempt,
       plan,
-      task: this.#make(plan, attempt, journal),
-      journal,
+      task: this.#make(plan, attempt, diagnostics),
+      diagnostics,
       noted: null,
       outage: null,
       reportDue: false,
@@ -322,9 +322,9 @@ export class Worker {
       );
   }
 
-  #openJournal(plan: JobPlan, attempt: Attempt): TaskJournal {
+  #openDiagnostics(plan: JobPlan, attempt: Attempt): TaskDiagnostics {
     const { clock, log, node, taskLogPath } = this.#options;
-    return new TaskJournal({
+    return new TaskDiagnostics({
       path: taskLogPath(attempt),
       task: taskName(plan, attempt),
       epoch: attempt.epoch,
@@ -338,16 +338,16 @@ export class Worker {
 
   /** Writes into the log of a task that it has begun or ended, once each. */
   #note(running: Running): void {
-    const { task, journal, noted, rates } = running;
+    const { task, diagnostics, noted, rates } = running;
     if (task.state === noted) return;
     running.noted = task.state;
     if (task.state === 'running' && noted !== 'drained') {
       rates.begin(task.counts, this.#options.clock.now());
       running.totalled ??= task.counts;
-      journal.started(task.pids(), task.operator);
+      diagnostics.started(task.pids(), task.operator);
     }
     if (hasEnded(task)) this.#total(running);
-    if (hasEnded(task)) journal.ended(task.fault === null ? task.state : task.fault.message);
+    if (hasEnded(task)) diagnostics.ended(task.fault === null ? task.state : task.fault.message);
   }
 
   #total(running: Running, counts = running.task.counts): void {
@@ -358,14 +358,14 @@ export class Worker {
     this.#totals.add(placeOf(running), { before, counts, ...at });
   }
 
-  #make(plan: JobPlan, attempt: Attempt, journal: TaskJournal): Task {
+  #make(plan: JobPlan, attempt: Attempt, diagnostics: TaskDiagnostics): Task {
     const key = keyOf(attempt);
     const context: TaskContext = {
       plan,
       attempt,
       services: this.#options,
       log: this.#options.log.child({ attempt: attemptName(plan, attempt) }),
-      journal,
+      diagnostics,
       connect: (port: ChannelPort) => this.#hub.connect(attempt, port),
       disconnect: (inbox) => this.#hub.disconnect(inbox),
       waitsFor: (reason) => {
@@ -421,8 +421,8 @@ export class Worker {
     this.#total(running);
     this.#running.delete(key);
     const stopped = Promise.all([before, running.task.stop()]).then(() => {
-      if (running.task.state === 'stopped') running.journal.ended('stopped');
-      running.journal.close();
+      if (running.task.state === 'stopped') running.diagnostics.ended('stopped');
+      running.diagnostics.close();
       if (this.#stopping.get(key) === stopped) this.#stopping.delete(key);
     });
     this.#stopping.set(key, stopped);

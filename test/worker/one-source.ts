@@ -9,7 +9,7 @@ import { evenSlots } from '../../src/tuples/index.ts';
 import type { ChannelPort } from '../../src/worker/channels/output-port.ts';
 import type { SourceState } from '../../src/worker/sources/source-state.ts';
 import { SourceTask } from '../../src/worker/sources/source-task.ts';
-import { TaskJournal } from '../../src/worker/tasks/task-journal.ts';
+import { TaskDiagnostics } from '../../src/worker/tasks/task-diagnostics.ts';
 import { tmpDir } from '../helpers/tmp-dir.ts';
 import { stillClock } from '../hydfs/helpers.ts';
 
@@ -58,7 +58,7 @@ export async function startSource(
       node: 'n',
     },
     log: silentLog,
-    journal: new TaskJournal({
+    diagnostics: new TaskDiagnostics({
       path: '',
       task: 'j/source[0]',
       epoch,

@@ -9,7 +9,7 @@ import { nodeDisk } from '../../src/storage/index.ts';
 import { evenSlots } from '../../src/tuples/index.ts';
 import { StageTask } from '../../src/worker/tasks/stage-task.ts';
 import type { TaskContext } from '../../src/worker/tasks/task-context.ts';
-import { TaskJournal } from '../../src/worker/tasks/task-journal.ts';
+import { TaskDiagnostics } from '../../src/worker/tasks/task-diagnostics.ts';
 import { until } from '../helpers/poll.ts';
 import { tmpDir } from '../helpers/tmp-dir.ts';
 import { stillClock } from '../hydfs/helpers.ts';
@@ -48,7 +48,7 @@ function startTask(
       node: 'n',
     },
     log: silentLog,
-    journal: new TaskJournal({
+    diagnostics: new TaskDiagnostics({
       path: '',
       task: 'j/same[0]',
       epoch: 1,

@@ -47,9 +47,9 @@ class Attempt {
 
   static async open(fs: FileSystem, index: number, epoch: number): Promise<Attempt> {
     const services = { fs, kernels, checkpointRecords: 1 } as TaskContext['services'];
-    const journal = { line: (_: string) => undefined } as TaskContext['journal'];
+    const diagnostics = { line: (_: string) => undefined } as TaskContext['diagnostics'];
     const attempt = { job: 'j', stage: 1, index, epoch };
-    const context = { plan, attempt, services, journal } as TaskContext;
+    const context = { plan, attempt, services, diagnostics } as TaskContext;
     const events = { progressed: () => outputs?.strategy.progressed(), broken: () => undefined };
     let outputs: TaskOutputs | null = null;
     outputs = await openOutputs(context, events);

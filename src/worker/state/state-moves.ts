@@ -150,7 +150,7 @@ export class StateMoves {
     failpoint('task.states-gone');
     for (const [index, { length }] of leaving) {
       const to = taskName(context.plan, { ...from, index });
-      context.journal.line(`moved the state of ${length} slots to ${to}`);
+      context.diagnostics.line(`moved the state of ${length} slots to ${to}`);
     }
   }
 
@@ -168,7 +168,7 @@ export class StateMoves {
     this.#moved = { ...this.#moved, taken: arrived.taken };
     await log.moved(this.#moved);
     goOn();
-    context.journal.line('restored the state of the keys that moved to this task');
+    context.diagnostics.line('restored the state of the keys that moved to this task');
     await arrived.trim();
   }
 }

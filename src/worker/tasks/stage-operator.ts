@@ -25,7 +25,7 @@ export function makeStageOperator(context: TaskContext, options: StageOperatorOp
 }
 
 function makeOperator(context: TaskContext, { command, memory }: StageOperatorOptions): Operator {
-  const { plan, attempt, services, journal, log, changed } = context;
+  const { plan, attempt, services, diagnostics, log, changed } = context;
   const stage = stageSpecOf(plan, attempt.stage);
   const { processes, deadlineMs, anyOrder } = stage;
   const opening = partOpening(plan, attempt.stage);
@@ -37,9 +37,9 @@ function makeOperator(context: TaskContext, { command, memory }: StageOperatorOp
   );
   return (services.openOperator ?? openOperator)({
     ...{ command, opening, ...records, ...formerOpening(stage), processes, deadlineMs, anyOrder },
-    ...{ followsStreams, log: journal, groupsFile, clock, random, logger: log },
+    ...{ followsStreams, log: diagnostics, groupsFile, clock, random, logger: log },
     onEvent: (event) => {
-      journal.operator(event);
+      diagnostics.operator(event);
       changed();
     },
     ...memory,

@@ -314,7 +314,7 @@ export class StageTask implements Task {
         opened.committed(inputs);
         const { shape } = outputs;
         const form = shape.kind === 'lines' ? shape.log : shape.kind;
-        this.#context.journal.emitted(staged, form);
+        this.#context.diagnostics.emitted(staged, form);
         if (!hasSteps) this.#samples.addOutputs(staged, form);
         outputs.states?.progressed({ operator, between: (change) => pipeline?.between(change) });
         failpoint('task.acked-not-sent');
@@ -361,7 +361,7 @@ export class StageTask implements Task {
       restartOnNewEpoch: !this.#context.plan.spec.exactlyOnce,
       leastEpochs: leastEpochs(this.#context, this.#retries),
       arrived: () => this.#resume(),
-      rejected: (block, count) => this.#context.journal.rejected(block, count),
+      rejected: (block, count) => this.#context.diagnostics.rejected(block, count),
       turned: (producer, turn) => {
         drain.hear(producer, turn);
         moves?.hear(turn.version);

@@ -5,11 +5,11 @@ import type { TaskContext } from './task-context.ts';
 export function scriptStarter({
   plan,
   services,
-  journal,
+  diagnostics,
 }: TaskContext): (stage: number) => Promise<FunctionProcess> {
   return async (stage) => {
     const command = await services.resolveOperator(plan, stage);
     const { clock, groupsFile } = services;
-    return new FunctionProcess({ command, clock, groupsFile, log: journal });
+    return new FunctionProcess({ command, clock, groupsFile, log: diagnostics });
   };
 }

@@ -10,7 +10,7 @@ import type { SlotChange } from '../channels/output-slots.ts';
 import type { TaskCounts } from '../counts.ts';
 import type { HotKey } from './hot-keys.ts';
 import type { OutputSample } from './output-samples.ts';
-import type { TaskJournal } from './task-journal.ts';
+import type { TaskDiagnostics } from './task-diagnostics.ts';
 
 /** States that a task reports; the leader moves the job by them. */
 export type TaskState =
@@ -58,7 +58,7 @@ export interface TaskContext {
   readonly services: TaskServices;
   readonly log: Logger;
   /** The log of the task, as its node keeps it. */
-  readonly journal: TaskJournal;
+  readonly diagnostics: TaskDiagnostics;
   /** Connects a channel; the hub keeps trying until the port is closed. */
   connect(port: ChannelPort): void;
   /** Lets go of every channel into `inbox`; producers open them again, to whoever comes next. */

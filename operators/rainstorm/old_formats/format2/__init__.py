@@ -1,4 +1,4 @@
-"""Resumes jobs that were stored in data format 2. Nothing outside this folder knows that format.
+"""Resumes jobs that were stored in data format 2.
 
 Such a job is one chain. Its stages and the lines in its logs cannot change while it runs, and a node of the earlier
 release may take over its tasks during a rolling upgrade. So the chain runs on the present operators, and its state and

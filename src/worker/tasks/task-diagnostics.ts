@@ -31,7 +31,7 @@ const SHOWN_CHARS = 200;
 /** A log of all outputs is larger than one of samples, and still has an end. */
 const FULL_LOG_BYTES = 256 * 1024 * 1024;
 
-export interface TaskJournalOptions {
+export interface TaskDiagnosticsOptions {
   readonly path: string;
   /** `name/stage[index]` */
   readonly task: string;
@@ -45,13 +45,13 @@ export interface TaskJournalOptions {
   readonly logger: Logger;
 }
 
-export class TaskJournal implements TaskLogSink {
-  readonly #options: TaskJournalOptions;
+export class TaskDiagnostics implements TaskLogSink {
+  readonly #options: TaskDiagnosticsOptions;
   readonly #log: TaskLog;
   readonly #duplicates: Budget;
   readonly #samples: Budget;
 
-  constructor(options: TaskJournalOptions) {
+  constructor(options: TaskDiagnosticsOptions) {
     this.#options = options;
     const { path, clock, logger, outputs } = options;
     const full = { bytesMax: FULL_LOG_BYTES, rateMax: Number.POSITIVE_INFINITY };

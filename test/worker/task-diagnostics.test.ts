@@ -6,7 +6,11 @@ import { silentLog } from '../../src/core/index.ts';
 import type { OutputLogging } from '../../src/job/index.ts';
 import { encodeBlock } from '../../src/tuples/index.ts';
 import { Inbox } from '../../src/worker/channels/inbox.ts';
-import { DUPLICATE_LINES, SAMPLE_LINES, TaskJournal } from '../../src/worker/tasks/task-journal.ts';
+import {
+  DUPLICATE_LINES,
+  SAMPLE_LINES,
+  TaskDiagnostics,
+} from '../../src/worker/tasks/task-diagnostics.ts';
 import { tmpDir } from '../helpers/tmp-dir.ts';
 import { ManualClock } from '../transport/helpers/manual-clock.ts';
 
@@ -26,7 +30,7 @@ function blockOf(count: number, first = 0): Uint8Array {
 }
 
 interface Opened {
-  readonly journal: TaskJournal;
+  readonly diagnostics: TaskDiagnostics;
   readonly clock: ManualClock;
   lines(): string[];
 }
@@ -34,7 +38,7 @@ interface Opened {
 function open(t: ExecutionContext, outputs: OutputLogging = 'sample', epoch = 1): Opened {
   const path = join(tmpDir(t), 'task.log');
   const clock = new ManualClock();
-  const journal = new TaskJournal({
+  const diagnostics = new TaskDiagnostics({
     path,
     task: 'copy/say[0]',
     epoch,
@@ -44,10 +48,10 @@ function open(t: ExecutionContext, outputs: OutputLogging = 'sample', epoch = 1)
     clock,
     logger: silentLog,
   });
-  t.teardown(() => journal.close());
+  t.teardown(() => diagnostics.close());
   const said = (): string[] => readFileSync(path, 'utf8').trimEnd().split('\n');
   return {
-    journal,
+    diagnostics,
     clock,
     lines: () => said().map((line) => line.replace(/^.*? rainstorm: /, '')),
   };
@@ -55,9 +59,9 @@ function open(t: ExecutionContext, outputs: OutputLogging = 'sample', epoch = 1)
 
 test('a first attempt starts, a later one restarts, with node, pid and operator', (t) => {
   const first = open(t);
-  first.journal.started([41, 42], 'say.py');
+  first.diagnostics.started([41, 42], 'say.py');
   const later = open(t, 'sample', 3);
-  later.journal.started([], 'source');
+  later.diagnostics.started([], 'source');
   t.deepEqual(
     [...first.lines(), ...later.lines()],
     [
@@ -68,13 +72,13 @@ test('a first attempt starts, a later one restarts, with node, pid and operator'
 });
 
 test('each tuple that an inbox has taken before has a line with its id', (t) => {
-  const { journal, lines } = open(t);
+  const { diagnostics, lines } = open(t);
   const inbox = new Inbox({
     committedSeqs: [0],
     ended: [false],
     restartOnNewEpoch: false,
     arrived: () => undefined,
-    rejected: (block, count) => journal.rejected(block, count),
+    rejected: (block, count) => diagnostics.rejected(block, count),
     broken: (error) => {
       throw error;
     },
@@ -93,10 +97,10 @@ test('each tuple that an inbox has taken before has a line with its id', (t) => 
 });
 
 test('rejected tuples beyond the bound of a second are counted, so that lines and counts sum up', (t) => {
-  const { journal, clock, lines } = open(t);
-  journal.rejected(blockOf(2048), 2048);
+  const { diagnostics, clock, lines } = open(t);
+  diagnostics.rejected(blockOf(2048), 2048);
   clock.advance(1000);
-  journal.rejected(blockOf(1), 1);
+  diagnostics.rejected(blockOf(1), 1);
   const said = lines();
   const named = said.filter((line) => line.startsWith('duplicate rejected '));
   t.is(named.length, DUPLICATE_LINES + 1);
@@ -109,13 +113,13 @@ test('rejected tuples beyond the bound of a second are counted, so that lines an
 test('outputs are sampled, or all of them are written, or none', (t) => {
   const sampled = open(t);
   for (let i = 0; i < 20; i++) {
-    sampled.journal.emitted([{ port: 0, count: 2, bytes: blockOf(2) }], 'partition');
+    sampled.diagnostics.emitted([{ port: 0, count: 2, bytes: blockOf(2) }], 'partition');
   }
   t.deepEqual(sampled.lines(), new Array(SAMPLE_LINES).fill('output "k": "v"'));
   const all = open(t, 'all');
   const lines = Buffer.from('a: 1\nb: 2\n');
-  all.journal.emitted([{ port: 0, count: 2, bytes: lines }], 'plain');
-  all.journal.emitted([{ port: 0, count: 2, bytes: blockOf(2) }], 'partition');
+  all.diagnostics.emitted([{ port: 0, count: 2, bytes: lines }], 'plain');
+  all.diagnostics.emitted([{ port: 0, count: 2, bytes: blockOf(2) }], 'partition');
   t.deepEqual(all.lines(), [
     'output "a: 1"',
     'output "b: 2"',
@@ -123,6 +127,6 @@ test('outputs are sampled, or all of them are written, or none', (t) => {
     'output "k": "v"',
   ]);
   const none = open(t, 'none');
-  none.journal.emitted([{ port: 0, count: 2, bytes: lines }], 'plain');
+  none.diagnostics.emitted([{ port: 0, count: 2, bytes: lines }], 'plain');
   t.throws(() => none.lines(), { code: 'ENOENT' });
 });
