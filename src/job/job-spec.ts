@@ -71,7 +71,9 @@ export interface PartitionColumn {
 /** The value of such a column for one file. */
 export interface PartitionField {
   readonly name: string;
-  readonly value: string | number | null;
+  readonly value: string | null;
+  /** True if `value` is the digits of an integer, which may be too large for a `number`. */
+  readonly isInteger?: boolean;
 }
 
 /** What was said about the tables of a source that has several files: by it, each of them tells its own columns. */

@@ -14,8 +14,10 @@ export class AddedFields {
   readonly #fields: readonly (MemberRef & { readonly text: Bytes })[];
 
   constructor(fields: readonly PartitionField[]) {
-    this.#fields = fields.map(({ name, value }) => {
-      const text = Buffer.from(`,${JSON.stringify(name)}:${JSON.stringify(value)}`);
+    this.#fields = fields.map(({ name, value, isInteger }) => {
+      const text = Buffer.from(
+        `,${JSON.stringify(name)}:${isInteger ? value : JSON.stringify(value)}`,
+      );
       return { name: Buffer.from(name), index: -1, text: bytesOf(text) };
     });
   }

@@ -23,3 +23,9 @@ export function bytesOfText(text: string): Uint8Array {
     ),
   );
 }
+
+/** Escapes the lone surrogates in JSON text, which UTF-8 would replace with U+FFFD. */
+export function wellFormedJson(json: string): string {
+  if (json.isWellFormed()) return json;
+  return json.replace(/\p{Surrogate}/gu, (half) => JSON.stringify(half).slice(1, -1));
+}

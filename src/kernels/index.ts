@@ -16,7 +16,7 @@
  */
 
 export type { RoutedBlock } from './block-writer.ts';
-export { bytesOfText, textOfBytes } from './byte-text.ts';
+export { bytesOfText, textOfBytes, wellFormedJson } from './byte-text.ts';
 export type { KernelArgs, KernelName, KernelResult } from './calls.ts';
 export type { AnswerFault, CommitArgs, Committed } from './commit.ts';
 export { commit } from './commit.ts';

@@ -282,3 +282,16 @@ test('a folder with only _SUCCESS has no rows, unless it has folders that are no
   await t.throwsAsync(list('f'), { code: 'SOURCE_FOLDER_EMPTY' });
   t.like(plainPython(place, 'f'), { status: 1 });
 });
+
+test('a partition column holds exact integers if all its values fit in 64 bits', async (t) => {
+  const place = new Place(t);
+  writeAll(place, {
+    'ids/a=-9223372036854775808/b=1/part.json': '{}\n',
+    'ids/a=9223372036854775807/b=9223372036854775808/part.json': '{}\n',
+  });
+  script(place, 'jsonl()', '@rows.transform\ndef show(row): return repr([row.a, row.b])');
+  const expected = ["[-9223372036854775808, '1']", "[9223372036854775807, '9223372036854775808']"];
+  await place.done(t, ['run', 'read.py', 'ids', '--to', 'out.txt']);
+  t.deepEqual(linesOf(place.text()), expected);
+  t.deepEqual(linesOf(plainPython(place, 'ids').stdout), expected);
+});

@@ -29,7 +29,7 @@ BOOKKEEPING = re.compile(
     re.DOTALL,
 )
 NULL_VALUE = '__HIVE_DEFAULT_PARTITION__'
-PLAIN_INTEGER = re.compile(r'0|-?[1-9][0-9]{0,14}')
+PLAIN_INTEGER = re.compile(r'0|-?[1-9][0-9]{0,18}')
 
 
 class PartitionFile(str):
@@ -56,7 +56,7 @@ def with_partitions(found: Iterable[tuple[str, Sequence[str]]]) -> list[str]:
         files.append(path)
     partitioned = [file for file in files if isinstance(file, PartitionFile)]
     values = {pair for file in partitioned for pair in file.values.items()}
-    texts = {name for name, value in values if value is not None and not PLAIN_INTEGER.fullmatch(value)}
+    texts = {name for name, value in values if value is not None and not _is_int64(value)}
     integers = {name for name, _ in values} - texts
     for file in partitioned:
         file.integers = integers
@@ -100,6 +100,10 @@ def extended_rows(piece: Piece, values: dict[str, str | None]) -> Piece:
 
     names = piece.names and tuple(dict.fromkeys((*piece.names, *values)))
     return Piece(piece.origins, piece.line_of, lambda each: map(extend, piece.made(each)), names, piece.blanks)
+
+
+def _is_int64(text: str) -> bool:
+    return bool(PLAIN_INTEGER.fullmatch(text)) and -2**63 <= int(text) < 2**63
 
 
 def _extended_line(line: str, members: dict[str, str]) -> str:

@@ -29,12 +29,23 @@ export async function download(context: Context): Promise<Download> {
   await withTimeout(client.reach(), { clock: context.clock, ms: CONNECT_MS, late });
   const { url, response } = await followRedirects(context, client);
   const { headers } = response;
+  if (hasNextPage(String(headers.link ?? ''))) {
+    context.note(
+      `warning: only the first page of ${context.url} is read, although its Link header has rel="next"; read all pages in a Python source, or use a URL that returns everything`,
+    );
+  }
   const redirect = pathOf(url) === pathOf(client.url) ? null : url;
   const content = new DownloadedContent(context, parseMediaType(headers['content-type']), redirect);
   return {
     chunks: content.checked(decodedBody(context, headers, client.bodyOf(response))),
     encoding: () => content.encoding(),
   };
+}
+
+/** RFC 8288: `rel` is a list of relations. URLs and other quoted parameters are skipped. */
+function hasNextPage(link: string): boolean {
+  const parts = link.matchAll(/<[^>]*>|;\s*rel\s*=\s*(?:"([^"]*)"|([^\s;,]+))|"(?:[^"\\]|\\.)*"/gi);
+  return [...parts].some(([, quoted, bare]) => /(?:^|\s)next(?:\s|$)/i.test(quoted ?? bare ?? ''));
 }
 
 function pathOf({ pathname }: URL): string {

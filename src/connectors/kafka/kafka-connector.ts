@@ -25,7 +25,7 @@ import {
 import { Producer } from './producer.ts';
 import { checkProgressTopic, DEFAULT_PROGRESS_TOPIC } from './progress-topic.ts';
 import { SchemaRegistry } from './schema-registry.ts';
-import { checkSchemas, preloadSchemaLibraries } from './sink-schemas.ts';
+import { checkSchemas, preloadSchemaLibraries, warningOfPlainKeys } from './sink-schemas.ts';
 import { type CheckedSource, checkSource, parseStart } from './start-offsets.ts';
 import { isPattern } from './topic-pattern.ts';
 
@@ -122,8 +122,11 @@ async function checkSink(
   // Only a transaction shows whether the job may write. Its own id must not fence a running attempt.
   const producer = await Producer.start(cluster, `${transactionalId(context)}-check`);
   await producer.checkAccess(topic);
-  const warning = await warningWithoutRead(cluster, topic);
-  if (warning !== null) context.note(`warning: ${warning}`);
+  const warnings = [
+    await warningWithoutRead(cluster, topic),
+    await warningOfPlainKeys(context, topic.name),
+  ];
+  for (const warning of warnings) if (warning !== null) context.note(`warning: ${warning}`);
   const checked = { cluster: cluster.known, schemaIds };
   if (!context.spec.apply) return checked;
   // A truncation reads the topic. Reading all of it here could take too long, so any message counts as a key.

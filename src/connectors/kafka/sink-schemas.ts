@@ -46,6 +46,17 @@ export async function checkSchemas(context: Context, topic: string): Promise<Sch
   return ids;
 }
 
+/** Consumers that use the registry cannot read plain keys. An explicit `keyFormat` is the user's decision. */
+export async function warningOfPlainKeys(context: Context, topic: string): Promise<string | null> {
+  const { options } = context;
+  if (options.keyFormat !== undefined || formatsOf(options, 'text').value !== 'schema') return null;
+  const subject = `${topic}-key`;
+  const latest = await new SchemaRegistry(context).latest(subject, { isOptional: true });
+  if (latest === null) return null;
+  const remedy = latest.format === null ? '' : `to ${latest.format} to use its schema, or `;
+  return `the registry has the subject ${subject}, but keys are written as plain text; set keyFormat ${remedy}to text to keep them plain`;
+}
+
 export async function loadSchemas(context: Context, ids: SchemaIds): Promise<Schemas> {
   const schemas: Schemas = {};
   for (const part of PARTS) {

@@ -72,8 +72,8 @@ function indexField({ name, start, step }: RangeIndex): SourceField {
   };
 }
 
-function constantField({ name, value }: PartitionField): SourceField {
-  const json = bytesOf(Buffer.from(JSON.stringify(value)));
+function constantField({ name, value, isInteger }: PartitionField): SourceField {
+  const json = bytesOf(Buffer.from(isInteger ? String(value) : JSON.stringify(value)));
   return computedField(name, (out) => out.append(json, 0, json.bytes.length));
 }
 

@@ -11,10 +11,12 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Timer } from '../../core/index.ts';
 import type { FieldTypes } from '../../job/index.ts';
-import { asRetryable, temporary } from '../external/errors.ts';
+import { wellFormedJson } from '../../kernels/index.ts';
+import { asRetryable, failed, temporary } from '../external/errors.ts';
 import { quoteName } from '../sql/statements.ts';
 import { ChangeDecoder } from './change-decoder.ts';
 import { type Audience, type ChangeRecord, ChangeRecords } from './change-records.ts';
+import { serverError } from './connection-errors.ts';
 import type { Inbox } from './inbox.ts';
 import { type Lsn, parseLsn, parseWalMessage, statusUpdate } from './pgoutput.ts';
 import { checkSlot, publicationName, slotName } from './replication-slot.ts';
@@ -22,6 +24,12 @@ import type { ChangePosition, CheckedSource } from './source-options.ts';
 import type { Sessions } from './source-sessions.ts';
 import type { TableMarks } from './table-marks.ts';
 import type { TableWatch } from './table-watch.ts';
+
+/** SQL_ASCII databases hold any bytes. Asked for UTF-8, the server would refuse a change that can no longer be corrected. */
+const ACCEPT_ANY_BYTES = `SELECT set_config('client_encoding', 'SQL_ASCII', false)
+  WHERE current_setting('server_encoding') = 'SQL_ASCII'`;
+/** The SQLSTATEs of text that the server cannot convert to UTF-8. */
+const UNCONVERTIBLE = /^(?:22021|22P05)$/;
 
 /** Between status updates, and between positions that are logged without records. */
 const TICK_MS = 1000;
@@ -79,6 +87,7 @@ export class ChangeStream {
     events: StreamEvents,
   ): Promise<ChangeStream> {
     const checked = await check(context, sessions, from);
+    await sessions.data.query(ACCEPT_ANY_BYTES);
     return new ChangeStream(context, sessions, { from, ...checked }, events);
   }
 
@@ -120,7 +129,9 @@ export class ChangeStream {
       if (records.length > 0 && types !== this.#decoder.types) break; // the table has been described again
       if (record === null) continue;
       types = this.#decoder.types;
-      records.push(record);
+      records.push(
+        record.line.isWellFormed() ? record : { ...record, line: wellFormedJson(record.line) },
+      );
       length += record.line.length;
     }
     if (frames.length > 0 && this.#next === frames.length) this.#receive();
@@ -155,7 +166,7 @@ export class ChangeStream {
         this.#isStreaming = true;
         this.#events.arrived();
       },
-      (error: unknown) => this.#fail(error),
+      (error: unknown) => this.#fail(withRemedy(this.#context, error)),
     );
   }
 
@@ -207,4 +218,12 @@ function check(
     serverLsn: await checkSlot(context, connection, parseLsn(lsn)),
     marks: await watch.check(connection, marks),
   }));
+}
+
+/** Correcting a row does not remove its earlier change from the server's log. */
+function withRemedy(context: CheckedSource, error: unknown): unknown {
+  const server = serverError(error);
+  if (server === null || !UNCONVERTIBLE.test(server.code)) return error;
+  const problem = `the server cannot send a change as UTF-8 (${server.message})`;
+  return failed(context, `${problem}; correct the row, and start over with --restart`, error);
 }

@@ -3,6 +3,7 @@
  * See "Logical Replication Message Formats" in the PostgreSQL manual. Values stay text.
  */
 import { assert } from '../../core/index.ts';
+import { textOfBytes } from '../../kernels/index.ts';
 
 /** A log sequence number: a byte position in the server's write-ahead log. */
 export type Lsn = bigint;
@@ -153,7 +154,9 @@ class Reader {
 
   text(length: number): string {
     this.#at += length;
-    return this.#bytes.toString('utf8', this.#at - length, this.#at);
+    const text = this.#bytes.toString('utf8', this.#at - length, this.#at);
+    if (!text.includes('\ufffd')) return text;
+    return textOfBytes(this.#bytes.subarray(this.#at - length, this.#at));
   }
 
   name(): string {

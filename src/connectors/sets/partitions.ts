@@ -6,9 +6,9 @@
 import { type PartitionColumn, type SourceSpec, storedName } from '../../job/index.ts';
 
 const NULL_VALUE = '__HIVE_DEFAULT_PARTITION__';
-/** Without leading zeros, which mark a code, and short enough for any reader of JSON. */
-const PLAIN_INTEGER = /^(?:0|-?[1-9]\d{0,14})$/;
-const INTEGER = /^-?\d{1,15}$/;
+/** Without leading zeros, which mark a code. */
+const PLAIN_INTEGER = /^(?:0|-?[1-9]\d*)$/;
+const INTEGER = /^-?\d+$/;
 
 type Values = ReadonlyMap<string, string | null>;
 
@@ -35,7 +35,7 @@ export function partitionColumns(source: string, files: Iterable<string>): Parti
   const columns = new Map<string, boolean>();
   for (const file of files) {
     for (const [name, value] of partitionValues(source, file)) {
-      const fits = value === null || PLAIN_INTEGER.test(value);
+      const fits = value === null || (PLAIN_INTEGER.test(value) && isInt64(value));
       columns.set(name, fits && columns.get(name) !== false);
     }
   }
@@ -49,10 +49,14 @@ export function withPartitionFields(source: SourceSpec, file: string): SourceSpe
   const isCsv = source.format === 'csv' || source.format === 'tsv';
   const fields = [...values].map(([name, value]) => {
     const isInteger = source.partitions?.find((column) => column.name === name)?.isInteger;
-    const isNumber = isInteger && !isCsv && value !== null && INTEGER.test(value);
-    return { name, value: isNumber ? Number(value) : value };
+    const isNumber = isInteger && !isCsv && value !== null && isInt64(value);
+    return isNumber ? { name, value: String(BigInt(value)), isInteger } : { name, value };
   });
   return { ...source, fields };
+}
+
+function isInt64(text: string): boolean {
+  return INTEGER.test(text) && BigInt.asIntN(64, BigInt(text)) === BigInt(text);
 }
 
 /** Writers escape bytes as `%2F`. Any other `%`, and `+`, stand for themselves. */

@@ -9,6 +9,7 @@ import { resolve } from 'node:path';
 import { z } from 'zod';
 import { fault } from '../../core/index.ts';
 import type { SourceSpec } from '../../job/index.ts';
+import { textOfBytes, wellFormedJson } from '../../kernels/index.ts';
 import type { ConnectorContext, SourceConnector } from '../connector.ts';
 import { failed, invalid } from '../external/errors.ts';
 import { checkNodeVersion } from '../external/library.ts';
@@ -22,6 +23,13 @@ import { SqliteError, type SqliteRow, SqliteThread } from './sqlite-thread.ts';
 const STEP_ROWS = 8192;
 
 type Context = ConnectorContext<object, SourceSpec>;
+
+interface Table {
+  readonly columns: readonly SqliteRow[];
+  /** As JSON. */
+  readonly rows: readonly string[];
+  readonly digest: string;
+}
 
 interface RowPosition {
   readonly row: number;
@@ -52,7 +60,7 @@ export const sqliteSource: SourceConnector<object, { readonly host: string }> = 
     const [path, { host }] = [pathOf(context), context.checked];
     if (context.isOnCluster && host !== hostname() && !existsSync(path))
       throw fault('DATABASE_ELSEWHERE', { path, host, here: hostname() });
-    return new RowSource(context, task, (await readTable(context)).rows);
+    return new RowSource(context, task, await readTable(context));
   },
 };
 
@@ -64,10 +72,7 @@ class RowSource implements Source {
   readonly #task: SourceOptions;
   readonly #rows: readonly string[];
 
-  constructor(context: Context, task: SourceOptions, rows: readonly string[]) {
-    const hash = createHash('sha256');
-    for (const row of rows) hash.update(row);
-    const digest = hash.digest('hex');
+  constructor(context: Context, task: SourceOptions, { rows, digest }: Table) {
     this.name = context.url;
     this.position = (task.from as RowPosition | null) ?? { row: 0, digest };
     this.#task = task;
@@ -104,10 +109,7 @@ function pathOf(context: Context): string {
   return resolve(context.baseDir, parseAddress(context).file);
 }
 
-async function readTable(
-  context: Context,
-  limit = '',
-): Promise<{ readonly columns: readonly SqliteRow[]; readonly rows: string[] }> {
+async function readTable(context: Context, limit = ''): Promise<Table> {
   checkNodeVersion('sqlite', NODE_VERSIONS, process.versions.node);
   const [path, { table }] = [pathOf(context), parseAddress(context)];
   if (!existsSync(path)) throw failed(context, `${path} does not exist; check the path`);
@@ -118,12 +120,21 @@ async function readTable(
     const columns = await thread.run(described, [[table]]);
     const names = columns.map(({ name }) => String(name));
     if (names.length === 0) throw failed(context, 'the table does not exist; check its name');
-    const values = names.map((name, i) => `${asJson(nameList([name]))} AS c${i}`);
-    const rows = await thread.run(`SELECT ${values.join()} FROM ${nameList([table])} ${limit}`);
     const keys = names.map((name) => JSON.stringify(name));
-    const json = (row: SqliteRow): string =>
-      `{${keys.map((key, i) => `${key}:${jsonOf(row[`c${i}`])}`).join()}}`;
-    return { columns, rows: rows.map(json) };
+    const select = async (asBytes: boolean): Promise<string[]> => {
+      const values = names.map((name, i) => `${asJson(nameList([name]), asBytes)} AS c${i}`);
+      const rows = await thread.run(`SELECT ${values.join()} FROM ${nameList([table])} ${limit}`);
+      return rows.map(
+        (row) => `{${keys.map((key, i) => `${key}:${jsonOf(row[`c${i}`])}`).join()}}`,
+      );
+    };
+    const rows = await select(false);
+    const hash = createHash('sha256');
+    for (const row of rows) hash.update(row);
+    // Node.js replaces invalid UTF-8 with U+FFFD. Reading bytes is slower, so only such a table is read again.
+    const [{ encoding }] = await thread.run('PRAGMA encoding');
+    const mayBeInvalid = encoding === 'UTF-8' && rows.some((row) => row.includes('\ufffd'));
+    return { columns, rows: mayBeInvalid ? await select(true) : rows, digest: hash.digest('hex') };
   } catch (error) {
     throw error instanceof SqliteError ? error.asFault(context) : error;
   } finally {
@@ -132,13 +143,14 @@ async function readTable(
 }
 
 /** SQL for the JSON text of a value. JavaScript would round a large integer, and SQLite a real, which stays a number. */
-function asJson(column: string): string {
+function asJson(column: string, asBytes: boolean): string {
   return `CASE typeof(${column}) WHEN 'integer' THEN CAST(${column} AS TEXT)
-    WHEN 'text' THEN json_quote(${column} || '')
+    WHEN 'text' THEN CAST(json_quote(${column} || '') AS ${asBytes ? 'BLOB' : 'TEXT'})
     WHEN 'blob' THEN json_quote('\\x' || lower(hex(${column}))) ELSE ${column} END`;
 }
 
-function jsonOf(value: SqliteRow[string]): string {
+function jsonOf(value: SqliteRow[string] | Uint8Array): string {
+  if (value instanceof Uint8Array) return wellFormedJson(textOfBytes(value));
   if (typeof value !== 'number') return value ?? 'null';
   if (!Number.isFinite(value)) return `"${value}"`;
   return /[.e]/.test(String(value)) ? String(value) : `${value}.0`;

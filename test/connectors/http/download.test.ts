@@ -153,3 +153,17 @@ test('a job reads a download whose charset switches by escape sequences', async 
   await place.done(t, place.job({ sources: [{ url: server.url() }], stages: [same], sink }));
   t.deepEqual(place.lines(), ['to 東京']);
 });
+
+test('a download warns if its Link header names a next page', async (t) => {
+  const links: [string | string[], boolean][] = [
+    ['</data?page=2>; rel="next"', true],
+    [['</a>; rel=prev', '</b>; title="x"; REL=Next'], true],
+    ['</b>; rel="last next"', true],
+    ['</a;rel=next>; rel="prev"; title="; rel=next"', false],
+    ['</a>; rel="next-archive"', false],
+  ];
+  for (const [link, warns] of links) {
+    const { notes } = await downloaded(t, (await serve(t, { link }, 'a,b\n')).url());
+    t.is(/first page .* Link header/.test(notes.join()), warns, String(link));
+  }
+});

@@ -311,3 +311,30 @@ testUnless(poolerMissing, 'a pooled session keeps its settings', async (t) => {
   const settings = "SELECT current_setting('lock_timeout'), span FROM spans";
   t.deepEqual(await server.pooledSql(settings, 'pooled'), ['7s|1 day']);
 });
+
+/** Follows a table in a new database with this encoding, and inserts the byte 0x81. */
+async function followInvalidByte(t: ExecutionContext, encoding: string) {
+  const own = new PostgresServer();
+  t.teardown(() => own.remove());
+  await own.start();
+  await own.sql(`UPDATE pg_database SET encoding = pg_char_to_encoding('${encoding}')`);
+  await own.sql('CREATE TABLE towns (id int PRIMARY KEY, name text, tags json)');
+  await own.sql('INSERT INTO towns VALUES (1)');
+  const reader = await (await submitSource(t, own, 'towns')).open();
+  await reader.read(1);
+  await own.sql(String.raw`INSERT INTO towns VALUES (2, E'a\x81', E'["\x81"]'), (3, 'b', NULL)`);
+  return reader;
+}
+
+testSource('a change keeps the bytes of a SQL_ASCII database', async (t) => {
+  const reader = await followInvalidByte(t, 'SQL_ASCII');
+  t.deepEqual(parse(await reader.read(2)), [
+    { id: 2, name: 'a\udc81', tags: ['\udc81'] },
+    { id: 3, name: 'b', tags: null },
+  ]);
+});
+
+testSource('a change that has no UTF-8 form asks for a restart', async (t) => {
+  const reader = await followInvalidByte(t, 'WIN1252');
+  await t.throwsAsync(reader.read(2), { message: /as UTF-8 .* start over with --restart/ });
+});
