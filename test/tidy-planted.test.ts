@@ -4,6 +4,7 @@ import { checkCalls, checkEscapes } from './helpers/tidy/calls.ts';
 import { checkLinks } from './helpers/tidy/docs.ts';
 import { checkFaultCodes, checkFaultSentences } from './helpers/tidy/faults.ts';
 import { checkCycles, checkLayers } from './helpers/tidy/layers.ts';
+import { checkOldFormats } from './helpers/tidy/old-formats.ts';
 import {
   checkFileLength,
   checkFileNames,
@@ -235,4 +236,18 @@ test('a link to a missing file or heading is noticed', (t) => {
   const documents = [sourceOf('README.md', readme), sourceOf('src/README.md', '')];
   const paths = ['README.md', 'src/README.md'];
   problemsOf(t, checkLinks(documents, paths), /there is no gone\.md/, /no heading #four/);
+});
+
+test('an old format outside its folder is noticed, and so is a stale exception', (t) => {
+  const text = '// Only in a format-2 job.';
+  const files = ['src/job/a.ts', 'src/job/b.ts', 'src/old-formats/c.ts'].map((path) => ({
+    path,
+    text,
+    code: '',
+  }));
+  const { problems } = checkOldFormats(files, ['src/job/b.ts', 'src/job/gone.ts']);
+  t.deepEqual(
+    problems.map((problem) => problem.split(' ')[0]),
+    ['src/job/a.ts', 'src/job/gone.ts'],
+  );
 });

@@ -10,6 +10,7 @@ import { checkCalls, checkEscapes } from './helpers/tidy/calls.ts';
 import { checkLinks } from './helpers/tidy/docs.ts';
 import { checkFaultCodes, checkFaultSentences } from './helpers/tidy/faults.ts';
 import { checkCycles, checkLayers } from './helpers/tidy/layers.ts';
+import { checkOldFormats, namingOldFormats } from './helpers/tidy/old-formats.ts';
 import {
   checkFileLength,
   checkFileNames,
@@ -59,6 +60,8 @@ test('functions are at most 70 lines long', (t) =>
   gate(t, checkFunctionLength([...src, ...scripts], longFunctionsAllowed)));
 test('files are named in kebab-case, Python files in snake_case', (t) =>
   gate(t, checkFileNames(paths)));
+test('only the listed files name an old data format', (t) =>
+  gate(t, checkOldFormats(sources, namingOldFormats)));
 test('nothing is left for later', (t) => gate(t, checkLeftovers(sources)));
 test('every fault code is raised, and every raised code has a row', (t) =>
   gate(t, checkFaultCodes(typescript, faultTable)));

@@ -9,6 +9,8 @@
  * (`replay-source.ts`), or be one of a pair of stages that share the windows of a file (`times.ts`).
  */
 
+export { rowsToRecords } from './csv-table.ts';
 export { escapedLineBlock, escapedLineOf } from './escaped-lines.ts';
+export { withFormerHeaders } from './headers.ts';
 export { replaySource, replaysSource } from './replay-source.ts';
-export { formerMarks, formerOpening, takesTimes, withoutTimes } from './times.ts';
+export { formerMarks, formerOpening, readShownLetters, takesTimes, withoutTimes } from './times.ts';

@@ -3,7 +3,7 @@
  * the steps before the aggregate and attaches the event time and the highest one so far to each record. The next stage,
  * whose `times` is `taken`, runs the rest. The engine partitions those lines by their first field.
  */
-import type { StageSpec } from '../job/index.ts';
+import { type DeadLetterLine, readDeadLetters, type StageSpec } from '../job/index.ts';
 import type { TupleRoutes } from '../kernels/index.ts';
 import type { BatchTags, OperatorPoolOptions } from '../operator/index.ts';
 import { numbersOfTasks } from '../tuples/index.ts';
@@ -33,6 +33,14 @@ export function formerMarks(stage: StageSpec, routes: TupleRoutes | null): Batch
 /** Whether the stage receives watermarks among its records. */
 export function takesTimes({ times }: StageSpec): boolean {
   return times === 'taken';
+}
+
+/** A job's dead letters as they are shown. A retry needs the stored ones, from `readDeadLetters`. */
+export async function* readShownLetters(
+  pieces: AsyncIterable<Uint8Array>,
+  stages: Parameters<typeof withoutTimes>[1],
+): AsyncGenerator<DeadLetterLine> {
+  for await (const letter of readDeadLetters(pieces)) yield withoutTimes(letter, stages);
 }
 
 /** `letter` with the record that the user's function got, where its input was a line with times; pickled ones stay. */

@@ -7,13 +7,12 @@ import {
   isRetried,
   type RetryEntry,
   readableTrace,
-  readDeadLetters,
   readRetries,
   resultNameOf,
   retriesFileName,
 } from '../job/index.ts';
 import type { Service } from '../node/index.ts';
-import { withoutTimes } from '../old-formats/index.ts';
+import { readShownLetters } from '../old-formats/index.ts';
 import type { LetterGroup, Letters } from './view.ts';
 
 /** So much of the end of the file is read. */
@@ -33,18 +32,17 @@ export async function lettersOf(service: Service, name: string): Promise<Letters
   const { stages } = await service.spec(job);
   const groups = new Map<string, LetterGroup>();
   let [number, retaken] = [0, 0];
-  for await (const letter of readDeadLetters(wholeLines(service.read(fileName, from), from > 0))) {
+  for await (const letter of readShownLetters(
+    wholeLines(service.read(fileName, from), from > 0),
+    stages,
+  )) {
     number += 1;
     if (isRetried(retries, number)) {
       retaken += 1;
       continue;
     }
     const key = JSON.stringify([letter.stage, kindOf(causeOf(letter))]);
-    const group = withLetter(
-      groups.get(key),
-      withoutTimes(letter, stages),
-      resultNameOf(letter, stages),
-    );
+    const group = withLetter(groups.get(key), letter, resultNameOf(letter, stages));
     groups.delete(key); // the newest group comes last
     groups.set(key, group);
   }
@@ -115,10 +113,9 @@ export async function letterInputs(service: Service, name: string): Promise<stri
   const { stages } = await service.spec(job);
   const inputs: string[] = [];
   let number = 0;
-  for await (const letter of readDeadLetters(service.read(file.name))) {
+  for await (const letter of readShownLetters(service.read(file.name), stages)) {
     number += 1;
-    const { value } = withoutTimes(letter, stages);
-    if (!isRetried(retries, number)) inputs.push(`${value}\n`);
+    if (!isRetried(retries, number)) inputs.push(`${letter.value}\n`);
   }
   return inputs.join('');
 }

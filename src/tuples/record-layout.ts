@@ -9,7 +9,7 @@ export interface CsvLayout {
   /** The fields of the header, if rows that repeat it are no records. */
   readonly repeated?: readonly string[];
   /** The values in the names of the file's folders. */
-  readonly fields?: readonly { readonly name: string; readonly value: string | number | null }[];
+  readonly fields?: readonly { readonly name: string; readonly value: string | null }[];
 }
 
 export interface RecordLayout {

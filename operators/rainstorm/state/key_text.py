@@ -27,16 +27,7 @@ def text_of_key(key: Any) -> str:
         return str(of_datetime(key.replace(fold=0)))  # within one zone, `fold` does not affect equality
     if is_subclass(type(key), 'numpy', 'generic') and key.dtype.kind in 'biuf':
         key = key.item()
-    return _of_number(key) if hasattr(key, 'as_integer_ratio') else _of_other(key)
-
-
-def first_text_of_key(key: Any) -> str:
-    """The text in jobs stored in format 2, whose keys must stay with their tasks."""
-    if isinstance(key, str):
-        return key
-    if isinstance(key, tuple):
-        return '\0'.join(map(first_text_of_key, key))
-    return str(int(key)) if isinstance(key, (int, float)) and key == key // 1 else _of_other(key)
+    return _of_number(key) if hasattr(key, 'as_integer_ratio') else text_of_repr(key)
 
 
 def _of_number(key: Any) -> str:
@@ -50,7 +41,7 @@ def _of_number(key: Any) -> str:
     return repr(number) if number.as_integer_ratio() == (numerator, denominator) else f'{numerator}/{denominator}'
 
 
-def _of_other(key: Any) -> str:
+def text_of_repr(key: Any) -> str:
     text = repr(key)
     if ' at 0x' in text:
         raise TypeError(f'a value of type {type(key).__name__} cannot be a key when several tasks share the keys, '

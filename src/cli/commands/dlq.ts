@@ -7,15 +7,15 @@ import {
   deadLettersFileName,
   inputOf,
   isRetried,
+  type JobSpec,
   type RetryEntry,
   readableTrace,
-  readDeadLetters,
   readRetries,
   resultNameOf,
   retriesFileName,
 } from '../../job/index.ts';
 import type { Service } from '../../node/index.ts';
-import { withoutTimes } from '../../old-formats/index.ts';
+import { readShownLetters } from '../../old-formats/index.ts';
 import type { Command, ExitCode } from '../command.ts';
 import type { CommandLine } from '../command-line.ts';
 import { visible, visibleLines } from '../format/index.ts';
@@ -47,13 +47,13 @@ async function list(line: CommandLine, io: Io): Promise<ExitCode> {
 /** The rows of `dlq ls`. */
 async function* listed(service: Service, job: string) {
   const spec = await service.spec(job);
-  for await (const { number, retried, letter } of numbered(service, job)) {
+  for await (const { number, retried, letter } of numbered(service, job, spec)) {
     const { stage, task } = letter;
     yield {
       number,
       stage,
       task,
-      input: inputOf(withoutTimes(letter, spec.stages), spec),
+      input: inputOf(letter, spec),
       cause: causeOf(letter),
       retried,
     };
@@ -103,9 +103,9 @@ async function* whole(
   wanted: string | undefined,
 ): AsyncGenerator<WholeLetter> {
   const spec = await service.spec(job);
-  for await (const { number, retried, letter } of numbered(service, job)) {
+  for await (const { number, retried, letter } of numbered(service, job, spec)) {
     if (wanted !== undefined && number !== Number(wanted)) continue;
-    const { resend: _, ...shown } = withoutTimes(letter, spec.stages);
+    const { resend: _, ...shown } = letter;
     yield { number, input: inputOf(shown, spec), ...shown, retried };
     if (wanted !== undefined) return;
   }
@@ -129,8 +129,9 @@ async function openInputs(
   letters: readonly number[] | null,
 ): Promise<ReadonlySet<string>> {
   const wanted = letters === null ? null : new Set(letters);
+  const spec = await service.spec(job);
   const inputs = new Set<string>();
-  for await (const { number, retried, letter } of numbered(service, job)) {
+  for await (const { number, retried, letter } of numbered(service, job, spec)) {
     if ((wanted?.has(number) ?? true) && !retried) inputs.add(letter.id);
   }
   return inputs;
@@ -149,13 +150,13 @@ function checkNumber(wanted: string): void {
 }
 
 /** The dead letters of a job with their numbers, from 1, and whether they were taken in again. */
-async function* numbered(service: Service, job: string) {
+async function* numbered(service: Service, job: string, { stages }: JobSpec) {
   const retries = await retriesOf(service, job);
   const name = deadLettersFileName((await service.job(job)).job);
   const [found] = await service.list(name);
   if (found === undefined) return;
   let number = 0;
-  for await (const letter of readDeadLetters(service.read(name))) {
+  for await (const letter of readShownLetters(service.read(name), stages)) {
     number += 1;
     yield { number, retried: isRetried(retries, number), letter };
   }

@@ -10,6 +10,7 @@ import {
   type SourceSpec,
   sinkSpecs,
 } from '../../job/index.ts';
+import { withFormerHeaders } from '../../old-formats/index.ts';
 import { checkSources } from './checks.ts';
 import { openJob, type ResolveJobOptions, resolveJob } from './resolve-job.ts';
 import { storedFacts } from './streams/plan-streams.ts';
@@ -48,12 +49,9 @@ export async function changedSetting(
   // what is found out about a log that grows may be another thing tomorrow
   if (moved !== null || stored.savepoint !== undefined || stored.sources.some(mayChange))
     return moved;
-  // Data format 2 detected headers by another rule. Its decision holds unless the user overrides it.
-  const keepsHeaders = stored.pythonApi === undefined && job.streams[0]?.source.header === 'auto';
-  const sources = job.spec.sources.map((source, i) => {
-    const { pattern, header } = stored.sources[i];
-    return { ...source, pattern, ...(keepsHeaders && source.header === 'auto' ? { header } : {}) };
-  });
+  const sources = withFormerHeaders(stored, job.spec.sources, job.streams[0]?.source.header).map(
+    (source, i) => ({ ...source, pattern: stored.sources[i].pattern }),
+  );
   await checkSources(job.spec, options.fs);
   const { spec } = await resolveJob(
     id,

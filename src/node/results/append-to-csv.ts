@@ -4,11 +4,10 @@ import { type Chunks, locateSink, readCsvHeader } from '../../connectors/index.t
 import { fault } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
 import { isUpsert, type JobSink, type SinkHeader, type SinkSpec } from '../../job/index.ts';
-import { csvCells, LatestLines } from '../../kernels/index.ts';
+import type { LatestLines } from '../../kernels/index.ts';
+import { rowsToRecords } from '../../old-formats/index.ts';
 import type { AcceptedDestination } from './accept-destination.ts';
 
-const TAB = 9;
-const NEWLINE = 10;
 /** Bytes of a file in which its header is looked for. */
 const HEADER_BYTES_MAX = 4 * 1024 * 1024;
 const HEADER_CHARS_SHOWN = 200;
@@ -68,27 +67,4 @@ function tableFor(sink: SinkSpec, { table, tableSink }: AcceptedDestination): La
     throw fault('DESTINATION_UNKNOWN', { destination: sink.file });
   }
   return rowsToRecords(table, tableSink.columns);
-}
-
-/** Converts a table of data format 2, which holds CSV rows, to JSON objects. */
-function rowsToRecords(table: LatestLines, columns: readonly string[]): LatestLines {
-  const names = columns.map((name) => jsonString(Buffer.from(name)));
-  const records = new LatestLines();
-  for (const piece of table.pieces({ keyed: true })) {
-    const bytes = Buffer.from(piece);
-    for (let at = 0; at < bytes.length; ) {
-      const [row, end] = [bytes.indexOf(TAB, at) + 1, bytes.indexOf(NEWLINE, at)];
-      const cells = csvCells(bytes.subarray(row, end));
-      const fields = cells.map((cell, place) => `${names[place]}:${jsonString(cell)}`);
-      const key = bytes.toString('latin1', at, row);
-      records.add(Buffer.from(`${key}{${fields.join(',')}}\n`, 'latin1'));
-      at = end + 1;
-    }
-  }
-  return records;
-}
-
-/** As Latin-1, which keeps every byte. */
-function jsonString(text: Buffer): string {
-  return JSON.stringify(text.toString('latin1'));
 }

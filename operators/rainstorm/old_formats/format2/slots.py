@@ -13,7 +13,7 @@ from json import dumps
 from struct import pack
 from zlib import crc32
 
-from .state.key_text import first_text_of_key
+from ...state.key_text import text_of_repr
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -34,6 +34,15 @@ def slot_of_record(key: Any) -> int:
     found = (found ^ found >> 16) * 0x85ebca6b & WORD
     found = (found ^ found >> 13) * 0xc2b2ae35 & WORD
     return (found ^ found >> 16) % SLOTS
+
+
+def first_text_of_key(key: Any) -> str:
+    """The text in jobs stored in format 2, whose keys must stay with their tasks."""
+    if isinstance(key, str):
+        return key
+    if isinstance(key, tuple):
+        return '\0'.join(map(first_text_of_key, key))
+    return str(int(key)) if isinstance(key, (int, float)) and key == key // 1 else text_of_repr(key)
 
 
 @lru_cache(maxsize=65536)
