@@ -289,7 +289,7 @@ test('a partition column holds exact integers if all its values fit in 64 bits',
     'ids/a=-9223372036854775808/b=1/part.json': '{}\n',
     'ids/a=9223372036854775807/b=9223372036854775808/part.json': '{}\n',
   });
-  script(place, 'jsonl()', '@rows.transform\ndef show(row): return repr([row.a, row.b])');
+  script(place, 'jsonl()', '@rows.transform\ndef show(row): return repr(list(row.values()))');
   const expected = ["[-9223372036854775808, '1']", "[9223372036854775807, '9223372036854775808']"];
   await place.done(t, ['run', 'read.py', 'ids', '--to', 'out.txt']);
   t.deepEqual(linesOf(place.text()), expected);

@@ -8,7 +8,7 @@ import { contextFor } from '../sql/table-sink.ts';
 test('a Kafka sink warns if it writes plain keys although they have a subject', async (t) => {
   const server = await startReceiver(t);
   server.answer = ({ url }, response) => {
-    if (url === '/subjects/trips-key/versions/latest') response.end('{"id": 1}');
+    if (url === '/subjects/trips-key/versions/latest') response.end('{"id": 1, "schema": "{}"}');
     else response.writeHead(404).end('{"error_code": 40401}');
     return null;
   };
