@@ -30,6 +30,7 @@ await withComplaints(async () => {
     for (const major of OLDER_NODES) runsDemo(command, major, olderNode(major));
     runsDemo(command, 24, node24);
     refusesZstd(command);
+    runsQuery(command);
     await loadsLibraries(command, 20, join(place, 'node20', NODE), ['kafka', 'schemas', 'sqlite']);
     await loadsLibraries(command, 24, node24, []);
     const fromGit = installed('git', `git+file://${root}`);
@@ -46,6 +47,14 @@ function installed(name, source) {
   const prefix = join(place, name);
   run('npm', ['install', '--global', '--prefix', prefix, source], { cwd: place });
   return join(prefix, 'bin', 'rainstorm');
+}
+
+/** With an empty cache, so that the library comes from the package. */
+function runsQuery(command) {
+  const env = { ...process.env, XDG_CACHE_HOME: join(place, 'cache') };
+  const { stdout } = run(command, ['sql', 'SELECT 6 * 7 AS n'], { cwd: place, env });
+  if (JSON.parse(stdout).n !== 42) throw new Complaint(`the query printed ${stdout}`);
+  console.log('ok     the npm package runs SQL');
 }
 
 /** The newest Node of that major version, from the registry. */

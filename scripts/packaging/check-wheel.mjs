@@ -31,5 +31,15 @@ export function checkWheel(place) {
     run(join(bin, 'rainstorm'), ['run', 'job.py', 'in.csv'], env),
   ];
   insist(results.join('') === '{"total": 0.3}\n'.repeat(2), `the wheel's job printed ${results}`);
+  const query = `rainstorm.sql("SELECT count(*) AS n FROM 'in.csv'").run()`;
+  writeFileSync(join(dir, 'query.py'), `import rainstorm\n${query}\n`);
+  const counts = [
+    run(join(bin, 'python3'), ['query.py'], env),
+    run(join(bin, 'rainstorm'), ['run', 'query.py'], env),
+  ];
+  insist(
+    counts.every((text) => JSON.parse(text).n === 2),
+    `the wheel's query printed ${counts}`,
+  );
   return wheel;
 }

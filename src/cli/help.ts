@@ -1,7 +1,7 @@
 /** Help pages, made from the commands themselves. */
 import { fault } from '../core/index.ts';
 import { suggest } from '../job/index.ts';
-import { isTopic, readPage, renderPage, topicList, topics } from '../manual/index.ts';
+import { isTopic, readPage, renderPage, type Topic, topicList, topics } from '../manual/index.ts';
 import type { Command } from './command.ts';
 import { options } from './options.ts';
 
@@ -24,12 +24,16 @@ export function helpText(commands: Commands, words: readonly string[] = []): str
   if (begun.length > 0 && second === undefined) {
     return `Usage: rainstorm ${first} <command>\n\n${rows(begun.map(([, command]) => command))}`;
   }
-  if (isTopic(first)) return renderPage(readPage(first), PAGE_COLUMNS).trimEnd();
+  if (isTopic(first)) return topicText(first);
   const name = words.join(' ');
   const near = suggest(name, [...Object.keys(commands), ...Object.keys(topics)]);
   const hint = near === null ? '' : ` (did you mean ${near}?)`;
   const unknown = `there is no command or help topic ${name}${hint}`;
   throw fault('USAGE', { problem: JOB_FILE.test(name) ? noCommand(name, commands) : unknown });
+}
+
+export function topicText(topic: Topic): string {
+  return renderPage(readPage(topic), PAGE_COLUMNS).trimEnd();
 }
 
 /** Says that there is no command `name`, and suggests one; `rest` are the words behind it. */

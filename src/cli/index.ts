@@ -13,11 +13,12 @@ import {
   lacksOpenFiles,
   releaseCommit,
 } from '../core/index.ts';
+import { isTopic } from '../manual/index.ts';
 import type { Command, ExitCode } from './command.ts';
 import { type CommandLine, kebabCase, readCommandLine } from './command-line.ts';
 import { commands } from './commands.ts';
 import { visibleLines } from './format/index.ts';
-import { helpText, noCommand } from './help.ts';
+import { helpText, noCommand, topicText } from './help.ts';
 import { type Io, write } from './io.ts';
 import { printNotices } from './notices.ts';
 import { run } from './run.ts';
@@ -67,7 +68,9 @@ async function dispatch(line: CommandLine, io: Io, version: string): Promise<Exi
   }
   if (first === undefined || first === 'help' || line.flags.help) {
     const about = first === 'help' ? line.words.slice(1) : line.words;
-    await write(io.stdout, `${helpText(commands, about)}\n`);
+    const text =
+      first === 'help' && isTopic(second) ? topicText(second) : helpText(commands, about);
+    await write(io.stdout, `${text}\n`);
     return 0;
   }
   const twoWords = commands[`${first} ${second ?? ''}`];

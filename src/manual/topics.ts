@@ -5,11 +5,12 @@ import { embedded } from '../core/index.ts';
 /** The packager embeds all pages as one JSON object under this name, which only `help TOPIC` reads. */
 const MANUAL = 'manual.json';
 
-/** Topics in reading order. No topic may have the name of a command: `help` would print the command. */
+/** Topics in reading order. If a command has the same name, `help` prints the topic and `--help` the command. */
 export const topics = {
   tutorial: 'a first job, a bad record, a window and a crash, in ten minutes',
   concepts: 'jobs, stages, keys, state, event time and backpressure; glossary',
   python: 'the Python API: steps, aggregates, windows, state and parallelism',
+  sql: 'queries whose results stay correct as the data changes',
   cookbook: 'ten short recipes',
   aggregations: 'built-in aggregations; calendar and count windows; early results',
   'python-io': 'async calls, DataFrames, and sources and sinks written in Python',

@@ -17,6 +17,14 @@ test('the built program prints an embedded page', async (t) => {
   t.is(stdout, renderPage(readPage('python'), 80));
 });
 
+test('help sql prints the page, and sql --help the options of the command', async (t) => {
+  t.is((await command(tmpDir(t), ['help', 'sql'])).stdout, renderPage(readPage('sql'), 80));
+  t.regex(
+    (await command(tmpDir(t), ['sql', '--help'])).stdout,
+    /rainstorm sql QUERY[\s\S]*--follow/,
+  );
+});
+
 test('a misspelled topic gets a suggestion', async (t) => {
   const { code, stderr } = await command(tmpDir(t), ['help', 'cluster']);
   t.is(code, 2);

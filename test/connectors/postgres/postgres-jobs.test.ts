@@ -228,7 +228,11 @@ testUnless(
       follow(BACKLOG, 'tickets'),
       follow(REMEMBERING, 'tickets', '--strict'),
     ];
-    const totals = follow(page.split(/```(?:text)?/)[1], 'orders', '--strict');
+    const totals = follow(
+      page.split('`totals.py`')[1].split(/```(?:text)?/)[1],
+      'orders',
+      '--strict',
+    );
     for (const { place } of [lenient, strict]) await place.untilLines(1, 'backlog.jsonl');
     await untilRevenue('NL|3.75,SE|4');
 

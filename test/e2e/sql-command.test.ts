@@ -1,0 +1,52 @@
+/** `rainstorm sql` and NAME.sql. The manual's page tests the tutorial, including a kill. */
+import { appendFileSync } from 'node:fs';
+import test from 'ava';
+import { until } from '../helpers/poll.ts';
+import { startAtTerminal } from '../helpers/processes.ts';
+import { Place } from './helpers/place.ts';
+
+const VISITS = 'city,minutes\nOslo,5\nLyon,12\nOslo,7\n';
+const TOTALS = "SELECT city, sum(minutes) AS total FROM 'visits.csv' GROUP BY 1 ORDER BY 1";
+
+test('a terminal gets an aligned table', async (t) => {
+  const place = new Place(t);
+  place.write('visits.csv', VISITS);
+  const options = { cwd: place.path('.'), env: { NO_COLOR: '1' } };
+  const running = startAtTerminal(t, ['sql', TOTALS, '--quiet'], options);
+  await running.sees(/city {2}total\r?\nLyon {5}12\r?\nOslo {5}12\r?\n/);
+  t.is((await running.ended).code, 0);
+});
+
+test('an error shows its place and the columns, and no generated code', async (t) => {
+  const place = new Place(t);
+  place.write('visits.csv', VISITS);
+  place.write('broken.sql', 'SELECT city,\n  FROM FROM');
+  const [unknown, syntax] = await Promise.all([
+    place.run(['sql', "SELECT town FROM 'visits.csv'"]),
+    place.run(['plan', 'broken.sql']),
+  ]);
+  t.regex(unknown.stderr, /LINE 1: SELECT town .*\n {15}\^\n.*visits\.csv: city, minutes/);
+  t.regex(syntax.stderr, /cannot run broken\.sql.*\n\nLINE 2: {3}FROM FROM\n {15}\^/);
+  t.deepEqual([unknown.code, syntax.code], [2, 2]);
+  t.notRegex(unknown.stderr + syntax.stderr, /\.py|Traceback/);
+});
+
+test('update accepts a reformatted query and refuses one with other state', async (t) => {
+  const place = new Place(t);
+  const input = place.write('visits.csv', VISITS);
+  const query = "SELECT sum(minutes) AS total FROM 'visits.csv'";
+  place.write('total.sql', query);
+  const running = place.start(['run', 'total.sql', '--follow', '--to', 'out.txt']);
+  const total = (): unknown => JSON.parse(place.lines().at(-1) ?? '{}').after?.total;
+  await place.untilLines(1);
+  place.write('total.sql', query.replace('sum', 'max'));
+  const refused = await place.run(['update', 'total.sql']);
+  t.is(refused.code, 2, refused.stderr);
+  t.regex(refused.stderr, /keeps running its old code[\s\S]*its query would keep other state/);
+  place.write('total.sql', `-- All visits\n${query};\n`);
+  t.regex((await place.run(['update', 'total.sql'])).stdout, /running revision 2/);
+  appendFileSync(input, 'Lyon,6\n');
+  await until(() => total() === 30, { what: 'the new total' });
+  await place.done(t, ['stop', 'total']);
+  t.is((await running.ended).code, 0);
+});
