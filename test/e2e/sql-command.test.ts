@@ -38,6 +38,7 @@ test('update accepts a reformatted query and refuses one with other state', asyn
   place.write('total.sql', query);
   const running = place.start(['run', 'total.sql', '--follow', '--to', 'out.txt']);
   const total = (): unknown => JSON.parse(place.lines().at(-1) ?? '{}').after?.total;
+  t.teardown(() => running.interrupt());
   await place.untilLines(1);
   place.write('total.sql', query.replace('sum', 'max'));
   const refused = await place.run(['update', 'total.sql']);

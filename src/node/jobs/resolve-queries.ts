@@ -71,7 +71,8 @@ export async function withQueries(
   const queries: StoredQuery[] = [];
   for (const [i, stream] of streams.entries()) {
     if (stream === null || !hasQuery(stream)) continue;
-    if (spec.dataFormat === undefined)
+    // An update describes the job as it was written, without the format of the stored one.
+    if (spec.dataFormat === undefined && stored.length === 0)
       throw unsupported(spec, 'SQL needs a newer release; upgrade the client and all nodes first');
     const { name: of, tasks, processes } = written.stages[i];
     const kept = stored.filter((query) => query.of === of);
