@@ -1,17 +1,16 @@
 /**
- * Moves blocks between the tasks of this node and those of others.
+ * Moves blocks between the tasks of this node and those of other nodes.
  *
- * Outgoing: every `ChannelPort` given to `connect` is kept connected to the task that the routes
- * name, over one connection per address, until the port is closed. Incoming: channels that peers
- * open are handed to the inbox of the task they name.
+ * Outgoing: every `ChannelPort` passed to `connect` stays connected to the task that the routes
+ * name, over one connection per address, until the port is closed. Incoming: a channel that a peer
+ * opens is attached to the inbox of the task it names.
  *
  * Invariants
- *   H1  A channel belongs to one connection and dies with it; opening again starts at the consumer's
- *       committed sequence number, so nothing depends on what a dead connection may have delivered.
- *   H2  Every frame names both attempts. What is not addressed to the present attempt of a task
- *       never reaches its inbox.
- *   H3  Only an attempt that is not fenced replaces the channel of its task: one that comes back
- *       after it was replaced disturbs nothing.
+ * H1  A channel belongs to one connection and closes with it. A reopened channel resumes at the
+ *     consumer's committed sequence number, so nothing depends on what a lost connection delivered.
+ * H2  Every frame names both attempts. A frame that is not addressed to the task's current attempt
+ *     never reaches its inbox.
+ * H3  Only an unfenced attempt can replace its task's channel, so a zombie disturbs nothing.
  */
 import type { Clock, Logger } from '../../core/index.ts';
 import type { Attempt } from '../../job/index.ts';
@@ -42,7 +41,7 @@ const HINTS_MAX = 60;
 /** The consumer that a channel names, as this node knows it. */
 export type Consumer =
   | { readonly kind: 'unknown' }
-  /** its inputs are complete: nothing is owed to it */
+  /** its input is complete, so it needs nothing more */
   | { readonly kind: 'finished' }
   | { readonly kind: 'starting' }
   | {
@@ -136,7 +135,7 @@ export class ChannelHub {
     for (const channel of this.#channels) channel.retryNow();
   }
 
-  /** Forgets the channels into `inbox`, whose task is over, and has their producers open them again. */
+  /** Drops the channels into `inbox`, whose attempt has ended; their producers reopen them. */
   disconnect(inbox: Inbox): void {
     for (const channels of this.#inbound.values()) {
       for (const [number, inbound] of channels) {
@@ -147,7 +146,7 @@ export class ChannelHub {
     }
   }
 
-  /** A channel message that came over `connection`, in either direction. */
+  /** Handles a channel message from `connection`, for an inbound or an outbound channel. */
   receive(connection: Connection, message: ChannelMessage): void {
     switch (message.kind) {
       case 'channel-open':
@@ -220,8 +219,8 @@ export class ChannelHub {
   }
 
   /**
-   * A producer opens its channel anew: the one before is not used any more. Its producer hears so, since an opening
-   * may come late, over a connection that was given up, and take the channel away that is in use.
+   * Drops a producer's previous channel when it opens a new one. The producer is notified, because
+   * a delayed open on an abandoned connection can displace the channel that is in use.
    */
   #replaced(inbox: Inbox, producer: number): void {
     for (const channels of this.#inbound.values()) {
@@ -247,7 +246,7 @@ export class ChannelHub {
   }
 }
 
-/** Several messages if need be, with the times limited to what the protocol can carry. */
+/** Sends as many messages as needed, with times clamped to the protocol's range. */
 function sendHints(
   connection: Connection,
   channel: number,

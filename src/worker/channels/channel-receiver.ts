@@ -2,24 +2,25 @@
  * The consuming end of a channel, as a pure state machine.
  *
  * Invariants
- *   R1  `accepted` never runs ahead of what arrived in order: a block either continues it, lies
- *       below it (a repeat) or is refused as a gap.
- *   R2  `committedSeq`, what the producer is told, is only what this task has made durable.
- *   R3  Frames of an attempt older than the newest producer attempt ever heard are fenced.
- *   R4  Dedup memory is these two numbers. It is never expired by time or by size.
- *   R5  The end counts when everything before it has been accepted.
+ * R1  `accepted` advances only over contiguous records: a block continues it, lies below it (a
+ *     duplicate) or is refused as a gap.
+ * R2  `committedSeq`, which is acknowledged to the producer, covers only what is durable here.
+ * R3  Frames from an attempt older than the newest known producer attempt are fenced.
+ * R4  These two numbers are the whole deduplication state. It never expires by time or size.
+ * R5  The end takes effect once everything before it has been accepted.
  *
- * With at-least-once delivery nobody remembers numbers: a new producer attempt begins wherever its
- * own log says, and so does a consumer that was started again. So the first block (or end) heard of
- * an attempt says where the numbers begin (`restartOnNewEpoch`); with exactly-once they continue.
+ * At-least-once jobs do not persist sequence numbers: a new producer attempt, like a restarted
+ * consumer, starts wherever its own log says. The first block or end received from an attempt
+ * therefore sets the starting number (`restartOnNewEpoch`). In exactly-once jobs numbering
+ * continues across attempts.
  */
 import { assert, fault } from '../../core/index.ts';
 
 /** What to do with a block that arrived. */
 export type Admission =
-  /** take it, without its first `skip` tuples, which were taken before */
+  /** accept it, except for its first `skip` records, which are duplicates */
   | { readonly kind: 'accept'; readonly skip: number }
-  /** all of it was taken before */
+  /** all of its records are duplicates */
   | { readonly kind: 'repeat' }
   /** something before it is missing: the channel must be opened again */
   | { readonly kind: 'gap'; readonly expected: number }
@@ -33,10 +34,10 @@ export class ChannelReceiver {
   #lastSeq: number | null = null;
   #endRecorded: boolean;
   #duplicates = 0;
-  /** False until the first block or end of an attempt says where its numbers begin. */
+  /** False until an attempt's first block or end has set its starting sequence number. */
   #anchored: boolean;
 
-  /** @param options.leastEpoch older attempts of the producer are fenced from the beginning */
+  /** @param options.leastEpoch older attempts of the producer are fenced from the start */
   constructor(options: {
     committedSeq: number;
     ended: boolean;
@@ -52,7 +53,7 @@ export class ChannelReceiver {
     this.#anchored = !options.restartOnNewEpoch;
   }
 
-  /** The newest attempt of the producer that was heard; 0 before the first. */
+  /** The epoch of the newest known producer attempt; 0 before the first. */
   get fromEpoch(): number {
     return this.#fromEpoch;
   }
@@ -62,17 +63,17 @@ export class ChannelReceiver {
     return this.#committedSeq;
   }
 
-  /** Highest number taken in, durable or not. */
+  /** Highest sequence number accepted, durable or not. */
   get accepted(): number {
     return this.#accepted;
   }
 
-  /** Tuples dropped because they had been taken before. */
+  /** Records dropped as duplicates. */
   get duplicates(): number {
     return this.#duplicates;
   }
 
-  /** The end has arrived and everything before it has been taken in. */
+  /** The end has arrived and everything before it has been accepted. */
   get complete(): boolean {
     return this.#lastSeq !== null && this.#accepted === this.#lastSeq;
   }
@@ -96,7 +97,7 @@ export class ChannelReceiver {
     return 'ready';
   }
 
-  /** Decides about `count` tuples numbered from `firstSeq` (R1, R3). */
+  /** Classifies a block of `count` records numbered from `firstSeq` (R1, R3). */
   admit(fromEpoch: number, firstSeq: number, count: number): Admission {
     if (fromEpoch !== this.#fromEpoch) return { kind: 'fenced', newest: this.#fromEpoch };
     this.#anchor(firstSeq - 1);
@@ -113,8 +114,8 @@ export class ChannelReceiver {
   }
 
   /**
-   * The producer says that `lastSeq` was its last tuple (R5).
-   * @throws CHANNEL_DIVERGED when more than that has been consumed
+   * Notes that `lastSeq` was the producer's last record (R5).
+   * @throws CHANNEL_DIVERGED if more than that has been consumed
    */
   end(fromEpoch: number, lastSeq: number): 'noted' | 'fenced' | 'gap' {
     if (fromEpoch !== this.#fromEpoch) return 'fenced';
@@ -128,8 +129,8 @@ export class ChannelReceiver {
   }
 
   /**
-   * Everything up to `seq` of what `fromEpoch` sent is durable now (R2). When the numbers have
-   * started over since, it says nothing about the new ones.
+   * Marks the records of `fromEpoch` up to `seq` as durable (R2). Ignored if numbering has
+   * restarted since.
    */
   committed(fromEpoch: number, seq: number): void {
     if (this.#startedOverSince(fromEpoch)) return;
@@ -144,7 +145,7 @@ export class ChannelReceiver {
     this.#endRecorded = true;
   }
 
-  /** Numbers up to `before` are not owed by the attempt that is heard for the first time. */
+  /** On an attempt's first frame, treats sequence numbers up to `before` as already received. */
   #anchor(before: number): void {
     if (this.#anchored) return;
     this.#anchored = true;

@@ -1,39 +1,40 @@
 /**
  * The producing end of a channel, as a pure state machine.
  *
- * A channel carries the tuples of one producer task to one consumer task, numbered 1, 2, 3, ...
- * The sender keeps every block until the consumer has acknowledged it durably, and knows how much
- * of what it keeps the consumer is willing to have on the way.
+ * A channel carries records from one producer task to one consumer task, numbered 1, 2, 3, ... The
+ * sender retains every block until the consumer acknowledges it as durable, and limits the bytes in
+ * flight to the consumer's credit.
  *
  * Invariants
- *   S1  Blocks are kept in order of sequence number, without gaps, from the first one not acked.
- *   S2  A block leaves only through `take` while the channel is open, and never beyond the credit,
- *       except that one block may always be under way: a block larger than the window must pass.
- *   S3  Opening the channel again starts over at the consumer's committed sequence number:
- *       everything above it is sent again, with the same numbers and the same bytes.
- *   S4  What an older attempt of the consumer says after a newer one opened changes nothing.
- *   S5  The end follows the last block, is sent again after each opening, and is done only when
- *       the consumer said so. One without a memory has to say so again when the channel is opened again.
- *   S6  A consumer that keeps a log never stands below what it has acknowledged: one that does has
- *       lost data, which is told and never waited out.
- *   S7  A producer without a log of its outputs makes them again, the same ones with the same
- *       numbers: what the consumer has of them is passed over as it is made.
- *   S8  It may not end before what the consumer has taken in from any attempt, durable or not
- *       (`takenSeq`): that much it makes again first.
- *   S9  Nothing above the number given to `hold` leaves until it is called again, nor does the end if it is to wait too.
- *   S10 An acknowledged block is done with when its consumer was the only one that ever got any: an earlier
- *       attempt may still be reading what was sent to it.
+ * S1  Blocks are retained in sequence order, without gaps, from the first unacknowledged one.
+ * S2  Blocks are sent only through `take`, while the channel is open and within the credit. One
+ *     block may always be in flight, so that a block larger than the credit can pass.
+ * S3  A reopened channel resumes at the consumer's committed sequence number: everything above it
+ *     is resent with the same numbers and the same bytes.
+ * S4  Once a newer consumer attempt has opened, messages from older ones are ignored.
+ * S5  The end follows the last block, is resent after each reopening, and is complete only when
+ *     acknowledged. An at-least-once consumer must acknowledge it again after a reopening.
+ * S6  A consumer that keeps a log never falls below what it has acknowledged. If it does, it has
+ *     lost data; that is reported as an error and never retried.
+ * S7  A producer that does not log its output regenerates the same records with the same numbers.
+ *     Those that the consumer already has are skipped as they are produced.
+ * S8  Such a producer may not end until it has regenerated everything that the consumer accepted
+ *     from any attempt, durable or not (`takenSeq`).
+ * S9  Nothing above the number passed to `hold` is sent until the next call; optionally, nor is the
+ *     end.
+ * S10 An acknowledged block's buffer is released for reuse only if the channel was opened just
+ *     once. Otherwise an earlier consumer attempt may still be reading it.
  */
 import { assert, fault } from '../../core/index.ts';
 
-/** A block on its way: `count` tuples numbered from `firstSeq`. */
+/** An outgoing block: `count` records numbered from `firstSeq`. */
 export interface OutgoingBlock {
   readonly firstSeq: number;
   readonly count: number;
   readonly bytes: Uint8Array;
 }
 
-/** In the place of an acknowledged block, whose bytes may be many: the list is shortened only at times. */
+/** Replaces an acknowledged block to free its bytes, since the list is compacted only at times. */
 const ACKED: OutgoingBlock = { firstSeq: 0, count: 0, bytes: new Uint8Array(0) };
 
 type Phase =
@@ -46,22 +47,22 @@ export type SendStep =
   | { readonly kind: 'end'; readonly lastSeq: number };
 
 export interface ChannelSenderOptions {
-  /** the number of the last tuple given to this channel before now; the consumer has all of them */
+  /** the last sequence number used on this channel so far; the consumer has all up to it */
   readonly lastSeq?: number;
-  /** false with at-least-once, where a consumer starts with no memory (S6) */
+  /** false in at-least-once jobs, where a consumer restarts without sequence numbers (S6) */
   readonly consumerRemembers?: boolean;
-  /** the producer is a source, which reads its tuples again (S7) */
+  /** the producer is a source that can re-read its records (S7) */
   readonly replayable?: boolean;
-  /** Gets the bytes of each block that nobody reads any more (S10). */
+  /** Receives the buffer of each block that no longer has readers (S10). */
   readonly done?: ((bytes: Uint8Array) => void) | undefined;
 }
 
 export class ChannelSender {
   #phase: Phase = { kind: 'closed' };
   #newestConsumer = 0;
-  /** What an attempt of the consumer said that it had taken in, before it opened. */
+  /** The accepted sequence number that a consumer attempt announced before it opened. */
   #announced = { byEpoch: 0, seq: 0 };
-  /** The same of the attempt that opened last. */
+  /** That number for the attempt that opened last. */
   #takenSeq = 0;
   readonly #kept: OutgoingBlock[] = [];
   #head = 0; // index in #kept of the first block not acked
@@ -90,17 +91,17 @@ export class ChannelSender {
     this.#ackedSeq = lastSeq;
   }
 
-  /** The number that the next tuple will get. */
+  /** The sequence number of the next record. */
   get nextSeq(): number {
     return this.#nextSeq;
   }
 
-  /** Every tuple up to this number is durable at the consumer. */
+  /** Every record up to this number is durable at the consumer. */
   get ackedSeq(): number {
     return this.#ackedSeq;
   }
 
-  /** Every tuple up to this number is at the consumer, durable or not, since it opened (S8). */
+  /** The consumer has every record up to this number, durable or not (S8). */
   get takenSeq(): number {
     return Math.max(this.#takenSeq, this.#ackedSeq);
   }
@@ -110,28 +111,28 @@ export class ChannelSender {
     return this.#keptBytes;
   }
 
-  /** Tuples sent more than once so far. */
+  /** Records sent more than once so far. */
   get resent(): number {
     return this.#resent;
   }
 
-  /** The consumer task is finished for good. */
+  /** The consumer task has finished permanently. */
   get consumerDone(): boolean {
     return this.#consumerDone;
   }
 
-  /** True when nothing is owed to the consumer: all acked, and the end too if there was one. */
+  /** True when every block is acknowledged, and the end too if there was one. */
   get isFlushed(): boolean {
     return this.#head === this.#kept.length && this.#end !== 'wanted';
   }
 
-  /** Tuples above number `after` wait, and the end where `isEndHeld` (S9); null: nothing does. */
+  /** Holds records above `after`, and the end if `isEndHeld` (S9). Null holds no records. */
   hold(after: number | null, isEndHeld = false): void {
     this.#heldAfter = after;
     this.#isEndHeld = isEndHeld;
   }
 
-  /** Adds a block; its tuples get the next numbers. Returns the first of them. */
+  /** Adds a block, numbers its records and returns the first sequence number. */
   push(bytes: Uint8Array, count: number): number {
     assert(this.#end === 'none', 'no block follows the end of a channel');
     assert(count > 0, 'a block holds at least one tuple');
@@ -145,8 +146,8 @@ export class ChannelSender {
   }
 
   /**
-   * Says that no further block comes.
-   * @throws CHANNEL_DIVERGED when the consumer has consumed more than was made again (S7)
+   * Ends the channel: no further block follows.
+   * @throws CHANNEL_DIVERGED if the consumer has consumed more than was regenerated (S7)
    */
   end(): void {
     this.#refuseBeyondProduced(this.#ackedSeq);
@@ -154,10 +155,10 @@ export class ChannelSender {
   }
 
   /**
-   * The consumer's attempt `toEpoch` accepts blocks above `committedSeq` (S3).
-   * False when a newer attempt has been heard: this one is to be left alone (S4).
-   * @throws CHANNEL_DIVERGED when it has consumed what was never produced
-   * @throws CHANNEL_FORGOTTEN when it has lost what it had acknowledged (S6)
+   * The consumer's attempt `toEpoch` accepts blocks above `committedSeq` (S3). Returns false, and
+   * ignores it, if a newer attempt is known (S4).
+   * @throws CHANNEL_DIVERGED if it has consumed records that were never produced
+   * @throws CHANNEL_FORGOTTEN if it has lost records that it had acknowledged (S6)
    */
   opened(toEpoch: number, committedSeq: number, credit: number): boolean {
     if (toEpoch < this.#newestConsumer) return false;
@@ -175,12 +176,12 @@ export class ChannelSender {
     return true;
   }
 
-  /** The channel is being opened: a consumer without a memory waits for the end from now on (S5). */
+  /** The channel is being opened: an at-least-once consumer needs the end again (S5). */
   opening(): void {
     if (!this.#consumerRemembers && this.#end === 'acked') this.#end = 'wanted';
   }
 
-  /** The consumer's attempt `toEpoch`, which is about to open, has taken in everything up to `seq`. */
+  /** The consumer's attempt `toEpoch`, about to open, has accepted everything up to `seq`. */
   taken(toEpoch: number, seq: number): void {
     this.#announced = { byEpoch: toEpoch, seq };
   }
@@ -191,7 +192,7 @@ export class ChannelSender {
   }
 
   /**
-   * The consumer holds everything up to `seq` durably and grants `credit` bytes on the way.
+   * The consumer has everything up to `seq` durably and allows `credit` bytes in flight.
    * @throws CHANNEL_DIVERGED
    */
   acked(toEpoch: number, seq: number, credit: number): void {
@@ -209,8 +210,8 @@ export class ChannelSender {
   }
 
   /**
-   * The consumer task is finished for good: nothing is owed to it any more, neither what was pushed
-   * nor what a source that reads again is still going to push.
+   * The consumer task has finished permanently. It needs neither the retained blocks nor those that
+   * a replaying source has yet to push.
    */
   consumerFinished(): void {
     this.#consumerDone = true;

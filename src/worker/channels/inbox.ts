@@ -1,14 +1,14 @@
 /**
- * The receiving side of a task: the channels from all its producers, and the blocks that wait.
+ * The receiving side of a task: the channels from all its producers, and the queued blocks.
  *
  * Invariants
- *   I1  Blocks of one producer leave in the order of their numbers. `input-queue.ts` chooses
- *       among producers.
- *   I2  What waits is bounded by the credit granted to the producers: a fixed share of
- *       `INBOX_BYTES` each, counted from sending to durability.
- *   I3  An end leaves after the last block of its producer.
- *   I4  Acks say only what `committed` was told. Several in one turn of the event loop go as one.
- *   I5  A source that the task does not read has ended from the start, so the task never waits for it.
+ * I1  The blocks of one producer are dequeued in sequence order. `input-queue.ts` chooses among
+ *     producers.
+ * I2  The queue is bounded by the producers' credit: a fixed share of `INBOX_BYTES` each, counted
+ *     from when a block is sent until it is durable.
+ * I3  A producer's end is dequeued after its last block.
+ * I4  Acks cover only what was passed to `committed`. Those of one event loop turn are merged.
+ * I5  A source that the task does not read counts as ended, so the task never waits for it.
  */
 import type { ConsumedInput } from '../commits/staged-batch.ts';
 import { ChannelReceiver } from './channel-receiver.ts';
@@ -22,23 +22,23 @@ import {
 } from './input-queue.ts';
 import type { ChannelTurn } from './output-port.ts';
 
-/** Bytes on the way to one task, over all its producers. */
+/** Bytes in flight to one task, across all its producers. */
 export const INBOX_BYTES = 8 * 1024 * 1024;
-/** The least that one producer may have on the way. A larger block travels alone. */
+/** The minimum credit of a producer. A larger block is sent alone. */
 const CREDIT_BYTES_MIN = 256 * 1024;
 
 /** How the inbox answers one producer; made by the hub for each opening of the channel. */
 export interface InboundLink {
-  /** `taken`: what was taken in, durable or not. */
+  /** `taken` is the highest accepted sequence number, durable or not. */
   ready(committedSeq: number, credit: number, taken: number): void;
   ack(seq: number, credit: number): void;
   endAck(): void;
-  /** All that came by slot tables before `version` has taken effect. */
+  /** All input routed by slot tables before `version` has taken effect. */
   turned(version: number): void;
   /** The newest event time of some splits, in microseconds. Only for a producer that sends split notices. */
   hint?(newest: Readonly<Record<string, number>>): void;
   fenced(newest: number): void;
-  /** The numbers do not continue: the producer must open the channel again. */
+  /** There is a sequence gap: the producer must reopen the channel. */
   reset(): void;
 }
 
@@ -53,18 +53,18 @@ export interface InboxOptions {
   readonly ended: readonly boolean[];
   /** at-least-once: a new producer attempt numbers from 1 again */
   readonly restartOnNewEpoch: boolean;
-  /** per producer the first attempt that may be heard; default: any */
+  /** per producer, the lowest epoch that is accepted; default: any */
   readonly leastEpochs?: readonly number[];
   readonly rules?: InputRules;
   /** producers that send nothing (I5) */
   readonly unread?: readonly number[];
   /** called when there may be something to take */
   readonly arrived: () => void;
-  /** the first `count` tuples of a block had been taken before */
+  /** the first `count` records of a block were duplicates */
   readonly rejected?: (block: Uint8Array, count: number) => void;
-  /** a producer deals by another slot table, from the tuple behind `after` on */
+  /** a producer routes the records that follow `after` by a new slot table */
   readonly turned?: (producer: number, turn: ChannelTurn) => void;
-  /** called when a producer says what cannot be true */
+  /** called when a producer violates the protocol */
   readonly broken: (error: unknown) => void;
 }
 
@@ -136,14 +136,14 @@ export class Inbox {
     return sum;
   }
 
-  /** True once any block has been taken in. */
+  /** True once any block has been accepted. */
   get started(): boolean {
     return this.#firstBlockSeen;
   }
 
   /**
-   * A producer attempt opens its channel over `link`; false when a newer one has taken over, whose
-   * channel then stays as it is.
+   * A producer attempt opens its channel over `link`. Returns false if a newer attempt has taken
+   * over; that attempt's channel is left unchanged.
    */
   open(producer: number, fromEpoch: number, link: InboundLink): boolean {
     const entry = this.#producers[producer];
@@ -183,7 +183,7 @@ export class Inbox {
     });
   }
 
-  /** A producer says over `link` that `lastSeq` was its last tuple. */
+  /** A producer reports over `link` that `lastSeq` was its last record. */
   end(producer: number, link: InboundLink, fromEpoch: number, lastSeq: number): void {
     const { receiver } = this.#producers[producer];
     if (receiver.endRecorded) return link.endAck();
@@ -209,7 +209,7 @@ export class Inbox {
     this.#queue.add({ kind: 'end', producer, fromEpoch, lastSeq: 0 });
   }
 
-  /** A producer deals by another slot table. */
+  /** A producer has switched to a new slot table. */
   turn(producer: number, { fromEpoch, version, after }: ChannelTurn & { fromEpoch: number }): void {
     if (fromEpoch !== this.#producers[producer].receiver.fromEpoch) return;
     if (this.#unread.includes(producer)) return;
@@ -217,7 +217,10 @@ export class Inbox {
     this.#arrived();
   }
 
-  /** All that came by slot tables before `version` has taken effect: producers are told, also later ones. */
+  /**
+   * Notifies producers, including those that connect later, that all input routed by slot tables
+   * before `version` has taken effect.
+   */
   sendTurned(version: number): void {
     this.#turnedTo = version;
     for (const { link } of this.#producers) link?.turned(version);
@@ -234,7 +237,7 @@ export class Inbox {
     if (entry.link === link) entry.link = null;
   }
 
-  /** The next batch, of at most `tuplesMax` tuples; null if nothing can be taken now. */
+  /** The next batch, of at most `tuplesMax` records; null if nothing can be taken now. */
   take(tuplesMax: number): InboxBatch | null {
     return this.#queue.take(tuplesMax);
   }
@@ -244,7 +247,7 @@ export class Inbox {
     this.#queue.pause(producers);
   }
 
-  /** The batch with these inputs is durable: producers may be told (R2, I4). */
+  /** Acknowledges the inputs of a batch that has become durable (R2, I4). */
   committed(inputs: readonly ConsumedInput[]): void {
     for (const { producer, fromEpoch, lastSeq, ended } of inputs) {
       const entry = this.#producers[producer];

@@ -20,7 +20,7 @@ import {
 } from '../../tuples/index.ts';
 import type { ConsumedInput } from '../commits/staged-batch.ts';
 
-/** What waits goes through the operator and into the log together, up to this much. */
+/** Queued blocks are processed and logged together, up to this size. */
 const BATCH_BYTES = BLOCK_BYTES;
 
 /** Where the retried dead letters of a block came from. */
@@ -128,8 +128,8 @@ export class InputQueue {
   }
 
   /**
-   * The next blocks to run, up to `BATCH_BYTES` and `tuplesMax` tuples together; a block with more tuples than that
-   * is taken piece by piece. A text block is taken alone, if it can be taken whole.
+   * The next blocks to process, up to `BATCH_BYTES` and `tuplesMax` records in total. A block with
+   * more records is split across batches. A text block is taken alone if it fits whole.
    */
   take(tuplesMax: number): InboxBatch | null {
     let lane = this.#oldest();
@@ -200,7 +200,7 @@ function haveSameLayout(a: Uint8Array, b: Uint8Array): boolean {
   return JSON.stringify(noticeOf(a)?.layout) === JSON.stringify(noticeOf(b)?.layout);
 }
 
-/** A batch while it is put together. */
+/** A batch under construction. */
 class GrowingBatch implements InboxBatch {
   readonly blocks: SequencedBlock[] = [];
   readonly inputs: ConsumedInput[] = [];
@@ -209,7 +209,7 @@ class GrowingBatch implements InboxBatch {
   isEndMarker = false;
   retried: RetriedFrom | undefined;
   readonly #wanted: number;
-  /** So many can be joined. */
+  /** The most records that can be merged into one block. */
   readonly #tuplesMax: number;
 
   constructor(wanted: number) {
@@ -217,7 +217,7 @@ class GrowingBatch implements InboxBatch {
     this.#tuplesMax = Math.min(wanted, BLOCK_TUPLES_MAX);
   }
 
-  /** Adds what fits of `item`; false when something of it stays behind. */
+  /** Adds what fits of `item`; false if part of it remains queued. */
   add(item: QueuedBlock): boolean {
     const full = this.bytes > 0 && this.bytes + item.bytes.length > BATCH_BYTES;
     const { bytes, firstSeq, takenSeq, lastSeq } = item;

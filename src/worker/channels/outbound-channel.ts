@@ -2,10 +2,10 @@
  * An outgoing channel: keeps one producer task connected to one consumer task, wherever that runs.
  *
  * Invariants
- *   W1  A refusal or a lost connection is tried again, after a growing pause or at once when the routes
- *       change. A consumer that is starting is asked often, because everything in front of it stands still
- *       until it is ready.
- *   W2  A fence ends the producing attempt: a newer one has taken its place.
+ * W1  A refusal or a lost connection is retried with backoff, or at once when the routes change. A
+ *     consumer that is starting is polled often, because everything upstream stalls until it is
+ *     ready.
+ * W2  A fence ends the producing attempt: a newer one has replaced it.
  */
 import { type Clock, type Fault, fault, type Logger, type Timer } from '../../core/index.ts';
 import type { Attempt } from '../../job/index.ts';
@@ -25,13 +25,13 @@ import type { Peers } from './peers.ts';
 
 const RETRY_MS_MIN = 20;
 const RETRY_MS_MAX = 1000;
-/** Between two questions to a consumer that starts. */
+/** The polling interval for a consumer that is starting. */
 export const STARTING_MS = 50;
 
 /** Where a consumer task is: an address, `finished` when it needs nothing more, null when unknown. */
 export type Route = { readonly address: string } | 'finished' | null;
 
-/** What a consumer says about a channel. */
+/** The channel messages that a consumer sends. */
 export type FromConsumer =
   | ChannelHint
   | ChannelTaken
@@ -97,7 +97,7 @@ export class OutboundChannel {
     this.open();
   }
 
-  /** What the consumer says; what cannot be true ends the attempt, not the node. */
+  /** Handles a consumer's message. A protocol violation fails the attempt, not the node. */
   receive(message: FromConsumer): void {
     try {
       this.#hear(message);
@@ -144,7 +144,7 @@ export class OutboundChannel {
     this.#port.progressed();
   }
 
-  /** Tells the consumer which slot table its tuples go by, when that is not the first one. */
+  /** Notifies the consumer of the current slot table, unless it is the initial one. */
   sendTurn(): void {
     const wire = this.#wire;
     const { turned } = this.#port;
@@ -173,7 +173,7 @@ export class OutboundChannel {
     }
   }
 
-  /** True while `connection` has enough queued; pumping goes on when it has room. */
+  /** True while `connection` is backpressured; pumping resumes when it drains. */
   #held(connection: Connection): boolean {
     const drained = connection.drained();
     if (drained === null) return false;

@@ -1,17 +1,17 @@
 /**
- * Where the outputs of a task go: to another task through a channel, or into the destination.
+ * Where the outputs of a task go: through a channel to another task, or into the sink.
  *
  * Invariants
- *   O1  `place` numbers outputs in commit order; `deliver` hands them on in the same order, after
- *       they are durable, with exactly the numbers they were placed with.
- *   O2  A port keeps what it was given until its receiver has it durably (`ackedSeq`).
- *   O3  A receiver that drops repeats by number makes delivering again harmless.
+ * O1  `place` numbers outputs in commit order. `deliver` sends them once they are durable, in the
+ *     same order and with the same numbers.
+ * O2  A port retains each output until it is durable at the receiver (`ackedSeq`).
+ * O3  Redelivery is harmless, because the receiver deduplicates by sequence number.
  */
 import type { Sink } from '../../connectors/index.ts';
 import { assert, failpoint } from '../../core/index.ts';
 import { ChannelSender } from './channel-sender.ts';
 
-/** The face that commit strategies and tasks see. Numbers count tuples on a channel, appends at the destination. */
+/** A port as commit strategies and tasks see it. Channels number records; sinks number appends. */
 export interface OutputPort {
   /** The number of the last output placed. */
   readonly placedSeq: number;
@@ -19,31 +19,31 @@ export interface OutputPort {
   readonly ackedSeq: number;
   readonly keptBytes: number;
   readonly resent: number;
-  /** Nothing is owed: all acked, and the end too when `end` was called. */
+  /** Every output is acknowledged, and the end too if `end` was called. */
   readonly isFlushed: boolean;
   /** Resolves when outputs can leave for the first time, or the port has been closed. */
   readonly ready: Promise<void>;
-  /** How many numbers an output of `count` tuples takes: a channel counts tuples, the destination appends. */
+  /** How many sequence numbers an output of `count` records takes: `count`, or 1 for a sink. */
   numbersFor(count: number): number;
-  /** Numbers the next output of `count` tuples; returns its first number. */
+  /** Numbers the next output of `count` records; returns its first sequence number. */
   place(count: number): number;
   deliver(firstSeq: number, count: number, bytes: Uint8Array): void;
   /** No more outputs. */
   end(): void;
-  /** Ends the port's work at once; what it keeps is dropped (it is in the log). */
+  /** Stops at once and drops the retained outputs, which are in the log. */
   close(): void;
 }
 
-/** Called by a port when its receiver has acknowledged something, and when it cannot go on. */
+/** Called by a port when its receiver acknowledges something, and when it fails. */
 export interface PortEvents {
   progressed(): void;
   broken(error: unknown): void;
 }
 
-/** From which tuple on the outputs of a channel go by another slot table. */
+/** The point at which a channel switches to a new slot table. */
 export interface ChannelTurn {
   readonly version: number;
-  /** the last one that went by an earlier table */
+  /** the last sequence number routed by an earlier table */
   readonly after: number;
 }
 
@@ -59,7 +59,7 @@ export class ChannelPort implements OutputPort {
   #turnedTo = 1;
   /** Set by the hub that carries this channel. */
   wake: () => void = () => {};
-  /** Set by the hub: tells the consumer of `turned`. */
+  /** Set by the hub: sends `turned` to the consumer. */
   sendTurn: () => void = () => {};
   detach: () => void = () => {};
   /** Set by a source that has splits: receives the consumer's read hints. */
@@ -70,7 +70,7 @@ export class ChannelPort implements OutputPort {
    * @param options.placedSeq the last number that earlier attempts placed
    * @param options.consumerRemembers false with at-least-once
    * @param options.replayable the producer is a source
-   * @param options.done gets the bytes of outputs that nobody reads any more
+   * @param options.done receives the buffers of outputs that no longer have readers
    */
   constructor(options: {
     toStage: number;
@@ -140,23 +140,23 @@ export class ChannelPort implements OutputPort {
     this.wake();
   }
 
-  /** What the consumer is told whenever the channel is open; null while the first slot table is in force. */
+  /** Sent to the consumer each time the channel opens; null under the initial slot table. */
   get turned(): ChannelTurn | null {
     return this.#turned;
   }
 
-  /** Outputs go by another slot table. */
+  /** Switches to a new slot table. */
   turn(turned: ChannelTurn): void {
     this.#turned = turned;
     this.sendTurn();
   }
 
-  /** All that the consumer got by tables before this version has taken effect. */
+  /** All input that the consumer received under tables before this version has taken effect. */
   get turnedTo(): number {
     return this.sender.consumerDone ? Number.POSITIVE_INFINITY : this.#turnedTo;
   }
 
-  /** The hub reports what the consumer said of its slots. */
+  /** The hub reports that the consumer has drained the slot tables before `version`. */
   heardTurned(version: number): void {
     this.#turnedTo = Math.max(this.#turnedTo, version);
   }
@@ -171,7 +171,7 @@ export class ChannelPort implements OutputPort {
     this.#events.progressed();
   }
 
-  /** The hub reports that this attempt must not go on. */
+  /** The hub reports that this attempt must fail. */
   broken(error: unknown): void {
     this.#events.broken(error);
   }
@@ -183,7 +183,7 @@ export class ChannelPort implements OutputPort {
   }
 }
 
-/** Appends to the destination as one writer; every delivery is one append. */
+/** Appends to the sink as one writer; every delivery is one append. */
 export class SinkPort implements OutputPort {
   readonly #sink: Sink;
   readonly #events: PortEvents;
@@ -196,8 +196,8 @@ export class SinkPort implements OutputPort {
   #closed = false;
 
   /**
-   * @param placedSeq the last number ever placed, which may be above what the destination holds
-   * @param failpointName passed before each append
+   * @param placedSeq the last number ever placed, which may be above what the sink holds
+   * @param failpointName the failpoint to pass before each append
    */
   constructor(options: {
     sink: Sink;

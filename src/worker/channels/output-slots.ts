@@ -1,22 +1,24 @@
 /**
- * The slot tables by which a task deals its outputs, and what waits since one of them has changed.
+ * The slot tables by which a task routes its outputs, and the outputs held during a change.
  *
- * When the leader decides another table, keys move from some tasks of a stage to others while tuples flow. Say
- * task 0 hands the key `oslo` to task 1, and 500 tuples of it still queue at task 0: tuple 501 may not reach
- * the results before them.
+ * When the leader assigns a new table, keys move between the tasks of a stage while records flow.
+ * Suppose task 0 hands the key `oslo` to task 1 while 500 of its records are still queued at task
+ * 0: record 501 must not reach the results before them.
  *
  * Invariants
- *   E1  Whoever hears of a table knows that the one before it is in force at every producer. So nothing waits for
- *       that one any more.
- *   E2  The log of the task has a table before anything is dealt by it. So a successor deals each tuple to the
- *       task that has it already.
- *   E3  Tuples for a task that gains slots wait until every task that loses some has said that all it got by
- *       earlier tables, from every producer, has taken effect. A finished one has.
- *       Where states go with the keys, ends wait as well: the task may get some without any tuple (`state-moves.ts`).
- *       In a keyed part, all of that also waits for the tasks that lose slots: a watermark would fire timers and close
- *       windows that have to move first.
- *   E4  The consumers are told of a change when it is in the log, and again each time that a channel is opened.
- *       One that was told too early would take for all what a successor adds to.
+ * E1  A table is announced only when the previous one is in force at every producer, so nothing
+ *     needs to be held for the previous one any longer.
+ * E2  A table is in the task's log before any record is routed by it, so a successor routes each
+ *     record to the task that already has it.
+ * E3  Records for a task that gains slots are held until every task that loses slots reports that
+ *     all its input under earlier tables, from every producer, has taken effect. A finished task
+ *     counts as having reported. Where state moves with the keys, ends are held too, because a task
+ *     may receive state without any record (`state-moves.ts`). In a keyed part, output for the
+ *     tasks that lose slots is also held: a watermark would fire timers and close windows that must
+ *     move first.
+ * E4  Consumers are notified of a change once it is in the log, and again whenever a channel opens.
+ *     One notified earlier would consider the old table drained while a successor could still route
+ *     records by it.
  */
 import { present } from '../../core/index.ts';
 import {
@@ -35,20 +37,20 @@ import type { SlotVersions } from '../counts.ts';
 import type { ChannelPort } from './output-port.ts';
 import { firstSlots, type SlotAssignment, type SlotTables, tupleRoutes } from './tuple-routes.ts';
 
-/** A slot table that the leader has decided for a stage. */
+/** A slot table that the leader has assigned to a stage. */
 export interface SlotChange {
   readonly stage: number;
   readonly version: number;
   readonly table: Uint16Array;
 }
 
-/** What a task deals to one stage that consumes its outputs. */
+/** How a task routes its outputs to one consumer stage. */
 interface StageRouting {
   readonly ports: readonly ChannelPort[];
-  /** null: by the first table */
+  /** null while the initial table is in force */
   readonly assigned: SlotAssignment | null;
   readonly losing: readonly ChannelPort[];
-  /** E3 */
+  /** The ports whose output is held until the tasks that lose slots have drained (E3). */
   readonly waiting: readonly ChannelPort[];
 }
 
@@ -57,7 +59,7 @@ export interface OutputSlotsOptions {
   readonly stage: number;
   /** one for each of `consumerTasks` */
   readonly ports: readonly ChannelPort[];
-  /** what the log of the task says */
+  /** the assignments in the task's log */
   readonly assigned: readonly SlotAssignment[];
 }
 
@@ -85,12 +87,12 @@ export class OutputSlots {
     this.sendTurns();
   }
 
-  /** By which outputs are dealt that are made from now on. */
+  /** The routes for outputs produced from now on. */
   get routes(): TupleRoutes {
     return this.#routes;
   }
 
-  /** What the log of the task has to say. */
+  /** The assignments that the task's log must record. */
   get assigned(): readonly SlotAssignment[] {
     return [...this.#routings.values()].flatMap(({ assigned }) => assigned ?? []);
   }
@@ -108,10 +110,10 @@ export class OutputSlots {
   }
 
   /**
-   * By consumer stage, the version that the leader is told of: the newest of `announced` that is in force for all
-   * that the task has placed.
-   * @param isEnding it places nothing more, and is through with every table; where states go with the keys, not before
-   * they have
+   * By consumer stage, the version to report to the leader: the newest of `announced` that is in
+   * force for everything the task has placed.
+   * @param isEnding the task places nothing more, so every table counts as complete; where state
+   * moves with the keys, only once it has moved
    */
   versions(announced: ReadonlyMap<number, SlotChange>, isEnding: boolean): SlotVersions {
     const versions = [...announced.values()].map(({ stage, version }) => {
@@ -121,7 +123,7 @@ export class OutputSlots {
     return Object.fromEntries(versions);
   }
 
-  /** Outputs that are made from now on are dealt by `change`; `turn` follows when those before them are placed. */
+  /** Routes new outputs by `change`. Call `turn` once all earlier outputs are placed. */
   take({ stage, table }: SlotChange): void {
     this.#taken.set(stage, table);
     this.#routes = tupleRoutes(
@@ -131,18 +133,19 @@ export class OutputSlots {
     );
   }
 
-  /** What the log has to say when the outputs that are placed from now on go by `change`. */
+  /** The assignments to log when outputs placed from now on are routed by `change`. */
   after(change: SlotChange, line?: number): readonly SlotAssignment[] {
     const others = this.assigned.filter(({ stage }) => stage !== change.stage);
     return [...others, this.#changed(change, line)];
   }
 
   /**
-   * Outputs that are placed from now on go by `change` (E1).
-   * @param line of a source, the record that it has come to
+   * Outputs placed from now on are routed by `change` (E1).
+   * @param line for a source, the number of its next record
    */
   turn(change: SlotChange, line?: number): void {
-    // a successor still holds back tuples by the table in its log when consumers have not told it that keys have moved
+    // A successor may still be holding records for the logged table, if the consumers have not told
+    // it that the keys have moved.
     const waiting = this.#routings.get(change.stage)?.waiting ?? [];
     for (const port of waiting) port.sender.hold(null);
     this.#begin(this.#changed(change, line));
@@ -157,7 +160,7 @@ export class OutputSlots {
     return { stage, version, table: encodeSlots(table), before, after, ...at };
   }
 
-  /** Tells the consumers of the tables that the log has (E4). */
+  /** Notifies the consumers of the logged tables (E4). */
   sendTurns(): void {
     for (const { ports, assigned } of this.#routings.values()) {
       if (assigned === null) continue;
@@ -168,7 +171,7 @@ export class OutputSlots {
     }
   }
 
-  /** A consumer has said something: perhaps nothing has to wait any more. */
+  /** A consumer has reported progress: releases the held outputs if possible. */
   progressed(): void {
     for (const routing of this.#routings.values()) {
       if (routing.waiting.length === 0 || !hasTurned(routing)) continue;
@@ -196,7 +199,7 @@ export class OutputSlots {
     });
   }
 
-  /** Whether tuples also wait for those tasks of `stage` that lose slots (E3). */
+  /** Whether records are also held for the tasks of `stage` that lose slots (E3). */
   holdsLosing(stage: number): boolean {
     const spec = stageSpecOf(this.#plan, stage);
     return spec.part?.mode === 'keyed' || takesTimes(spec);
@@ -215,7 +218,7 @@ export class OutputSlots {
   }
 }
 
-/** Whether keys of a stage behind the task can move while the job runs. */
+/** Whether the keys of a downstream stage can move while the job runs. */
 export function feedsElastic({
   plan,
   attempt,
@@ -226,7 +229,7 @@ export function feedsElastic({
   return consumersOf(plan, attempt.stage).some((stage) => isElastic(plan, stage));
 }
 
-/** Whether `task` has a slot by `table` that it does not have by `other`. */
+/** Whether `task` owns a slot in `table` that it does not own in `other`. */
 function hasMore(table: Uint16Array, other: Uint16Array, task: number): boolean {
   return table.some((owner, slot) => owner === task && other[slot] !== task);
 }

@@ -3,7 +3,7 @@ import { type Connection, dispatch, type Receiver, type Transport } from '../../
 
 export interface PeersOptions {
   readonly transport: Transport;
-  /** What to do with what comes back over a connection made here. */
+  /** Creates the handler for messages received on an outgoing connection. */
   receiver(connection: Connection): Receiver;
 }
 
@@ -17,7 +17,7 @@ export class Peers {
     this.#options = options;
   }
 
-  /** The connection to `address`; a lost or failed one is made anew by the next call. */
+  /** The connection to `address`. After a loss or failure, the next call reconnects. */
   get(address: string): Promise<Connection> {
     const known = this.#connections.get(address);
     if (known !== undefined) return known;
@@ -27,7 +27,7 @@ export class Peers {
     return made;
   }
 
-  /** Whether a connection has ended, perhaps before whoever asked for it has got it. */
+  /** Whether a connection has closed, possibly before its requester received it. */
   hasLost(connection: Connection): boolean {
     return this.#lost.has(connection);
   }

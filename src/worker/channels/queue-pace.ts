@@ -1,15 +1,15 @@
 /**
- * How many tuples may wait in front of stages whose keys can move: about as many as were acknowledged in the last
- * second. What waits cannot go to another task, so a new one would have nothing to do until a long queue was
- * worked off.
+ * Limits the records queued for stages whose keys can move to about the number acknowledged in the
+ * last second. Queued records cannot be rerouted, so a new task would be idle until a long queue
+ * had drained.
  */
 
-/** So many may always wait: a stage that is slow by itself does not stand still for its producer. */
+/** This many may always be queued, so that a slow stage is not starved by its producer. */
 const LEAST = 256;
 const SECOND_MS = 1000;
-/** The room is given out in parts of this size, so that what is read follows what is done. */
+/** Room is granted in this many parts, so that reading keeps pace with processing. */
 const PARTS = 4;
-/** Between two looks that are remembered. */
+/** The minimum interval between two retained samples. */
 const LOOK_MS = 50;
 
 interface Look {
@@ -17,7 +17,7 @@ interface Look {
   readonly acked: number;
 }
 
-/** What one task has sent to the stages behind it. */
+/** What one task has sent to its downstream stages. */
 export interface Sent {
   readonly placed: number;
   readonly acked: number;
@@ -27,7 +27,7 @@ export class QueuePace {
   /** Oldest first; the first one is about a second old. */
   readonly #looks: Look[] = [];
 
-  /** How many more tuples may be sent now. */
+  /** How many more records may be sent now. */
   room({ placed, acked }: Sent, now: number): number {
     const newest = this.#looks.at(-1);
     if (newest === undefined || now - newest.at >= LOOK_MS) this.#looks.push({ at: now, acked });

@@ -1,13 +1,13 @@
-/** Where the consumer tasks of each job are, as the leader last said. */
+/** The addresses of each job's consumer tasks, as last reported by the leader. */
 import type { Route } from './outbound-channel.ts';
 
-/** An address that says: this task needs nothing any more. */
+/** The pseudo-address of a task that needs no more input. */
 const FINISHED = 'finished';
 
 export class Routes {
   readonly #stages = new Map<string, Map<number, string>>();
 
-  /** Takes in routes to tasks of stage `stage`; a later word replaces an earlier one. */
+  /** Stores routes to the tasks of `stage`; a later route replaces an earlier one. */
   update(job: string, stage: number, routes: readonly (readonly [number, string])[]): void {
     const key = `${job}/${stage}`;
     const known = this.#stages.get(key) ?? new Map<number, string>();

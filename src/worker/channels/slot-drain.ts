@@ -1,11 +1,11 @@
 /**
- * How far a task is through with what it got by earlier slot tables of its stage.
+ * Tracks whether a task has drained the input routed by earlier slot tables of its stage.
  *
- * 1. Each producer says from which tuple on it deals by a new table. When all of them have said so, or have ended,
- *    and what came before is durable, nothing more can come by an earlier table.
- * 2. That has taken effect when the outputs placed by then are durable at their receivers: behind this task
- *    nothing can overtake them.
- * 3. None of this is logged. After a death the producers say it again.
+ * 1. Each producer reports the record at which it switched to a new table. Once all have reported
+ *    or ended, and the preceding input is durable, nothing more can arrive under an earlier table.
+ * 2. That input has taken effect when the outputs placed by then are durable at their receivers, so
+ *    nothing can overtake them downstream.
+ * 3. None of this is logged. After a crash the producers report again.
  */
 
 import type { ConsumedInput } from '../commits/staged-batch.ts';
@@ -21,29 +21,29 @@ export interface DurableInputs {
 
 interface Heard {
   readonly version: number;
-  /** the last tuple that came by an earlier table */
+  /** the last sequence number routed by an earlier table */
   readonly after: number;
 }
 
 export class SlotDrain {
   readonly #heard: Heard[];
   readonly #owed: number | null;
-  /** Newest table before which nothing more comes. */
+  /** The newest version such that no more input can arrive under earlier ones. */
   #passed = 1;
-  /** Outputs that had been placed when it was. */
+  /** By port, the last number placed when `#passed` last advanced. */
   #placed: readonly number[] = [];
   #drained = 1;
 
   /**
-   * @param owed where states go with the keys, the newest table by which any producer was dealing: it counts when all
-   * have ended. Null elsewhere: whoever has ended is asked nothing.
+   * @param owed where state moves with the keys, the newest table that any producer was using; it
+   * applies once all have ended. Null elsewhere, where an ended task need not report.
    */
   constructor(producers: number, owed: number | null = null) {
     this.#owed = owed;
     this.#heard = Array.from({ length: producers }, () => ({ version: 1, after: 0 }));
   }
 
-  /** A producer deals by another table. */
+  /** A producer has switched to a new slot table. */
   hear(producer: number, heard: Heard): void {
     this.#heard[producer] = heard;
   }

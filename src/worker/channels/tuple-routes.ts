@@ -1,14 +1,14 @@
 /**
  * Which tasks get the outputs of a stage, in the order of `consumerTasks`.
  *
- * A slot table says which task of a stage has which keys. The first one of each stage follows from its plan; a
- * later one is in the log of whoever deals by it, from the moment in which it begins to.
+ * A slot table maps the keys of a stage to its tasks. The initial table follows from the plan; each
+ * producer logs a later one when it starts to route by it.
  */
 import { consumersOf, type JobPlan, stageOf, stageSpecOf } from '../../job/index.ts';
 import type { TupleRoutes } from '../../kernels/index.ts';
 import { decodeSlots, evenSlots } from '../../tuples/index.ts';
 
-/** By stage, the table that is not its first one. */
+/** By stage, the current table, where it is not the initial one. */
 export type SlotTables = ReadonlyMap<number, Uint16Array>;
 
 /** A later slot table of a consumer stage, as the log of a task has it. */
@@ -19,9 +19,9 @@ export interface SlotAssignment {
   readonly table: Uint8Array;
   /** the table in force until then */
   readonly before: Uint8Array;
-  /** for each task of the stage, the number of the last tuple that went by the table before */
+  /** for each task of the stage, the last sequence number routed by the previous table */
   readonly after: readonly number[];
-  /** of a source: its first record that goes by `table` */
+  /** for a source, the first record routed by `table` */
   readonly line?: number;
 }
 
@@ -58,11 +58,11 @@ export function firstSlots(plan: JobPlan, stage: number): Uint16Array {
 
 export interface TablesOfRecord {
   readonly tables: SlotTables;
-  /** the next record that goes by other tables; infinite when there is none */
+  /** the next record that is routed by other tables; infinite if there is none */
   readonly until: number;
 }
 
-/** The tables by which record `line` of a source goes. */
+/** The tables that route record `line` of a source. */
 export function tablesAt(assigned: readonly SlotAssignment[], line: number): TablesOfRecord {
   const tables = new Map<number, Uint16Array>();
   let until = Number.POSITIVE_INFINITY;
