@@ -1,10 +1,10 @@
 /**
- * At-least-once: no log of tuples. Outputs leave at once; a batch's inputs are acknowledged when every
- * output placed with it or before it has been acknowledged downstream. A task that dies forgets what it
- * had, and its producers send it again.
+ * At-least-once commit: records are not logged. Outputs are sent at once, and a batch's inputs are
+ * acknowledged when every output placed with or before it has been acknowledged downstream. A task
+ * that crashes loses what it had, and its producers resend it.
  *
- * Which producers have ended is written down before they are told: they are gone then, and nobody
- * would tell a successor. So is the last batch.
+ * A producer's end is logged before it is acknowledged, because the producer then exits and could
+ * not repeat it to a successor. The commit of the last batch is logged too.
  *
  *   meta = *ended [last]               ; a byte for each producer, 1 when it has ended; 1
  */
@@ -23,7 +23,7 @@ interface Waiting {
   readonly release: () => void;
 }
 
-/** Per producer whether it has ended, as the newest meta of the task's log says. */
+/** Whether each producer has ended, according to the newest meta of the task's log. */
 export function endsOf({ position }: FileWriter, producers: number): boolean[] {
   return Array.from({ length: producers }, (_, i) => position.meta.at(i) === 1);
 }
@@ -94,7 +94,7 @@ export class AtLeastOnceCommit implements CommitStrategy {
     if (done > 0) this.#waiting = this.#waiting.slice(done);
   }
 
-  /** A successor hears of the newest table from the leader. */
+  /** Nothing to log: a successor gets the newest table from the leader. */
   async turned(): Promise<void> {}
 
   async #writeEnds({ inputs, isLast = false }: StagedBatch): Promise<void> {

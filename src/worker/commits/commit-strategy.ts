@@ -1,11 +1,11 @@
 /**
- * How a task makes a batch durable. Three ways, one face:
+ * How a task makes a batch durable. There are three strategies:
  *
  *   log    exactly-once with a consumer stage, or with operator state: one record in the task's
  *          write-ahead log, then acks upstream and outputs downstream (`log-commit.ts`)
- *   sink   exactly-once, stateless, last stage: the append to the destination is the commit
+ *   sink   exactly-once, stateless, last stage: the append to the sink is the commit
  *          (`sink-commit.ts`)
- *   relay  at-least-once: outputs leave at once, inputs are acked when the outputs were
+ *   relay  at-least-once: outputs are sent at once, and inputs are acked once the outputs are
  *          (`at-least-once-commit.ts`)
  */
 import { addCounted, addMissing, type DurableCounts } from '../counts.ts';
@@ -23,7 +23,7 @@ export interface CommitStrategy {
   commit(batch: StagedBatch): Promise<void>;
   /** A receiver of outputs has acknowledged something. */
   progressed(): void;
-  /** Outputs are placed by another slot table from now on; resolves when a successor knows it too. */
+  /** Outputs are placed by a new slot table from now on; resolves when that is durable. */
   turned(): Promise<void>;
 }
 

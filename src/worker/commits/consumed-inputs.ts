@@ -1,17 +1,17 @@
 import type { ConsumedInput } from './staged-batch.ts';
 
-/** Says part by part what a batch has consumed of its producers, as its tuples are answered. */
+/** Tracks how much of each producer's input a batch has consumed, as its answers arrive. */
 export class ConsumedInputs {
   readonly #inputs: readonly ConsumedInput[];
   #at = 0;
-  /** Tuples of the input at `#at` that were taken. */
+  /** Records already taken from the input at `#at`. */
   #taken = 0;
 
   constructor(inputs: readonly ConsumedInput[]) {
     this.#inputs = inputs;
   }
 
-  /** What the next `tuples` tuples stand for, and the ends of producers right behind them. */
+  /** The inputs that the next `tuples` records cover, and any producer ends directly after them. */
   take(tuples: number): ConsumedInput[] {
     const consumed: ConsumedInput[] = [];
     let left = tuples;

@@ -1,8 +1,8 @@
 /**
- * A task's way into the job's dead letter file: one JSON line for each input that its operator could
- * not survive. Letters are numbered per task; the file drops repeats by number, so writing again
- * after a restart is harmless. A task without a log (at-least-once) does not know its numbers; it
- * goes on behind whatever the file holds of it.
+ * Writes a task's dead letters to the job's dead letter file: one JSON line for each input on which
+ * the operator failed. Letters are numbered per task and the file deduplicates by number, so
+ * rewriting them after a restart is harmless. A task without a log (at-least-once) does not know
+ * its numbers, and continues after its last letter in the file.
  */
 import { failpoint } from '../../core/index.ts';
 import type { FileSystem, FileWriter } from '../../hydfs/index.ts';
@@ -18,7 +18,7 @@ export interface DeadLetterOptions {
   readonly epoch: number;
   readonly stage: string;
   readonly index: number;
-  /** letters placed by earlier attempts; null when nobody knows (at-least-once) */
+  /** letters placed by earlier attempts; null if unknown (at-least-once) */
   readonly placedSeq: number | null;
   readonly progressed: () => void;
   readonly broken: (error: unknown) => void;

@@ -1,18 +1,21 @@
 /**
- * Commit by the task's own write-ahead log.
+ * Commits through the task's own write-ahead log.
  *
  * Invariants
- *   C1  Nothing of a batch is acked or sent before its record is durable.
- *   C2  Records are placed in batch order, so numbers in the log grow with it.
- *   C3  A successor reads the log from a checkpoint all of whose earlier outputs are acked; every record
- *       says beside it from which. Up to there the log is trimmed, but never when its inputs are
- *       needed to rebuild an operator's state, nor beyond the newest snapshot of that state when the log has
- *       its changes (`state-snapshots.ts`). Only a durable checkpoint counts: what it repeats is
- *       nowhere else once the log before it is gone.
- *   C4  What a durable record keeps of its inputs is repeated in few blocks (`replay-file.ts`).
- *   C6  That the task takes inputs in again is in a checkpoint before anything else, and in every later one.
- *   C7  So are the moves of states between tasks, and every record says which of them are owed (`state-moves.ts`).
- *   C5  Another slot table is in a checkpoint before anything is placed by it, and in every later one.
+ * C1  No part of a batch is acknowledged or sent before its log record is durable.
+ * C2  Records are placed in batch order, so sequence numbers increase along the log.
+ * C3  A successor reads from a checkpoint whose earlier outputs are all acknowledged; each record's
+ *     meta points to it. The log is trimmed up to there, but not at all if its inputs are needed to
+ *     rebuild operator state, and not past the newest snapshot if it holds the changelog
+ *     (`state-snapshots.ts`). Only a durable checkpoint counts, because after the trim it is the
+ *     only copy of what it summarizes.
+ * C4  The inputs that durable records keep are also copied into larger blocks (`replay-file.ts`).
+ * C5  A new slot table is checkpointed before any output is placed by it.
+ * C6  A retry of dead letters is checkpointed before any of its input is committed.
+ * C7  State moves between tasks are checkpointed, and every record names the move that is pending
+ *     (`state-moves.ts`).
+ *
+ * Every later checkpoint repeats what C5 to C7 require.
  */
 import { failpoint } from '../../core/index.ts';
 import type { FileSystem, FileWriter } from '../../hydfs/index.ts';
@@ -35,9 +38,9 @@ import {
 import type { StagedBatch, StagedDeath, StagedOutput } from './staged-batch.ts';
 import { WalWriter } from './wal-writer.ts';
 
-/** A checkpoint is written, and the log before it may go, after this much log. */
+/** Bytes of log between checkpoints. The log before a checkpoint can be trimmed. */
 const CHECKPOINT_BYTES = 8 * 1024 * 1024;
-/** Or after this many records: where they are small, it is they that take time to read. */
+/** Records between checkpoints. With small records, their number dominates recovery time. */
 export const CHECKPOINT_RECORDS = 1024;
 
 interface Checkpoint {
@@ -59,7 +62,7 @@ export interface LogCommitOptions {
   /** null: a last stage, which has no consumers */
   readonly slots: Pick<OutputSlots, 'assigned'> | null;
   readonly deadLetters: DeadLetterPort;
-  /** Where the log's inputs are an operator's state: what repeats them. Such a log is not trimmed. */
+  /** Set if the logged inputs rebuild the operator's state. Such a log is not trimmed. */
   readonly kept: ReplayFile | null;
   /** The log has the changes of an operator's state: it is trimmed to the newest snapshot. */
   readonly logsState: boolean;
@@ -86,13 +89,13 @@ export class LogCommit implements CommitStrategy {
   /** The snapshot that the newest checkpoint names, and the newest that a durable one does. */
   #snapshot: StateSnapshot | null;
   #durableSnapshot: StateSnapshot | null;
-  /** C7. */
+  /** The state moves so far, which every checkpoint repeats (C7). */
   #moved: MovedStates;
   #owed: number;
   #trimmedTo = 0;
-  /** They follow each other: each looks at what the one before has left. */
+  /** Trims run in sequence, because each depends on the result of the previous one. */
   #lastTrim: Promise<void> = Promise.resolve();
-  /** Durable checkpoints that still have outputs owed before them (C3). */
+  /** Durable checkpoints that are preceded by unacknowledged outputs (C3). */
   #checkpoints: Checkpoint[] = [];
 
   constructor(options: LogCommitOptions) {
@@ -129,7 +132,7 @@ export class LogCommit implements CommitStrategy {
     return { offset: this.#offset, seq: this.#seq + 1 };
   }
 
-  /** Puts `snapshot` in the place of all changes before it; resolves when they are not needed any more. */
+  /** Replaces all earlier changes with `snapshot`; resolves when they are no longer needed. */
   async snapshotMade(snapshot: StateSnapshot): Promise<void> {
     this.#snapshot = snapshot;
     await this.#checkpoint();
@@ -191,18 +194,18 @@ export class LogCommit implements CommitStrategy {
     return this.#checkpoint();
   }
 
-  /** C7. Resolves when a successor knows it. */
+  /** Checkpoints a state move (C7); resolves when that is durable. */
   moved(moved: MovedStates): Promise<void> {
     this.#moved = moved;
     return this.#checkpoint();
   }
 
-  /** A producer deals by slot table `version` of the stage (C7). */
+  /** A producer routes by slot table `version`, so a state move may be pending (C7). */
   owes(version: number): void {
     this.#owed = version;
   }
 
-  /** C5. */
+  /** Checkpoints a new slot table (C5). */
   turned(): Promise<void> {
     return this.#checkpoint();
   }

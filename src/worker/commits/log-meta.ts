@@ -1,7 +1,7 @@
 /**
- * What goes beside each record of a task's log, as its meta: where a successor begins to read.
+ * The meta of each record in a task's log: the offset at which a successor starts to read.
  *
- *   meta = from        ; f64 little endian: a byte of the log, where a checkpoint is
+ *   meta = from        ; f64 little endian: the byte offset of a checkpoint
  */
 import { assert } from '../../core/index.ts';
 

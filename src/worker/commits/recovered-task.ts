@@ -1,16 +1,17 @@
 /**
- * What a task's write-ahead log says about it: a fold over its records.
+ * The state of a task, recovered by folding the records of its write-ahead log.
  *
  * Invariants
- *   L1  A record is the only trace of a batch: inputs consumed, outputs placed, dead letters written, all
- *       or nothing.
- *   L2  Committed sequence numbers, ends and placed numbers never fall; outputs of a port continue one another.
- *   L3  A checkpoint repeats everything that the records before it established, so a log trimmed up
- *       to a checkpoint says the same as a whole one. Before the first checkpoint of a trimmed log
- *       outputs may begin anywhere.
- *   L5  A task that takes inputs in again (`job/retries.ts`) says so in a checkpoint before anything else: the
- *       ends that it does not repeat hold no more.
- *   L4  Only outputs above what their receiver was known to hold are kept in memory.
+ * L1  A record is the only trace of a batch. It commits the consumed inputs, the placed outputs and
+ *     the dead letters atomically.
+ * L2  Committed sequence numbers, ends and placed numbers never regress, and the outputs of a port
+ *     are contiguous.
+ * L3  A checkpoint summarizes all earlier records, so a log trimmed to a checkpoint recovers the
+ *     same state as a whole one. Before the first checkpoint of a trimmed log, outputs may start at
+ *     any number.
+ * L4  Only outputs that the receiver had not acknowledged are kept in memory.
+ * L5  A retry of dead letters (`job/retries.ts`) starts with a checkpoint, which cancels every
+ *     producer end that it does not repeat.
  */
 import { assert } from '../../core/index.ts';
 import type { DeadLetter, WalRecord } from '../../kernels/index.ts';
@@ -32,7 +33,7 @@ export interface StateSnapshot {
   readonly to: number;
   /** If keys have spilled to disk: the bytes that the next increment has to write again. */
   readonly resident?: number;
-  /** The byte of the task's log, and the number of the record there, from which on changes are put on top of it. */
+  /** The log offset and record number from which changes are applied on top of it. */
   readonly offset: number;
   readonly seq: number;
   /** The id of the job's code that made it; absent before the first update. */
@@ -47,22 +48,22 @@ export interface RecordState {
   readonly counts: DurableCounts;
   /** producers whose end this record makes durable */
   readonly ended: readonly number[];
-  /** this is the last batch of the task; a log of the first format never says so */
+  /** this is the task's last batch; never set in format 1 */
   readonly last?: boolean;
-  /** the newest slot table of its stage by which a producer was dealing, where states go with their keys */
+  /** where state moves with the keys, the stage's newest slot table that a producer was using */
   readonly owed?: number;
   /** in checkpoints: per producer the committed sequence number, per port the last number placed */
   readonly full: null | {
     readonly committedSeqs: readonly number[];
     readonly ended: readonly boolean[];
     readonly placed: readonly number[];
-    /** slot tables of consumer stages that are not their first ones */
+    /** the slot tables of consumer stages, except initial ones */
     readonly slots?: readonly SlotAssignment[];
     /** the newest snapshot of its operator's state */
     readonly snapshot?: StateSnapshot;
-    /** which states have gone to and come from other tasks of its stage */
+    /** the state moves to and from other tasks of its stage */
     readonly moved?: MovedStates;
-    /** the newest retry by which the task has taken inputs in again */
+    /** the newest dead-letter retry that reopened the task */
     readonly retry?: number;
   };
 }
@@ -83,12 +84,12 @@ export class RecoveredTask {
   owed = 1;
   /** What the operator answered after the end of its input is in the log. */
   hasLast = false;
-  /** The newest retry that the log knows of; 0: none. */
+  /** The newest retry in the log; 0 if none. */
   retry = 0;
   records = 0;
   /** Where in the log the last checkpoint is; where the fold began while there was none. */
   checkpointAt: number;
-  /** Records behind it. */
+  /** Records after that checkpoint. */
   recordsSince = 0;
   #anchored: boolean;
 
@@ -108,7 +109,7 @@ export class RecoveredTask {
     return this.ended.every(Boolean);
   }
 
-  /** Takes in the next record of the log, which begins at byte `offset`. */
+  /** Applies the next record of the log, which starts at byte `offset`. */
   fold(record: WalRecord, offset: number): void {
     const state = recordState(record);
     this.records += 1;
@@ -129,7 +130,7 @@ export class RecoveredTask {
     this.counts = state.counts;
   }
 
-  /** Retry number `retry` brings inputs again: these producers have not ended, nor has the operator (L5). */
+  /** Reopens the operator and the producers in `again` for retry number `retry` (L5). */
   reopen(retry: number, again: readonly number[]): void {
     this.retry = retry;
     this.hasLast = false;

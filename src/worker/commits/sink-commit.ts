@@ -1,14 +1,14 @@
 /**
- * Commit by the append to the destination itself: the last stage of an exactly-once job, when its
- * operator has no state, keeps no log of its own.
+ * Commits through the append to the sink itself. A stateless last stage of an exactly-once job
+ * keeps no log of its own.
  *
  * Invariants
- *   K1  One append carries a batch's lines and, as its progress, everything a successor needs:
- *       committed sequence numbers and ends of all producers, counts, the dead letters of this batch.
- *       Effect and progress are one write.
- *   K2  An append with dead letters is followed by the next one only when the dead letters are in the dead
- *       letter file, so only the newest progress can hold dead letters that are not there. That goes for the
- *       dead letters of an earlier attempt as well.
+ * K1  One append carries a batch's lines and, as its progress, everything a successor needs: the
+ *     committed sequence numbers and ends of all producers, the counts, and the batch's dead
+ *     letters. Results and progress are written atomically.
+ * K2  After an append with dead letters, the next append waits until they are in the dead letter
+ *     file, even if an earlier attempt produced them. So only the newest progress can hold letters
+ *     that the file lacks.
  */
 import type { Sink } from '../../connectors/index.ts';
 import { failpoint } from '../../core/index.ts';
@@ -18,15 +18,15 @@ import { type CommitStrategy, countsAfter, stagedBytes } from './commit-strategy
 import type { DeadLetterPort } from './dead-letters.ts';
 import type { StagedBatch, StagedDeath } from './staged-batch.ts';
 
-/** The progress that each append to the destination carries (K1), as CBOR. */
+/** The progress that each append to the sink carries (K1), as CBOR. */
 export interface SinkMeta {
   readonly committedSeqs: readonly number[];
   readonly ended: readonly boolean[];
   readonly counts: DurableCounts;
   readonly deaths: readonly StagedDeath[];
-  /** The last append of the task; meta of the first format never says so. */
+  /** This is the task's last append; never set in format 1. */
   readonly last?: boolean;
-  /** The newest retry by which the task has taken inputs in again (`job/retries.ts`). */
+  /** The newest dead-letter retry that reopened the task (`job/retries.ts`). */
   readonly retry?: number;
 }
 
@@ -42,7 +42,7 @@ export function decodeSinkMeta(bytes: Uint8Array): SinkMeta {
   return { committedSeqs, ...rest };
 }
 
-/** What the newest append of this task says; the beginning when there is none. */
+/** The progress in this task's newest append, or the initial progress if there is none. */
 export function sinkMetaOf({ held }: Sink, producers: number): SinkMeta {
   if (held.seq === 0) {
     return {

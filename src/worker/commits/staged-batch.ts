@@ -1,4 +1,4 @@
-/** What one run of a batch through the operator leaves behind, before it is made durable. */
+/** The result of running a batch through the operator, before it is committed. */
 import type { Resend } from '../../job/index.ts';
 import type { NamedCount } from '../../operator/index.ts';
 
@@ -9,13 +9,13 @@ export interface ConsumedInput {
   readonly fromEpoch: number;
   /** everything up to this number is consumed with the batch */
   readonly lastSeq: number;
-  /** how many tuples of it are in the batch; none where it only ended */
+  /** how many of its records are in the batch; 0 if it only ended */
   readonly tuples: number;
   /** the producer ended here */
   readonly ended: boolean;
 }
 
-/** Output tuples for one consumer, as the bytes of one block (or of sink lines). */
+/** Output records for one consumer, as the bytes of one block (or of sink lines). */
 export interface StagedOutput {
   /** index in the list of this task's output ports */
   readonly port: number;
@@ -27,7 +27,7 @@ export interface StagedOutput {
   readonly isOpaque?: boolean;
 }
 
-/** An input that its operator could not survive. */
+/** An input on which the operator failed. */
 export interface StagedDeath {
   readonly id: string;
   readonly key: Uint8Array;
@@ -44,9 +44,9 @@ export interface StagedBatch {
   readonly inputs: readonly ConsumedInput[];
   readonly outputs: readonly StagedOutput[];
   readonly deaths: readonly StagedDeath[];
-  /** the input block to keep for the replay of a stateful operator, and which of it to leave out */
+  /** the input block to keep for replay into a stateful operator, and the records to omit */
   readonly keep: { readonly block: Uint8Array; readonly dead: readonly number[] } | null;
-  /** what it has changed in the operator's state, where the log keeps that */
+  /** changes to the operator's state, if the log holds its changelog */
   readonly changes?: readonly Uint8Array[];
   /** what a stream has counted */
   readonly counted?: readonly NamedCount[];
