@@ -1,12 +1,13 @@
 /**
- * The log of a source that cannot be read again, as a file that is rotated or truncated. It holds the
- * records that were sent, each batch in one write with the place behind it.
+ * The log of a source that cannot be re-read, such as a file that is rotated or truncated. It holds
+ * the records that were sent; each batch is written atomically with the position after it.
  *
  * Invariants
- *   O1  A batch is sent when it is durable. So what was sent once is sent again by every later attempt,
- *       whatever has become of the source, and nothing is taken from it twice.
- *   O2  A record says everything about the source, unless its position is partial. A successor begins with the
- *       newest whole one that every consumer has acknowledged (`log-meta.ts`), and sends what is behind it again.
+ * O1  A batch is sent only once it is durable. So any later attempt can resend it, whatever has
+ *     happened to the source, and nothing is read from the source twice.
+ * O2  A log record holds the source's whole state, unless its position is partial. A successor
+ *     starts at the newest complete record that every consumer has acknowledged (`log-meta.ts`),
+ *     and resends everything after it.
  */
 import { failpoint } from '../../core/index.ts';
 import type { FileSystem, FileWriter } from '../../hydfs/index.ts';
@@ -22,12 +23,12 @@ import {
   type SourceProgress,
 } from './source-state.ts';
 
-/** The log before the newest acknowledged record is freed after so much. */
+/** The log is trimmed to the newest acknowledged record once that frees this many bytes. */
 const TRIM_BYTES = 4 * 1024 * 1024;
 
 interface LoggedBatch {
   readonly placed: readonly number[];
-  /** of its record in the log */
+  /** the offset of its record in the log */
   readonly offset: number;
 }
 
@@ -35,7 +36,7 @@ export interface OutputLogOptions {
   readonly fs: FileSystem;
   readonly writer: FileWriter;
   readonly kernels: KernelPool;
-  /** bytes that the log has */
+  /** the length of the log in bytes */
   readonly length: number;
   /** where its newest acknowledged record begins */
   readonly from: number;
@@ -117,7 +118,7 @@ export class OutputLog implements SourceLog {
     this.isStopping = false;
   }
 
-  /** What is in front of the present record is in the log, with the tasks that it went to. */
+  /** Always possible: earlier records are in the log, with the tasks they were routed to. */
   turn(slots: readonly SlotAssignment[]): Promise<void> {
     this.#slots = slots;
     return this.#append([]);

@@ -1,16 +1,16 @@
 /**
- * Spreads tuples over time: tuple i is due at start + i / rate.
+ * Limits the rate of a source: record i is due at start + i / rate.
  *
- * A source that was held up (by backpressure, or a pause) may catch up on at most `CATCH_UP_MS`;
- * what it missed beyond that is not made up for, so that a long stall is not followed by a flood.
+ * A source that was stalled by backpressure or a pause catches up on at most `CATCH_UP_MS`, so that
+ * a long stall is not followed by a burst.
  */
 import type { Clock } from '../../core/index.ts';
 import type { JobSpec } from '../../job/index.ts';
 
 const CATCH_UP_MS = 1000;
-/** What falls due within this time leaves together: a block per tuple would cost more than it saves. */
+/** Records due within this interval are sent together; one block per record would cost too much. */
 const TICK_MS = 2;
-/** Longest timer of the platform; a source slower than that looks again. */
+/** The platform's longest timer; a slower source sets another when it fires. */
 const TIMER_MS_MAX = 2 ** 31 - 1;
 
 export class Pacer {
@@ -19,25 +19,25 @@ export class Pacer {
   #origin: number;
   #emitted = 0;
 
-  /** @param rate tuples a second; 0 = no limit */
+  /** @param rate records per second; 0 = no limit */
   constructor(clock: Clock, rate: number) {
     this.#clock = clock;
     this.#perMs = rate / 1000;
     this.#origin = clock.now();
   }
 
-  /** When tuple 0 was due, on the clock that was given. */
+  /** When record 0 was due, on the given clock. */
   get origin(): number {
     return this.#origin;
   }
 
-  /** Tuple 0 is due now. */
+  /** Record 0 is due now. */
   begin(): void {
     this.#origin = this.#clock.now();
     this.#emitted = 0;
   }
 
-  /** How many tuples may leave now. */
+  /** How many records may be sent now. */
   due(): number {
     if (this.#perMs === 0) return Number.MAX_SAFE_INTEGER;
     const now = this.#clock.now();
@@ -47,12 +47,12 @@ export class Pacer {
     return Math.max(0, Math.floor((now - this.#origin) * this.#perMs) + 1 - this.#emitted);
   }
 
-  /** `count` tuples have left. */
+  /** `count` records have been sent. */
   emitted(count: number): void {
     this.#emitted += count;
   }
 
-  /** Milliseconds until the next tuple is due. */
+  /** Milliseconds until the next record is due. */
   wait(): number {
     const next = this.#origin + this.#emitted / this.#perMs;
     return Math.min(TIMER_MS_MAX, Math.max(TICK_MS, next - this.#clock.now()));
@@ -60,8 +60,8 @@ export class Pacer {
 }
 
 /**
- * Tuples a second for each source of a job, 0 = no limit. None is above its own rate, and together
- * they are not above the job's: sources that want less than an even share leave the rest of it to
+ * Records per second for each source of a job; 0 = no limit. No source exceeds its own rate, and
+ * their sum does not exceed the job's. Sources that need less than an even share leave the rest to
  * the others.
  */
 export function sourceRates({ rate, sources }: Pick<JobSpec, 'rate' | 'sources'>): number[] {

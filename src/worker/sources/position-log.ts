@@ -1,6 +1,6 @@
 /**
- * The log of a source that can be read again: the places that every consumer has acknowledged. It guards
- * the invariants F1, F3 and F5 of `source-task.ts`.
+ * The log of a source that can be re-read. It holds the positions that every consumer has
+ * acknowledged, and upholds invariants F1, F3 and F5 of `source-task.ts`.
  */
 import { failpoint } from '../../core/index.ts';
 import type { FileSystem, FileWriter } from '../../hydfs/index.ts';
@@ -13,25 +13,25 @@ import { encodeSourceState, type SourceLogState, type SourceProgress } from './s
 const POSITION_BYTES = 4 * 1024 * 1024;
 /** Most milliseconds between two logged positions while acks come in. */
 const POSITION_MS = 1000;
-/** The records of the first reservation (F5): few, so that a slow source does not have to repeat many. */
+/** Records in the first reservation (F5): few, so that a slow source has little to resend. */
 const RESERVED_MIN = 16;
 /** A reservation lasts about this long: the next one is larger or smaller by `RESERVED_STEP`. */
 const RESERVED_MS = 1000;
 const RESERVED_STEP = 4;
 
-/** A place that was sent and is not acknowledged by every consumer. */
+/** A position that has been sent but not yet acknowledged by every consumer. */
 interface Mark {
   readonly progress: SourceProgress;
-  /** of the source, sent by this attempt up to here */
+  /** source bytes that this attempt had sent at this position */
   readonly bytes: number;
 }
 
 export interface PositionLogOptions {
   readonly fs: FileSystem;
   readonly writer: FileWriter;
-  /** bytes that the log has */
+  /** the length of the log in bytes */
   readonly length: number;
-  /** what it says, or the beginning of the source */
+  /** the logged state, or the start of the source */
   readonly state: SourceLogState;
 }
 
@@ -48,7 +48,7 @@ export class PositionLog implements SourceLog {
   #marks: Mark[] = [];
   #sentBytes = 0;
   #logged: Mark;
-  /** What the newest record of the log says, durable or not. */
+  /** The progress in the newest log record, durable or not. */
   #newest: SourceProgress;
   readonly #reachBefore: number;
   #reach: number;
@@ -105,7 +105,7 @@ export class PositionLog implements SourceLog {
     return this.#log(this.current);
   }
 
-  /** The source has the records: they may be sent. */
+  /** The records can be re-read from the source, so they may be sent at once. */
   record({ progress, bytes }: SourceBatch): null {
     this.current = progress;
     this.#sentBytes += bytes;
@@ -114,8 +114,8 @@ export class PositionLog implements SourceLog {
   }
 
   /**
-   * Logs the newest place that every consumer has acknowledged, not too often (F1); null when there is
-   * nothing to log now.
+   * Logs the newest position that every consumer has acknowledged, at a limited rate (F1). Returns
+   * null if there is nothing to log now.
    */
   acknowledged(acked: readonly number[], now: number, isUrgent = false): Promise<void> | null {
     const mark = this.#newestAcked(acked);
@@ -128,11 +128,11 @@ export class PositionLog implements SourceLog {
     return this.#pass(mark);
   }
 
-  /** The newest mark in front of which nothing is owed, which is the first one kept then. */
+  /** The newest fully acknowledged mark; older marks are dropped. */
   #newestAcked(acked: readonly number[]): Mark | null {
     const isOwed = ({ progress: { placed } }: Mark): boolean =>
       !placed.every((seq, i) => acked[i] >= seq);
-    // numbers of later marks are higher: with the first that is owed the others are too
+    // Sequence numbers increase, so all marks after an unacknowledged one are unacknowledged too.
     const owed = this.#marks.findIndex(isOwed);
     const passed = (owed < 0 ? this.#marks.length : owed) - 1;
     if (passed > 0) this.#marks.splice(0, passed);
@@ -168,7 +168,7 @@ export class PositionLog implements SourceLog {
     return this.#log(this.#newest);
   }
 
-  /** Each record says everything, so what is before the newest durable one may go. */
+  /** Each record holds the whole state, so the log is trimmed to the newest durable one. */
   async #log(progress: SourceProgress): Promise<void> {
     this.#seq += 1;
     this.#newest = progress;

@@ -1,4 +1,4 @@
-/** What a source task keeps in its log; what exactly depends on whether the source can be read again. */
+/** The log of a source task. What it holds depends on whether the source can be re-read. */
 import type { WalOutput } from '../../kernels/index.ts';
 import type { SlotAssignment } from '../channels/tuple-routes.ts';
 import type { SourceProgress } from './source-state.ts';
@@ -6,42 +6,42 @@ import type { SourceProgress } from './source-state.ts';
 /** Records that were taken from the source and numbered. */
 export interface SourceBatch {
   readonly outputs: readonly WalOutput[];
-  /** behind them */
+  /** the progress after these records */
   readonly progress: SourceProgress;
-  /** what they took of the source */
+  /** their size in the source */
   readonly bytes: number;
 }
 
 export interface SourceLog {
-  /** Behind the last records that were taken. */
+  /** The progress after the last records read. */
   readonly current: SourceProgress;
-  /** Where the stream ends, when it was ended by hand. */
+  /** Where the stream ends, if the user stopped it. */
   readonly stopAt: SourceProgress | null;
-  /** The end of the stream is being logged: nothing is taken beyond it. */
+  /** The end of the stream is being logged: nothing is read beyond it. */
   readonly isStopping: boolean;
   /** A position is being logged. */
   readonly isLogging: boolean;
-  /** No other slot table is taken any more. */
+  /** No further slot table is accepted. */
   readonly isOver: boolean;
   /** All that earlier attempts may have sent has been sent again. */
   readonly hasRepeatedAll: boolean;
-  /** Of batches that may not be sent yet. */
+  /** Bytes of the batches that may not be sent yet. */
   readonly pendingBytes: number;
-  /** Logs where the first attempt begins, so that later ones know the source again. */
+  /** Logs the first attempt's starting position, so that later attempts recognize the source. */
   begin(): Promise<void>;
   /** How many records may be taken now. */
   reserved(now: number): Promise<number>;
-  /** Takes note of a batch. It may be sent when the promise resolves, or at once where there is none. */
+  /** Records a batch. It may be sent when the promise resolves, or at once if null is returned. */
   record(batch: SourceBatch): Promise<void> | null;
-  /** The consumers have acknowledged so much. With `isUrgent`, their position is logged without delay. */
+  /** Notes the consumers' acks. With `isUrgent`, their position is logged without delay. */
   acknowledged(acked: readonly number[], now: number, isUrgent?: boolean): Promise<void> | null;
   /** Ends the stream at the present record. */
   stopHere(): Promise<void>;
   /**
-   * Logs `slots`, the last of which deals the records from the present one on. Null: not now, since a successor
-   * could have to read records again that went by the tables before those.
+   * Logs `slots`, the last of which routes from the current record on. Returns null if that must
+   * wait, because a successor might have to re-read records routed by even older tables.
    */
   turn(slots: readonly SlotAssignment[], acked: readonly number[]): Promise<void> | null;
-  /** Logs that no other slot table is taken any more. */
+  /** Logs that no further slot table is accepted. */
   finish(): Promise<void>;
 }

@@ -1,8 +1,8 @@
 /**
  * Which tasks get the next records of a source.
  *
- * An attempt that reads records again deals them as the one before did: up to the record where the newest slot
- * table came into force by the table before it, from there on by that table.
+ * An attempt that re-reads records routes them as its predecessor did: by the previous slot table
+ * up to the record where the newest one came into force, and by the newest from there on.
  */
 import { type JobPlan, sourceReaders } from '../../job/index.ts';
 import type { TupleRoutes } from '../../kernels/index.ts';
@@ -13,7 +13,7 @@ export class SourceRoutes {
   readonly #readers: readonly number[];
   #assigned: readonly SlotAssignment[];
   #current: TupleRoutes;
-  /** The next record that goes by other tables. */
+  /** The next record that is routed by other tables. */
   #until = 0;
 
   constructor(plan: JobPlan, source: number, assigned: readonly SlotAssignment[]) {
@@ -23,7 +23,7 @@ export class SourceRoutes {
     this.#current = tupleRoutes(plan, 0, new Map(), this.#readers);
   }
 
-  /** The routes in force, whenever somebody looks at them: they are copied for each piece that is cut. */
+  /** A live view of the current routes; readers copy it for each chunk that they cut. */
   get routes(): TupleRoutes {
     const current = (): TupleRoutes => this.#current;
     const routes: TupleRoutes = {
@@ -39,13 +39,13 @@ export class SourceRoutes {
     return Object.defineProperty(routes, 'also', { enumerable: true, get: () => current().also });
   }
 
-  /** Another table is in force from a record on that was not read yet. */
+  /** A new table comes into force at a record that has not been read yet. */
   repartition(assigned: readonly SlotAssignment[]): void {
     this.#assigned = assigned;
     this.#until = 0;
   }
 
-  /** Chooses the tables for record `line`; gives how many records go by them, from that one on. */
+  /** Selects the tables for record `line`; returns how many records they route from there on. */
   seek(line: number): number {
     if (line >= this.#until) {
       const { tables, until } = tablesAt(this.#assigned, line);

@@ -33,12 +33,13 @@ export interface SourceSideEvents extends PortEvents {
 /** Numbers that the consumers know from earlier attempts. */
 interface Numbered {
   readonly placed: readonly number[];
-  /** records of the log that may lack at a consumer */
+  /** logged records that a consumer may lack */
   readonly outputs: readonly WalOutput[];
 }
 
 /**
- * Opens the log of a source task, which fences every older attempt, then the source where the log says.
+ * Opens the log of a source task, which fences every older attempt, then opens the source at the
+ * logged position.
  * @throws FENCED, SOURCE_MISSING, SOURCE_UNREADABLE, SOURCE_CHANGED
  */
 export async function openSourceSide(
@@ -222,12 +223,12 @@ export class SourceSide {
     this.#outputs = [];
   }
 
-  /** How many records go by the same slot tables, from the next one on. */
+  /** How many records, from the next one on, are routed by the same slot tables. */
   get recordsAlike(): number {
     return this.#routes.seek(this.log.current.line);
   }
 
-  /** Deals the records from the next one on by another slot table; null: not now. */
+  /** Routes by a new slot table from the next record on; null if that must wait. */
   turn(change: SlotChange): Promise<void> | null {
     const { log, slots, ports } = this;
     const { line } = log.current;
@@ -250,7 +251,7 @@ export class SourceSide {
     this.#send(this.#marks.mark(blocks, step, line), step);
   }
 
-  /** The source is waiting: sends what there is to say about its splits, unless the end may have been sent. */
+  /** While the source waits, sends its split notices, unless the end may have been sent. */
   sendMarkers(): void {
     const { notices, log } = this;
     if (notices === null || log.isOver || log.stopAt !== null) return;

@@ -5,10 +5,10 @@ import { type TaskRef, walFileName } from '../../job/index.ts';
 import { decodeRecord, type WalOutput } from '../../kernels/index.ts';
 import type { SlotAssignment } from '../channels/tuple-routes.ts';
 
-/** A place in the stream: where the source was, and what the channels had been given by then. */
+/** A point in the stream: the source's position, and what the channels had been given by then. */
 export interface SourceProgress {
   readonly position: SourcePosition;
-  /** records in front of it */
+  /** the number of records before it */
   readonly line: number;
   /** per channel the last number placed */
   readonly placed: readonly number[];
@@ -29,7 +29,7 @@ export function isPartial(position: PartialPosition): boolean {
   return position.isPartial === true;
 }
 
-/** A place as it is stored; the identity of the source stands beside it. */
+/** The stored form of a position; the source's identity is stored separately. */
 interface StoredPlace extends Omit<SourceProgress, 'position'> {
   readonly offset: number;
   readonly crc: number;
@@ -39,17 +39,17 @@ interface StoredPlace extends Omit<SourceProgress, 'position'> {
 export interface SourceState {
   readonly identity: SourceIdentity;
   readonly position: StoredPlace;
-  /** where the stream was ended by hand; null while it goes on */
+  /** where the user stopped the stream; null if it was not stopped */
   readonly stopAt: StoredPlace | null;
-  /** at least once: no attempt has sent more records than these */
+  /** at-least-once only: no attempt has sent more records than this */
   readonly reach?: number;
-  /** slot tables of the first stages that are not their first ones */
+  /** the slot tables of the first stages, except initial ones */
   readonly slots?: readonly SlotAssignment[];
-  /** all was read: nothing is dealt by another table any more */
+  /** the source has been read to its end, so no further slot table is accepted */
   readonly over?: boolean;
 }
 
-/** What the newest record of a source task's log says. */
+/** The state in the newest record of a source task's log. */
 export interface SourceLogState {
   readonly progress: SourceProgress;
   readonly stopAt: SourceProgress | null;
@@ -91,7 +91,7 @@ function stored({ position, ...progress }: SourceProgress): StoredPlace {
 /** What is in the log of a source task. */
 export interface StoredSourceLog {
   readonly state: SourceLogState | null;
-  /** records that were logged before they were sent, and may lack at a consumer */
+  /** records that were logged before they were sent, and that a consumer may lack */
   readonly outputs: readonly WalOutput[];
 }
 
@@ -122,8 +122,8 @@ export async function readSourceLog(
 }
 
 /**
- * The beginning of the source that a job reads, by the log of its source task: a source opened there is known
- * to be the same. Null when no task has opened it.
+ * The start of a job's source, with the identity that its task logged, so that a source opened
+ * there is verified to be the same one. Null if no task has opened it.
  */
 export async function beginningOf(fs: FileSystem, source: TaskRef): Promise<SourcePosition | null> {
   const { state } = await readSourceLog(fs, walFileName(source), 0);

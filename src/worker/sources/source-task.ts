@@ -1,28 +1,29 @@
 /**
- * A source task: takes the records of one source, numbers them and sends them to the first stage.
+ * A source task: reads the records of one source, numbers them and sends them to the first stage.
  *
- * Its log holds positions and no tuples where the source and the slot table give the same tuples again
- * (`position-log.ts`). Of a source that cannot be read again it holds the tuples as well
- * (`output-log.ts`); then F1, F2 and F5 are not needed. `source-side.ts` opens everything.
+ * If the source and the slot table reproduce the same records, its log holds only positions
+ * (`position-log.ts`). If the source cannot be re-read, the log holds the records too
+ * (`output-log.ts`), and F1, F2 and F5 are not needed. `source-side.ts` opens everything.
  *
  * Invariants
- *   F1  A position is logged only when the consumers have acknowledged everything in front of it. The
- *       next attempt reads on from there and makes the same tuples with the same numbers; consumers drop
- *       those that they have.
- *   F2  What is read again is what was read before: a source that has changed is an error, never a guess.
- *   F3  A stop that ends the stream is logged, with its place, before the end is sent, so every later
- *       attempt ends at the same record. That place is never in front of what a consumer has taken from
- *       an earlier attempt, nor in front of a position that is being logged.
- *   F4  Reading stops while the channels keep more than `SOURCE_QUEUE_BYTES`.
- *   F5  With at-least-once a consumer does not remember what it has taken. So the log says, before
- *       anything is sent, how far an attempt may get. A stop ends the stream only when that much has been
- *       sent again: a record before it may have been lost.
- *   F6  Another slot table is taken between two records, when all that consumers have taken was sent again, and
- *       its place is logged before anything goes by it. So every attempt deals a record to the same task: that
- *       one may have ended, and to another one the record would be new. When the end was logged, no table is taken.
- *   F7  In front of stages that can grow, about a second's work waits (`queue-pace.ts`).
- *   F8  No marker follows the end: that a source with splits has ended is logged before the end is sent.
- *   F9  A stop, a pause or a hold first reads the rest of a transaction that a sink waits for.
+ * F1  A position is logged only when the consumers have acknowledged everything before it. The next
+ *     attempt resumes there and produces the same records with the same numbers; consumers drop the
+ *     duplicates.
+ * F2  Re-reading yields the same records. A source that has changed is an error, never a guess.
+ * F3  A stop that ends the stream is logged, with its position, before the end is sent, so every
+ *     later attempt ends at the same record. That position is never before a record that a consumer
+ *     accepted from an earlier attempt, nor before a position that is being logged.
+ * F4  Reading stops while the channels retain more than `SOURCE_QUEUE_BYTES`.
+ * F5  At-least-once consumers do not persist what they have accepted. So before sending, the task
+ *     logs a reservation: how far this attempt may read. A stop ends the stream only once that much
+ *     has been resent, because any earlier record may have been lost.
+ * F6  The slot table changes between two records, after everything that consumers had accepted has
+ *     been resent, and the position is logged before anything is routed by the new table. So every
+ *     attempt routes a record to the same task: that task may have finished, and any other would
+ *     treat the record as new. No table is accepted after the end is logged.
+ * F7  About one second of work is queued for stages that can scale out (`queue-pace.ts`).
+ * F8  No marker follows the end: a source with splits logs its end before sending it.
+ * F9  A stop, a pause or a hold first reads the rest of a transaction that a sink waits for.
  */
 import { type Fault, failpoint, type Timer } from '../../core/index.ts';
 import { feedsElastic, type SlotChange } from '../channels/output-slots.ts';
@@ -60,25 +61,25 @@ export class SourceTask implements Task {
   /** For `counts`, also when the attempt is over. */
   #read: ReadSoFar = { records: 0, bytes: 0, missing: [] };
   #isReading = false;
-  /** The source has nothing more now, and will say when it has. */
+  /** The source has nothing to read now, and will call `arrived` when it has. */
   #isWaiting = false;
   /** More has arrived since `take` was called, so its `waiting` may be out of date. */
   #hasArrived = false;
   #hasEnded = false;
-  /** All that the source had was read once; earlier attempts cannot have read more. */
+  /** The source has been read to its end once, so earlier attempts cannot have read more. */
   #sawEnd = false;
   /** What would be the last record is still being written. */
   #isUnfinished = false;
-  /** The ports have been told that nothing follows; before that, settled means nothing. */
+  /** `end` has been called on the ports; until then, flushed ports do not mean finished. */
   #endsGiven = false;
   #asked: 'nothing' | 'pause' | 'drain' = 'nothing';
   #timer: Timer | null = null;
   /** Asks a waiting source again, for a clock tick. */
   #tick: Timer | null = null;
-  /** By stage, the newest slot table that the leader has told of. */
+  /** By stage, the newest slot table that the leader has announced. */
   readonly #announced = new Map<number, SlotChange>();
   #isTurning = false;
-  /** Null where no stage behind it can grow. */
+  /** Null if no downstream stage can scale out. */
   readonly #pace: QueuePace | null;
   readonly #time: TimeSpent;
   #unread = 0;
@@ -268,7 +269,7 @@ export class SourceTask implements Task {
     return this.#isTurning || log.isStopping ? 'syncing' : 'heldBack';
   }
 
-  /** F6. True when nothing else may happen now. */
+  /** Switches to a newly announced slot table (F6). True if nothing else may happen now. */
   #turns(live: SourceSide): boolean {
     const { log, slots } = live;
     const next = [...this.#announced.values()].find(
@@ -334,7 +335,7 @@ export class SourceTask implements Task {
     this.#tick = this.#context.services.clock.timer(delayMs, () => this.#arrived());
   }
 
-  /** F5. */
+  /** How many records may be sent now; at-least-once sources need a logged reservation (F5). */
   async #allowed({ log }: SourceSide): Promise<number> {
     const { plan, services } = this.#context;
     return plan.spec.exactlyOnce ? Number.MAX_SAFE_INTEGER : log.reserved(services.clock.now());
@@ -365,7 +366,7 @@ export class SourceTask implements Task {
     );
   }
 
-  /** Everything has been sent: proves that the source is what it was, then sends the ends. */
+  /** Everything has been sent: verifies that the source is unchanged, then sends the ends. */
   #endStream(live: SourceSide): void {
     if (this.#isReading) return;
     this.#life.enter({ kind: 'ending', live });
