@@ -1,13 +1,13 @@
 /**
- * States on their way from one task of a stage to another: a file for each task that gets some.
+ * State in transit between the tasks of a stage, in one file per receiving task.
  *
- *   moved/STAGE-TASK = *( *states end )          ; for each writer, which is the task that gives them up
+ *   moved/STAGE-TASK = *( *states end )          ; per writer, which is the sending task
  *   end = << [version: uint, first: uint] >>     ; CBOR, as the data and as the meta of the append
  *
- *   M1  Only what has an end counts: the appends of its writer from number `first` on. What a dead attempt has left
- *       in front of that is nothing.
- *   M2  For each version of the slot table a writer has one end at most. Whoever finds it writes nothing more: its
- *       states are those of its log, which are the same for every attempt.
+ * M1  Only appends covered by an end are valid: those of the same writer from number `first` on.
+ *     Earlier ones, left by a crashed attempt, are ignored.
+ * M2  A writer has at most one end per slot table version. An attempt that finds it writes nothing
+ *     more: the state comes from the task's log, so it is the same in every attempt.
  */
 import { type FileEntry, type FileSystem, type FileWriter, lengthOf } from '../../hydfs/index.ts';
 import { movedStatesFileName, type TaskRef, taskWriterName } from '../../job/index.ts';
@@ -15,7 +15,7 @@ import { decodeCbor, encodeCbor } from '../../wire/index.ts';
 
 type End = readonly [version: number, first: number];
 
-/** What one task gives to another when the slot table changes to a version. */
+/** The state that one task sends to another for one version of the slot table. */
 export class GivenStates {
   readonly #fs: FileSystem;
   readonly #from: TaskRef & { readonly epoch: number };
@@ -36,7 +36,7 @@ export class GivenStates {
     this.#version = move.version;
   }
 
-  /** What was added since the last end is nothing. */
+  /** Discards whatever was added since the last end. */
   begin(): void {
     this.#first = this.#seq + 1;
   }
@@ -47,7 +47,7 @@ export class GivenStates {
     if (!this.#isWhole) await this.#append(this.#writer, { parts: [states] });
   }
 
-  /** Resolves when all that was added since `begin` counts. */
+  /** Resolves when everything added since `begin` is committed. */
   async end(): Promise<void> {
     if (this.#writer === null || this.#isWhole) return;
     const end: End = [this.#version, this.#first];
@@ -56,7 +56,7 @@ export class GivenStates {
     this.#isWhole = true;
   }
 
-  /** M2. */
+  /** Opens the file and checks whether this version already has an end (M2). */
   async #open(): Promise<FileWriter> {
     const name = movedStatesFileName(this.#to);
     const from = taskWriterName(this.#from);
@@ -74,19 +74,19 @@ export class GivenStates {
   }
 }
 
-/** By the writers that gave them, the numbers of the last ends whose states were taken in. */
+/** By sending writer, the sequence number of the last end whose state was imported. */
 export type TakenStates = Readonly<Record<string, number>>;
 
-/** What the log of a task says about states that have moved. */
+/** The state moves recorded in a task's log. */
 export interface MovedStates {
-  /** The newest slot table of its stage by which it has given up what belongs to others. */
+  /** The newest slot table for which the task has handed over the state of the keys it lost. */
   readonly version: number;
   readonly taken: TakenStates;
 }
 
 export const nothingMoved: MovedStates = { version: 1, taken: {} };
 
-/** States in the file of a task that were not taken in. */
+/** State in a task's file that has not been imported yet. */
 export interface ArrivedStates {
   readonly taken: TakenStates;
   read(): AsyncIterable<Uint8Array>;
@@ -94,7 +94,7 @@ export interface ArrivedStates {
   trim(): Promise<void>;
 }
 
-/** What has come for `task` since `taken` (M1); null: nothing. */
+/** The state that has arrived for `task` since `taken` (M1); null if none. */
 export async function arrivedStates(
   fs: FileSystem,
   task: TaskRef,
@@ -104,7 +104,7 @@ export async function arrivedStates(
   const length = (await lengthOf(fs, name)) ?? 0;
   if (length === 0) return null;
   const sets: { readonly writer: string; readonly first: number; readonly end: number }[] = [];
-  /** Where the states begin that have no end yet, by writer. */
+  /** By writer, the offset of the first append that has no end yet. */
   const open = new Map<string, number>();
   for await (const { writer, seq, offset, meta } of entriesOf(fs, name, length)) {
     if (meta.length === 0) {

@@ -2,7 +2,10 @@ import { isFollowedLog } from '../../connectors/index.ts';
 import { isStateful, type JobPlan, stageSpecOf } from '../../job/index.ts';
 import { replaysSource } from '../../old-formats/index.ts';
 
-/** Where the inputs are that rebuild the state of a stage, or that state itself; null: it has none. */
+/**
+ * Where a stage's state is restored from: logged input, its source, or snapshots and changelog.
+ * Null if the stage is stateless.
+ */
 export function rebuildingFrom(plan: JobPlan, stage: number): 'log' | 'source' | 'states' | null {
   if (!isStateful(plan, stage)) return null;
   if (stageSpecOf(plan, stage).logsState) return 'states';

@@ -1,38 +1,37 @@
 /**
- * The inputs of a stateful task, put together in few blocks, in a file beside its log.
+ * A compacted copy of a stateful task's logged input, in a file beside its log.
  *
- * At a low rate a record of the log holds a tuple or two, and a replay that reads record by record
- * takes far longer than the operator does.
+ * At a low rate each log record holds only one or two input records, and reading the log record by
+ * record takes far longer than the operator needs to process them.
  *
- *   G1  The log is the truth. Each append here repeats the inputs that one part of the log keeps, in
- *       their order, and its meta says which part:
- *         meta = from to                     ; f64 little endian: bytes of the log
- *         data = a record of the log with nothing but `keep`
- *       Parts rise and do not overlap; what lies between them is read from the log.
- *   G2  Only what is durable in the log is repeated. So nothing here is wrong, also when an attempt
- *       wrote it that had been replaced; and it is fenced as the log is, so that parts rise.
- *   G3  Nobody waits for it: when it lags, a replay reads more of the log.
- *   G4  Small blocks are put together as they come, so that none keeps a message in memory that it
- *       is a small part of.
- *   G5  A part that would be hardly fewer blocks is not repeated: at a high rate records are large, and
- *       writing all inputs twice would cost more than it saves.
+ * G1  The log is the source of truth. Each append here copies, in order, the inputs kept in one
+ *     range (part) of the log, and its meta names the range:
+ *       meta = from to                     ; f64 little endian: byte offsets in the log
+ *       data = a log record with only `keep`
+ *     Parts ascend and do not overlap; the gaps between them are read from the log.
+ * G2  Only durable log records are copied, so the file is correct even if a replaced attempt wrote
+ *     to it. It is fenced like the log, so that parts ascend.
+ * G3  Nothing waits for this file: if it lags, a replay reads more of the log.
+ * G4  Small blocks are merged as they arrive, so that none pins a much larger message in memory.
+ * G5  A part is skipped if merging would barely reduce its number of blocks. At a high rate log
+ *     records are large, and writing all input twice would cost more than it saves.
  */
 import { assert } from '../../core/index.ts';
 import type { FileEntry, FileWriter } from '../../hydfs/index.ts';
 import { decodeRecord, encodeRecord, mergeBlocks, type WalKeep } from '../../kernels/index.ts';
 import { BLOCK_TUPLES_MAX, decodeBlock } from '../../tuples/index.ts';
 
-/** A part has so many records, unless a simulation wants fewer. */
+/** Log records per part; simulations use fewer. */
 export const PART_RECORDS = 1024;
 const PART_BYTES = 1024 * 1024;
-/** Blocks of less than this are small: joined they have no more. */
+/** Blocks below this size are merged, up to this size. */
 const SMALL_BYTES = 64 * 1024;
-/** Blocks that are put together at a time (G4). */
+/** The most blocks merged at a time (G4). */
 const TOGETHER = 64;
-/** Blocks that one of a part has to stand for, in the mean (G5). */
+/** A part is written only if merging reduces its blocks by at least this factor (G5). */
 const WORTH = 4;
 
-/** A part of the log: bytes from `from` on, before `to`. */
+/** A byte range of the log, from `from` (inclusive) to `to` (exclusive). */
 export interface LogPart {
   readonly from: number;
   readonly to: number;
@@ -42,7 +41,7 @@ export interface ReplayFileOptions {
   readonly writer: FileWriter;
   /** Records that begin before this byte of the log are not given to `add`. */
   readonly from: number;
-  /** A part has so many records, or a little more than `PART_BYTES` of blocks. */
+  /** A part ends after this many records, or just over `PART_BYTES` of blocks. */
   readonly partRecords: number;
   readonly broken: (error: unknown) => void;
 }
@@ -58,7 +57,7 @@ export class ReplayFile {
   #blocks = 0;
   #bytes = 0;
   #whole: WalKeep[] = [];
-  /** Small blocks behind `#whole`. */
+  /** Small blocks that follow `#whole`. */
   #small: WalKeep[] = [];
   #smallBytes = 0;
   #smallTuples = 0;
@@ -72,7 +71,7 @@ export class ReplayFile {
     this.#to = from;
   }
 
-  /** Takes what the next record keeps, which is durable and ends at byte `to` of the log (G2). */
+  /** Adds the inputs of the next log record, which is durable and ends at byte `to` (G2). */
   add(keep: readonly WalKeep[], to: number): void {
     assert(to >= this.#to, 'records are repeated in the order of the log');
     for (const kept of keep) this.#add(kept);
@@ -124,7 +123,7 @@ export class ReplayFile {
   }
 }
 
-/** The part of the log that an append repeats; none before the first one. */
+/** The log range that an append copies; empty before the first append. */
 export function partOf(meta: Uint8Array): LogPart {
   if (meta.length === 0) return { from: 0, to: 0 };
   assert(meta.length === PART_META_BYTES, 'the meta of a part has one length');
@@ -132,7 +131,7 @@ export function partOf(meta: Uint8Array): LogPart {
   return { from: view.getFloat64(0, true), to: view.getFloat64(8, true) };
 }
 
-/** The inputs that an append repeats. */
+/** The inputs in an append. */
 export function inputsOf({ data }: FileEntry): readonly WalKeep[] {
   return decodeRecord(data).keep;
 }

@@ -1,9 +1,9 @@
 /**
- * Replays the inputs that a stateful operator has seen: every kept block, in commit order, without
- * the inputs that killed an operator.
+ * Replays the input of a stateful operator: every kept block, in commit order, without the records
+ * that killed the operator.
  *
- *   Q1  Each record of the log is replayed once: from the file that repeats it (`replay-file.ts`), or,
- *       where no part of that has it, from the log itself.
+ * Q1  Each log record is replayed once: from the replay file (`replay-file.ts`) if a part covers
+ *     it, otherwise from the log itself.
  */
 
 import { replayFileName, walFileName } from '../../job/index.ts';
@@ -13,8 +13,8 @@ import type { TaskContext } from '../tasks/task-context.ts';
 import { inputsOf, type LogPart, partOf } from './replay-file.ts';
 
 /**
- * The operator text of all inputs whose answers have been handed over, written in the form `form`.
- * @param options.settled resolves when what was handed over has reached the log
+ * All inputs whose answers the operator has returned, encoded for it in `form`.
+ * @param options.whenDurable resolves when those answers have reached the log
  */
 export async function* replayInputs(
   context: TaskContext,
@@ -31,7 +31,7 @@ export async function* replayInputs(
   }
 }
 
-/** Q1. */
+/** Each kept block once, from the replay file or else from the log (Q1). */
 async function* keptBlocks(context: TaskContext): AsyncGenerator<WalKeep> {
   const { services, attempt } = context;
   let at = 0;
@@ -45,7 +45,7 @@ async function* keptBlocks(context: TaskContext): AsyncGenerator<WalKeep> {
   yield* loggedBlocks(context, { from: at, to: Number.POSITIVE_INFINITY });
 }
 
-/** What the records keep that begin in a part of the log. */
+/** The inputs kept by the log records that start in a range. */
 async function* loggedBlocks(
   { services, attempt }: TaskContext,
   { from, to }: LogPart,

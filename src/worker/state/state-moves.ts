@@ -1,24 +1,27 @@
 /**
- * States that go to another task with their keys, when the slots of a stage are shared out anew.
+ * Moves state with its keys to another task when the slots of a stage are reassigned.
  *
  *   log of task 0      ... changes ... | changes: oslo is gone | checkpoint: version 2
  *                                      ^                          `turned 2` to the producers
  *   moved/1-1              states of oslo, end                     |
- *                                                                  v first tuple behind the turn
+ *                                                                  v first record after the turn
  *   log of task 1      ... changes ...                             | changes: oslo | checkpoint: taken | ...
  *
  * Invariants
- *   G1  A task gives a state up when all that it got by earlier tables has taken effect. Until it says so
- *       (`turned`), producers keep back tuples and ends for the tasks that get keys (E3 of `output-slots.ts`). So nobody
- *       changes the state of a key while it moves, and what was given is whole when it is needed.
- *   G2  The states are whole in the file of their receiver before the log says that they are gone. A process that was
- *       started meanwhile may have them again: then it is asked once more.
- *   G3  They are taken in before the first tuple behind the turn, before the task gives anything up itself, and
- *       before it answers the end of its input. Its log has them before its process does, and a checkpoint behind
- *       them says which they are: a successor that lacks it takes the same ones in again, which changes nothing.
- *   G4  What is to be given up by a table that a producer has begun to deal by is given up before the task ends, though
- *       all its producers have ended. The log says from the first record behind such a turn that it is owed.
- *   G5  No snapshot counts that was begun before a move was over: it may lack states that the log still has, or has.
+ * G1  A task hands over state once all its input under earlier tables has taken effect. Until it
+ *     reports that (`turned`), producers hold the records and ends for the tasks that gain keys (E3
+ *     of `output-slots.ts`). So a key's state cannot change while it moves, and is complete by the
+ *     time it is needed.
+ * G2  The state is complete in the receiver's file before the sender logs its removal. If the
+ *     operator restarted meanwhile, it may have restored that state, so it is asked again.
+ * G3  A task imports state before the first record after the turn, before it hands over any state
+ *     itself, and before it processes the end of its input. The state is logged before the process
+ *     gets it, and a following checkpoint records the import. A successor without that checkpoint
+ *     repeats the import, which is idempotent.
+ * G4  Once a producer routes by a table, the task completes the handover for that table before it
+ *     ends, even if all its producers have ended. Every log record after the turn marks the
+ *     handover as pending.
+ * G5  A snapshot started before a move completed is discarded: its keys may not match the log's.
  */
 import { failpoint } from '../../core/index.ts';
 import { taskName } from '../../job/index.ts';
@@ -34,11 +37,11 @@ export interface StateMovesOptions {
   readonly context: TaskContext;
   readonly log: LogCommit;
   readonly snapshots: StateSnapshots;
-  /** what the log says */
+  /** the moves recorded in the log */
   readonly moved: MovedStates;
-  /** the newest table of its stage by which a producer was dealing */
+  /** the stage's newest slot table that a producer was using */
   readonly owed: number;
-  /** by which the task began */
+  /** the stage's initial slot table */
   readonly first: Uint16Array;
 }
 
@@ -46,13 +49,13 @@ export class StateMoves {
   readonly #options: StateMovesOptions;
   #moved: MovedStates;
   #owed: number;
-  /** The newest table that the leader has told of. */
+  /** The newest table that the leader has announced. */
   #announced: SlotChange | null = null;
   #nextAnnouncement = Promise.withResolvers<void>();
-  /** The table by which states are here, where it is known. */
+  /** The last known table that matches the state held here. */
   #held: Pick<SlotChange, 'version' | 'table'>;
   #operator: Operator | null = null;
-  /** One after the other. */
+  /** Serializes the moves. */
   #last: Promise<void> = Promise.resolve();
 
   constructor(options: StateMovesOptions) {
@@ -62,17 +65,17 @@ export class StateMoves {
     this.#held = { version: 1, table: options.first };
   }
 
-  /** States of other tasks have been taken in. */
+  /** State from other tasks has been imported. */
   get hasTaken(): boolean {
     return Object.keys(this.#moved.taken).length > 0;
   }
 
-  /** The newest table by which a producer deals, as far as the task has heard. */
+  /** The newest table that a producer is known to route by. */
   get owed(): number {
     return this.#owed;
   }
 
-  /** Nothing has to be given up before the task may end (G4). */
+  /** No handover is pending, so the task may end (G4). */
   get isOver(): boolean {
     return this.#moved.version >= this.#owed;
   }
@@ -81,20 +84,20 @@ export class StateMoves {
     this.#operator = operator;
   }
 
-  /** The leader has decided another table. */
+  /** The leader has assigned a new table. */
   announce(change: SlotChange): void {
     this.#announced = change;
     this.#nextAnnouncement.resolve();
     this.#nextAnnouncement = Promise.withResolvers();
   }
 
-  /** A producer deals by table `version`. */
+  /** A producer routes by table `version`. */
   hear(version: number): void {
     this.#owed = Math.max(this.#owed, version);
     this.#options.log.owes(this.#owed);
   }
 
-  /** Gives up what belongs to others by table `version`; all that came by earlier ones has taken effect (G1). */
+  /** Hands over the keys lost in table `version`. All earlier input has taken effect (G1). */
   leave(version: number): Promise<void> {
     return this.#next(async () => {
       await this.#takeIn();
@@ -105,7 +108,7 @@ export class StateMoves {
     });
   }
 
-  /** Takes in what others have given to the task (G3). */
+  /** Imports the state that other tasks have handed over (G3). */
   arrive(): Promise<void> {
     return this.#next(() => this.#takeIn());
   }
@@ -115,11 +118,11 @@ export class StateMoves {
     return this.#last;
   }
 
-  /** For each task that gets some, the slots that it gets by table `version`. */
+  /** By receiving task, the slots that it gets from this one in table `version`. */
   async #leaving(version: number): Promise<ReadonlyMap<number, readonly number[]>> {
     while (this.#announced === null || this.#announced.version < version)
       await this.#nextAnnouncement.promise;
-    // the next table is decided when whoever loses slots by this one has given them up
+    // A later table is assigned only after the handover for this one has completed.
     if (this.#announced.version > version) return new Map();
     const { table } = this.#announced;
     const before = this.#held.version === version - 1 ? this.#held.table : null;
@@ -173,7 +176,10 @@ export class StateMoves {
   }
 }
 
-/** For each task that gets some, the slots that `from` has by `before` and not by `table`; null: it may have any. */
+/**
+ * By receiving task, the slots that `from` owns in `before` but not in `table`. If `before` is
+ * null, `from` may own any slot.
+ */
 export function leavingSlots(
   table: Uint16Array,
   before: Uint16Array | null,
@@ -189,7 +195,9 @@ export function leavingSlots(
   return leaving;
 }
 
-/** Puts the states of each share into its file; gives what has changed by that, or null when the process has died. */
+/**
+ * Writes each share's state to its file. Returns the resulting changes; null if the process died.
+ */
 async function release(
   operator: Operator,
   shares: readonly (readonly number[])[],
@@ -205,7 +213,7 @@ async function release(
   }
 }
 
-/** Nothing but a change of the operator's state. */
+/** A batch that only changes the operator's state. */
 function changing(changes: Uint8Array): StagedBatch {
   const counts = { tuplesIn: 0, tuplesOut: 0, filtered: 0 };
   return { inputs: [], outputs: [], deaths: [], keep: null, changes: [changes], ...counts };

@@ -1,21 +1,25 @@
 /**
- * The state of an operator that tells it: changes are in the log of its task, and snapshots, in a file beside it, stand
- * for all that is older. So a job comes back as soon after a year as after a minute, and its log stays short.
+ * Snapshots for an operator that reports its state changes. The changelog is in the task's log, and
+ * a snapshot, in a file beside it, replaces all older changes. So the log stays short, and recovery
+ * time does not grow with the age of the job.
  *
- *   N1  A snapshot is made part by part between batches, while the log grows. It belongs to the byte of the log at which
- *       it was begun: changes from there on are put on top of it. Those that it has already do no harm, since
- *       each says what is true behind it, and all that follow are there.
- *   N2  It counts when the process that made it is the one that has answered all batches before the checkpoint that
- *       names it. After a death batches are answered again, perhaps otherwise, and it may know the first answers.
- *   N3  The log is trimmed to the newest snapshot that a durable checkpoint names (`log-commit.ts`), and
- *       the file of the snapshots to the beginning of that one.
- *   N5  One that was begun before states moved to or from other tasks was over does not count (`state-moves.ts`).
- *   N6  One that is completed after the task's last batch does not count, because that batch must stay the last
- *       record of the log: `verify` and `dlq retry` rely on it.
- *   N4  One is due when the log behind the last one takes as long to read as it does, so a state is written twice at
- *       most, and not before that is worth a moment. New code makes one at once, which retires the state of the old code.
- *   N7  A process whose keys have spilled to disk may answer with an increment, if its previous snapshot counted. The
- *       snapshot then begins where that one did. For N4, only the bytes that every increment repeats count.
+ * N1  A snapshot is taken in parts between batches, while the log grows. Recovery applies all
+ *     changes from the log offset at which the snapshot started. Reapplying a change that it
+ *     already contains is harmless: each change holds absolute values, and all later ones follow.
+ * N2  A snapshot is valid only if the process that took it also answered every batch up to the
+ *     checkpoint that names it. After a crash, batches are reprocessed, possibly with different
+ *     results, and the snapshot might reflect the first ones.
+ * N3  The log is trimmed to the newest snapshot that a durable checkpoint names (`log-commit.ts`),
+ *     and the snapshot file to the start of that snapshot.
+ * N4  A snapshot is due when the log since the last one takes as long to read as that snapshot, so
+ *     state is written at most twice, but not before `COST_MIN`. Updated code takes one at once,
+ *     which retires the state of the old code.
+ * N5  A snapshot started before a state move completed is discarded (`state-moves.ts`).
+ * N6  A snapshot completed after the task's last batch is discarded, because that batch must stay
+ *     the last record of the log: `verify` and `dlq retry` rely on it.
+ * N7  A process whose keys have spilled to disk may answer with an increment, if its previous
+ *     snapshot was valid. The snapshot then starts where that one did. For N4, only the bytes that
+ *     every increment repeats count.
  */
 import { failpoint, isFault, present } from '../../core/index.ts';
 import type { FileEntry, FileSystem, FileWriter } from '../../hydfs/index.ts';
@@ -26,9 +30,9 @@ import type { LogCommit } from '../commits/log-commit.ts';
 import type { StateSnapshot } from '../commits/recovered-task.ts';
 import type { TaskContext } from '../tasks/task-context.ts';
 
-/** To read a record takes as long as so many bytes more. */
+/** The fixed cost of reading one log record, expressed in bytes. */
 const RECORD_COST = 1000;
-/** What is read in a moment (N4). */
+/** A log cheaper to read than this is not worth a snapshot (N4). */
 const COST_MIN = 8 * 1024 * 1024;
 
 export interface StateSnapshotsOptions {
@@ -53,13 +57,13 @@ export class StateSnapshots {
   #seq: number;
   #length: number;
   #isMaking = false;
-  /** The last one that was begun has counted (N7). */
+  /** The last snapshot that was started was valid (N7). */
   #mayExtend = false;
-  /** States are moving. */
+  /** A state move is in progress. */
   #isSuspended = false;
-  /** How often they have. */
+  /** The number of state moves so far. */
   #moves = 0;
-  /** Settles when the newest snapshot is named and older ones are gone. */
+  /** Settles when the newest snapshot is checkpointed and older ones are trimmed. */
   #naming: Promise<void> = Promise.resolve();
 
   constructor(options: StateSnapshotsOptions) {
@@ -88,7 +92,7 @@ export class StateSnapshots {
       });
   }
 
-  /** None is begun, and none that was begun counts, until the result is called (N5). */
+  /** Discards a running snapshot, and starts none until the returned function is called (N5). */
   suspend(): () => void {
     this.#isSuspended = true;
     this.#moves += 1;
@@ -98,7 +102,7 @@ export class StateSnapshots {
   }
 
   /**
-   * The newest snapshot, and what the log says behind it.
+   * The newest snapshot, followed by the changes logged after it.
    * @param whenDurable resolves when all that the operator has answered is in the log
    */
   async *read(whenDurable: () => Promise<void>): AsyncGenerator<KeptState> {
@@ -121,7 +125,7 @@ export class StateSnapshots {
     }
   }
 
-  /** N4. */
+  /** Due when the log costs as much to read as the last snapshot, or the code has changed (N4). */
   get #isDue(): boolean {
     const { end, snapshot } = this.#options.log;
     if (snapshot?.code !== this.#options.context.plan.spec.code?.id) return true;
@@ -172,7 +176,7 @@ export class StateSnapshots {
     });
   }
 
-  /** N3. */
+  /** Checkpoints `snapshot`, then trims older ones from the file (N3). */
   async #name(snapshot: StateSnapshot): Promise<void> {
     const { context, log, writer } = this.#options;
     await log.snapshotMade(snapshot);
