@@ -1,19 +1,19 @@
 import type { NamedCount } from '../operator/index.ts';
 
-/** Each record of a log repeats all counts, so a script has only so many of its own. */
+/** Every log record repeats all counts, so the number of user-defined counters is limited. */
 const COUNTERS_MAX = 50;
 /** The longest name of a count that the control log can read back. */
 const NAME_CHARS_MAX = 64;
 
 /**
- * `missing0`: output tuples that lacked the first field of a consumer's `keyBy`, and so on; the fields of several
- * consumer stages are counted one behind the other.
+ * `missing0` counts the output records that lacked the first field of a consumer's `keyBy`, and so
+ * on. The fields of several consumer stages are numbered consecutively.
  */
 export interface MissingCounts {
   readonly [name: `missing${number}`]: number;
 }
 
-/** What a stream has counted; `NamedCount` says how it is called. */
+/** The counters of a Python stream; see `NamedCount` for their names. */
 export interface StreamCounts {
   readonly [name: `${string}.${'in' | 'out' | 'late' | 'silent'}` | `counted.${string}`]: number;
 }
@@ -38,9 +38,9 @@ export interface TaskCounts
     SlotVersions,
     StreamCounts,
     TimeCounts {
-  /** input tuples whose effect is durable */
+  /** input records whose effect is durable */
   in: number;
-  /** output tuples */
+  /** output records */
   out: number;
   /** inputs answered with no output */
   filtered: number;
@@ -56,31 +56,31 @@ export interface TaskCounts
   stateKeys?: number;
   /** bytes of its newest state snapshot and of the log after it */
   stateBytes?: number;
-  /** input tuples dropped because they had been taken before, since this attempt started */
+  /** input records dropped as duplicates, since this attempt started */
   duplicates: number;
-  /** output tuples sent more than once, since this attempt started */
+  /** output records sent more than once, since this attempt started */
   resent: number;
-  /** operator processes started again, since this attempt started */
+  /** operator process restarts, since this attempt started */
   restarts: number;
   /** source bytes read; 0 for other stages */
   bytes: number;
-  /** source bytes that are there and were not read; 0 for other stages */
+  /** source bytes available but not yet read; 0 for other stages */
   unread: number;
   /** milliseconds in which the operator had something to do, since this attempt started */
   busy: number;
 }
 
 /**
- * What a running task does:
+ * What a running task is doing:
  *
- *   working   its operator has something to do; a source is read
- *   heldBack  the next stage has to take more first
- *   waiting   there is nothing to take, or it is not due yet
- *   syncing   what it has done is being made durable
+ *   working   its operator is busy, or its source is being read
+ *   heldBack  it is backpressured by the next stage
+ *   waiting   it has no input, or the next record is not due yet
+ *   syncing   its results are being made durable
  */
 export type Doing = 'working' | 'heldBack' | 'waiting' | 'syncing';
 
-/** The counts that every log record carries, so that a successor goes on from them. */
+/** The counts that every log record carries, so that a successor continues from them. */
 export interface DurableCounts extends MissingCounts, StreamCounts {
   readonly in: number;
   readonly out: number;
@@ -93,14 +93,14 @@ export interface DurableCounts extends MissingCounts, StreamCounts {
 export const noCounts: DurableCounts = { in: 0, out: 0, filtered: 0, dead: 0 };
 export const noTime: TimeCounts = { working: 0, heldBack: 0, waiting: 0, syncing: 0 };
 
-/** `counts` after tuples that lacked their key's fields so often, field by field. */
+/** Adds `missing`, the number of records that lacked each key field, to `counts`. */
 export function addMissing(counts: MissingCounts, missing: readonly number[]): MissingCounts {
   return Object.fromEntries(
     missing.map((tuples, i) => [`missing${i}`, (counts[`missing${i}`] ?? 0) + tuples]),
   );
 }
 
-/** `counts` after what a stream has counted since. Names that a script makes without end are counted together. */
+/** Adds a stream's new counts to `counts`. Names beyond `COUNTERS_MAX` share one counter. */
 export function addCounted(counts: StreamCounts, counted: readonly NamedCount[]): StreamCounts {
   const sums: Record<string, number> = {};
   const before: Readonly<Record<string, number>> = { ...counts };
@@ -125,7 +125,7 @@ function isCounter(name: string): boolean {
   return name.startsWith('counted.');
 }
 
-/** Counts of an attempt that goes on from `durable`. */
+/** The initial counts of an attempt that resumes from `durable`. */
 export function countsFrom(durable: DurableCounts): TaskCounts {
   const counts = { duplicates: 0, resent: 0, restarts: 0, bytes: 0, unread: 0, busy: 0 };
   return { ...durable, ...counts, ...noTime };

@@ -3,13 +3,13 @@
  *
  *   const worker = new Worker({ fs, kernels, transport, clock, random, log, ... });
  *   await transport.listen(address, (connection) => dispatch(connection, [worker.receiverFor(connection)]));
- *   // the leader orders over such a connection: task-start, task-routes, task-slots, task-stop
+ *   // the leader sends its orders over such a connection: task-start, task-routes, task-slots, task-stop
  *   await worker.close();
  *
- * Exactly-once lives here, in three numbers per channel: what the producer has numbered, what the
- * consumer has made durable (its committed sequence number), and the epoch of each attempt.
+ * Exactly-once delivery is implemented here, with three numbers per channel: the producer's last
+ * sequence number, the consumer's committed sequence number, and the epoch of each attempt.
  * `tasks/` runs stage tasks and `sources/` source tasks, `channels/` is the protocol between tasks,
- * `commits/` holds the three ways to make a batch durable, and `state/` restores and moves operator state.
+ * `commits/` holds the three commit strategies, and `state/` restores and moves operator state.
  */
 
 export { firstSlots } from './channels/tuple-routes.ts';

@@ -1,4 +1,4 @@
-/** What the logs of a task say that it has committed, read from outside while the task may be running. */
+/** The committed progress of a task, read from its logs while the task may be running. */
 import { creationOf, destinationFileName, type SourcePosition } from '../connectors/index.ts';
 import { type FileSystem, lengthOf, type WriterPosition } from '../hydfs/index.ts';
 import {

@@ -1,4 +1,4 @@
-/** After a timeout, so many batches must arrive before they grow, or every second one would time out. */
+/** Batches that must succeed after a timeout before the size grows, or every second would fail. */
 const BATCHES_BEFORE_GROWTH = 16;
 
 /** The most records in a batch: halved when a batch is split, and doubled again as batches arrive. */

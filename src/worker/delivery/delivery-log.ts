@@ -9,7 +9,7 @@ export interface DeliveryState {
   /** The output log has arrived up to this offset, which is after so many results. */
   readonly delivered: number;
   readonly results: number;
-  /** What the control lines before `delivered` have said (`LogPosition`). */
+  /** The state set by the control lines before `delivered` (`LogPosition`). */
   readonly types?: string | undefined;
   readonly inTransaction?: boolean | undefined;
   /** The end of the batch that may or may not have arrived; null if there is none. */

@@ -109,7 +109,7 @@ export class Delivery {
 
   async #connect(): Promise<Connection<Destination>> {
     const { bound, epoch, host, signal } = this.#options;
-    // A zombie learns here that it was replaced, before it disturbs its successor at the destination.
+    // A zombie is fenced here, before it can disturb its successor at the destination.
     await this.#log.write({});
     const { remembered, delivered: acknowledged } = this.#log.state;
     const remember = (value: unknown): Promise<void> => this.#log.write({ remembered: value });
@@ -147,7 +147,7 @@ export class Delivery {
     return pending === null ? null : this.driver.batchTo(pending);
   }
 
-  /** D2. */
+  /** The destination must be at the logged offset or at the end of the pending batch (D2). */
   async #recover(held: number | null): Promise<void> {
     const { delivered } = this.#log.state;
     if (held === null || held === delivered) return;
@@ -160,7 +160,9 @@ export class Delivery {
     );
   }
 
-  /** D3. */
+  /**
+   * After timeouts, a batch may be split if none of it was written or duplicates are allowed (D3).
+   */
   #shouldSplit({ delivered, allowsDuplicates = false }: Destination): boolean {
     if (delivered !== null) return this.#timeouts > 0;
     return allowsDuplicates && this.#timeouts >= TIMEOUTS_BEFORE_DUPLICATES;
@@ -230,7 +232,7 @@ export class Delivery {
     return Array.from({ length: count }, (_, i) => results + i).filter((n) => !skipped.has(n));
   }
 
-  /** D4. */
+  /** Logs rejected results, then writes them as dead letters (D4). */
   async #reject(rejections: DeliveryState['letters'], block: ResultBlock): Promise<void> {
     const reasons = new Map(rejections.map(({ result, reason }) => [result, reason]));
     const all = [...reasons].map(([result, reason]) => {

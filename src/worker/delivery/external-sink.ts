@@ -37,7 +37,7 @@ import { DeliveryLog, readDelivery } from './delivery-log.ts';
 
 /** Undelivered bytes, beyond two batches, at which the tasks stop taking input. */
 const BACKLOG_BYTES = 32 * 1024 * 1024;
-/** How often the backlog is looked at, and the end markers that are missing. */
+/** Polling intervals for the backlog and for missing end markers. */
 const BACKLOG_MS = 200;
 const MARKER_MS = 50;
 
@@ -142,7 +142,7 @@ export class ExternalSink {
     this.#work.push(work.catch(failed));
   }
 
-  /** 2. */
+  /** Backpressures the task while too much is undelivered (2). */
   async #watchBacklog(): Promise<void> {
     const { fs, clock } = this.#context.services;
     const { signal } = this.#stop;
@@ -163,7 +163,9 @@ export class ExternalSink {
     }
   }
 
-  /** 1. */
+  /**
+   * Writes this task's end marker; the first task awaits the others and the delivery instead (1).
+   */
   async #finish(): Promise<void> {
     const { plan, attempt, services } = this.#context;
     const { fs, clock } = services;
