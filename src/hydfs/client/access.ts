@@ -1,4 +1,4 @@
-/** The files of one primary, in this process or another: what a client asks of it. */
+/** The operations that a client performs on one primary, in this process or another. */
 import type { FileEntry, Replacer, WriterOptions, WriterPosition } from '../file-system.ts';
 import type {
   CopyRange,
@@ -8,7 +8,7 @@ import type {
   WriterAppend,
 } from '../replication/index.ts';
 
-/** Under which configuration the client asks; who knows only an older one does not answer. */
+/** A file and the client's configuration version; a node with an older version refuses. */
 export interface Asked {
   readonly name: string;
   readonly version: number;
@@ -23,13 +23,13 @@ export interface Opening extends Asked, WriterOptions {
   readonly epoch: number;
 }
 
-/** An append without effect: its place in the request, and why. */
+/** A rejected append: its index in the request, and the reason. */
 export interface Refused {
   readonly at: number;
   readonly reason: unknown;
 }
 
-/** What became of a request with appends. All that is not refused is at every replica. */
+/** The outcome of a batch of appends. Those that were not refused are on every replica. */
 export interface Appended {
   /** The length of the file after them, or a later one. */
   readonly length: number;
@@ -38,7 +38,7 @@ export interface Appended {
 }
 
 export interface FileAccess {
-  /** `token`: of this creation; a repeat of one that was done is done. */
+  /** `token` makes the creation idempotent. */
   create(file: Asked, token: string, signal: AbortSignal): Promise<PrimaryInfo>;
   stat(file: Asked, signal: AbortSignal): Promise<PrimaryInfo>;
   remove(removal: Removal, signal: AbortSignal): Promise<void>;
@@ -47,7 +47,7 @@ export interface FileAccess {
   open(opening: Opening, signal: AbortSignal): Promise<WriterPosition>;
   /**
    * Appends in the order given.
-   * @throws a passing fault when one of them met it; the others may have taken effect
+   * @throws a transient fault if any append hit one; the others may have taken effect
    */
   append(file: Asked, appends: readonly WriterAppend[], signal: AbortSignal): Promise<Appended>;
   read(
@@ -58,6 +58,6 @@ export interface FileAccess {
   tail(file: Asked, from: number, signal: AbortSignal): AsyncIterable<Uint8Array>;
   entries(file: Asked, fromOffset: number, signal: AbortSignal): AsyncIterable<FileEntry>;
   listing(prefix: string, signal: AbortSignal): Promise<PointListing>;
-  /** As `PrimaryFiles.readCopy`; any replica answers. */
+  /** Like `PrimaryFiles.readCopy`; any replica can serve it. */
   copy(name: string, range: CopyRange): AsyncIterable<Uint8Array>;
 }

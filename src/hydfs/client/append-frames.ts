@@ -1,6 +1,6 @@
 /**
- * A request with appends: numbers as params, and beside them the bytes of all appends one behind the
- * other, of each its meta and then its data.
+ * The encoding of a batch of appends: the numbers go in the params, and the bulk bytes hold each
+ * append's meta and then its data, in order.
  */
 import { fault, inOnePiece, PieceReader } from '../../core/index.ts';
 import type { WriterAppend } from '../replication/index.ts';
@@ -35,7 +35,7 @@ export function packAppends(appends: readonly WriterAppend[]): AppendFrame {
   return { writers: [...places.keys()], rows, data };
 }
 
-/** @throws REQUEST_INVALID when numbers and bytes do not belong together */
+/** @throws REQUEST_INVALID when the numbers do not match the bytes */
 export function unpackAppends(
   { writers, rows }: { readonly writers: readonly string[]; readonly rows: readonly number[] },
   data: readonly Uint8Array[],

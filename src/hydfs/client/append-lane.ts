@@ -1,18 +1,17 @@
 /**
- * The appends of this client to one file, on their way to its primary.
+ * The pipeline of this client's appends to one file's primary.
  *
- * L1  Appends of one writer reach the file in the order of their calls: requests carry them in that
- *     order, and several are under way at once.
- * L2  What was sent is kept until it is answered. After a passing fault everything that is
- *     unanswered is sent again, in order, to whoever is the primary then; the file drops what it has
- *     (writer, epoch and number are the same). Answers of requests from before are ignored.
- * L3  Answers take effect in the order of the requests: a gap that a later request met, because one
- *     before it was lost or overtaken, is nobody's fault and all of it is sent again. Only a request
- *     that went alone is believed.
- * L4  While some requests are under way new appends gather; those of one turn go together. One that
- *     is large gains nothing by that, and goes as long as not too many bytes are under way.
- * L5  When nothing was answered for `patienceMs`, all appends that wait are rejected.
- * L6  A lane without appends is forgotten.
+ * L1  A writer's appends reach the file in call order: requests carry them in that order, and
+ *     several requests may be in flight.
+ * L2  Sent appends are kept until acknowledged. After a transient fault, all unacknowledged appends
+ *     are resent in order to the current primary, and the file drops duplicates (same writer, epoch
+ *     and sequence number). Replies to the earlier requests are ignored.
+ * L3  Replies are processed in request order. A gap caused by a lost or reordered earlier request
+ *     is not an error, and everything is resent. A gap is final only if its request was sent alone.
+ * L4  New appends are batched while requests are in flight, and within one tick. A large append
+ *     gains nothing from batching, so only the limit on bytes in flight delays it.
+ * L5  After `patienceMs` without a reply, all pending appends are rejected.
+ * L6  A lane without appends is discarded.
  */
 
 import { ringPointOf } from '../../control/index.ts';
@@ -25,7 +24,7 @@ import { MOMENT_MS } from './options.ts';
 import { isPassing } from './passing.ts';
 import type { Routes } from './routes.ts';
 
-/** What the acknowledgement of an append tells. */
+/** The acknowledgement of an append. */
 export interface AppendDone {
   readonly length: number;
   readonly version: number;
@@ -33,7 +32,7 @@ export interface AppendDone {
 
 interface Pending {
   readonly append: WriterAppend;
-  /** Bytes of its request. */
+  /** Its size within a request. */
   readonly bytes: number;
   resolve(done: AppendDone): void;
   reject(reason: unknown): void;
@@ -47,7 +46,7 @@ interface Flight {
   readonly pending: readonly Pending[];
   readonly bytes: number;
   readonly lease: Lease;
-  /** No other request of this lane was under way when it was sent (L3). */
+  /** No other request of this lane was in flight when it was sent (L3). */
   readonly alone: boolean;
   outcome: Outcome | null;
 }
@@ -65,12 +64,12 @@ export class AppendLane {
   readonly #routes: Routes;
   readonly #flow: Flow;
   readonly #idle: () => void;
-  /** Not sent, in order; those before `#head` are. */
+  /** Unsent appends in order, from `#head` on; earlier ones were sent. */
   #queue: Pending[] = [];
   #head = 0;
   #flights: Flight[] = [];
   #flightBytes = 0;
-  /** True while the way to the primary is being waited for. */
+  /** True while backing off before a retry. */
   #resting = false;
   #scheduled = false;
   #tries = 0;
@@ -87,7 +86,7 @@ export class AppendLane {
     this.#progressAt = routes.clock.now();
   }
 
-  /** Appends as `FileWriter.append` does. @throws FILES_UNREACHABLE */
+  /** Like `FileWriter.append`. @throws FILES_UNREACHABLE */
   append(append: WriterAppend): Promise<AppendDone> {
     return new Promise((resolve, reject) => {
       this.#queue.push({ append, bytes: costOf(append), resolve, reject });
@@ -98,7 +97,7 @@ export class AppendLane {
     });
   }
 
-  /** Rejects everything that waits. */
+  /** Rejects all pending appends. */
   fail(reason: unknown): void {
     const waiting = this.#takeBack();
     this.#queue = [];
@@ -106,7 +105,7 @@ export class AppendLane {
     this.#checkIdle();
   }
 
-  /** Sends what may be sent; the only place that does. */
+  /** Sends as much as the limits allow; nothing else sends. */
   #send(): void {
     this.#scheduled = false;
     const { fileRequests, fileBytes, batchBytes } = this.#routes.limits;
@@ -161,7 +160,7 @@ export class AppendLane {
     this.#send();
   }
 
-  /** Takes the outcomes of the oldest requests (L3). */
+  /** Processes the outcomes of the oldest requests, in order (L3). */
   #land(): void {
     for (;;) {
       const [flight] = this.#flights;
@@ -192,7 +191,7 @@ export class AppendLane {
     }
   }
 
-  /** What to do about a request, or a route, that failed. */
+  /** Handles a failed request or route: backs off and retries if the fault is transient. */
   #meet(reason: unknown): void {
     if (!isPassing(reason) || this.#routes.isClosed) return this.fail(reason);
     this.#takeBack();
@@ -209,7 +208,7 @@ export class AppendLane {
     this.#send();
   }
 
-  /** Puts everything that is unanswered back in front (L2); what is under way is given up. */
+  /** Requeues all unacknowledged appends at the front (L2) and cancels the requests in flight. */
   #takeBack(): Pending[] {
     const flights = this.#flights;
     this.#flights = [];
@@ -225,7 +224,7 @@ export class AppendLane {
     this.#tries = 0;
   }
 
-  /** L5. */
+  /** Rejects all pending appends after `patienceMs` without a reply (L5). */
   #watch(): Timer {
     const { clock, limits } = this.#routes;
     const left = Math.max(MOMENT_MS, this.#progressAt + limits.patienceMs - clock.now());
@@ -253,9 +252,9 @@ export class AppendLane {
     return { pending: this.#queue.slice(this.#head, at), bytes };
   }
 
-  /** The next `count` of the queue were sent. */
+  /** Marks the next `count` queued appends as sent. */
   #forward(count: number): void {
-    // their places stay for a while, their bytes do not
+    // frees the bytes now; the array is compacted later
     this.#queue.fill(SENT, this.#head, this.#head + count);
     this.#head += count;
     assert(this.#head <= this.#queue.length, 'what is sent was in the queue');
@@ -264,7 +263,7 @@ export class AppendLane {
     this.#head = 0;
   }
 
-  /** L6. */
+  /** Discards the lane once it has no appends (L6). */
   #checkIdle(): void {
     if (this.#flights.length > 0 || this.#head < this.#queue.length) return;
     this.#timer?.cancel();
@@ -273,18 +272,18 @@ export class AppendLane {
   }
 }
 
-/** Sent appends at the front of the queue, at most, before it is made anew without them. */
+/** Sent appends at the front of the queue before it is compacted. */
 const KEPT_SENT = 4096;
-/** Stands where a sent one was: its flight has it. */
+/** The placeholder for a sent append, which its flight now holds. */
 const SENT: Pending = {
   append: { writer: '', epoch: 0, seq: 0, parts: [] },
   bytes: 0,
   resolve() {},
   reject() {},
 };
-/** What the numbers of an append take in a request, at most. */
+/** The most bytes that an append's numbers take in a request. */
 const NUMBERS_BYTES = 40;
-/** Bytes of UTF-8 of a UTF-16 unit, at most. */
+/** The most UTF-8 bytes per UTF-16 code unit. */
 const UNIT_BYTES = 3;
 
 function costOf({ writer, meta, parts }: WriterAppend): number {

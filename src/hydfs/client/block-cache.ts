@@ -1,7 +1,6 @@
 /**
- * Aligned blocks of files of other nodes, for readers that come back for small ranges. What a file
- * has does not change; a file of the same name that was made later is told by its time of creation.
- * The blocks that were used least recently go first.
+ * An LRU cache of aligned blocks of remote files, for repeated reads of small ranges. A file's
+ * bytes never change, and a later file of the same name is distinguished by its creation time.
  */
 export const BLOCK_BYTES = 64 * 1024;
 
@@ -19,7 +18,7 @@ export class BlockCache {
     this.#bytesMax = bytesMax;
   }
 
-  /** The bytes that are kept now. */
+  /** The bytes currently cached. */
   get bytes(): number {
     return this.#bytes;
   }
@@ -34,7 +33,7 @@ export class BlockCache {
     return found;
   }
 
-  /** Keeps the first bytes of a block, or all of them; they must not change any more. */
+  /** Caches a block or a prefix of it; the bytes must not be modified afterwards. */
   put(file: CachedFile, block: number, bytes: Uint8Array): void {
     const key = keyOf(file, block);
     this.#drop(key);

@@ -1,17 +1,17 @@
 /**
- * The files of the cluster as one node sees them.
+ * The cluster's files, as seen from one node.
  *
- * E1  Everything ends: with an answer, with the file's own fault, or, when nothing came about for
- *     `patienceMs`, with FILES_UNREACHABLE, which says what was waited for last. After that it is
- *     unknown whether the last try had an effect.
- * E2  Appends are repeated with the same writer, epoch and number and take effect once. Opening,
- *     trimming and merging may be repeated as they are.
- * E3  A creation that is tried again carries the same token, which the file keeps, so that its own
- *     first try is not in its way, whoever is the primary then. A file that somebody else removed
- *     between two tries is made again.
- * E4  A removal that is tried again and finds no file has done what it was asked to.
- * E5  This client reads what it wrote: whatever is asked carries the newest version under which it
- *     was acknowledged, and nobody answers who knows an older one (T3 of `routes.ts`).
+ * E1  Every call ends: with a result, with the file's own fault, or, after `patienceMs` without
+ *     progress, with FILES_UNREACHABLE, which names what it last waited for. In that case it is
+ *     unknown whether the last attempt took effect.
+ * E2  Appends are retried with the same writer, epoch and sequence number, and take effect once.
+ *     Opening, trimming and merging are idempotent.
+ * E3  A retried creation carries the same token, which the file stores, so it does not conflict
+ *     with its own first attempt, even on another primary. A file that another client removed
+ *     between two attempts is created again.
+ * E4  A retried removal that finds no file succeeds.
+ * E5  This client reads its own writes: each request carries the newest version under which it was
+ *     acknowledged, and a node with an older version refuses (T3 of `routes.ts`).
  */
 
 import { ringPointOf } from '../../control/index.ts';
@@ -42,15 +42,15 @@ import { listFiles } from './point-lists.ts';
 import { Routes, type Try } from './routes.ts';
 import { SharedWriters } from './shared-writers.ts';
 
-/** Files of a listing of which the primary is asked one by one, at a time. */
+/** Concurrent `stat` calls for files whose attributes a listing lacks. */
 const STATS_MAX = 64;
 
-/** Who holds a file. */
+/** The replicas of a file. */
 export interface FileReplicas {
   /** The ring point. */
   readonly fileId: number;
   readonly version: number;
-  /** The primary first; `address` is null where the store's node does not run. */
+  /** The primary first; `address` is null when the store's node is not running. */
   readonly replicas: readonly { readonly store: string; readonly address: string | null }[];
 }
 
@@ -112,7 +112,7 @@ export class ClusterFiles implements FileSystem {
     return this.#shown(await this.#stat(name));
   }
 
-  /** The names that begin with `prefix`, sorted, of all nodes. */
+  /** The names that begin with `prefix`, across all nodes, sorted. */
   async list(prefix = ''): Promise<readonly string[]> {
     return [...(await listFiles(this.#routes, prefix)).keys()].sort();
   }
@@ -178,7 +178,7 @@ export class ClusterFiles implements FileSystem {
     });
   }
 
-  /** Who holds the files of the name's ring point, whether there is such a file or not. */
+  /** The replicas of the name's ring point, whether or not the file exists. */
   replicas(name: string): FileReplicas {
     checkName(name);
     const fileId = ringPointOf(name);
@@ -188,7 +188,7 @@ export class ClusterFiles implements FileSystem {
     return { fileId, version, replicas };
   }
 
-  /** The bytes that the replica at `address` has. @throws REPLICA_NOT_READY when it is none */
+  /** Reads the replica at `address`. @throws REPLICA_NOT_READY when that node is not a replica */
   async *readFrom(address: string, name: string, signal: AbortSignal): AsyncGenerator<Uint8Array> {
     const { length, trimmedTo, version } = await this.#stat(name, signal);
     const own = this.#routes.own;
@@ -197,7 +197,7 @@ export class ClusterFiles implements FileSystem {
     yield* access.copy(name, { from: trimmedTo, to: length, version, signal });
   }
 
-  /** Appends that wait fail, and everything that is asked. The files stay as they are. */
+  /** Fails all pending appends and requests. The files are not changed. */
   async close(): Promise<void> {
     this.#routes.close();
     const closed = fault('LOG_CLOSED', { path: 'of HyDFS at this node' });

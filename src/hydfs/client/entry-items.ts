@@ -1,7 +1,7 @@
 /**
- * Entries as items of a stream: rows say how many bytes of meta and data each entry has, and the
- * bytes of all of them follow one behind the other, in this item and, where there are many, in the
- * next ones. An entry of any size passes, and small ones share an item.
+ * Encodes entries as stream items. Rows give the sizes of each entry's meta and data; the bytes
+ * follow in order, continuing into later items if needed. So an entry can have any size, and small
+ * ones share an item.
  */
 import { fault } from '../../core/index.ts';
 import type { FileEntry } from '../file-system.ts';
@@ -42,7 +42,7 @@ export async function* packEntries(entries: AsyncIterable<FileEntry>): AsyncGene
   if (rows.length > 0 || bytes > 0) yield item();
 }
 
-/** @throws WIRE_INVALID when rows and bytes do not belong together */
+/** @throws WIRE_INVALID when the rows do not match the bytes */
 export async function* unpackEntries(items: AsyncIterable<EntriesItem>): AsyncGenerator<FileEntry> {
   const rows: EntryRow[] = [];
   const held: Uint8Array[] = [];

@@ -1,4 +1,4 @@
-/** What a node serves to the clients of other nodes (see `messages.ts`). */
+/** The RPC methods that a node serves to other nodes' clients (see `messages.ts`). */
 import { type RpcMethods, streaming, unary } from '../../transport/index.ts';
 import { toWireFault } from '../../wire/index.ts';
 import { unpackAppends } from './append-frames.ts';

@@ -1,15 +1,15 @@
 /**
- * Bytes and entries of a file, wherever its primary goes while they are read.
+ * Reads a file's bytes and entries, across changes of its primary.
  *
- * R1  A stream that was cut off goes on at the byte, or the entry, after the last one that was given:
- *     nothing is missing and nothing comes twice.
- * R2  Where a file ends for a reader is said by its primary when reading begins. A copy is read only
- *     below that, under the version that was told with it (read-my-writes), this node's own copy
- *     first. Where a copy fails, for whatever reason, the primary is asked.
- * R3  A file of the same name that was made later is another file: a follower ends, and a reader is
- *     told that its file is missing.
- * R4  A stream that gives nothing for `patienceMs` ends with a fault; a follower waits as long as its
- *     primary is there.
+ * R1  An interrupted stream resumes after the last byte or entry delivered, without gaps or
+ *     duplicates.
+ * R2  The primary determines the end of the read when it begins. Other replicas, the local one
+ *     first, are read only below that length and under the version reported with it
+ *     (read-your-writes). If a replica fails for any reason, the read falls back to the primary.
+ * R3  A later file of the same name is a different file: a follower ends, and a reader gets
+ *     FILE_MISSING.
+ * R4  A stream that yields nothing for `patienceMs` fails; a follower waits as long as its primary
+ *     is reachable.
  */
 
 import { ringPointOf } from '../../control/index.ts';
@@ -24,18 +24,18 @@ import { isPassing, notReady } from './passing.ts';
 import type { Routes } from './routes.ts';
 import { Steps } from './steps.ts';
 
-/** Ranges up to this are read through the cache. */
+/** Ranges up to this size are read through the cache. */
 const SMALL_BYTES = 1024 * 1024;
-/** A copy has this part of the patience, so that the primary is asked while there is some left. */
+/** A replica gets `patienceMs` divided by this, leaving time to fall back to the primary. */
 const COPY_SHARE = 4;
 
 type Open<T> = (access: FileAccess, lease: Lease) => AsyncIterable<T>;
 
 interface Stream {
   readonly signal: AbortSignal | undefined;
-  /** True for a stream that waits for what is appended. */
+  /** True for a stream that waits for new appends. */
   readonly follows: boolean;
-  /** Whether it has given everything, when it ends. */
+  /** Called when the stream ends: true if everything was delivered. */
   ended(): boolean;
 }
 
@@ -86,7 +86,7 @@ export class FileReader {
     if (info === null) return;
     let at = firstByte(info, from);
     const open: Open<Uint8Array> = (access, lease) => access.tail(lease.asked, at, lease.signal);
-    // It never ends by itself: when it does, the file is another one (R3), or its primary closes.
+    // A tail never completes: if it ends, the file was replaced (R3) or its primary is closing.
     const pieces = this.#resumed(info, open, { signal, ended: () => false, follows: true });
     for await (const piece of pieces) {
       at += piece.length;
@@ -107,7 +107,7 @@ export class FileReader {
       access.entries(lease.asked, offset, lease.signal);
     const ended = (): boolean => reached >= info.length;
     for await (const entry of this.#resumed(info, open, { signal, ended, follows: false })) {
-      // After a cut the last one comes again, and others without data that have its offset.
+      // A resumed stream repeats the last entry, and empty entries at the same offset.
       if (entry.index <= index) continue;
       ({ index, offset } = entry);
       reached = Math.max(reached, entry.offset + entry.data.length);
@@ -115,7 +115,7 @@ export class FileReader {
     }
   }
 
-  /** Small ranges, in whole blocks that are kept. */
+  /** Reads a small range through the cache, in whole blocks. */
   async *#readCached(
     info: PrimaryInfo,
     { from, to }: Range,
@@ -148,13 +148,13 @@ export class FileReader {
     const pieces: Uint8Array[] = [];
     for await (const piece of this.#readPast(info, range, signal)) pieces.push(piece);
     if (signal?.aborted) return null;
-    // A copy even of one piece: a view would keep the whole message in memory.
+    // Copy even a single chunk: a view would keep the whole message in memory.
     const bytes = Buffer.concat(pieces);
     this.#cache.put(info, Math.floor(range.from / BLOCK_BYTES), bytes);
     return bytes;
   }
 
-  /** R1, R2. */
+  /** Reads from a replica, then the rest from the primary, bypassing the cache (R1, R2). */
   async *#readPast(
     info: PrimaryInfo,
     { from, to }: Range,
@@ -175,7 +175,7 @@ export class FileReader {
     }
   }
 
-  /** As much of `range` as a copy gives; nothing where there is none that is nearer (R2). */
+  /** As much of `range` as a backup replica delivers; nothing if the primary is chosen (R2). */
   async *#fromCopy(
     info: PrimaryInfo,
     range: Range,
@@ -205,7 +205,7 @@ export class FileReader {
     }
   }
 
-  /** This node's copy or that of any other replica; null when the primary is to be asked. */
+  /** The local replica or a random one; null when the primary should be read. */
   async #copyAccess(info: PrimaryInfo, signal: AbortSignal): Promise<FileAccess | null> {
     const own = this.#ownCopyOf(info);
     const { version, stores } = this.#routes.replicas(ringPointOf(info.name));
@@ -222,7 +222,7 @@ export class FileReader {
     return own !== null && version === info.version && stores.includes(own.store) ? own : null;
   }
 
-  /** The items of one stream of the primary after the other; `open` begins where the last ended. */
+  /** Chains streams from the primary; `open` resumes where the previous one ended. */
   async *#resumed<T>(info: PrimaryInfo, open: Open<T>, stream: Stream): AsyncGenerator<T> {
     const { name } = info;
     const { signal } = stream;
@@ -247,7 +247,7 @@ export class FileReader {
     }
   }
 
-  /** One stream of the primary, to its end or until the primary is another one. */
+  /** One stream from the primary, until it ends or the primary changes. */
   async *#once<T>(name: string, open: Open<T>, { signal, follows }: Stream): AsyncGenerator<T> {
     const { clock, limits } = this.#routes;
     const lease = this.#routes.begin(name, { signal });
@@ -267,7 +267,11 @@ export class FileReader {
     }
   }
 
-  /** R3. False when `signal` aborts, or a follower's file is gone. @throws FILE_MISSING */
+  /**
+   * Checks that the file has not been removed or replaced (R3). False when `signal` aborts or a
+   * follower's file is gone.
+   * @throws FILE_MISSING
+   */
   async #isSame(info: PrimaryInfo, { signal, follows }: Stream): Promise<boolean> {
     try {
       const now = await this.#statUnless(info.name, signal);

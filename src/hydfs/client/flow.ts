@@ -1,6 +1,6 @@
 /**
- * How much is under way to each primary, so that one which does not read, or many files at once, cost
- * a bounded amount of memory.
+ * Limits the requests and bytes in flight to each primary, so that memory stays bounded with a
+ * stalled primary or many files at once.
  */
 
 export interface FlowLimits {
@@ -11,7 +11,7 @@ export interface FlowLimits {
 interface Used {
   requests: number;
   bytes: number;
-  /** Those who were refused, in their order. */
+  /** The callbacks of refused callers, in order. */
   readonly waiting: Set<() => void>;
 }
 
@@ -24,8 +24,8 @@ export class Flow {
   }
 
   /**
-   * True when a request of `bytes` may go to `address`; `release` gives them back. Otherwise `again`
-   * is called once when something was given back. A single request may be larger than the limit.
+   * True when a request of `bytes` may be sent to `address`; call `release` afterwards. Otherwise
+   * `again` is called once, at the next release. A single request may exceed the limit.
    */
   take(address: string, bytes: number, again: () => void): boolean {
     const used = this.#primaries.get(address) ?? { requests: 0, bytes: 0, waiting: new Set() };

@@ -1,17 +1,17 @@
-/** Small pieces of a stream put together, so that a message, or a write, is worth its cost. */
+/** Coalesces small chunks of a stream, to amortize the cost of a message or write. */
 import { fault, inOnePiece } from '../../core/index.ts';
 import { Bulk } from '../../transport/index.ts';
 import { ITEM_BYTES } from './messages.ts';
 
-/** Promises that are looked at again before an item is sent with what there is. */
+/** Microtask ticks to wait for the next chunk before sending a partial item. */
 const LOOKS = 16;
-/** Smaller pieces are copied together. */
+/** Smaller chunks are concatenated. */
 const SMALL_BYTES = 4 * 1024;
 
 /**
- * The bytes of `source` in items of up to `ITEM_BYTES`, each in pieces none of which is small but the
- * last of a row of small ones. With `prompt` nothing is held back: what comes without waiting is
- * joined, and the rest goes on.
+ * The bytes of `source` in items of up to `ITEM_BYTES`, with each run of small chunks concatenated.
+ * With `prompt`, nothing is delayed: an item holds only the chunks that were available without
+ * waiting.
  */
 export async function* gathered(
   source: AsyncIterable<Uint8Array>,
@@ -41,7 +41,7 @@ export async function* gathered(
   if (bytes > 0) yield item();
 }
 
-/** `pieces` with those that are small, where several follow each other, in one. */
+/** `pieces` with each run of small chunks concatenated. */
 function withoutSmall(pieces: readonly Uint8Array[]): readonly Uint8Array[] {
   const joined: Uint8Array[] = [];
   let small: Uint8Array[] = [];
@@ -61,14 +61,14 @@ function withoutSmall(pieces: readonly Uint8Array[]): readonly Uint8Array[] {
   return joined;
 }
 
-/** The pieces of `items` one after the other. */
+/** Flattens `items` into their chunks. */
 export async function* flat(
   items: AsyncIterable<readonly Uint8Array[]>,
 ): AsyncGenerator<Uint8Array> {
   for await (const pieces of items) yield* pieces;
 }
 
-/** As `gathered`, for a method that answers with bytes item by item. */
+/** Like `gathered`, for an RPC method that streams bytes. */
 export async function* bulkItems(
   source: AsyncIterable<Uint8Array>,
   prompt = false,
@@ -76,7 +76,7 @@ export async function* bulkItems(
   for await (const pieces of gathered(source, prompt)) yield new Bulk(null, pieces);
 }
 
-/** What `bulkItems` gave a method at the other end. @throws WIRE_INVALID for any other item */
+/** Decodes the output of a remote `bulkItems`. @throws WIRE_INVALID for any other item */
 export async function* bulkBytes(items: AsyncIterable<unknown>): AsyncGenerator<Uint8Array> {
   for await (const item of items) {
     if (!(item instanceof Bulk)) throw fault('WIRE_INVALID', { problem: 'an item has no bytes' });
@@ -84,7 +84,7 @@ export async function* bulkBytes(items: AsyncIterable<unknown>): AsyncGenerator<
   }
 }
 
-/** The items of `source`, and null wherever the next one takes its time, if that is asked for. */
+/** The items of `source`; with `prompt`, also null whenever the next one is not ready. */
 export async function* promptly<T>(
   source: AsyncIterable<T>,
   prompt: boolean,

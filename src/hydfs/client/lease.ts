@@ -1,11 +1,11 @@
 /**
- * One try at one primary. Its `signal` aborts when the try is recalled, which ends what is under way
- * with a passing fault, or when who asks has enough, with that reason.
+ * One attempt at one primary. Its `signal` aborts with a transient fault when the attempt is
+ * recalled, or with the caller's reason when the caller aborts.
  */
 import type { Asked } from './access.ts';
 import { notReady } from './passing.ts';
 
-/** Who is asked, and under which configuration. */
+/** The target of a request, and its configuration version. */
 export interface Primary {
   readonly store: string;
   /** Null: this node. */
@@ -16,7 +16,7 @@ export interface Primary {
 export interface LeaseOptions {
   readonly asked: Asked;
   readonly primary: Primary;
-  /** Signals that end it with their reasons. */
+  /** Signals that abort the lease with their own reasons. */
   readonly outer: readonly AbortSignal[];
 }
 
@@ -41,7 +41,7 @@ export class Lease {
     return this.#abort.signal;
   }
 
-  /** Aborts it with a fault after which another try is made. */
+  /** Aborts the attempt with a retryable fault. */
   recall(reason: string): void {
     this.#abort.abort(notReady(this.asked.name, reason));
   }
@@ -60,7 +60,7 @@ export class Lease {
     }
   }
 
-  /** Calls `ender` when it is over. */
+  /** Calls `ender` when the lease ends. */
   whenOver(ender: () => void): void {
     this.#enders.push(ender);
   }

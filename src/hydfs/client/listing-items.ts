@@ -1,4 +1,4 @@
-/** The files of a primary as items of a stream: names, and beside them the numbers of each. */
+/** A primary's listing as stream items: file names, and the numeric attributes of each. */
 import type { z } from 'zod';
 import type { FileFacts } from '../peek-file.ts';
 import type { PointListing } from '../replication/index.ts';

@@ -1,6 +1,6 @@
 /**
- * The files of this node, for its own client and, through `fileMethods`, for those of others. Each
- * request is logged when it is received and when it is done.
+ * This node's files, for its own client and, through `fileMethods`, for remote clients. Requests
+ * are logged on receipt and completion.
  */
 
 import { ringPointOf } from '../../control/index.ts';
@@ -164,8 +164,8 @@ export class LocalAccess implements FileAccess {
   }
 
   /**
-   * A client that has heard of a newer configuration may have been acknowledged there what this node
-   * does not have: nothing is said before it has caught up.
+   * A client that has seen a newer configuration may have had writes acknowledged that this node
+   * lacks, so its requests are refused until the node has caught up.
    */
   #refuseNewer({ name, version }: Asked): void {
     const known = this.#placement.config(ringPointOf(name))?.version ?? 0;

@@ -1,13 +1,13 @@
 /**
- * What clients ask of the nodes that hold files.
+ * The RPC methods from clients to the nodes that hold files.
  *
- *   files.create | stat | remove | trim | merge | open    one file, answered once
- *   files.append     appends of several writers to one file; their bytes travel beside the params,
- *                    per append its meta and then its data
- *   files.part       bytes for the append that names them, which is too large for one request
- *   files.read | tail | copy                              bytes, item by item, beside nothing
- *   files.entries    entries: rows, and beside them the bytes of one after the other
- *   files.listing    the points of a primary and then the names of their files, in pages
+ *   files.create | stat | remove | trim | merge | open    one file, one reply
+ *   files.append     appends of several writers to one file; the bulk bytes hold each append's
+ *                    meta and then its data
+ *   files.part       bytes uploaded ahead of an append that is too large for one request
+ *   files.read | tail | copy                              a stream of bulk bytes, without values
+ *   files.entries    a stream of rows, with the entries' bytes in order
+ *   files.listing    a primary's points and then the names of their files, in pages
  */
 import { z } from 'zod';
 import { RING_POINTS } from '../../control/index.ts';
@@ -29,15 +29,15 @@ export const FILES = {
   listing: 'files.listing',
 } as const;
 
-/** Bytes beside one item of a stream. */
+/** Bulk bytes per stream item. */
 export const ITEM_BYTES = 1024 * 1024;
-/** Bytes, or names, within one item: a message has room for four times as many. */
+/** Inline bytes, or bytes of names, per item: a quarter of a message's capacity. */
 export const PAGE_BYTES = 256 * 1024;
-/** Rows in one item: each is several values, of which a message has a limit. */
+/** Rows per item: each has several values, and a message has a limit on values. */
 export const ITEM_ROWS = 2_048;
 /** Appends of one request. */
 export const APPENDS_MAX = 8_192;
-/** Numbers per append: its writer's place in `writers`, epoch, number, bytes of meta and of data. */
+/** Numbers per append: index in `writers`, epoch, sequence number, meta size, data size. */
 export const APPEND_NUMBERS = 5;
 
 const NAME_BYTES_MAX = 1024;
@@ -48,7 +48,7 @@ const text = z.string().max(NAME_BYTES_MAX);
 const uploadName = z.string().max(3 * NAME_BYTES_MAX);
 const asked = { name: text, version: count };
 
-/** Checked in one pass: there are thousands. */
+/** Validated in one pass, since there are thousands. */
 const counts = z.custom<readonly number[]>(
   (value) =>
     Array.isArray(value) &&
@@ -76,7 +76,7 @@ export const appendSchema = z.strictObject({
   ...asked,
   writers: z.array(text.min(1)).max(APPENDS_MAX),
   rows: counts,
-  /** The parts that were sent before hold the bytes. */
+  /** Names the parts, uploaded earlier, that hold the bytes. */
   upload: uploadName.optional(),
 });
 export const partSchema = z.strictObject({ upload: uploadName, at: count });
@@ -141,6 +141,6 @@ export const FILE_NUMBERS = 4;
 export const listingItemSchema = z.object({
   points: z.array(point).max(RING_POINTS),
   names: z.array(text),
-  /** `FILE_NUMBERS` for each name; the time is 0 where nothing is known. Older nodes leave it out. */
+  /** `FILE_NUMBERS` per name; a creation time of 0 means unknown. Older nodes omit the field. */
   numbers: counts.optional(),
 });

@@ -6,35 +6,35 @@ export interface ClusterFilesOptions {
   /** The id of this node's store, and its files; both null where there is none. */
   readonly store: string | null;
   readonly local: PrimaryFiles | null;
-  /** A connection that is kept and shared. @throws PEER_UNREACHABLE */
+  /** Returns a pooled, shared connection. @throws PEER_UNREACHABLE */
   connect(address: string, signal?: AbortSignal): Promise<ReplicaPeer>;
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Logger;
-  /** Where requests of this client to the files of its own node are noted; nowhere unless given. */
+  /** Logs this client's requests to its own node; by default they are not logged. */
   readonly requests?: RequestLog;
   readonly limits?: Partial<ClientLimits>;
 }
 
 /** Times in milliseconds, sizes in bytes. */
 export interface ClientLimits {
-  /** How long one thing is tried; for streams and appends: how long nothing comes about. */
+  /** How long an operation is retried; for streams and appends, the time without progress. */
   readonly patienceMs: number;
-  /** How long replicas may take to become equal. */
+  /** How long `merge` may take. */
   readonly mergeMs: number;
-  /** The first pause before another try; it doubles up to `retryMsMax`. */
+  /** The initial retry delay; it doubles up to `retryMsMax`. */
   readonly retryMs: number;
   readonly retryMsMax: number;
-  /** One request with appends: bytes and count, unless one append alone is larger. */
+  /** Bytes and appends per request, unless a single append is larger. */
   readonly batchBytes: number;
   readonly batchAppends: number;
-  /** Requests with small appends under way per file, and the bytes of all. */
+  /** Requests with small appends in flight per file, and the total bytes in flight. */
   readonly fileRequests: number;
   readonly fileBytes: number;
-  /** Requests with appends under way to one primary, and their bytes. */
+  /** Append requests in flight to one primary, and their total bytes. */
   readonly primaryRequests: number;
   readonly primaryBytes: number;
-  /** What is kept of other nodes' files for reads of small ranges. */
+  /** The size of the cache for small reads of remote files. */
   readonly cacheBytes: number;
 }
 
@@ -52,5 +52,5 @@ export const defaultClientLimits: ClientLimits = {
   cacheBytes: 16 * 1024 * 1024,
 };
 
-/** The shortest wait: one that adds nothing to the time, by rounding, would be waited for for ever. */
+/** The shortest wait: one that rounds to zero would not advance the clock, and repeat forever. */
 export const MOMENT_MS = 1;

@@ -1,6 +1,6 @@
 /**
- * Which faults of a file's primary are worth another try: it moved, it is not ready, it is gone, or
- * it is ill and about to be replaced. Everything else is the file's own answer and final.
+ * The transient faults, which are retried: the primary has moved, is not ready, is unreachable, or
+ * has failed and is about to be replaced. Every other fault is final.
  */
 import { type FaultCode, fault, isFault } from '../../core/index.ts';
 
@@ -14,9 +14,9 @@ const passing: ReadonlySet<FaultCode> = new Set<FaultCode>([
   'PEER_CLOSED',
   'PEER_FOREIGN',
   'REQUESTS_TOO_MANY',
-  // an address may belong to a node that has just begun, or that is older
+  // the address may belong to a node that has just started, or runs an older version
   'REQUEST_UNKNOWN',
-  // a copy that failed is taken out of the configuration
+  // a failed replica is removed from the configuration
   'LOG_CLOSED',
   'LOG_CORRUPT',
   'DISK_FULL',

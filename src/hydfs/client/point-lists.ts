@@ -1,9 +1,8 @@
 /**
- * The files of a cluster: every primary is asked once for those of all its points.
+ * Lists the cluster's files, with one request per primary for all its points.
  *
- * The files of a point are taken from a node that says that it was the point's primary, under a
- * configuration no older than the one known here; the points that no node answered for are asked
- * for again.
+ * A point's files are accepted from a node that reports being its primary, under a configuration at
+ * least as new as the one known locally. Points that no node covered are retried.
  */
 import { RING_POINTS, ringPointOf } from '../../control/index.ts';
 import type { FileFacts } from '../peek-file.ts';
@@ -38,7 +37,7 @@ interface Round {
   readonly deadline: number;
 }
 
-/** Asks for the points that are missing; why some still are. */
+/** Requests the missing points; returns the reason why some may still be missing. */
 async function askAll(routes: Routes, round: Round): Promise<unknown> {
   let trouble: unknown = notReady(WHAT, `${round.missing.size} ring points have moved`);
   const primaries = new Map<string, { readonly primary: Primary; readonly point: number }>();

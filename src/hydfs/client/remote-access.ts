@@ -1,4 +1,4 @@
-/** The files of another node, asked over a shared connection. What it answers is checked. */
+/** Another node's files, over a shared connection. Replies are validated. */
 import type { z } from 'zod';
 import { fault } from '../../core/index.ts';
 import { fromWireFault } from '../../wire/index.ts';
@@ -88,7 +88,9 @@ export class RemoteAccess implements FileAccess {
     };
   }
 
-  /** Sends the bytes in parts, under a name that is the same for the same bytes, then the rest. */
+  /**
+   * Uploads the bytes in parts, under a name that is stable across retries, then sends the append.
+   */
   async #upload(
     params: Asked,
     { writer, epoch, seq }: WriterAppend,

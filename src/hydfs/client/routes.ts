@@ -1,13 +1,12 @@
 /**
- * The way to the primary of a file, again and again until something comes about.
+ * Routes requests to a file's primary, with retries.
  *
- * T1  A try ends: with an answer, with a fault, when its time is over, or when the file's primary is
- *     another one than the one asked. A primary that was left is not waited for.
- * T2  Between two tries newer configurations are wanted and a while passes, each time twice as long
- *     and half of it random; a change of the file's configuration ends it at once.
- * T3  What is asked carries the newest version that anybody told this client about the point, so
- *     that a node which missed a configuration cannot answer with what was true before
- *     (read-my-writes).
+ * T1  An attempt ends with a reply, a fault, a timeout, or a change of the file's primary. A former
+ *     primary is never waited for.
+ * T2  Between attempts, the client refreshes the configurations and backs off exponentially, with
+ *     half of the delay random. A change of the file's configuration ends the delay at once.
+ * T3  Each request carries the newest version of the point that this client has seen, so that a
+ *     node that missed a configuration cannot return stale data (read-your-writes).
  */
 
 import { RING_POINTS, ringPointOf } from '../../control/index.ts';
@@ -20,16 +19,16 @@ import { isPassing, notReady } from './passing.ts';
 import { RemoteAccess } from './remote-access.ts';
 
 interface Beginning {
-  /** When its time is over; never, unless given. */
+  /** When the attempt times out; by default never. */
   readonly deadline?: number;
   readonly signal?: AbortSignal | undefined;
-  /** That of the name, unless given. */
+  /** Default: the name's ring point. */
   readonly point?: number;
 }
 
 export interface Patience {
   readonly patienceMs?: number;
-  /** How long all may take, where an answer is long work; no longer than the patience unless given. */
+  /** The total time allowed for a long operation; default `patienceMs`. */
   readonly workMs?: number;
   readonly signal?: AbortSignal | undefined;
 }
@@ -38,9 +37,9 @@ export interface Try {
   readonly access: FileAccess;
   readonly asked: Asked;
   readonly primary: Primary;
-  /** Aborts with a passing fault when the primary changes or the time is over (T1). */
+  /** Aborts with a transient fault when the primary changes or the attempt times out (T1). */
   readonly signal: AbortSignal;
-  /** True when an earlier try may have taken effect. */
+  /** True when an earlier attempt may have taken effect. */
   readonly ambiguous: boolean;
 }
 
@@ -51,7 +50,7 @@ export class Routes {
   readonly limits: ClientLimits;
   readonly #options: ClusterFilesOptions;
   readonly #here: LocalAccess | null;
-  /** T3, per point. */
+  /** The newest version seen for each point, sent with every request (T3). */
   readonly #newest = new Float64Array(RING_POINTS);
   readonly #watchers = new Map<number, Set<Watcher>>();
   readonly #unwatch: () => void;
@@ -66,25 +65,25 @@ export class Routes {
     this.#unwatch = placement.onChange((points) => this.#changed(points));
   }
 
-  /** The stores and the version of the newest configuration known here, none before there is one. */
+  /** The stores and version of the newest known configuration; empty before the first. */
   replicas(point: number): { readonly version: number; readonly stores: readonly string[] } {
     const config = this.#options.placement.config(point);
     return { version: config?.version ?? 0, stores: config?.replicas ?? [] };
   }
 
-  /** `host:port`, or the store id where nobody is known to live there. */
+  /** `host:port`, or the store id when no live node is known to have it. */
   addressOf(store: string): string {
     return this.#options.placement.address(store) ?? store;
   }
 
-  /** @throws a passing fault when nobody is known to be asked */
+  /** @throws a transient fault when no live primary is known */
   primaryOf(name: string, point = ringPointOf(name)): Primary {
     const found = this.findPrimary(point);
     if (typeof found === 'string') throw notReady(name, found);
     return found;
   }
 
-  /** The primary of a point, or why there is none to be asked. */
+  /** The primary of a point, or the reason why none is available. */
   findPrimary(point: number): Primary | string {
     const { placement, store: own } = this.#options;
     const config = placement.config(point);
@@ -97,7 +96,7 @@ export class Routes {
     return { store, address, version };
   }
 
-  /** The files at `address`; null: of this node. @throws a passing fault */
+  /** The files at `address`, or this node's for null. @throws a transient fault */
   async accessTo(address: string | null, signal: AbortSignal): Promise<FileAccess> {
     if (address !== null) {
       return new RemoteAccess(await this.#options.connect(address, signal), address);
@@ -106,24 +105,24 @@ export class Routes {
     return this.#here;
   }
 
-  /** The node that holds this client, for reading from its own copy. */
+  /** This client's own node, for reading from the local replica. */
   get own(): { readonly store: string; readonly access: FileAccess } | null {
     const { store } = this.#options;
     return store === null || this.#here === null ? null : { store, access: this.#here };
   }
 
-  /** The newest version of a point's configuration that anybody told (T3). */
+  /** The newest configuration version of a point that this client has seen (T3). */
   newest(point: number): number {
     return Math.max(this.#newest[point], this.replicas(point).version);
   }
 
-  /** Takes note of a version that a primary told (T3). */
+  /** Records a version that a primary reported (T3). */
   heard(name: string, version: number): void {
     const point = ringPointOf(name);
     this.#newest[point] = Math.max(this.#newest[point], version);
   }
 
-  /** Calls `watcher` after each change of the point's configuration, until the result is called. */
+  /** Calls `watcher` when the point's configuration changes. Returns an unsubscribe function. */
   watch(point: number, watcher: Watcher): () => void {
     const watchers = this.#watchers.get(point) ?? new Set();
     this.#watchers.set(point, watchers.add(watcher));
@@ -136,9 +135,9 @@ export class Routes {
   }
 
   /**
-   * What `step` gives; tried until it does, or throws a fault that is the file's own.
-   * @throws FILES_UNREACHABLE when `patienceMs` went by in tries that failed soon, or `workMs` in all; the
-   *   reason of `signal`; what `step` throws
+   * Retries `step` until it succeeds or throws a fault that is not transient.
+   * @throws FILES_UNREACHABLE after `patienceMs` of quickly failing attempts, or `workMs` in total;
+   * the reason of `signal`; what `step` throws
    */
   async ask<T>(
     name: string,
@@ -172,7 +171,7 @@ export class Routes {
     }
   }
 
-  /** Begins a try (T1). @throws a passing fault when nobody is to be asked; the reason of `signal` */
+  /** Begins an attempt (T1). @throws a transient fault without a primary; `signal`'s reason */
   begin(name: string, { deadline, signal, point = ringPointOf(name) }: Beginning): Lease {
     this.#refuseIfClosed();
     signal?.throwIfAborted();
@@ -189,7 +188,7 @@ export class Routes {
     return lease;
   }
 
-  /** Waits before the next of `tries` (T2). @throws LOG_CLOSED after `close` */
+  /** Backs off after `tries` attempts (T2). @throws LOG_CLOSED after `close` */
   async pause(
     point: number,
     tries: number,

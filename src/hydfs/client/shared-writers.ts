@@ -1,21 +1,20 @@
 /**
- * Appends without a writer, made repeatable: this client has one writer per file for all of them.
+ * Makes anonymous appends safe to retry, by sending them all through one writer per file.
  *
- * N1  Its name is that of the node's store, so a file gets one row per node that ever appended to it
- *     in this way, however many commands there were. Its epoch is the time of
- *     opening, or more where that is needed to be higher than all before: a later life of the node
- *     takes over from the one before.
- * N2  Numbers are given in the order of the calls. After an append that failed it is not known which
- *     number comes next: the writer is opened again, with a higher epoch, by the next append.
- * N3  A file of the same name that was made later does not know the writer: what was appended has
- *     had no effect, and is appended again, once, by a new one.
+ * N1  The writer is named after the node's store, so a file gains one writer per node, however many
+ *     commands append to it. Its epoch is the time of opening, raised if needed above all earlier
+ *     epochs, so a restarted node takes over from its previous process.
+ * N2  Sequence numbers are assigned in call order. After a failed append the next number is
+ *     unknown, so the next append reopens the writer with a higher epoch.
+ * N3  A later file of the same name does not know the writer. The append then has no effect, and is
+ *     retried once with a newly opened writer.
  */
 import { type Clock, isFault } from '../../core/index.ts';
 import type { WriterPosition } from '../file-system.ts';
 import type { WriterAppend } from '../replication/index.ts';
 import type { AppendDone } from './append-lane.ts';
 
-/** Files of which the writer is remembered. */
+/** Files whose writer is cached. */
 const WRITERS_MAX = 1024;
 
 export interface SharedWriterOptions {
@@ -33,14 +32,14 @@ interface OpenWriter {
 export class SharedWriters {
   readonly #options: SharedWriterOptions;
   readonly #open = new Map<string, Promise<OpenWriter>>();
-  /** Higher than every epoch that was opened: no number of an earlier one is taken for a new one's. */
+  /** Above every epoch opened so far, so that new appends are never mistaken for duplicates. */
   #nextEpoch = 1;
 
   constructor(options: SharedWriterOptions) {
     this.#options = options;
   }
 
-  /** Appends `parts`, which are given away. */
+  /** Appends `parts` and takes ownership of them. */
   async append(name: string, parts: readonly Uint8Array[]): Promise<AppendDone> {
     try {
       return await this.#try(name, parts);

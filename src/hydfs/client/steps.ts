@@ -1,9 +1,9 @@
 /**
- * The items of a stream, one after the other, with an end to waiting: when `signal` aborts the next
- * item is its reason, and when none comes for `patienceMs` `late` is called, which may abort it.
+ * Iterates over a stream with bounded waits. When `signal` aborts, the next item rejects with its
+ * reason. After `patienceMs` without an item, `late` is called, and may abort the signal.
  *
- * One timer and one listener serve the whole stream, and each wait is one promise of its own: a race
- * against the signal would leave something behind for every item.
+ * One timer and one listener serve the whole stream, and each wait has its own promise: racing
+ * against the signal would leak memory for every item.
  */
 import type { Clock, Timer } from '../../core/index.ts';
 import { MOMENT_MS } from './options.ts';
@@ -11,7 +11,7 @@ import { MOMENT_MS } from './options.ts';
 export interface StepsOptions {
   readonly signal: AbortSignal;
   readonly clock: Clock;
-  /** Null: for ever. */
+  /** Null: no timeout. */
   readonly patienceMs: number | null;
   late(): void;
 }
@@ -46,7 +46,7 @@ export class Steps<T> {
     });
   }
 
-  /** Lets go of the stream, which may still be at work; what it says then is for nobody. */
+  /** Releases the stream, which may still be running; its further results are ignored. */
   end(): void {
     this.#timer?.cancel();
     this.#timer = null;

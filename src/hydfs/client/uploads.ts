@@ -1,13 +1,14 @@
 /**
- * Appends that are too large for one request: their bytes come in parts before the request, which
- * then names them. What is held is bounded; the oldest go first, and their append is tried again.
+ * Appends that are too large for one request: their bytes are uploaded in parts, and the request
+ * then names the upload. Memory is bounded: the oldest uploads are evicted and their appends
+ * retried.
  */
 import { bytesIn } from '../../core/index.ts';
 import { notReady } from './passing.ts';
 
-/** Bytes of one part; a request with appends of less has them with it. */
+/** The size of one part; smaller batches are sent with their request. */
 export const PART_BYTES = 8 * 1024 * 1024;
-/** Bytes of all that wait for their request. */
+/** The total bytes of uploads waiting for their request. */
 const HELD_BYTES_MAX = 256 * 1024 * 1024;
 
 interface Upload {
@@ -19,7 +20,7 @@ export class Uploads {
   readonly #held = new Map<string, Upload>();
   #bytes = 0;
 
-  /** Takes the part that begins at byte `at`; the first one begins the upload anew. */
+  /** Stores the part that begins at byte `at`; a part at 0 restarts the upload. */
   put(upload: string, at: number, part: readonly Uint8Array[]): void {
     if (at === 0) this.#drop(upload);
     const held = this.#held.get(upload) ?? { parts: [], bytes: 0 };
@@ -36,7 +37,7 @@ export class Uploads {
     }
   }
 
-  /** All bytes of an upload, which is over then. @throws REPLICA_NOT_READY */
+  /** Removes an upload and returns its bytes. @throws REPLICA_NOT_READY */
   take(upload: string): readonly Uint8Array[] {
     const held = this.#held.get(upload);
     if (held === undefined) throw notReady(upload, 'its data has not arrived');
