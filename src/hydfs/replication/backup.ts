@@ -1,17 +1,18 @@
 /**
- * What a store does for the primaries of its points.
+ * The backup side of replication: how a store handles requests from the primaries of its points.
  *
- * B1 Every request is judged twice (see `held-points.ts`): when it comes, and again in the turn in
- *    which it takes effect, since a newer session may have begun while a file was being opened.
- * B2 The requests for one file take effect in the order in which they came, and entries only where
- *    the file ends. What is answered is durable.
- * B3 A session begins after everything that older ones placed is durable or never will be, so that
- *    its inventory is not overtaken.
- * B4 Points are discarded one after the other with what else happens to them: on behalf of a filling,
- *    or when the newest configuration known does not name this store. What a store that is in no
- *    configuration has never counts, so a late discard costs space only.
- * B5 A copy that is made anew is made aside while what is there has more, and given up with its session.
- *    From the entry on that makes it whole, nothing is answered before the copy has its place.
+ * B1 Every request is validated twice (see `held-points.ts`): on arrival, and again in the tick in
+ *    which it takes effect, since a newer session may begin while a file is being opened.
+ * B2 Requests for one file take effect in arrival order, and entries are accepted only at the end
+ *    of the file. Whatever is acknowledged is durable.
+ * B3 A session begins only after everything placed by older sessions is durable or has failed for
+ *    good, so that its inventory cannot become stale.
+ * B4 Discarding a point is serialized with its other operations. It happens for a fill, or when the
+ *    newest known configuration omits this store. The data of a store that is in no configuration
+ *    is never used, so a late discard only costs space.
+ * B5 A rebuilt copy is written to a draft while the existing copy is longer, and is abandoned when
+ *    its session ends. From the entry that completes it, nothing is acknowledged until the draft
+ *    has replaced the old copy.
  */
 import { failpoint, inOnePiece, isFault, PieceReader, reasonOf } from '../../core/index.ts';
 import { Assembly, type Bundle, entriesOf, undivide } from './bundle.ts';
@@ -39,36 +40,36 @@ interface FileStamp extends Stamp {
   readonly name: string;
 }
 
-/** The pieces of an entry, as far as they have come. */
+/** The pieces of an entry received so far. */
 interface Pieces {
   readonly point: number;
   readonly session: number;
   readonly entry: Assembly;
 }
 
-/** A copy that is made anew, in one session. */
+/** A copy being rebuilt within one session. */
 interface Draft {
   readonly point: number;
   readonly session: number;
-  /** It takes the place of the other one when it has the entries before. */
+  /** The draft replaces the old copy once it has the entries before this index. */
   readonly wholeAt: number;
   readonly copy: StoredDraft;
   placed: boolean;
 }
 
-/** An entry, or several, of a request, and how far a copy that is made anew has to come. */
+/** A request's entries, and the index at which a rebuilt copy is complete. */
 interface Taken extends Bundle {
   readonly wholeAt: number;
 }
 
 export class Backup {
   readonly #context: ReplicaContext;
-  /** Called when a newer configuration than the own is heard of. */
+  /** Called when a request may reveal a newer configuration than the local one. */
   readonly #overtaken: (point: number, version: number) => void;
   readonly #held = new Map<number, HeldPoint>();
   readonly #points = new KeyedMutex<number>();
   readonly #files = new KeyedMutex<string>();
-  /** Entries that come in pieces, by the name of their file. */
+  /** Entries arriving in pieces, by file name. */
   readonly #assemblies = new Map<string, Pieces>();
   readonly #drafts = new Map<string, Draft>();
 
@@ -77,12 +78,12 @@ export class Backup {
     this.#overtaken = overtaken;
   }
 
-  /** The newest configuration of `point` of which a request told. */
+  /** The newest configuration version of `point` seen in a request. */
   versionOf(point: number): number {
     return this.#held.get(point)?.version ?? 0;
   }
 
-  /** Begins a session at once; its inventory comes when it is known (B3). */
+  /** Begins a session immediately; resolves with its inventory once that is stable (B3). */
   begin(start: SessionStart): Promise<readonly FileExtent[] | Refusal> {
     const refusal = this.#refusal(start, true);
     if (refusal !== null) return Promise.resolve(refusal);
@@ -133,7 +134,7 @@ export class Backup {
     return this.#take(params, { index, install, wholeAt, payloads });
   }
 
-  /** As `copy`, for several files of a point at once. */
+  /** Like `copy`, for several files of a point at once. */
   async copies(
     { copies, ...stamp }: CopiesParams,
     data: readonly Uint8Array[],
@@ -183,7 +184,7 @@ export class Backup {
     return { kind: 'done', next: file.nextIndex };
   }
 
-  /** A file of this store for reading, for a primary in its session. */
+  /** Opens a file for reading, on behalf of the primary of the current session. */
   async file(stamp: FileStamp): Promise<StoredFile | Refusal> {
     const refusal = this.#refusal(stamp);
     if (refusal !== null) return refusal;
@@ -191,14 +192,14 @@ export class Backup {
     return file ?? this.#refused(stamp, 'missing');
   }
 
-  /** True unless another replica, which comes later in the configuration, compares what is sent to all. */
+  /** True if this store verifies checksums: unless a later replica in the configuration does. */
   #compares(point: number): boolean {
     const { placement, store } = this.#context;
     const { replicas = [] } = placement.config(point) ?? {};
     return !replicas.includes(store) || replicas.at(-1) === store;
   }
 
-  /** B1, B2. */
+  /** Revalidates the request (B1), appends in order and acknowledges once durable (B2). */
   async #take(stamp: FileStamp, taken: Taken): Promise<Reply> {
     const next = taken.index + entriesOf(taken);
     const placed = await this.#inTurn(stamp, async () => {
@@ -212,7 +213,7 @@ export class Backup {
       if (file.nextIndex !== index) return this.#refused(stamp, 'index');
       const entries = install ? payloads.slice(1) : payloads;
       const durable = entries.length > 0 ? file.copyIn(index, entries) : Promise.resolve();
-      // whoever waits for it below is told; nobody else has to be
+      // awaited below; until then a rejection must not count as unhandled
       durable.catch(() => {});
       return { durable, draft: this.#draftOf(stamp) };
     });
@@ -225,7 +226,7 @@ export class Backup {
     return { kind: 'done', next };
   }
 
-  /** Begins a copy anew: aside, when what is there has more. */
+  /** Starts rebuilding a copy; in a draft if the existing copy is longer. */
   async #install(
     stamp: FileStamp,
     { index, wholeAt, payloads }: Taken,
@@ -241,18 +242,18 @@ export class Backup {
     return copy;
   }
 
-  /** The copy that is made anew in this session, if there is one. */
+  /** The copy being rebuilt in this session, if any. */
   #draftOf({ name, session }: FileStamp): Draft | null {
     const draft = this.#drafts.get(name);
     return draft?.session === session ? draft : null;
   }
 
-  /** What the entries of this session are for. */
+  /** The draft or file that receives this session's entries. */
   #current(stamp: FileStamp): Promise<StoredFile | null> | StoredDraft {
     return this.#draftOf(stamp)?.copy ?? this.#open(stamp.name);
   }
 
-  /** A draft that is whole takes its place. Entries that came after that one wait for it as well (B5). */
+  /** Moves a complete draft into place. Later entries also wait for this (B5). */
   #placeDraft(stamp: FileStamp, draft: Draft): Promise<Refusal | null> {
     return this.#inTurn(stamp, async () => {
       if (draft.placed) return null;
@@ -277,7 +278,7 @@ export class Backup {
     for (const [name] of names) await this.#dropDraft(name);
   }
 
-  /** Null when there is no such file, or none that can be gone on with. */
+  /** Null when the file is missing or corrupt. */
   async #open(name: string): Promise<StoredFile | null> {
     try {
       return await this.#context.files.openFile(name);

@@ -1,14 +1,15 @@
 /**
- * Entries on their way between two replicas: many small ones in one bundle, a large one in pieces.
- * The CRC-32 of an entry is computed where the entry is made, or read from a disk, and goes with it to the
- * logs of all replicas, where every reader compares it. Of the receivers one compares it at once, the last
- * of the configuration: so nothing is acknowledged that was changed before it was sent, and the others
- * need not read a gigabyte for it.
+ * Entries in transit between replicas: small ones in bundles, a large one in pieces.
+ *
+ * An entry's CRC-32 is computed where the entry is created or read from disk, and travels with it
+ * into every replica's log, where each read verifies it. Only the last replica in the configuration
+ * verifies it on receipt. So data that changed before it was sent is never acknowledged, and the
+ * other replicas are spared a pass over all of it.
  */
 import { assert, bytesIn, PieceReader } from '../../core/index.ts';
 import { type Payload, payloadOf } from '../../storage/index.ts';
 
-/** Consecutive entries that have come; with `install` the first is a snapshot instead. */
+/** Consecutive received entries; with `install`, the first payload is a snapshot instead. */
 export interface Bundle {
   readonly index: number;
   readonly install: boolean;
@@ -20,7 +21,7 @@ export function entriesOf({ install, payloads }: Bundle): number {
   return payloads.length - (install ? 1 : 0);
 }
 
-/** What stands beside the bytes of a bundle. */
+/** The metadata that splits a bundle's bytes into entries. */
 export interface Divided {
   readonly sizes: readonly number[];
   /** The CRC-32 of each entry, 4 bytes, little endian. */
@@ -36,8 +37,8 @@ export function divide(entries: readonly Payload[]): Divided {
 }
 
 /**
- * The entries in `data`, views on it; null when the numbers do not fit it.
- * @param compares whether the checksums are among those numbers
+ * The entries in `data`, as views on it; null when the metadata does not match.
+ * @param compares whether to verify the checksums too
  */
 export function undivide(
   { sizes, crcs }: Divided,
@@ -65,11 +66,11 @@ export interface Piece {
   readonly offset: number;
   readonly total: number;
   readonly install: boolean;
-  /** That of the whole entry. */
+  /** The checksum of the whole entry. */
   readonly crc: number;
 }
 
-/** An entry that comes in pieces, from the first byte on. */
+/** Reassembles an entry from its pieces, in order. */
 export class Assembly {
   readonly #first: Piece;
   readonly #parts: Uint8Array[] = [];
@@ -79,7 +80,7 @@ export class Assembly {
     this.#first = first;
   }
 
-  /** True when `piece` is the next one. */
+  /** Adds `piece`; false unless it is the next one. */
   add(piece: Piece, data: readonly Uint8Array[]): boolean {
     const { index, install, total, crc } = this.#first;
     const bytes = bytesIn(data);
@@ -95,7 +96,7 @@ export class Assembly {
     return this.#have === this.#first.total;
   }
 
-  /** The entry; null when it is compared and is not what was sent. */
+  /** The entry; null when `compares` is set and its checksum is wrong. */
   bundle(compares: boolean): Bundle | null {
     assert(this.complete, 'an entry is used when all of its pieces are there');
     const { index, install, total, crc } = this.#first;

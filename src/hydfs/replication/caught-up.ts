@@ -1,14 +1,14 @@
 /**
- * Tells the keeper which joining stores have everything, many points at a time, and again until the
- * configuration says so or has changed otherwise. What was said may be heard at any time until then, so it
- * is remembered by version (R1).
+ * Reports to the point keeper which joining stores have caught up, many points per request, and
+ * repeats the report until the configuration changes. A report may take effect at any time until
+ * then, so it is recorded by version (R1).
  */
 import type { PointConfig } from '../../control/index.ts';
 import { reasonOf, sleep } from '../../core/index.ts';
 import type { ReplicaContext } from './context.ts';
 import type { ReplicaLink } from './replica-link.ts';
 
-/** The stores of a point that were called complete under one version. */
+/** The stores of a point that were reported as caught up under one version. */
 interface Called {
   readonly version: number;
   readonly stores: Set<string>;
@@ -16,7 +16,7 @@ interface Called {
 
 export class CaughtUp {
   readonly #context: ReplicaContext;
-  /** By point: what was said last. */
+  /** The latest reports, by point. */
   readonly #called = new Map<number, Called>();
   readonly #links = new Map<string, Set<ReplicaLink>>();
   readonly #running = new Set<string>();
@@ -25,7 +25,7 @@ export class CaughtUp {
     this.#context = context;
   }
 
-  /** The stores that become replicas of the point of `config` when what was said of them is heard. */
+  /** The stores that become replicas of the point of `config` if their reports take effect. */
   called({ point, version }: PointConfig): Iterable<string> {
     const called = this.#called.get(point);
     return called?.version === version ? called.stores : [];
@@ -52,7 +52,7 @@ export class CaughtUp {
   async #run(store: string, links: Set<ReplicaLink>): Promise<void> {
     const { placement, clock, limits, log, ended } = this.#context;
     const reported = new Map<ReplicaLink, number>();
-    // whatever else becomes complete meanwhile goes along
+    // batches the links that catch up in the meantime
     await sleep(clock, limits.retryMs, ended);
     for (let round = 1; !ended.aborted; round++) {
       for (const link of links) if (!link.waitsForPlace) links.delete(link);
@@ -78,5 +78,5 @@ export class CaughtUp {
 
 /** The pause between two rounds, in units of `retryMs`. */
 const ROUND_RETRIES = 5;
-/** What was told and had no effect is told again after so many rounds. */
+/** A report that had no effect is repeated after this many rounds. */
 const REPORT_AGAIN_ROUNDS = 10;

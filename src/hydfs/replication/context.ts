@@ -24,25 +24,25 @@ export interface ReplicaContext {
   readonly limits: ReplicaLimits;
   readonly peers: Peers;
   readonly firstUse: FirstUse;
-  /** Of all fillings and comparisons together. */
+  /** The rate limit shared by all fills and background comparisons. */
   readonly repairs: Rate;
-  /** Files that are read back for replicas that count, and for those that are being filled. */
+  /** Limits on concurrent disk reads: for required replicas, and for stores being filled. */
   readonly pushes: Semaphore;
   readonly fills: Semaphore;
   readonly occupied: OccupiedPoints;
   /** Aborts when replication ends. */
   readonly ended: AbortSignal;
-  /** Tells the keeper, loudly, that a copy cannot be kept. */
+  /** Logs an error and reports to the point keeper that a store cannot keep its replica. */
   replicaFailed(store: string, point: number, version: number, error: unknown): void;
 }
 
-/** True for damage that a store does not get over by trying again. */
+/** True for disk faults that a retry does not fix. */
 export function isDiskFault(error: unknown): boolean {
   const codes = ['DISK_FULL', 'DISK_FAILED', 'OPEN_FILES_EXHAUSTED'] as const;
   return codes.some((code) => isFault(error, code));
 }
 
-/** True for bytes that do not read back. */
+/** True for corrupt data. */
 export function isDamage(error: unknown): boolean {
   return isFault(error, 'LOG_CORRUPT');
 }

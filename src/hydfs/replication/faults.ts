@@ -1,6 +1,6 @@
 import { type Fault, fault } from '../../core/index.ts';
 
-/** REPLICA_NOT_READY: worth another try. */
+/** A retryable REPLICA_NOT_READY fault. */
 export function notReady(name: string, reason: string): Fault {
   return fault('REPLICA_NOT_READY', { name, reason });
 }

@@ -12,12 +12,12 @@ export interface FileFetch extends Source {
   readonly signal: AbortSignal;
 }
 
-/** The other store's disk does not give the copy back; this one's is not to blame. */
+/** The remote store cannot read its copy; the local disk is not at fault. */
 export class UnreadableThere extends Error {
   override readonly name = 'UnreadableThere';
 }
 
-/** The other store does not hear this one in this session. */
+/** The remote store rejected this store's session or request. */
 export class RefusedThere extends Error {
   override readonly name = 'RefusedThere';
   readonly refusal: Refusal;
@@ -30,8 +30,8 @@ export class RefusedThere extends Error {
 }
 
 /**
- * Brings the copy of a file here to where another store's copy ends.
- * @throws UnreadableThere, RefusedThere; what this store's disk does not take
+ * Brings the local copy of a file up to the end of another store's copy.
+ * @throws UnreadableThere, RefusedThere, or a fault of the local disk
  */
 export async function fetchFile(context: ReplicaContext, options: FileFetch): Promise<StoredFile> {
   const { name, store, extent, whole, stamp, signal } = options;

@@ -1,21 +1,23 @@
 /**
- * Brings one file to one replica, in one session.
+ * Replicates one file to one replica, within one session. A copy is *required* (`counts`) when no
+ * entry may be acknowledged without it.
  *
- * T1 Requests carry consecutive entries and leave in order; up to a window of them are under way, and
- *    more while the entries are so large that waiting would not put more of them into one.
- *    The replica places them one behind the other, so an answer means everything before it too.
- * T2 New entries come from memory. What is no longer kept is read back from the disk, in one go until
- *    memory has the rest; a filling replica's share of that is paced.
- * T3 A copy that cannot be gone on with begins anew with a snapshot, when nothing else is under way. It
- *    replaces the other one when it has all that may have been told, by this primary or an earlier one
- *    (one that does not count yet: all that is committed), and counts for nothing before. So the copy of
- *    a replica has everything that was ever acknowledged. Where a store that is being filled has no copy, the
- *    new one grows in its place: such a store is not a replica before it has all of every file.
- * T4 A copy that does not count yet is sent committed entries only, so it never holds what the other
- *    ones may lose. It counts from when it was sent all of them, or memory has those that it lacks.
- * T6 While such a copy is read back for, appends may not outrun it for long: their bytes are held to
- *    a share of those that it is brought, so that the gap closes.
- * T5 Whatever goes wrong ends the session: the next survey tells where the replica stands.
+ * T1 Requests carry consecutive entries and are sent in order. Up to a window of them are in
+ *    flight, and more when entries are so large that waiting would not batch them. The replica
+ *    appends them in order, so acknowledgements are cumulative.
+ * T2 New entries are sent from memory. Evicted ones are read from disk, in one pass until memory
+ *    has the rest. For a store being filled, those reads are rate-limited.
+ * T3 A copy that cannot be continued is rebuilt from a snapshot, once nothing is in flight. It
+ *    replaces the old copy when it has everything that this or an earlier primary may have exposed
+ *    (if not yet required: everything committed), and is ignored until then. So a replica's copy
+ *    has every entry ever acknowledged. If a store being filled has no copy, the new one is written
+ *    in place: that store is not a replica until it has all of every file.
+ * T4 A copy that is not yet required receives only committed entries, so it never holds what the
+ *    others may lose. It becomes required once it has been sent all of them, or the rest are in
+ *    memory.
+ * T5 Any failure ends the session; the next survey finds the replica's position.
+ * T6 While a copy that is not yet required catches up from disk, appends are throttled to a
+ *    fraction of the bytes sent to it, so that the gap closes.
  */
 import { assert, isFault } from '../../core/index.ts';
 import { type Payload, payloadOf } from '../../storage/index.ts';
@@ -28,17 +30,17 @@ import type { StoredFile } from './stored-files.ts';
 
 /** What a sender needs of its session. */
 export interface SenderSession extends ReplicaSession {
-  /** Copies that fill a store. */
+  /** Batches the small files of a fill. */
   readonly copies: GatheredCopies;
   /** False for a replica that is being filled (T4). */
   counts(): boolean;
   progress(file: PrimaryFile): void;
-  /** What is to be sent cannot be read here. */
+  /** The entries to send cannot be read locally. */
   unreadable(file: PrimaryFile, error: unknown): void;
   refused(reply: Exclude<Reply, { kind: 'done' }>): void;
 }
 
-/** Of the bytes that a filling brings to a copy, as many may be appended meanwhile (T6). */
+/** Bytes that may be appended per byte sent to a copy being filled (T6). */
 const APPENDED_SHARE = 7 / 8;
 
 type Mode = 'streaming' | 'reading-back' | 'anew';
@@ -47,27 +49,27 @@ export class FileSender {
   readonly #context: ReplicaContext;
   readonly #session: SenderSession;
   readonly #file: PrimaryFile;
-  /** What was sent has arrived up to here; -1 when a copy is to be made anew. */
+  /** The replica has acknowledged the entries before this index; -1 when it needs a rebuild. */
   #acked: number;
   #sent: number;
-  /** A copy that is made anew is whole with the entries before. */
+  /** A rebuilt copy is complete once it has the entries before this index. */
   #wholeAt = 0;
-  /** The store has a copy that a new one replaces only when it is whole (T3). */
+  /** The store has a copy, which the new one replaces only when complete (T3). */
   #replaces: boolean;
   #underWay = 0;
   #bytesUnderWay = 0;
   #mode: Mode = 'streaming';
   #room: PromiseWithResolvers<void> | null = null;
   #ended = false;
-  /** What is to be sent could not be read here. */
+  /** The entries to send could not be read locally. */
   #stuck = false;
   #counts: boolean;
-  /** While entries are read back for a copy that does not count: where that began, and what came (T6). */
+  /** While reading from disk: the file's length at the start, and the bytes sent since (T6). */
   #reading: { length: number | null; bytes: number } | null = null;
 
   /**
-   * `have`: where the replica's copy ends; null when it has none, or `replaces` is set and the one that it
-   * has cannot be continued.
+   * `have` is where the replica's copy ends: null when it has none or, with `replaces`, when its
+   * copy cannot be continued.
    */
   constructor(
     context: ReplicaContext,
@@ -76,7 +78,7 @@ export class FileSender {
       readonly file: PrimaryFile;
       readonly have: number | null;
       readonly replaces: boolean;
-      /** The copy counts from the beginning (T4). */
+      /** The copy is required from the start (T4). */
       readonly counts: boolean;
     },
   ) {
@@ -90,22 +92,22 @@ export class FileSender {
     if (options.have === null) this.#mode = 'anew';
   }
 
-  /** The replica's copy has the entries before; -1 while another one is made that is not whole (T3). */
+  /** The replica has the entries before this index; -1 while a rebuild is incomplete (T3). */
   get acked(): number {
     return this.#acked < this.#wholeAt ? -1 : this.#acked;
   }
 
-  /** True when the replica gets no more, because what follows cannot be read here. */
+  /** True when sending has stopped because the next entries cannot be read locally. */
   get stuck(): boolean {
     return this.#stuck;
   }
 
-  /** True when nothing is acknowledged without this copy (T4). */
+  /** True when this copy is required: nothing is acknowledged without it (T4). */
   get counts(): boolean {
     return this.#counts || this.#session.counts();
   }
 
-  /** T6. */
+  /** True when appends outpace the fill and must be throttled (T6). */
   get fallsBehind(): boolean {
     if (this.#reading === null || this.counts || this.#file.stored === null) return false;
     this.#reading.length ??= this.#file.placedLength;
@@ -113,7 +115,7 @@ export class FileSender {
     return appended > this.#reading.bytes * APPENDED_SHARE + this.#context.limits.keptBytes;
   }
 
-  /** Sends what there is to send. Call it when an entry was placed or committed. */
+  /** Sends pending entries. Call it when an entry is placed or committed. */
   pump(): void {
     const { batchBytes } = this.#context.limits;
     while (this.#mode === 'streaming' && !this.#over) {
@@ -126,7 +128,7 @@ export class FileSender {
     if (this.#mode === 'anew' && !this.#over && this.#underWay === 0) this.#apart();
   }
 
-  /** Makes the replica's copy anew. */
+  /** Rebuilds the replica's copy. */
   restart(): void {
     this.#acked = -1;
     this.#counts = false;
@@ -135,7 +137,7 @@ export class FileSender {
     this.pump();
   }
 
-  /** Reads again what could not be read. */
+  /** Retries after a failed local read. */
   retry(): void {
     if (!this.#stuck) return;
     this.#stuck = false;
@@ -148,7 +150,7 @@ export class FileSender {
     this.#room?.resolve();
   }
 
-  /** T1: there is always room for what is large, up to a number of bytes. */
+  /** Large entries may exceed the request window, up to `windowBytes` (T1). */
   #hasRoom(): boolean {
     const { window, batchBytes, windowBytes } = this.#context.limits;
     if (this.#underWay < window) return true;
@@ -160,7 +162,7 @@ export class FileSender {
     return this.#ended || this.#session.signal.aborted;
   }
 
-  /** False when there is more to read back, though what there was a moment ago is sent. */
+  /** False when more must be read from disk, because the file grew during the last pass. */
   #isDone(): boolean {
     if (this.#over || this.#acked < 0) return true;
     const isClose = this.#isClose;
@@ -168,7 +170,7 @@ export class FileSender {
     return isClose;
   }
 
-  /** T4. */
+  /** True when everything eligible was sent, or the rest is in memory (T4). */
   get #isClose(): boolean {
     return this.#sent >= Math.min(this.#limit, this.#file.kept.firstIndex);
   }
@@ -177,7 +179,7 @@ export class FileSender {
     return this.counts ? this.#file.nextIndex : this.#file.committedIndex;
   }
 
-  /** Runs what needs time beside `pump`, alone, and goes on with `pump`. */
+  /** Runs a rebuild or a disk read in the background, exclusively, then resumes `pump`. */
   #apart(): void {
     const isFullCopy = this.#mode === 'anew';
     const { stored } = this.#file;
@@ -191,7 +193,7 @@ export class FileSender {
     const failed = (error: unknown): void => {
       this.#reading = null;
       if (this.#over) return;
-      // it was made anew meanwhile: what was open is not there any more
+      // the local copy was rebuilt in the meantime, which closed the file being read
       if (stored !== null && this.#file.stored !== stored) return done();
       this.#stuck = true;
       this.#session.unreadable(this.#file, error);
@@ -208,7 +210,7 @@ export class FileSender {
     slots.run(work).then(done, failed);
   }
 
-  /** T3. */
+  /** Rebuilds the copy from a snapshot (T3). */
   async #restartCopy(): Promise<void> {
     if (!this.counts && !this.#replaces) return this.#fill();
     const entries = await this.#beginning();
@@ -218,7 +220,7 @@ export class FileSender {
     await this.#sendWhole(entries, true);
   }
 
-  /** The store has no copy: this one begins in its place, and travels with others when it is small. */
+  /** The store has no copy: writes one in place, batched with other files if it is small. */
   async #fill(): Promise<void> {
     let entries: readonly Payload[] = [];
     const reply = await this.#session.copies.send(async () => {
@@ -247,7 +249,7 @@ export class FileSender {
     return [snapshot, ...entries];
   }
 
-  /** All entries of a small file: they travel with its snapshot. */
+  /** All entries of a small file, which are sent with its snapshot. */
   async #firstEntries(file: StoredFile, snapshot: Payload): Promise<readonly Payload[]> {
     const room = this.#context.limits.batchBytes - snapshot.bytes;
     if (file.state.length >= room || file.firstIndex >= file.durableIndex) return [];
@@ -260,7 +262,7 @@ export class FileSender {
     return [];
   }
 
-  /** T2. */
+  /** Sends entries from disk until memory has the rest (T2). */
   async #readBack(): Promise<void> {
     const kept = this.#file.kept.take(this.#sent, this.#limit, this.#context.limits.batchBytes);
     if (kept !== null) {
@@ -270,7 +272,7 @@ export class FileSender {
     const file = await this.#context.files.openFile(this.#file.name);
     if (this.#sent < file.firstIndex) return this.#tooOld();
     const { signal } = this.#session;
-    // what is not durable yet cannot be read back
+    // entries can be read from disk only once durable
     if (this.#sent >= file.durableIndex) await file.whenDurable();
     try {
       for await (const entries of this.#batches(file.rawEntries(this.#sent, { signal }))) {
@@ -336,7 +338,7 @@ export class FileSender {
     return this.#room.promise;
   }
 
-  /** Sends entries from `#sent` on and moves it; never rejects (T5). */
+  /** Sends entries from `#sent` on and advances it; never rejects (T5). */
   async #send(entries: readonly Payload[], install = false): Promise<void> {
     const index = this.#sent;
     const next = index + entries.length - (install ? 1 : 0);
@@ -358,7 +360,7 @@ export class FileSender {
     this.#room = null;
   }
 
-  /** Sends entries or a snapshot, in pieces where it is large, with nothing else under way. */
+  /** Sends entries or a snapshot, in pieces if large, with nothing else in flight. */
   async #sendWhole(entries: readonly Payload[], install: boolean): Promise<void> {
     assert(this.#underWay === 0, 'T3: nothing else is under way');
     if (!isLarge(entries, this.#context)) return this.#send(entries, install);

@@ -1,13 +1,12 @@
 /**
- * Says of fresh points that they are used, before the first file of each is made.
+ * Marks fresh ring points as used in the control log, before their first file is created.
  *
- * U1 What is wanted while an answer is under way goes with the next request, so that many first files
- *    cost few decisions.
- * U2 Who asks is answered when the point is not fresh any more, as far as is known here. Where it
- *    remains fresh the version was not the right one: somebody else may hold the point by now.
- * U3 In the first seconds of a cluster the stores of a point are fewer than they are about to be. While
- *    the point is fresh the others get it without being filled, so the first file waits for them, for
- *    `copiesMs` at most.
+ * U1 Points requested while a proposal is in flight are batched into the next one, so that many
+ *    first files need few proposals.
+ * U2 A caller succeeds once the point is no longer fresh in the local state. If it stays fresh, the
+ *    version was stale: another store may hold the point by now.
+ * U3 In a cluster's first seconds, a point has fewer stores than it soon will. Stores added while
+ *    it is fresh need no fill, so the first file waits for them, for at most `copiesMs`.
  */
 import { type Clock, reasonOf } from '../../core/index.ts';
 import { notReady } from './faults.ts';
@@ -22,7 +21,7 @@ interface Use {
 export interface FirstUseOptions {
   readonly placement: ReplicaPlacement;
   readonly clock: Clock;
-  /** U3. */
+  /** The longest wait for a fresh point to get all its stores (U3). */
   readonly copiesMs: number;
 }
 
@@ -38,7 +37,9 @@ export class FirstUse {
     this.#placement = options.placement;
   }
 
-  /** Before a file of `name` is made. @throws REPLICA_NOT_READY (U2) */
+  /**
+   * Call before creating the file `name`. @throws REPLICA_NOT_READY if its point stays fresh (U2)
+   */
   async of(name: string, use: Use): Promise<void> {
     const { point } = use;
     if (!this.#placement.isFresh(point)) return;
@@ -54,7 +55,7 @@ export class FirstUse {
     throw notReady(name, `the first use of ring point ${point} is not committed yet: ${trouble}`);
   }
 
-  /** U3. */
+  /** Waits until a fresh point has all its stores, for at most `copiesMs` (U3). */
   #copies(point: number): Promise<void> {
     const { clock, copiesMs } = this.#options;
     const { promise, resolve } = Promise.withResolvers<void>();
@@ -69,7 +70,7 @@ export class FirstUse {
     });
   }
 
-  /** U1. */
+  /** Proposes all requested points at once, after the proposal in flight (U1). */
   #say(): Promise<void> {
     const said = this.#last.then(() => {
       const points = [...this.#wanted.values()];

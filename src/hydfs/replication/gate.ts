@@ -2,7 +2,7 @@ import type { Payload } from '../../storage/index.ts';
 import type { PrimaryPoint } from './primary-point.ts';
 import type { ReplicaGate, StoredFile } from './stored-files.ts';
 
-/** Between a file here and the point that it is on. */
+/** Connects a local file to the primary of its ring point. */
 export class FileGate implements ReplicaGate {
   readonly #point: PrimaryPoint;
   readonly #stored: StoredFile;

@@ -1,7 +1,7 @@
 /**
- * Copies of small files on their way to a store that is being filled. Those that are read at the same
- * time travel in one request: a ring point has about a thousandth of all files, and a request for each
- * costs more than its bytes.
+ * Batches small files for a store that is being filled. Files read at the same time share a
+ * request: a ring point has about a thousandth of all files, and a request per file costs more than
+ * its bytes.
  */
 import type { ReplicaContext } from './context.ts';
 import {
@@ -29,14 +29,14 @@ export interface ReplicaSession {
   /** Aborts when the session ends. */
   readonly signal: AbortSignal;
   stamp(): Stamp;
-  /** The replica does not answer, or cannot do what it is asked. */
+  /** The replica does not respond, or cannot carry out a request. */
   failed(error: unknown): void;
 }
 
 export class GatheredCopies {
   readonly #context: ReplicaContext;
   readonly #session: ReplicaSession;
-  /** Files that are being read: what is ready waits for them. */
+  /** Files still being read; the batch waits for them. */
   #reading = 0;
   #waiting: Waiting[] = [];
   #bytes = 0;
@@ -47,7 +47,7 @@ export class GatheredCopies {
   }
 
   /**
-   * Sends the copy that `read` gives; null when the session has failed.
+   * Sends the copy that `read` returns; null when the session has failed.
    * @throws what `read` throws
    */
   async send(read: () => Promise<SmallCopy | null>): Promise<Reply | null> {

@@ -1,13 +1,14 @@
 /**
- * What a store remembers of its points while it runs: whom it listens to.
+ * A store's in-memory state for each of its points: which primary's requests it accepts.
  *
- * K1 A request is heard when nothing newer is known: no newer configuration, from the control log or
- *    from a request, and no other session. Versions and sessions only grow.
- * K2 A session begins with a survey, and everything else of it needs that: a replica that restarted
- *    has forgotten its sessions and is surveyed again.
- * K3 A new configuration may go on with a session, when the primary stays.
- * K4 A filling is a session that begins with its number. With another number, and after a restart,
- *    what is there is discarded first. A replica is never asked to discard.
+ * K1 A request is accepted unless the store knows of a newer configuration (from the control log or
+ *    a request) or is in another session. Versions and session numbers only increase.
+ * K2 A session begins with a survey, which all its other requests require: a restarted replica has
+ *    lost its sessions and is surveyed again.
+ * K3 A session may continue under a new configuration if the primary stays the same.
+ * K4 A fill, which copies a point to a joining store, is a session that begins with a fill number.
+ *    If the number is new, or the store has restarted, existing files are discarded first. A
+ *    replica is never asked to discard.
  */
 
 import type { PointConfig } from '../../control/index.ts';
@@ -18,11 +19,11 @@ export interface HeldPoint {
   readonly point: number;
   version: number;
   session: number;
-  /** The filling of which the files are; null when none is known. */
+  /** The fill that the files came from; null when unknown. */
   fill: number | null;
 }
 
-/** Why a request with `stamp` is not heard (K1, K2); null when it is. */
+/** Why a request with `stamp` is rejected (K1, K2); null when it is accepted. */
 export function refusalOf(
   held: Readonly<HeldPoint>,
   config: PointConfig | null,

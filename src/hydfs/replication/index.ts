@@ -1,5 +1,5 @@
 /**
- * replication: the files of a ring point at all its replicas.
+ * replication: keeps the files of a ring point identical on all its replicas.
  *
  *   const replicas = new Replicas({
  *     files, store, placement, connect: (address) => peers.client(address),

@@ -1,8 +1,8 @@
 /**
- * The newest entries of a file, kept for the replicas that do not have them yet.
+ * A file's newest entries, kept in memory for the replicas that do not have them yet.
  *
- * M1 Beyond a number of bytes the oldest go first, but none that could not be read back from the disk.
- * M2 What every replica has is not kept.
+ * M1 Above a byte limit the oldest are evicted, but never one that is not yet durable locally.
+ * M2 Entries that every replica has are dropped.
  */
 import type { Payload } from '../../storage/index.ts';
 import { BATCH_ENTRIES_MAX } from './messages.ts';
@@ -12,7 +12,7 @@ const DROPPED: Payload = { parts: [], bytes: 0, crc: 0 };
 export class KeptEntries {
   readonly #bytesMax: number;
   #entries: Payload[] = [];
-  /** Entries before this place are dropped. */
+  /** Entries before this array index have been dropped. */
   #start = 0;
   #bytes = 0;
   #nextIndex: number;
@@ -34,7 +34,7 @@ export class KeptEntries {
     while (this.#bytes > this.#bytesMax && this.firstIndex < durableIndex) this.#drop();
   }
 
-  /** An entry that nobody waits for has its place; those before it are not kept either. */
+  /** Skips an entry that no replica needs, and drops all earlier ones. */
   passOver(): void {
     this.#entries = [];
     this.#start = 0;
@@ -47,13 +47,13 @@ export class KeptEntries {
     while (this.#start < this.#entries.length && this.firstIndex < index) this.#drop();
   }
 
-  /** How large entry `index` is; 0 when it is not kept. */
+  /** The size of entry `index`; 0 when it is not kept. */
   bytesOf(index: number): number {
     if (index < this.firstIndex) return 0;
     return this.#entries.at(this.#start + index - this.firstIndex)?.bytes ?? 0;
   }
 
-  /** Entries from `index` up to `limit`: one at least, `bytesMax` at most; null when it is not kept. */
+  /** Entries from `index` to `limit`, within `bytesMax` but at least one; null if not kept. */
   take(index: number, limit: number, bytesMax: number): Payload[] | null {
     if (index < this.firstIndex) return null;
     const taken: Payload[] = [];
@@ -69,7 +69,7 @@ export class KeptEntries {
 
   #drop(): void {
     this.#bytes -= this.#entries[this.#start].bytes;
-    // its place stays for a while, its bytes do not
+    // frees the bytes now; the array is compacted later
     this.#entries[this.#start] = DROPPED;
     this.#start += 1;
     if (this.#start < 1024 && this.#start < this.#entries.length) return;

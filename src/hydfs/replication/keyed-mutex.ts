@@ -1,4 +1,4 @@
-/** Steps that belong to one key, one after the other; a step that fails does not stop the next. */
+/** Serializes steps per key; a failed step does not stop the next. */
 export class KeyedMutex<K> {
   readonly #last = new Map<K, Promise<unknown>>();
 
@@ -13,12 +13,12 @@ export class KeyedMutex<K> {
     return turn;
   }
 
-  /** True when no step of `key` is under way. */
+  /** True when no step of `key` is running or queued. */
   idle(key: K): boolean {
     return !this.#last.has(key);
   }
 
-  /** Resolves when the steps of the keys that `concerns` picks, asked now, have ended. */
+  /** Resolves when the current steps of the keys that match `concerns` have ended. */
   async whenIdle(concerns: (key: K) => boolean): Promise<void> {
     const turns = [...this.#last].filter(([key]) => concerns(key)).map(([, turn]) => turn);
     await Promise.allSettled(turns);

@@ -1,18 +1,18 @@
 /**
- * What replicas ask of each other.
+ * The RPC methods between replicas.
  *
- *   hydfs.survey   begins a session on each of some points; answers with their inventories, in pages
- *   hydfs.copy     entries for the end of a file, as bulk bytes
+ *   hydfs.survey   begins a session on each given point; returns their inventories, in pages
+ *   hydfs.copy     entries to append to a file, as bulk bytes
  *   hydfs.copies   the same for several small files of one point
- *   hydfs.piece    a part of an entry that is too large for one request
+ *   hydfs.piece    part of an entry that is too large for one request
  *   hydfs.fetch    entries of a file, as a stream of bulk items
  *   hydfs.remove   removes a file
  *   hydfs.trim     a hint that the beginning of a file is not needed
  *   hydfs.sums     checksums of a file's blocks
- *   hydfs.damaged  tells the primary that the asker's copy of a file is to be made anew
+ *   hydfs.damaged  asks the primary to rebuild the caller's copy of a file
  *
- * A request that comes too late or in the wrong place is answered with `refused`, not with a fault:
- * that is part of the game. Faults are for damage and disks.
+ * A stale or out-of-place request is normal, and gets the reply `refused`. Faults are reserved for
+ * corruption and disk errors.
  */
 import { z } from 'zod';
 import { RING_POINTS } from '../../control/index.ts';
@@ -45,15 +45,15 @@ const point = z
   .min(0)
   .max(RING_POINTS - 1);
 
-/** Under which configuration and in which session something is asked. */
+/** The configuration and session that a request belongs to. */
 const stamp = { point, version: count, session: count };
 const ofFile = { ...stamp, name };
 
 export const stampSchema = z.object(stamp);
 
 /**
- * Per point: version, session, and the number of a filling. Whoever holds anything of another
- * filling discards it first; null: it is a replica and keeps what it has.
+ * Per point: version, session and fill number. A store first discards data from any other fill. A
+ * null fill number means that it is a replica and keeps its data.
  */
 export const surveySchema = z.object({
   primary: store,
@@ -62,20 +62,19 @@ export const surveySchema = z.object({
 
 export const bytes = z.custom<Uint8Array>((value) => value instanceof Uint8Array, 'expected bytes');
 
-/** Beside bulk bytes: how they are divided, and the CRC-32 (zlib's) of each entry. */
+/** Accompanies bulk bytes: the size and CRC-32 (zlib's) of each entry. */
 const divided = { sizes: z.array(count).max(BATCH_ENTRIES_MAX), crcs: bytes };
 
 /**
- * With `install` the first of the entries in the data is not one but a snapshot: the file begins
- * there, at `index`. It takes the place of one that may be there when it has the entries before
- * `wholeAt`.
+ * With `install`, the first payload is a snapshot, and the file begins at `index`. It replaces any
+ * existing copy once it has the entries before `wholeAt`.
  */
 const fileCopy = { name, index: count, install: z.boolean(), wholeAt: count, ...divided };
 export const copySchema = z.object({ ...stamp, ...fileCopy });
 
 /** Files in one request. */
 const COPIES_MAX = 4096;
-/** The data of one file after the other. */
+/** The files' data is concatenated in order. */
 export const copiesSchema = z.object({
   ...stamp,
   copies: z.array(z.object(fileCopy)).max(COPIES_MAX),
@@ -100,7 +99,7 @@ export const damagedSchema = z.object({ point, version: count, name, store });
 const whys = ['version', 'session', 'index', 'missing', 'unknown-point'] as const;
 export type Why = (typeof whys)[number];
 
-/** Why something is refused, and the newest version and session that the replica knows. */
+/** The reason for a refusal, and the newest version and session that the replica knows. */
 export const refusalSchema = z.object({
   kind: z.literal('refused'),
   point,

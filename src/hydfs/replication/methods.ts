@@ -1,5 +1,6 @@
 /**
- * The methods that a store runs for others. Each request is logged when it comes and when it is done.
+ * The RPC methods that a store serves to other stores. Requests are logged on receipt and
+ * completion.
  */
 import { type LogFields, type RequestLog, reasonOf } from '../../core/index.ts';
 import { type Payload, payloadOf } from '../../storage/index.ts';
@@ -33,9 +34,9 @@ export interface MethodsOptions {
   readonly backup: Backup;
   readonly requests: RequestLog;
   readonly limits: ReplicaLimits;
-  /** False: this store does not know yet what was decided while it was away. */
+  /** False until this store has caught up with the control log after starting. */
   known(): boolean;
-  /** At the primary: another replica's copy is to be made anew. */
+  /** On the primary: another replica's copy must be rebuilt. */
   damaged(params: DamagedParams): void;
 }
 
@@ -128,13 +129,13 @@ export function replicaMethods(options: MethodsOptions): RpcMethods {
   };
 }
 
-/** What the lengths of some lists are. */
+/** Log field names for the lengths of array parameters. */
 const LENGTHS: ReadonlyMap<string, string> = new Map([
   ['sizes', 'entries'],
   ['copies', 'files'],
 ]);
 
-/** What is said of a request: its file, where it is from, and how much it is. */
+/** The log fields of a request: its file, origin and size. */
 function factsOf(params: object, data: readonly Uint8Array[] = []): LogFields {
   const facts: Record<string, string | number> = {};
   for (const [key, value] of Object.entries(params)) {
@@ -153,11 +154,11 @@ function kindOf(result: unknown): string {
   return known ? String(result.kind) : 'done';
 }
 
-/** All sessions begin before the first inventory is waited for. */
+/** Begins all sessions before waiting for the first inventory. */
 async function* surveyItems(backup: Backup, params: SurveyParams): AsyncGenerator<SurveyItem> {
   const begun = params.points.map(([point, version, session, fill]) => {
     const found = backup.begin({ point, version, session, fill });
-    // each is waited for in its turn below, and fails there
+    // each is awaited in order below, where its failure is thrown
     found.catch(() => {});
     return { point, found };
   });

@@ -4,38 +4,40 @@ import type { FileSystem } from '../file-system.ts';
 import type { StoredFiles } from './stored-files.ts';
 
 /**
- * What a node knows of who holds what, and how it asks for changes.
+ * A node's view of replica placement, and how it requests changes.
  *
- * C1 A version is one more than the one before it.
- * C2 What an earlier process of this store asked for has taken effect, or never will, before this one
- *    takes part (`known` of the options): a store whose earlier process called another one complete
- *    must not begin to fill that one anew while the call may still take effect.
- * C3 A point is fresh until its primary has said that it uses it. Fresh points may be given to anybody,
- *    so no file is made at one.
+ * C1 Versions are consecutive.
+ * C2 Before this process takes part (the option `known`), every request of an earlier process of
+ *    its store has taken effect or never will. Otherwise it could restart the fill of a store whose
+ *    earlier caught-up report can still take effect.
+ * C3 A point is fresh until its primary has marked it as used. A fresh point may be reassigned to
+ *    any store, so no file is created on it.
  */
 export interface ReplicaPlacement {
   config(point: number): PointConfig | null;
-  /** `host:port` of the living node with that store, or null. */
+  /** `host:port` of the live node with that store, or null. */
   address(store: string): string | null;
-  /** Calls `listener` after every change with the points concerned. Returns the way to end it. */
+  /**
+   * Calls `listener` with the affected points after every change. Returns an unsubscribe function.
+   */
   onChange(listener: (points: readonly number[]) => void): () => void;
-  /** C3. */
+  /** True until the point's primary has marked it as used (C3). */
   isFresh(point: number): boolean;
-  /** True while more stores live that are to hold the point than its configuration has. */
+  /** True while the point has fewer replicas than it should, given the live stores. */
   lacksCopies(point: number): boolean;
   /**
-   * Says that files are about to be made at points. Afterwards none of them is fresh of which the
-   * version is right.
+   * Marks points as used before their first files are created. Afterwards, those whose version was
+   * current are no longer fresh.
    */
   use(points: readonly { readonly point: number; readonly version: number }[]): Promise<void>;
-  /** Wants newer configurations soon. */
+  /** Requests the latest configurations in the background. */
   refresh(): void;
-  /** Asks that a joining store become a replica; it must be known that it holds everything. */
+  /** Requests that a joining store become a replica; it must be known to hold everything. */
   caughtUp(
     store: string,
     points: readonly { readonly point: number; readonly version: number }[],
   ): Promise<void>;
-  /** Asks that a replica or a joining store be taken out of the configuration. */
+  /** Requests that a replica or a joining store be removed from the configuration. */
   replicaFailed(store: string, point: number, version: number, reason: string): Promise<void>;
 }
 
@@ -56,20 +58,20 @@ export interface ReplicasOptions {
   /** The id of this node's store. */
   readonly store: string;
   readonly placement: ReplicaPlacement;
-  /** A connection that is kept and shared. @throws PEER_UNREACHABLE */
+  /** Returns a pooled, shared connection. @throws PEER_UNREACHABLE */
   connect(address: string, signal?: AbortSignal): Promise<ReplicaPeer>;
   /**
-   * Resolves once `placement` knows all that was decided before this store was started. Until then
-   * the store takes no part: it has forgotten what it promised to whom, and with an old picture of
-   * its points it could serve what others have taken over. At once unless said.
+   * Resolves once `placement` knows every decision made before this store started; default: at
+   * once. Until then the store takes no part: it has lost its session promises, and with a stale
+   * view it could serve points that other stores have taken over.
    */
   readonly known?: Promise<void>;
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Logger;
-  /** Where requests of other stores are noted; nowhere unless given. */
+  /** Logs requests from other stores; by default they are not logged. */
   readonly requests?: RequestLog;
-  /** For filling joining stores, all together; default 64 MiB/s. */
+  /** The total rate for filling joining stores; default 64 MiB/s. */
   readonly repairBytesPerSecond?: number;
   readonly limits?: Partial<ReplicaLimits>;
 }
@@ -78,23 +80,25 @@ export interface ReplicasOptions {
 export interface ReplicaLimits {
   /** How long a request waits for its point to become active. */
   readonly readyMs: number;
-  /** How long an entry that has its place is waited for. */
+  /** How long to wait for a placed entry to commit. */
   readonly commitMs: number;
-  /** The first pause before a replica is asked again; it doubles up to `retryMsMax`. */
+  /** The initial retry delay for a replica; it doubles up to `retryMsMax`. */
   readonly retryMs: number;
   readonly retryMsMax: number;
   /** How long one request to a replica may take. */
   readonly requestMs: number;
-  /** The pause between two files that are compared; 0: none are. */
+  /** The pause between background comparisons of files; 0 disables them. */
   readonly scrubMs: number;
   /** Bytes of one request, unless one entry alone is larger. */
   readonly batchBytes: number;
   /** A larger entry travels in pieces of this size. */
   readonly pieceBytes: number;
-  /** Requests under way per file and replica, and the bytes of all where entries are large. */
+  /** Requests in flight per file and replica, and their total bytes when entries are large. */
   readonly window: number;
   readonly windowBytes: number;
-  /** Bytes of a file's newest entries that are kept for replicas; older ones are read back. */
+  /**
+   * Bytes of a file's newest entries kept in memory for replicas; older ones are read from disk.
+   */
   readonly keptBytes: number;
 }
 

@@ -1,15 +1,15 @@
 /**
- * Requests to other stores: over shared connections, a bounded number of bytes and requests at a
- * time to each store, each answered or given up within its time.
+ * Requests to other stores, over shared connections. Each has a timeout, and the requests and bytes
+ * in flight to each store are bounded.
  */
 import type { z } from 'zod';
 import { type Clock, fault } from '../../core/index.ts';
 import { Bulk } from '../../transport/index.ts';
 import type { ReplicaLimits, ReplicaPeer, ReplicaPlacement } from './options.ts';
 
-/** Requests under way to one store; fewer than the transport takes. */
+/** Requests in flight to one store; below the transport's limit. */
 export const PEER_REQUESTS_MAX = 256;
-/** Bytes under way to one store. A request that is larger travels alone. */
+/** Bytes in flight to one store. A larger request is sent alone. */
 export const PEER_BYTES_MAX = 32 * 1024 * 1024;
 
 interface PeersOptions {
@@ -20,7 +20,7 @@ interface PeersOptions {
   readonly ended: AbortSignal;
 }
 
-/** How many requests and bytes are under way to a store, and who waits, oldest first. */
+/** The requests and bytes in flight to a store, and the queued requests, oldest first. */
 interface PeerChannel {
   requests: number;
   bytes: number;
@@ -36,7 +36,7 @@ export interface PeerRequest<T> {
   readonly signal?: AbortSignal;
 }
 
-/** An item of a stream, and the bytes beside it. */
+/** A stream item and its bulk bytes. */
 export interface PeerItem<T> {
   readonly value: T;
   readonly data: readonly Uint8Array[];
@@ -52,7 +52,7 @@ export class Peers {
     this.#options = options;
   }
 
-  /** Asks for one answer. @throws the peer's fault, PEER_UNREACHABLE, REPLICA_NOT_READY when late */
+  /** A unary call. @throws the peer's fault, PEER_UNREACHABLE, REPLICA_NOT_READY on timeout */
   async call<T>(request: PeerRequest<T>): Promise<T> {
     const { store, method, params, answer, data } = request;
     let bytes = 0;
@@ -69,7 +69,7 @@ export class Peers {
     }
   }
 
-  /** Asks for items; each may take as long as one answer. */
+  /** A streaming call; the request timeout applies to each item. */
   async *stream<T>(request: PeerRequest<T>): AsyncGenerator<PeerItem<T>> {
     const { store, method, params, answer } = request;
     const channel = this.#channel(store);
@@ -113,7 +113,7 @@ export class Peers {
   }
 }
 
-/** Aborts after a time, or with one of some signals. */
+/** Aborts after a timeout, or when one of the given signals does. */
 class Deadline {
   readonly #abort = new AbortController();
   readonly #clock: Clock;
@@ -162,7 +162,7 @@ function hasRoom(channel: PeerChannel, bytes: number): boolean {
   return channel.requests < PEER_REQUESTS_MAX && channel.bytes + bytes <= PEER_BYTES_MAX;
 }
 
-/** Resolves when there is room, for those who asked before first. */
+/** Resolves when there is capacity, in arrival order. */
 function enter(channel: PeerChannel, bytes: number): Promise<void> | undefined {
   const take = (): void => {
     channel.requests += 1;

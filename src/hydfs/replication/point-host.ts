@@ -4,16 +4,16 @@ import type { ReplicaLink } from './replica-link.ts';
 
 /** What a point needs of the store that it is part of. */
 export interface PointHost {
-  /** The newest configuration of a point in which this store has promised to hear its primary. */
+  /** The newest version of a point whose primary this store has promised to accept. */
   promised(point: number): number;
-  /** Wants a survey of the link's store; its answer comes to `surveyed`. */
+  /** Requests a survey of the link's store; the result goes to `surveyed`. */
   survey(link: ReplicaLink): void;
-  /** A session number that is used up. */
+  /** Records a session number that must not be reused. */
   sessionUsed(session: number): void;
-  /** A joining store has everything. */
+  /** A joining store has caught up. */
   complete(link: ReplicaLink): void;
-  /** The joining stores of which that was said under this configuration: any may be a replica by now. */
+  /** The stores reported as caught up under this configuration: any may be a replica by now. */
   called(config: PointConfig): Iterable<string>;
-  /** A file of this point in this store is damaged. */
+  /** The local copy of a file of this point is corrupt. */
   damaged(file: PrimaryFile, error: unknown): void;
 }

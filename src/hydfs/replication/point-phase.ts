@@ -3,14 +3,14 @@ import type { Inventory } from './reconcile.ts';
 import type { ReplicaLink } from './replica-link.ts';
 import type { FileExtent } from './stored-files.ts';
 
-/** One way from a survey to serving; what was begun for an earlier one is without effect. */
+/** One attempt to get from survey to serving; work begun for an earlier attempt has no effect. */
 export interface Attempt {
   readonly abort: AbortController;
   readonly found: Map<ReplicaLink, { readonly session: number; readonly inventory: Inventory }>;
   own: readonly FileExtent[] | null;
 }
 
-/** Where a ring point of a store is on its way to serving; see `primary-point.ts`. */
+/** The phase of a ring point at its primary; see `primary-point.ts`. */
 export type PointPhase =
   | { readonly kind: 'inactive' }
   | { readonly kind: 'surveying'; readonly attempt: Attempt }
@@ -28,7 +28,7 @@ const edges = {
   fenced: ['inactive', 'surveying', 'fenced'],
 } as const satisfies Record<PhaseKind, readonly PhaseKind[]>;
 
-/** `to`, when a point may become that. */
+/** Asserts that the transition is legal, and returns `to`. */
 export function next(from: PointPhase, to: PointPhase): PointPhase {
   const allowed: readonly PhaseKind[] = edges[from.kind];
   assert(allowed.includes(to.kind), `a point goes from ${from.kind} to ${to.kind}`);

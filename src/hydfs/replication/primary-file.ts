@@ -1,11 +1,12 @@
 /**
- * One file at its primary: which of its entries are at every replica, and who waits for that.
+ * One file at its primary: which entries are on every replica, and the callers waiting for that.
  *
- * P1 An entry is committed when every replica that counts has it durable, and then so are all before
- *    it. What was committed stays so.
- * P2 Whatever is told of the file (its length, its bytes, that it exists) is committed, and durable
- *    here: a reader does not see what a failure could take back.
- * P3 Nobody waits for ever: each waiter has a time, and the end of the primacy rejects all.
+ * P1 An entry is committed when it is durable on every required replica, and then so are all
+ *    earlier entries. A commit is never undone.
+ * P2 Everything that clients see of the file (length, bytes, existence) is committed and locally
+ *    durable, so a reader never sees what a failure could roll back.
+ * P3 Every wait is bounded: each has a deadline, and all are rejected when the store stops being
+ *    primary.
  */
 import { assert, type Clock, type Timer } from '../../core/index.ts';
 import type { Payload } from '../../storage/index.ts';
@@ -14,7 +15,7 @@ import { KeptEntries } from './kept-entries.ts';
 import type { ReplicaLimits } from './options.ts';
 import type { FileExtent, StoredFile } from './stored-files.ts';
 
-/** `removing`: it is there until no other replica has it. */
+/** `removing`: the file stays until every other replica has removed it. */
 export type FilePhase =
   | { readonly kind: 'open' }
   | { readonly kind: 'mending' }
@@ -22,7 +23,7 @@ export type FilePhase =
   | { readonly kind: 'gone'; readonly reason: Error };
 
 interface Waiter {
-  /** Waits until the entries before it are committed. */
+  /** Waits until the entries before this index are committed. */
   readonly index: number;
   readonly deadline: number;
   readonly durable: boolean;
@@ -30,7 +31,7 @@ interface Waiter {
   readonly reject: (reason: unknown) => void;
 }
 
-/** The file's length when the entries before `index` were in it. */
+/** The file's length after the entries before `index`. */
 interface Mark {
   readonly index: number;
   readonly length: number;
@@ -48,18 +49,20 @@ export class PrimaryFile {
   readonly kept: KeptEntries;
   phase: FilePhase = { kind: 'open' };
   nextIndex: number;
-  /** What is told waits until the entries before it are committed: an earlier primary told of them. */
+  /** Replies wait for the entries before this index: an earlier primary may have exposed them. */
   readonly inheritedIndex: number;
-  /** Null until somebody wants to hear of the end. */
+  /** Created on first use of `ended`. */
   #ended: AbortController | null = null;
   readonly #clock: Clock;
   readonly #limits: ReplicaLimits;
   /** The oldest entry, while the file is not open. */
   readonly #firstIndex: number;
   #stored: StoredFile | null = null;
-  /** What was here when this store became primary: an earlier one may have told of it. */
+  /**
+   * The file's end when this store became primary; an earlier primary may have exposed that much.
+   */
   readonly #foundIndex: number;
-  /** At every replica that counts: the entries before. */
+  /** Entries before this index are on every required replica. */
   #everywhere = 0;
   #marks: Mark[] = [];
   #waiters: Waiter[] = [];
@@ -87,7 +90,7 @@ export class PrimaryFile {
     return this.#stored;
   }
 
-  /** Aborts when nothing is told of this file any more. */
+  /** Aborts when this primary stops serving the file. */
   get ended(): AbortSignal {
     this.#ended ??= new AbortController();
     if (this.phase.kind === 'gone' && !this.#ended.signal.aborted) {
@@ -96,12 +99,12 @@ export class PrimaryFile {
     return this.#ended.signal;
   }
 
-  /** Entries before it are at every replica that counts. */
+  /** Entries before this index are on every required replica. */
   get everywhereIndex(): number {
     return this.#everywhere;
   }
 
-  /** Only entries before it may have been told to anybody, by this primary or an earlier one. */
+  /** Only entries before this index may have been exposed, by this primary or an earlier one. */
   get exposedIndex(): number {
     return Math.max(this.#everywhere, this.#foundIndex);
   }
@@ -110,12 +113,12 @@ export class PrimaryFile {
     return this.#stored?.durableIndex ?? this.nextIndex;
   }
 
-  /** Entries before it may be told to anybody (P2). */
+  /** Entries before this index may be exposed to clients (P2). */
   get committedIndex(): number {
     return Math.min(this.#everywhere, this.durableIndex);
   }
 
-  /** The length that may be told; null when it is not known yet. */
+  /** The length that clients may see; null when it is not known yet. */
   get committedLength(): number | null {
     const index = this.committedIndex;
     let known = -1;
@@ -125,17 +128,17 @@ export class PrimaryFile {
     return this.#marks[0].length;
   }
 
-  /** The length with all that has its place; 0 while the file is not open. */
+  /** The length including uncommitted entries; 0 while the file is not open. */
   get placedLength(): number {
     return this.#marks.at(-1)?.length ?? 0;
   }
 
-  /** False when the disk here lost what had its place: this store is not the one to go on. */
+  /** False when the local disk has lost placed entries, so this primary cannot continue. */
   matches(stored: StoredFile): boolean {
     return this.#stored === stored || stored.nextIndex === this.nextIndex;
   }
 
-  /** The file is open, before anything is placed; or it was made anew. */
+  /** Call when the file is opened, before any entry is placed, and after it is rebuilt. */
   attach(stored: StoredFile): void {
     if (this.#stored === stored) return;
     assert(stored.nextIndex === this.nextIndex, 'a file is attached before an entry is placed');
@@ -145,7 +148,7 @@ export class PrimaryFile {
     this.#marks.push({ index: this.nextIndex, length: stored.state.length });
   }
 
-  /** A new entry has its place; the length of the file is the one with it. */
+  /** Records a newly placed entry; `length` includes it. */
   placed(
     index: number,
     payload: Payload,
@@ -159,13 +162,13 @@ export class PrimaryFile {
     this.#marks.push({ index: index + 1, length });
   }
 
-  /** Resolves when another replica has more, or the file ends. */
+  /** Resolves when another replica makes progress, or the file is no longer served. */
   moved(): Promise<void> {
     this.#moved ??= Promise.withResolvers();
     return this.#moved.promise;
   }
 
-  /** Every replica that counts has the entries before `index`. */
+  /** Records that every required replica has the entries before `index`. */
   everywhere(index: number): void {
     this.#moved?.resolve();
     this.#moved = null;
@@ -174,7 +177,9 @@ export class PrimaryFile {
     this.#wake();
   }
 
-  /** Resolves when the entries before `index` are committed; with `durable`, may be told. */
+  /**
+   * Resolves when the entries before `index` are committed; with `durable`, also synced locally.
+   */
   reached(
     index: number,
     options: { readonly durable: boolean; readonly ms?: number },
@@ -189,7 +194,7 @@ export class PrimaryFile {
     return promise;
   }
 
-  /** Nothing is told of this file any more. */
+  /** Stops serving the file and rejects all waiters. */
   end(reason: Error): void {
     if (this.phase.kind === 'gone') return;
     this.phase = { kind: 'gone', reason };
@@ -221,12 +226,12 @@ export class PrimaryFile {
     if (late) this.#awaitSync();
   }
 
-  /** True when only the disk here is waited for. */
+  /** True when only the local sync is outstanding. */
   #isLate(index: number, durable: boolean): boolean {
     return durable && index <= this.#everywhere && index > this.durableIndex;
   }
 
-  /** Looks again when the disk here has caught up with the replicas. */
+  /** Rechecks the waiters when the local disk has caught up with the replicas. */
   #awaitSync(): void {
     if (this.#isAwaitingSync || this.#stored === null) return;
     this.#isAwaitingSync = true;
@@ -234,7 +239,7 @@ export class PrimaryFile {
       this.#isAwaitingSync = false;
       this.#wake();
     };
-    // a log that failed is told to whoever appended; here the waiters' time runs out
+    // a log failure is reported to the appender; these waiters time out
     this.#stored.whenDurable().then(again, () => {});
   }
 

@@ -2,24 +2,26 @@
  * A ring point whose primary this store is, or may become.
  *
  *   inactive --configuration that names this store first--> surveying --all replicas answered-->
- *   reconciling --the longest copies are here--> active
- *   any --another configuration--> inactive or surveying     any --a newer one is heard of--> fenced
+ *   reconciling --the longest copies are local--> active
+ *   any --another configuration--> inactive or surveying     any --newer version seen--> fenced
  *
- * A1 Before a primary serves, every replica of the configuration, and every store that may have become
- *    one (R1), has promised (by a session) to hear no older primary, and everything that was ever
- *    acknowledged is here: it is in each copy of the configuration before, of which one at least is in
+ * A1 Before a primary serves, every replica, and every store that may have become one (R1), has
+ *    promised in a session to reject older primaries, and every acknowledged entry is local. Such
+ *    an entry is on each replica of the previous configuration, and at least one of those is in
  *    this one.
- * A2 While it is active, this store alone decides what the files of the point are. A replica whose
- *    session ends is surveyed again and brought to where this store is; clients notice nothing but
- *    a delay of what needs that replica.
- * A3 The next configuration, when it names the same primary, changes nothing of A1: no other primary
- *    can have been between two versions that follow each other.
- * A4 A primary that hears of a newer configuration places and acknowledges nothing until it knows it.
- * A5 No file is made at a fresh point: it may be given to stores that ask nobody for its files.
- * A6 A primary whose disk has failed serves nothing more. After a pause in which nobody has taken its
- *    place, as that of the last replica, it takes stock of its disk, until it can, and begins anew.
- * A7 A primary whose copy of a file ends before the place from which it goes on begins anew: the disk
- *    has lost the end, or a shorter copy is all that can be read of the file (N5).
+ * A2 While active, this store alone decides the contents of the point's files. A replica whose
+ *    session ends is surveyed again and brought up to date; clients see only a delay in requests
+ *    that need it.
+ * A3 A1 still holds if the next configuration names the same primary: no other primary can have
+ *    existed between two consecutive versions.
+ * A4 A primary that sees a newer version places and acknowledges nothing until it has that
+ *    configuration.
+ * A5 No file is created on a fresh point: it may be reassigned to stores that do not fetch its
+ *    files.
+ * A6 A primary whose disk has failed stops serving. If it is not replaced after a delay (the last
+ *    replica never is), it retries the inventory of its disk until that succeeds, and starts over.
+ * A7 A primary whose copy of a file is shorter than expected starts over: either the disk lost the
+ *    tail, or only a shorter copy of the file is readable (N5).
  */
 
 import type { PointConfig } from '../../control/index.ts';
@@ -48,7 +50,7 @@ export class PrimaryPoint implements LinkOwner {
   readonly #host: PointHost;
   readonly #links = new Map<string, ReplicaLink>();
   readonly #removing = new Set<PrimaryFile>();
-  /** Files of which a joining store will be sent more when the disk here has it. */
+  /** Files whose next entries go to a joining store once they are durable locally. */
   readonly #syncWaiters = new SyncWaiters();
   #config: PointConfig | null = null;
   #phase: PointPhase = { kind: 'inactive' };
@@ -83,7 +85,7 @@ export class PrimaryPoint implements LinkOwner {
     return this.#links.values();
   }
 
-  /** Takes over what the control log says now. */
+  /** Applies the current configuration from the control log. */
   reconfigure(config: PointConfig | null): void {
     const before = this.#config;
     if (config?.version === before?.version) return;
@@ -95,7 +97,7 @@ export class PrimaryPoint implements LinkOwner {
     } else this.#begin(config);
   }
 
-  /** A newer configuration is heard of (A4). */
+  /** Stops serving on seeing a newer configuration version (A4). */
   overtaken(version: number): void {
     if (version <= this.version || this.#phase.kind === 'inactive') return;
     this.#fence(version);
@@ -127,7 +129,7 @@ export class PrimaryPoint implements LinkOwner {
   }
 
   /**
-   * Before an entry is placed, in the same turn.
+   * Call before placing an entry, in the same tick.
    * @throws NOT_PRIMARY, REPLICA_NOT_READY unless this store serves the file
    */
   admit(stored: StoredFile): void {
@@ -146,7 +148,7 @@ export class PrimaryPoint implements LinkOwner {
     this.attach(file, stored);
   }
 
-  /** The file is open. @throws REPLICA_NOT_READY when it is not what this primary goes on from */
+  /** Attaches the open file. @throws REPLICA_NOT_READY if it ends at an unexpected index (A7) */
   attach(file: PrimaryFile, stored: StoredFile): void {
     if (file.matches(stored)) return file.attach(stored);
     const { point, version } = this;
@@ -159,7 +161,7 @@ export class PrimaryPoint implements LinkOwner {
     throw this.#notReady();
   }
 
-  /** A client's entry has its place. */
+  /** Replicates a client's entry that was just placed. */
   placed(stored: StoredFile, index: number, payload: Payload): void {
     const { name, createdAt, length } = stored.state;
     const known = this.files.get(name);
@@ -182,13 +184,13 @@ export class PrimaryPoint implements LinkOwner {
     return file.reached(index + 1, { durable: false });
   }
 
-  /** True while a copy that is being filled falls behind what is appended. */
+  /** True while appends outpace a copy that is being filled. */
   isAhead(file: PrimaryFile): boolean {
     for (const link of this.#links.values()) if (link.fallsBehind(file)) return true;
     return false;
   }
 
-  // what links tell
+  // callbacks from links
 
   isJoining(store: string): boolean {
     return this.#config?.joining.includes(store) ?? false;
@@ -213,7 +215,7 @@ export class PrimaryPoint implements LinkOwner {
   advanced(link: ReplicaLink): void {
     for (const file of [...this.#removing]) this.#removedEverywhere(file);
     if (!link.counts && link.complete) {
-      // R1: from this turn on
+      // it may become a replica at any time, so it is required from this tick on (R1)
       link.counts = true;
       this.#host.complete(link);
     }
@@ -236,7 +238,7 @@ export class PrimaryPoint implements LinkOwner {
     if (this.#links.get(link.store) !== link) return;
     link.ask();
     this.#host.survey(link);
-    // what waited for copies of a store that does not count does not wait any more
+    // commits no longer wait for the copies of a store that is not required
     if (!link.counts) for (const file of [...this.files.values()]) this.progress(file);
   }
 
@@ -261,12 +263,14 @@ export class PrimaryPoint implements LinkOwner {
     }
   }
 
-  /** True when this store is the only replica: nobody can take its place. */
+  /** True when this store is the only replica, so no other can take over. */
   get isLast(): boolean {
     return this.isOurs && this.replicas.length === 1;
   }
 
-  /** A6. The disk here has failed. Where it cannot be read only, other files are not to blame. */
+  /**
+   * Starts over after a disk failure (A6), unless only a read failed: other files are unaffected.
+   */
   startOver(): void {
     const isIll = this.active && this.#context.files.hasFailed(this.point);
     if (!isIll || this.#config === null) return;
@@ -276,7 +280,7 @@ export class PrimaryPoint implements LinkOwner {
     this.#beginLater(attempt, this.#config);
   }
 
-  /** Removes a file everywhere; resolves when nobody has it. */
+  /** Removes a file from all replicas; resolves when none has it. */
   remove(file: PrimaryFile): Promise<void> {
     if (file.phase.kind === 'removing') return file.phase.removed.promise;
     const removed = Promise.withResolvers<void>();
@@ -288,7 +292,7 @@ export class PrimaryPoint implements LinkOwner {
     return removed.promise;
   }
 
-  /** The replication of this store ends. */
+  /** Ends replication on this store. */
   close(): void {
     this.#config = null;
     this.#end('inactive');
@@ -299,7 +303,7 @@ export class PrimaryPoint implements LinkOwner {
     return this.#host.promised(this.point) <= this.version;
   }
 
-  /** Who is being filled is sent, and needs, what only the disk here lacks yet. */
+  /** Resumes fills once the entries that every required replica has are durable locally too. */
   #whenDurable(file: PrimaryFile): void {
     const links = (): ReplicaLink[] => [...this.#links.values()].filter((link) => !link.counts);
     if (links().length === 0) return;
@@ -311,7 +315,7 @@ export class PrimaryPoint implements LinkOwner {
     });
   }
 
-  /** A1. */
+  /** Surveys every store that is or may be a replica, before serving (A1). */
   #begin(config: PointConfig): void {
     this.#leaveService();
     const promised = this.#host.promised(this.point);
@@ -375,7 +379,7 @@ export class PrimaryPoint implements LinkOwner {
     this.#waiters.served();
   }
 
-  /** A3: who left is forgotten, who came is brought here. */
+  /** Keeps serving under the next version (A3): drops the stores that left and syncs new ones. */
   #goOn(config: PointConfig): void {
     for (const link of [...this.#links.values()]) {
       const stays = config.replicas.includes(link.store) || config.joining.includes(link.store);
@@ -389,7 +393,7 @@ export class PrimaryPoint implements LinkOwner {
     }
     for (const store of config.joining) {
       const link = this.#links.get(store) ?? this.#addLink(store, this.#fillNumber());
-      // it still joins: it is asked for again below, when it has everything
+      // still joining: it is reported again below, once it has caught up
       link.counts = false;
     }
     for (const file of [...this.files.values()]) {
@@ -418,7 +422,7 @@ export class PrimaryPoint implements LinkOwner {
     return file;
   }
 
-  /** The last to remove a file is this store, so that nobody misses it before it is gone. */
+  /** The primary removes its copy last, so the file is not reported missing before it is gone. */
   #removedEverywhere(file: PrimaryFile): void {
     if (file.phase.kind !== 'removing' || this.files.get(file.name) !== file) return;
     for (const link of this.#links.values()) {
@@ -448,7 +452,7 @@ export class PrimaryPoint implements LinkOwner {
     this.#beginLater(attempt, this.#config);
   }
 
-  /** The pause keeps a fault that stays from becoming a loop. */
+  /** The delay keeps a persistent fault from causing a busy loop. */
   #beginLater({ abort }: Attempt, config: PointConfig): void {
     const { clock, limits } = this.#context;
     clock.timer(limits.retryMsMax, () => {

@@ -1,8 +1,8 @@
 import { type Clock, sleep } from '../../core/index.ts';
 
 /**
- * A bound on bytes per second over a longer time: a token bucket that holds what may be sent in one
- * burst. Whoever takes more than is there waits, in the order of asking.
+ * Limits average bytes per second with a token bucket whose capacity is one burst. Callers that
+ * need more tokens than are available wait in arrival order.
  */
 export class Rate {
   readonly #clock: Clock;
@@ -27,7 +27,7 @@ export class Rate {
     return taken;
   }
 
-  /** What is more than a burst is owed, and paid before the next one may send. */
+  /** Bytes beyond one burst become a debt, which is repaid before the next caller proceeds. */
   async #take(bytes: number, signal: AbortSignal | undefined): Promise<void> {
     while (!signal?.aborted) {
       this.#fill();

@@ -5,7 +5,7 @@ interface Waiter {
   readonly reject: (reason: unknown) => void;
 }
 
-/** Who waits for a point to be served; nobody waits for ever. */
+/** Callers waiting, with a timeout, for a point to be served. */
 export class ReadyWaiters {
   readonly #clock: Clock;
   #waiters = new Set<Waiter>();

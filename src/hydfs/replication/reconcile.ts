@@ -1,13 +1,14 @@
 /**
- * What a new primary does about the copies that it found: a pure decision.
+ * Decides which copies a new primary must fetch. A pure function of the inventories.
  *
- * Within one configuration all copies of a file are prefixes of one sequence, and an entry that was
- * acknowledged is in each of them, so the longest holds everything that ever was (PacificA, section
- * 2.4). A file that only some replicas have was being created or removed; neither was acknowledged,
- * because both are at every replica before they are. It is kept: bytes cannot be wrong by staying.
+ * Within one configuration, all copies of a file are prefixes of one sequence, and each contains
+ * every acknowledged entry, so the longest does too (PacificA, section 2.4). A file that only some
+ * replicas have was being created or removed. Neither was acknowledged, since that requires every
+ * replica. The file is kept, which is always safe.
  *
- * Where the longest cannot be read, the next one will do: it has what was acknowledged as well. When it is
- * the one here, that is noticed later, by whoever is to be sent the rest of it (N5 in `replica-repair.ts`).
+ * If the longest copy is unreadable, the next longest suffices: it also has every acknowledged
+ * entry. If the unreadable copy is the local one, that is detected later, when its tail is sent to
+ * a replica (N5 in `replica-repair.ts`).
  */
 import type { FileExtent } from './stored-files.ts';
 
@@ -17,18 +18,18 @@ export interface Inventory {
   readonly files: readonly FileExtent[];
 }
 
-/** A copy elsewhere. */
+/** A copy on another store. */
 export interface Source {
   readonly store: string;
   readonly extent: FileExtent;
-  /** True when all of the copy here is to be replaced; it is not a beginning of the other one. */
+  /** True when the local copy cannot be extended to match this one, and must be replaced. */
   readonly whole: boolean;
 }
 
-/** A file of which others have more. */
+/** A file of which another store has a longer copy. */
 export interface Fetch {
   readonly name: string;
-  /** The copies that are more than the one here, the most first. */
+  /** The copies that are longer or newer than the local one, best first. */
   readonly sources: readonly Source[];
   /** True when there is no copy here. */
   readonly absent: boolean;
@@ -53,12 +54,12 @@ export function missingHere(own: readonly FileExtent[], others: readonly Invento
   });
 }
 
-/** True when `copy` goes on where `have` ends: the same file, and no gap. */
+/** True when `copy` can extend `have`: it is the same file, and there is no gap. */
 export function continues(have: FileExtent, copy: FileExtent): boolean {
   return have.createdAt === copy.createdAt && have.nextIndex >= copy.firstIndex;
 }
 
-/** The longer copy; of two files of one name the younger. */
+/** True when `a` is the longer copy or, of two files with the same name, the newer. */
 function isMore(a: FileExtent, b: FileExtent): boolean {
   if (a.createdAt !== b.createdAt) return a.createdAt > b.createdAt;
   return a.nextIndex > b.nextIndex;

@@ -1,18 +1,17 @@
 /**
- * One other store of a ring point, as its primary sees it.
+ * The primary's link to one other store of a ring point.
  *
  *   asking --surveyed--> open --failed, refused--> asking
  *
- * R1 A replica counts: nothing is acknowledged without it. A joining store counts from the moment in
- *    which it has every entry that may have been told and the keeper is asked to make it a replica,
- *    because from then on it may become one at any time. Whoever counts does so until the configuration
- *    changes, also when the primary begins anew meanwhile.
- *    A copy of a file counts alone, for as long as the session lives, from the moment in which it is
- *    close to the end of the file (T4): so it reaches the end of the file, however much is appended, and with the
- *    copies of all files the store is complete.
- * R2 While a joining store does not count, each survey names its filling; from then on it is never
- *    asked to discard anything.
- * R3 A file that the primary does not have is removed: what it has is all that there is.
+ * R1 A replica is required (`counts`): nothing is acknowledged without it. A joining store becomes
+ *    required once it has every entry that may have been exposed and the point keeper is asked to
+ *    promote it, because from then on it may become a replica at any time. A store stays required
+ *    until the configuration changes, even if the primary starts over. The copy of a single file
+ *    becomes required, for the rest of the session, once it is close to the end of the file (T4).
+ *    So each copy catches up at any append rate, and eventually the store does.
+ * R2 While a joining store is not required, each survey carries its fill number. After that it is
+ *    never asked to discard anything.
+ * R3 The primary's set of files is authoritative: any other file is removed.
  */
 import { isFault, reasonOf } from '../../core/index.ts';
 import { isDamage, isDiskFault, type ReplicaContext } from './context.ts';
@@ -23,7 +22,7 @@ import type { PrimaryFile } from './primary-file.ts';
 import { continues } from './reconcile.ts';
 import type { FileExtent } from './stored-files.ts';
 
-/** One for all: a node that joins ends hundreds of them, and a stack for each took most of that time. */
+/** Shared: a joining node ends hundreds of sessions, and stack traces took most of that time. */
 const SESSION_ENDED = new Error('the session has ended');
 
 type LinkPhase =
@@ -47,30 +46,30 @@ export interface LinkOwner {
   readonly files: ReadonlyMap<string, PrimaryFile>;
   isJoining(store: string): boolean;
   progress(file: PrimaryFile): void;
-  /** Something changed that may have made a joining store complete, or a removal. */
+  /** A joining store may have caught up, or a removal may have finished. */
   advanced(link: ReplicaLink): void;
   /** A file cannot be read here. */
   unreadable(file: PrimaryFile, error: unknown): void;
-  /** The session is over and another one is wanted. */
+  /** The session has ended and a new one is needed. */
   lost(link: ReplicaLink): void;
-  /** The store knows more than this primary. */
+  /** The store rejected a request: this primary's view may be stale. */
   refused(link: ReplicaLink, refusal: Refusal): void;
 }
 
 export class ReplicaLink {
   readonly store: string;
-  /** Null for a replica. */
+  /** The fill number; null for a replica. */
   readonly fill: number | null;
-  /** R1. */
+  /** True when this store is required: nothing is acknowledged without it (R1). */
   counts: boolean;
-  /** Sessions that failed since the last thing that the store took. */
+  /** Sessions that failed since the store last accepted entries. */
   troubles = 0;
   readonly #context: ReplicaContext;
   readonly #owner: LinkOwner;
   #phase: LinkPhase = { kind: 'asking' };
-  /** Files whose copies are to be made anew when the next session begins. */
+  /** Files whose copies must be rebuilt when the next session begins. */
   readonly #damaged = new Set<string>();
-  /** A file that was found not to be complete there: as long as it is not, no other is looked at. */
+  /** The last file found to lag; no other file is checked until it has caught up. */
   #behind: PrimaryFile | null = null;
 
   constructor(
@@ -88,7 +87,7 @@ export class ReplicaLink {
     return this.#owner;
   }
 
-  /** True for a joining store that has everything, until the configuration says so. */
+  /** True for a joining store that has caught up and awaits promotion to replica. */
   get waitsForPlace(): boolean {
     return this.counts && this.#phase.kind !== 'closed' && this.#owner.isJoining(this.store);
   }
@@ -110,30 +109,30 @@ export class ReplicaLink {
     return { point, version, session: this.session };
   }
 
-  /** Where the store's copy of `file` ends; -1 while that is not known or it is made anew. */
+  /** Where the store's copy of `file` ends; -1 while that is unknown or it is being rebuilt. */
   acked(file: PrimaryFile): number {
     if (this.#phase.kind !== 'open') return -1;
     return this.#phase.senders.get(file.name)?.acked ?? -1;
   }
 
-  /** True when the store gets no more of `file`, because what it lacks cannot be read here. */
+  /** True when sending `file` has stopped because the missing entries cannot be read locally. */
   isStuck(file: PrimaryFile): boolean {
     return this.#phase.kind === 'open' && this.#phase.senders.get(file.name)?.stuck === true;
   }
 
-  /** True when nothing is acknowledged of `file` without this store (R1). */
+  /** True when no entry of `file` is acknowledged without this store (R1). */
   countsFor(file: PrimaryFile): boolean {
     if (this.counts) return true;
     return this.#phase.kind === 'open' && this.#phase.senders.get(file.name)?.counts === true;
   }
 
-  /** True when more is appended to `file` than its filling can bear. */
+  /** True when appends to `file` outpace its fill. */
   fallsBehind(file: PrimaryFile): boolean {
     if (this.counts || this.#phase.kind !== 'open') return false;
     return this.#phase.senders.get(file.name)?.fallsBehind === true;
   }
 
-  /** The store answered with what it has: everything of the primary that it lacks is sent. */
+  /** Opens a session from the store's inventory, and sends everything that it lacks. */
   opened(session: number, inventory: readonly FileExtent[]): void {
     const abort = new AbortController();
     const phase: LinkPhase = {
@@ -149,7 +148,7 @@ export class ReplicaLink {
     for (const file of this.#owner.files.values()) {
       const copy = found.get(file.name);
       if (file.phase.kind === 'removing') {
-        this.remove(file.name); // a copy that cannot be read is there, and not in the inventory
+        this.remove(file.name); // an unreadable copy exists but is not in the inventory
       } else {
         const isGood = copy !== undefined && !this.#damaged.has(file.name);
         const have = isGood ? whereItEnds(file, copy) : null;
@@ -163,9 +162,9 @@ export class ReplicaLink {
     this.#owner.advanced(this);
   }
 
-  /** A file that was just created. */
+  /** Starts replicating a newly created file. */
   add(file: PrimaryFile): void {
-    // nothing of it is anywhere yet, so its copy counts at once
+    // no store has any of it yet, so its copy is required from the start
     const options = { have: null, replaces: true, counts: true };
     if (this.#phase.kind === 'open') this.#addSender(file, options);
   }
@@ -174,12 +173,12 @@ export class ReplicaLink {
     if (this.#phase.kind === 'open') this.#phase.senders.get(file.name)?.pump();
   }
 
-  /** Goes on where a file could not be read here. */
+  /** Resumes sending after a failed local read. */
   retry(file: PrimaryFile): void {
     if (this.#phase.kind === 'open') this.#phase.senders.get(file.name)?.retry();
   }
 
-  /** A hint, without effect when it gets lost. */
+  /** A hint; losing it is harmless. */
   trim(name: string, beforeOffset: number): void {
     if (this.#phase.kind !== 'open') return;
     const { signal } = this.#phase.abort;
@@ -197,7 +196,7 @@ export class ReplicaLink {
     });
   }
 
-  /** Makes the store's copy anew. */
+  /** Rebuilds the store's copy. */
   restart(file: PrimaryFile): void {
     if (this.#phase.kind === 'open') this.#phase.senders.get(file.name)?.restart();
     else this.#damaged.add(file.name);
@@ -209,7 +208,7 @@ export class ReplicaLink {
     return !this.#phase.senders.has(name) && !this.#phase.removing.has(name);
   }
 
-  /** Removes a file there, after what was sent for it before. */
+  /** Removes a file from the store, after the requests already sent for it. */
   remove(name: string): void {
     const phase = this.#phase;
     if (phase.kind !== 'open' || phase.removing.has(name)) return;
@@ -234,19 +233,19 @@ export class ReplicaLink {
     );
   }
 
-  /** Ends the session, if there is one; another one is wanted. */
+  /** Ends the current session, if any, and waits for a new one. */
   ask(): void {
     this.#endSession();
     this.#phase = { kind: 'asking' };
   }
 
-  /** The store is no concern of this primary any more. */
+  /** Ends the link for good. */
   close(): void {
     this.#endSession();
     this.#phase = { kind: 'closed' };
   }
 
-  /** True when the store has everything that may have been told. */
+  /** True when the store has everything that may have been exposed to clients. */
   get complete(): boolean {
     const phase = this.#phase;
     if (phase.kind !== 'open' || phase.removing.size > 0) return false;
@@ -336,7 +335,7 @@ export class ReplicaLink {
   }
 }
 
-/** Null when the copy is not the beginning of this file, or what follows it was trimmed. */
+/** Null when the copy is not a prefix of this file, or the entries after it were trimmed. */
 function whereItEnds(file: PrimaryFile, copy: FileExtent): number | null {
   const { name, createdAt, firstIndex, nextIndex } = file;
   if (copy.nextIndex > nextIndex) return null;

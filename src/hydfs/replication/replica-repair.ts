@@ -1,18 +1,18 @@
 /**
- * Compares the copies of a file and makes anew what differs.
+ * Compares the copies of a file and rebuilds those that differ.
  *
- * N1 A copy here that does not read back is replaced by one of a replica that has everything, or by
- *    the longest there is (N5); until then nothing is placed. It is never served, and never sent.
- * N2 A copy elsewhere is made anew by its sender, from the first entry on. The primary's copy, where
- *    it reads back, is the one that counts.
- * N3 One repair per file at a time; who finds the same damage waits for it.
- * N4 A replica that refuses has begun anew since it was surveyed, and is surveyed again: nobody else
- *    may send it anything for a long time.
- * N5 When each replica that counts lacks entries that cannot be read here, nobody can give them to
- *    anybody, and none of them was acknowledged: what was is in the copy of each (A1, T3). So the longest
- *    of those copies is all that there is of the file. With it the point begins anew, which asks all
- *    replicas again: whatever else one of them has is found then. A copy that ends before what this
- *    primary knows to be everywhere has lost something itself and does not do.
+ * N1 A corrupt local copy is replaced from a replica that has everything, or else from the longest
+ *    one (N5). Until then no entry is placed. Corrupt data is never served or sent.
+ * N2 A remote copy is rebuilt by its sender, from the first entry. The primary's copy is
+ *    authoritative if it is readable.
+ * N3 One repair runs per file at a time; callers that hit the same corruption wait for it.
+ * N4 A replica that refuses a request has restarted since its survey, and is surveyed again: it
+ *    might otherwise receive no request for a long time.
+ * N5 If every required replica lacks entries that are unreadable locally, those entries are lost,
+ *    and none was acknowledged: acknowledged entries are in every copy (A1, T3). The longest of
+ *    those copies then becomes the file. The point starts over and surveys all replicas, which
+ *    finds anything else that they hold. A copy that ends before what this primary knows to be on
+ *    every replica has itself lost data, and is not used.
  */
 import { assert, type Fault, isFault, reasonOf, sleep, withTimeout } from '../../core/index.ts';
 import { isDamage, isDiskFault, type ReplicaContext } from './context.ts';
@@ -25,10 +25,10 @@ import type { PrimaryPoint } from './primary-point.ts';
 import type { ReplicaLink } from './replica-link.ts';
 import type { BlockSum } from './stored-files.ts';
 
-/** Comparisons after a repair before a difference is given up on. */
+/** Rounds of comparison and repair before giving up. */
 const ROUNDS_MAX = 3;
 
-/** `unreadable`: the copy there is damaged too. */
+/** `unreadable`: the remote copy is corrupt too. */
 type Fetched = 'whole' | 'unreadable' | 'refused';
 
 /** A replica, and where its copy ends. */
@@ -51,7 +51,7 @@ export class ReplicaRepair {
     this.#context = context;
   }
 
-  /** Replaces the copy here (N1, N3). @throws REPLICA_NOT_READY, LOG_CORRUPT when nobody else has it */
+  /** Replaces the local copy (N1, N3). @throws REPLICA_NOT_READY; LOG_CORRUPT without a replica */
   mend(place: Place, error: unknown): Promise<void> {
     const { file } = place;
     const known = this.#mending.get(file);
@@ -61,10 +61,10 @@ export class ReplicaRepair {
     return mending;
   }
 
-  /** As `mend`, for a replica that lacks what is damaged here, and waits. */
+  /** Runs `mend` in the background, for a replica that is waiting for the corrupt entries. */
   mendLater(place: Place, error: unknown): void {
     const { point, file } = place;
-    // a mending that is under way may have waited for that replica (N5)
+    // a repair in progress may be waiting for that replica (N5)
     point.progress(file);
     this.mend(place, error).catch((reason: unknown) => {
       if (file.phase.kind === 'gone') return;
@@ -73,7 +73,7 @@ export class ReplicaRepair {
     });
   }
 
-  /** Waits until all replicas hold the same bytes; makes anew what differs. */
+  /** Waits until all replicas hold the same bytes; rebuilds those that differ. */
   async merge(place: Place, paced = false): Promise<MergeOutcome> {
     const { point, file } = place;
     const repaired = new Set<string>();
@@ -93,7 +93,7 @@ export class ReplicaRepair {
     throw notReady(file.name, 'its replicas differ again after a repair');
   }
 
-  /** Somebody may have a copy by then; whoever lacks what is damaged here would wait for ever. */
+  /** A good copy may exist later; without a retry, lagging replicas would wait forever. */
   async #retryLater(place: Place): Promise<void> {
     const { clock, limits, ended } = this.#context;
     await sleep(clock, limits.commitMs, ended);
@@ -129,7 +129,7 @@ export class ReplicaRepair {
     retry({ point, file });
   }
 
-  /** A replica that was not tried and has everything, or all that there is (N5). */
+  /** Waits for an untried replica that has everything, or everything recoverable (N5). */
   async #source(
     point: PrimaryPoint,
     file: PrimaryFile,
@@ -175,12 +175,12 @@ export class ReplicaRepair {
     }
   }
 
-  /** N4. */
+  /** Has a replica that refused a request surveyed again (N4). */
   #refused(link: ReplicaLink, { session }: Stamp, refusal: Refusal): void {
     if (link.open && link.session === session) link.refused(refusal);
   }
 
-  /** How many blocks are the same here and there; null when one is not. */
+  /** The number of blocks compared; null when one differs. */
   async #compare(
     place: Place,
     link: ReplicaLink,
@@ -193,7 +193,7 @@ export class ReplicaRepair {
         const here = await this.#sumsHere(place, from, to, paced);
         return await this.#isSame(link, file, here, { from, to });
       } catch (error) {
-        // one of them was trimmed meanwhile, or further than the other
+        // one copy was trimmed in the meantime, or further than the other
         const first = isFault(error, 'LOG_TRIMMED') ? Number(error.parameters.first) : from;
         if (first <= from) throw error;
         from = first;
@@ -255,7 +255,7 @@ export class ReplicaRepair {
     return at === here.length ? at : differs(`it ends after ${at} blocks of ${here.length}`);
   }
 
-  /** N2. */
+  /** Rebuilds a remote copy from the primary's, and waits until it is complete (N2). */
   async #repair({ file }: Place, link: ReplicaLink): Promise<void> {
     const { clock, limits, log } = this.#context;
     const { nextIndex } = file;
@@ -273,7 +273,7 @@ export class ReplicaRepair {
   }
 }
 
-/** Goes on sending to replicas for which the file could not be read here. */
+/** Resumes sending to the replicas that were blocked by a failed local read. */
 function retry({ point, file }: Place): void {
   for (const link of point.links) link.retry(file);
 }

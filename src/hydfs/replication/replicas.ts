@@ -1,8 +1,8 @@
 /**
- * The replication of one store: every ring point that it holds, as primary or for others.
+ * Replication for one store: every ring point that it holds, as primary or backup.
  *
- * The files themselves are `StoredFiles`; who holds what is decided in the control log and known
- * through `ReplicaPlacement`. Nothing is decided here but the order of entries.
+ * The files themselves are `StoredFiles`. Placement is decided in the control log and read through
+ * `ReplicaPlacement`. Only the order of entries is decided here.
  */
 import { z } from 'zod';
 import { RING_POINTS, ringPointOf } from '../../control/index.ts';
@@ -37,16 +37,16 @@ import { ServedFiles } from './served-files.ts';
 import type { StoredFile, StoredFiles } from './stored-files.ts';
 import { Surveys } from './surveys.ts';
 
-/** Of all fillings and background comparisons together. */
+/** The total for all fills and background comparisons. */
 export const REPAIR_BYTES_PER_SECOND = 64 * 1024 * 1024;
-/** Files read back at a time, for replicas that count and for those that are being filled. */
+/** Files read from disk at a time, for required replicas and for stores being filled. */
 const PUSHES_MAX = 16;
 const FILLS_MAX = 16;
-/** Points that are left are emptied one after the other: copies that are missing elsewhere come first. */
+/** Points given up are deleted one at a time: restoring missing copies has priority. */
 const LEAVES_MAX = 1;
-/** Reports of one trouble, at most: until the keeper has acted, every request meets it. */
+/** The minimum interval between reports of one failure: requests hit it until the keeper acts. */
 const UNFIT_AGAIN_MS = 1_000;
-/** Troubles that are remembered for that. */
+/** Failures tracked for that rate limit. */
 const TROUBLES_MAX = 4_096;
 
 export class Replicas {
@@ -61,7 +61,7 @@ export class Replicas {
   readonly #reported = new Map<string, number>();
   readonly #requests: RequestLog;
   readonly #forget: () => void;
-  /** False until the picture of the points is as new as the start of this store. */
+  /** False until the placement includes every decision made before this store started. */
   #known: boolean;
 
   constructor(options: ReplicasOptions) {
@@ -127,7 +127,7 @@ export class Replicas {
     void scrub(this.#context, this.#repair, () => this.#points.values());
   }
 
-  /** What other stores ask of this one. */
+  /** The RPC methods for other stores. */
   methods(): RpcMethods {
     const { limits } = this.#context;
     const requests = this.#requests;
@@ -141,7 +141,7 @@ export class Replicas {
     return this.#served;
   }
 
-  /** Ends all of it; the files stay open. */
+  /** Stops replication; the files stay open. */
   async close(): Promise<void> {
     if (this.#ended.signal.aborted) return;
     this.#forget();
@@ -179,7 +179,7 @@ export class Replicas {
     }
   }
 
-  /** Discards what nobody asks this store for any more, when its disk can. */
+  /** Discards a point that this store no longer holds, retrying on disk errors. */
   #leave(point: number): void {
     const { placement, store, clock, limits, log, ended } = this.#context;
     const config = placement.config(point);
@@ -192,7 +192,7 @@ export class Replicas {
     });
   }
 
-  /** The keeper may need a while, in which every request meets the same trouble. */
+  /** Reports are rate-limited: every request hits the same failure until the keeper acts. */
   #replicaFailed(store: string, point: number, version: number, error: unknown): void {
     const { clock, log, placement } = this.#context;
     const place = store === this.#context.store ? this.#points.get(point) : undefined;
@@ -219,7 +219,7 @@ export class Replicas {
     this.#repair.mendLater({ point, file }, error);
   }
 
-  /** At the primary: another replica has found its copy damaged. */
+  /** On the primary: another replica has found its copy corrupt. */
   #damagedThere({ point, name, store }: DamagedParams): { kind: 'done' } {
     const place = this.#points.get(point);
     const file = place?.files.get(name);
@@ -233,7 +233,7 @@ export class Replicas {
     return { kind: 'done' };
   }
 
-  /** A copy of this store was found damaged while it was read. */
+  /** Handles corruption that a read found in a local copy. */
   #damagedCopy(name: string, error: unknown): void {
     const { placement, store, peers, log } = this.#context;
     const point = ringPointOf(name);

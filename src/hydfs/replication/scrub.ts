@@ -4,8 +4,8 @@ import type { PrimaryPoint } from './primary-point.ts';
 import type { ReplicaRepair } from './replica-repair.ts';
 
 /**
- * Compares the copies of one file after the other, for as long as the store lives: a bit that flips on
- * a disk is found before the other copies are lost.
+ * Compares the copies of each file in turn for the life of the store, so that bit rot is detected
+ * before the other copies are lost.
  */
 export async function scrub(
   context: ReplicaContext,

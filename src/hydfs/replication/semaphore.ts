@@ -1,4 +1,4 @@
-/** Runs a bounded number of steps at a time; the others wait in the order in which they came. */
+/** Runs a bounded number of steps at a time; the others wait in arrival order. */
 export class Semaphore {
   #free: number;
   readonly #waiting: (() => void)[] = [];

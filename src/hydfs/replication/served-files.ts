@@ -1,9 +1,10 @@
 /**
  * The files of the points whose primary this store is; see `primary-files.ts` for the contract.
  *
- * W1 Nothing is told before what an earlier primary may have told is at every replica again.
- * W2 Appends of one file are decided in the order of the calls, also when the first of them waits.
- * W3 Bytes that do not read back are made anew from a replica, and reading goes on where it was.
+ * W1 Nothing is served until everything that an earlier primary may have exposed is on every
+ *    replica again.
+ * W2 Appends to one file are decided in call order, even when the first of them has to wait.
+ * W3 Corrupt bytes are restored from a replica, and the read resumes where it stopped.
  * W4 Appends to a file wait for a copy that is being filled and falls behind.
  */
 
@@ -42,19 +43,19 @@ export interface ServedFilesOptions {
   readonly context: ReplicaContext;
   readonly repair: ReplicaRepair;
   readonly points: ReadonlyMap<number, PrimaryPoint>;
-  /** A copy of this store, which is not the primary of the file, is damaged. */
+  /** A local copy is corrupt, and this store is not the file's primary. */
   damagedCopy(name: string, error: unknown): void;
   close(): Promise<void>;
 }
 
-/** A file that may be told of. */
+/** A file that is ready to be served. */
 interface Served {
   readonly point: PrimaryPoint;
   readonly file: PrimaryFile;
 }
 
 const NO_META = new Uint8Array(0);
-/** Times that the same place may turn out to be damaged. */
+/** Repairs attempted at one position before a read fails. */
 const MENDS_MAX = 2;
 
 export class ServedFiles implements PrimaryFiles {
@@ -102,7 +103,7 @@ export class ServedFiles implements PrimaryFiles {
     return this.appendAs(name, { writer: ANONYMOUS, epoch: 0, seq: 0, parts: givenPieces(data) });
   }
 
-  /** W2. */
+  /** Decides appends in call order, even when an earlier one has to wait (W2). */
   async appendAs(
     name: string,
     append: WriterAppend,
@@ -272,14 +273,14 @@ export class ServedFiles implements PrimaryFiles {
     return point;
   }
 
-  /** W1. @throws FILE_MISSING */
+  /** Waits until the file's inherited entries are committed (W1). @throws FILE_MISSING */
   async #file(name: string): Promise<Served> {
     const point = await this.#point(name);
     const file = point.files.get(name);
     if (file === undefined) {
-      // it may have begun anew since it was asked, and know nothing yet
+      // the point may have started over since the check, and not know its files yet
       if (!point.active) throw notReady(name, 'its primary is restarting');
-      // one that is there and cannot be read is not said to be missing
+      // a file that exists but is unreadable must not be reported as missing
       await this.#context.files.openFile(name);
       throw fault('FILE_MISSING', { name });
     }
@@ -288,7 +289,7 @@ export class ServedFiles implements PrimaryFiles {
     return { point, file };
   }
 
-  /** The open file of a primary, known to it. */
+  /** Opens the file and attaches it to its primary. */
   async #stored(served: Served): Promise<StoredFile> {
     const { point, file } = served;
     const stored = await this.#intact(served, () => this.#context.files.openFile(file.name));
@@ -297,7 +298,7 @@ export class ServedFiles implements PrimaryFiles {
     return stored;
   }
 
-  /** The same without waiting; null where that is not possible. */
+  /** The same synchronously; null if that would require waiting. */
   #attached(name: string): { readonly served: Served; readonly stored: StoredFile } | null {
     const point = this.#options.points.get(ringPointOf(name));
     const file = point?.files.get(name);
@@ -307,7 +308,7 @@ export class ServedFiles implements PrimaryFiles {
     return { served: { point, file }, stored: file.stored };
   }
 
-  /** W4. @throws REPLICA_NOT_READY */
+  /** Waits while a copy being filled falls behind (W4). @throws REPLICA_NOT_READY */
   async #paced({ point, file }: Served): Promise<void> {
     const { clock, limits } = this.#context;
     const late = (): Fault => notReady(file.name, 'a store that is catching up is far behind');
@@ -315,7 +316,7 @@ export class ServedFiles implements PrimaryFiles {
       await withTimeout(file.moved(), { clock, ms: limits.commitMs, late });
   }
 
-  /** Decides and places an append in this turn. */
+  /** Decides and places an append synchronously. */
   #place(
     { point, file }: Served,
     stored: StoredFile,
@@ -326,7 +327,7 @@ export class ServedFiles implements PrimaryFiles {
     const request = { kind: 'append', writer, epoch, seq, bytes } as const;
     const append = stored.append({ ...request, meta: meta?.slice() ?? NO_META }, parts, crc);
     const done = this.#noting(point, append);
-    // it is waited for by whoever gets it; until then it may fail without being looked at
+    // the caller awaits it; until then a rejection must not count as unhandled
     done.catch(() => {});
     return { point, file, done };
   }
@@ -362,7 +363,7 @@ export class ServedFiles implements PrimaryFiles {
     }
   }
 
-  /** W3. `bytes` gives what follows its argument. */
+  /** Repairs corruption and resumes the read (W3). `bytes` reads from the given offset. */
   async *#mended(
     served: Served,
     from: number,
@@ -381,7 +382,7 @@ export class ServedFiles implements PrimaryFiles {
       } catch (error) {
         if (mends === MENDS_MAX) throw error;
         mends += 1;
-        // made anew meanwhile: what was open is not there any more
+        // the local copy was rebuilt in the meantime, which closed the file being read
         if (stored !== null && served.file.stored !== stored) continue;
         if (!isDamage(error)) throw error;
         await this.#options.repair.mend(served, error);
@@ -389,7 +390,7 @@ export class ServedFiles implements PrimaryFiles {
     }
   }
 
-  /** What `work` gives, once more after the copy here was made anew where it is damaged (W3). */
+  /** Runs `work`; on corruption, rebuilds the local copy and runs it once more (W3). */
   #intact<T>(served: Served, work: () => Promise<T>): Promise<T> {
     const mended = async (error: unknown): Promise<T> => {
       if (!isDamage(error)) throw error;
@@ -404,7 +405,7 @@ export class ServedFiles implements PrimaryFiles {
     if (!isFault(phase.reason, 'FILE_MISSING')) throw phase.reason;
   }
 
-  /** What the disk of this store refuses is told to the keeper. */
+  /** Reports local disk faults to the point keeper. */
   async #noting<T>(point: PrimaryPoint, work: Promise<T>): Promise<T> {
     try {
       return await work;

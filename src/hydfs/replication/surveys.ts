@@ -1,11 +1,11 @@
 /**
- * Asks other stores what they have, for many points in one request: when a node comes or goes, all
- * points may want to know at once.
+ * Requests the inventories of other stores, many points per request: when a node joins or leaves,
+ * all points may need one at once.
  *
- * V1 One request to a store at a time; what is wanted meanwhile goes with the next one.
- * V2 Each survey has a number above all that any store has told, so no session is begun twice.
- * V3 A store that does not answer, or takes nothing of what it is sent after it has answered, is
- *    asked again after a pause that doubles up to a bound.
+ * V1 One request per store is in flight; points requested meanwhile go in the next one.
+ * V2 Each survey's session number is above any that a store has reported, so none is used twice.
+ * V3 A store that does not respond, or responds and then accepts nothing, is retried with capped
+ *    exponential backoff.
  */
 import { between, isFault, reasonOf } from '../../core/index.ts';
 import type { ReplicaContext } from './context.ts';
@@ -18,7 +18,7 @@ export interface SurveyTaker {
   refused(link: ReplicaLink, refusal: Refusal): void;
 }
 
-/** What is wanted of a store. */
+/** The pending surveys of one store. */
 interface Errand {
   links: Set<ReplicaLink>;
   running: boolean;
@@ -41,7 +41,7 @@ export class Surveys {
     this.#taker = taker;
   }
 
-  /** V2. */
+  /** Keeps future session numbers above `session` (V2). */
   used(session: number): void {
     this.#lastSession = Math.max(this.#lastSession, session);
   }
@@ -56,10 +56,10 @@ export class Surveys {
     void this.#run(link.store, errand);
   }
 
-  /** V1. Never rejects. */
+  /** Surveys a store, one request at a time (V1). Never rejects. */
   async #run(store: string, errand: Errand): Promise<void> {
     const { ended } = this.#context;
-    // whatever else wants this store in this turn goes along
+    // batches the other requests for this store made in the same tick
     await null;
     while (errand.links.size > 0 && !ended.aborted) {
       const troubles = Math.max(...[...errand.links].map((link) => link.troubles));
@@ -90,7 +90,7 @@ export class Surveys {
     });
   }
 
-  /** The links that were not answered. */
+  /** Sends one survey; returns the links that got no reply. */
   async #ask(
     store: string,
     session: number,

@@ -1,10 +1,10 @@
 import type { PrimaryFile } from './primary-file.ts';
 
-/** Files of which the disk here lacks what every replica that counts has. */
+/** Files with entries that every required replica has, but that are not yet durable locally. */
 export class SyncWaiters {
   readonly #files = new Set<PrimaryFile>();
 
-  /** Calls `goOn` when the disk has it. One call per file waits at a time; it knows of later ones. */
+  /** Calls `goOn` once they are durable. One callback waits per file, and covers later calls. */
   until(file: PrimaryFile, goOn: () => void): void {
     if (this.#files.has(file)) return;
     this.#files.add(file);

@@ -45,15 +45,15 @@ export async function fetchMissing(
   return missing.length > 0;
 }
 
-/** How the stores of the other copies are asked. */
+/** What is needed to query the stores that hold the other copies. */
 interface Others {
   readonly stampFor: (store: string) => Stamp;
-  /** A store does not have a file any more. */
+  /** Records that a store no longer has a file. */
   readonly withdrawn: (store: string, name: string) => void;
   readonly signal: AbortSignal;
 }
 
-/** Fetches the most that can be read. */
+/** Fetches the longest readable copy. */
 async function fetchOne(
   context: ReplicaContext,
   { name, sources, absent }: Fetch,
@@ -78,7 +78,7 @@ async function fetchOne(
     }
   }
   if (absent && unread.length === sources.length) throw unread[0].reason;
-  // what is longer there will be written otherwise: before that it has to go
+  // the longer, unreadable copies would diverge from new appends, so they are removed first
   for (const { store } of unread) {
     const params = { ...stampFor(store), name };
     const request = { store, method: METHODS.remove, params, answer: replySchema, signal };
