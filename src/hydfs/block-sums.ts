@@ -1,12 +1,12 @@
 import { crc32 } from '../core/index.ts';
 import type { BlockSum, RawEntry } from './replication/stored-files.ts';
 
-/** A block of entries ends with the one that makes it this large. */
+/** A block ends with the entry that brings it to this size. */
 export const SUM_BLOCK_BYTES = 1024 * 1024;
 
 /**
- * Checksums of `entries` before index `to`, block by block. A sum covers the length of each payload and
- * its bytes; blocks end at the same entries wherever the same entries are, however they lie on disk.
+ * Checksums of `entries` before index `to`, block by block. A checksum covers each payload's length
+ * and bytes. Block boundaries depend only on the entries, not on their layout on disk.
  */
 export async function* blockSums(
   entries: AsyncIterable<RawEntry>,

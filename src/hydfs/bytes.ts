@@ -4,12 +4,12 @@
  */
 import { assert } from '../core/index.ts';
 
-/** Thrown for bytes that are no header, wherever they came from. */
+/** Thrown for bytes that are not a valid header, whatever their origin. */
 export class Malformed extends Error {
   override readonly name = 'Malformed';
 }
 
-/** Collects a header. */
+/** Encodes a header. */
 export class ByteWriter {
   #bytes = Buffer.allocUnsafe(64);
   #used = 0;
@@ -36,7 +36,7 @@ export class ByteWriter {
     return this.varint(value.length).rest(value);
   }
 
-  /** Bytes to the end, without their length. */
+  /** Writes trailing bytes, without a length prefix. */
   rest(value: Uint8Array): this {
     this.#room(value.length);
     this.#bytes.set(value, this.#used);
@@ -60,7 +60,7 @@ export class ByteWriter {
   }
 }
 
-/** Takes a header apart. @throws Malformed when the bytes end too early */
+/** Decodes a header. @throws Malformed when the bytes end too early */
 export class ByteReader {
   at = 0;
   readonly #bytes: Uint8Array;

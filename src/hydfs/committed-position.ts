@@ -1,37 +1,37 @@
 /**
- * How much of a file may be told: the number of its entries and the bytes in them.
+ * The committed prefix of a file, which clients may see: its number of entries and data bytes.
  *
- * T1 What was told once stays told: the place never moves back.
- * T2 The lengths after entries that may not be told yet are kept, so that the place can move to each
- *    of them.
+ * T1 The committed position never moves back.
+ * T2 The file's length after each uncommitted entry is kept, so the position can advance to any of
+ *    them.
  */
 export interface LogPosition {
-  /** The index after the last entry that counts. */
+  /** The index after the last included entry. */
   readonly index: number;
-  /** The bytes before it. */
+  /** The data bytes before `index`. */
   readonly length: number;
 }
 
-/** Dropping one mark moves the others, so it is done for many at a time. */
+/** Removing a mark shifts the rest of the array, so marks are removed in batches. */
 const DROP_AT_ONCE = 1024;
 
 export class CommittedPosition {
   #place: LogPosition = { index: 0, length: 0 };
-  /** The places that may come (T2), in order; those before `#start` are behind. */
+  /** Future positions (T2), in order; those before `#start` have been passed. */
   #marks: LogPosition[] = [];
   #start = 0;
 
-  /** The place of now. */
+  /** The current committed position. */
   get now(): LogPosition {
     return this.#place;
   }
 
-  /** An entry has its place; the file with it ends at `place`. */
+  /** Records the position at which the file ends after a newly placed entry. */
   mark(place: LogPosition): void {
     this.#marks.push(place);
   }
 
-  /** Entries before `index` may be told (T1). */
+  /** Commits the entries before `index`; the position never moves back (T1). */
   upTo(index: number): LogPosition {
     const from = this.#start;
     while (this.#start < this.#marks.length && this.#marks[this.#start].index <= index) {
@@ -42,7 +42,7 @@ export class CommittedPosition {
     return this.#place;
   }
 
-  /** Of the places up to `index` only the last will be asked for: they are told together or not. */
+  /** Keeps only the last mark up to `index`: those entries commit together or not at all. */
   join(index: number): void {
     let last = this.#start - 1;
     while (last + 1 < this.#marks.length && this.#marks[last + 1].index <= index) last += 1;

@@ -1,14 +1,14 @@
 /**
- * Who holds what, as the control log says that this node follows.
+ * Replica placement according to this node's copy of the control log.
  *
- * M1 The answers are those of the entries applied here: they may be old, never wrong for their
- *    version. `refresh` waits for what the leader knows.
- * M2 A listener hears of every point whose configuration, or one of whose stores' nodes, is another,
- *    also when the state has jumped over entries.
- * M3 What this node says of a store that it has filled counts as long as it is the one that was
- *    admitted: from then on nothing has an effect that an earlier process of its store has said.
- * M4 A wish that carries an old term is repeated with the newer one; whether it had an effect is seen
- *    in the configuration.
+ * M1 Answers reflect the entries applied locally: they may be stale, but are correct for their
+ *    version. `refresh` catches up with the leader.
+ * M2 Listeners are notified of every point whose configuration changed or one of whose stores
+ *    changed nodes, even when a restored snapshot skipped entries.
+ * M3 This node's report that a store has caught up is valid only while it is the admitted process
+ *    of its own store. Once it is admitted, reports from earlier processes have no effect.
+ * M4 A proposal rejected for a stale term is retried with the newer term. The configuration shows
+ *    whether it took effect.
  */
 import {
   type Command,
@@ -35,7 +35,7 @@ export interface ControlPlacementOptions {
   readonly log: Logger;
 }
 
-/** Terms that may begin while a wish is under way before it is given up. */
+/** Attempts at a proposal that keeps meeting newer terms, before it is abandoned. */
 const TRIES = 5;
 
 type Points = readonly { readonly point: number; readonly version: number }[];
@@ -60,7 +60,7 @@ export class ControlPlacement implements ReplicaPlacement {
   readonly #options: ControlPlacementOptions;
   readonly #listeners = new Set<(points: readonly number[]) => void>();
   readonly #ends: (() => void)[];
-  /** What the listeners have heard of. */
+  /** The state of which listeners were last notified. */
   #notified: ControlState;
   #stores: { readonly of: ControlState['nodes']; readonly addresses: Map<string, string> };
   #reading = false;
@@ -88,7 +88,9 @@ export class ControlPlacement implements ReplicaPlacement {
     return this.#stores.addresses.get(store) ?? null;
   }
 
-  /** Resolves when this node is admitted, and so knows all that was decided before it began (M3). */
+  /**
+   * Resolves once this node is admitted, and so knows every decision made before it started (M3).
+   */
   async admitted(): Promise<void> {
     const { control, node } = this.#options;
     if (control.state.nodes.has(node)) return;
@@ -115,7 +117,7 @@ export class ControlPlacement implements ReplicaPlacement {
   async use(points: Points): Promise<void> {
     if (points.length === 0) return;
     await this.#wish({ kind: 'hydfs-used', points: pairsOf(points) });
-    // it may have been decided elsewhere, and not have come here yet
+    // the decision may have been made elsewhere and not be applied here yet
     if (points.some(({ point }) => this.isFresh(point))) await this.#options.control.read();
   }
 
@@ -153,7 +155,7 @@ export class ControlPlacement implements ReplicaPlacement {
     this.#listeners.clear();
   }
 
-  /** M4. */
+  /** Proposes a command, and retries while its term is stale (M4). */
   async #wish(wish: PlacementRequest): Promise<void> {
     const { control, clock } = this.#options;
     for (let tried = 0; tried < TRIES; tried++) {
@@ -163,7 +165,7 @@ export class ControlPlacement implements ReplicaPlacement {
     }
   }
 
-  /** M2. */
+  /** Notifies listeners of the points whose configuration or nodes changed (M2). */
   #notify(state: ControlState): void {
     const before = this.#notified;
     this.#notified = state;
@@ -185,7 +187,7 @@ function pairsOf(points: Points): [number, number][] {
   return points.map(({ point, version }) => [point, version]);
 }
 
-/** The stores whose node is another, or gone, or new. */
+/** The stores whose node was added, removed or replaced. */
 function movedStores(before: ControlState['nodes'], after: ControlState['nodes']): Set<string> {
   const moved = new Set<string>();
   if (before === after) return moved;

@@ -1,7 +1,7 @@
 import { placeOf } from './file-name.ts';
 import type { FileInfo } from './file-system.ts';
 
-/** What is said in a listing of a file that cannot be read. */
+/** The listing entry for an unreadable file. */
 export function damagedFile(name: string, damaged: string): FileInfo {
   const unknown = { length: 0, trimmedTo: 0, createdAt: 0, writers: 0, replicas: [] };
   return { name, fileId: placeOf(name).fileId, ...unknown, damaged };

@@ -1,16 +1,16 @@
 /**
- * Where the files of a node lie on its disk.
+ * The directory layout of a node's files.
  *
- *   <root>/files/<ring point, 4 hex>/<hash of the name, 32 hex>/   the log of a file
- *   <root>/placing/<ring point>-<hash of the name>/                one that is whole, on its way there
+ *   <root>/files/<ring point, 4 hex>/<hash of the name, 32 hex>/   a file's log
+ *   <root>/placing/<ring point>-<hash of the name>/                a complete log, about to move
  *   <root>/trash/<random>/                                         a file being deleted or installed
  *
- * X1 A directory is renamed into the trash before its files are deleted, and out of it when a file that
- *    is installed is whole: under `files` a file is there or not, never half.
- * X2 What a crash left in the trash is deleted at the next start.
- * X3 A file that takes the place of another one is whole and durable in `placing` before the other one
- *    goes: whenever the machine stops, one of the two is there after the next start, which ends what
- *    was begun. Where the other one is still there, it was not begun.
+ * X1 A directory is renamed into the trash before it is deleted, and out of the trash once an
+ *    installed file is complete. So files appear and disappear atomically under `files`.
+ * X2 Whatever a crash left in the trash is deleted at the next start.
+ * X3 A replacement is complete and durable in `placing` before the old file is removed, so one of
+ *    the two survives any crash. The next start finishes the move, or abandons it if the old file
+ *    is still there.
  */
 import { basename, dirname, join } from 'node:path';
 import { type Random, randomId } from '../core/index.ts';
@@ -30,7 +30,7 @@ export class FileDirs {
   readonly #root: string;
   readonly #random: Random;
   readonly #namesByDir = new Map<string, string>();
-  /** What a failure left in `placing` (X3); it must not come back when its file was removed. */
+  /** Directories that a failure left in `placing` (X3); they must not revive a removed file. */
   readonly #stuck = new Set<string>();
 
   constructor(options: FileDirsOptions) {
@@ -39,7 +39,7 @@ export class FileDirs {
     this.#random = options.random;
   }
 
-  /** Makes the directories that are always there, ends what was begun and empties the trash (X2, X3). */
+  /** Creates the fixed directories, finishes interrupted moves and empties the trash (X2, X3). */
   async prepare(): Promise<void> {
     const trash = join(this.#root, 'trash');
     try {
@@ -57,7 +57,7 @@ export class FileDirs {
     return join(this.#root, 'files', placeOf(name).path);
   }
 
-  /** The ring points that have a directory with something in it. */
+  /** The ring points whose directory is not empty. */
   async points(): Promise<number[]> {
     const dirs = await this.#list('files');
     const inside = await Promise.all(dirs.map((name) => this.#list(join('files', name))));
@@ -70,7 +70,7 @@ export class FileDirs {
     return (await this.#list(dir)).map((hash) => join(this.#root, dir, hash));
   }
 
-  /** True when there is something in `dir`. */
+  /** True when `dir` is not empty. */
   async occupied(dir: string): Promise<boolean> {
     try {
       return (await this.#disk.list(dir)).length > 0;
@@ -88,13 +88,13 @@ export class FileDirs {
       if (name !== null) this.#namesByDir.set(dir, name);
       return name;
     } catch (error) {
-      // it may be removed meanwhile
+      // it may have been removed in the meantime
       if (error instanceof Malformed || errorCode(error) === 'ENOENT') return null;
       throw diskFault(error, 'reading', dir);
     }
   }
 
-  /** Makes the directory of a new file; false where one is, which may be empty. */
+  /** Creates the directory of a new file; false if it already exists, even if empty. */
   async make(dir: string): Promise<boolean> {
     try {
       await this.#unstick(dir);
@@ -111,7 +111,7 @@ export class FileDirs {
     return dir;
   }
 
-  /** Moves a file that is whole and durable to its place, instead of the one that may be there (X3). */
+  /** Moves a complete, durable draft to `dir`, replacing any existing file (X3). */
   async place(draft: string, dir: string): Promise<void> {
     this.#namesByDir.delete(dir);
     try {
@@ -126,7 +126,7 @@ export class FileDirs {
     }
   }
 
-  /** Deletes a draft that is not wanted. */
+  /** Deletes an abandoned draft. */
   async forget(draft: string): Promise<void> {
     try {
       await this.#disk.rmdir(draft);
@@ -135,7 +135,7 @@ export class FileDirs {
     }
   }
 
-  /** Removes `dir` and what is in it (X1), if there is anything. */
+  /** Removes `dir` and its contents atomically (X1), unless it is empty or missing. */
   async discard(dir: string): Promise<void> {
     this.#namesByDir.delete(dir);
     try {
@@ -146,7 +146,7 @@ export class FileDirs {
     }
   }
 
-  /** Removes the files of a ring point, all at once (X1), and what is on its way there. */
+  /** Removes all files of a ring point atomically (X1), then its leftovers in `placing`. */
   async discardPoint(point: number): Promise<void> {
     const files = join(this.#root, 'files', pointDir(point));
     const dirs = await this.in(point);
@@ -162,7 +162,7 @@ export class FileDirs {
     }
   }
 
-  /** X1. */
+  /** Deletes atomically, by renaming into the trash first (X1). */
   async #delete(path: string): Promise<void> {
     const trash = this.#inTrash();
     await this.#disk.rename(path, trash);
@@ -175,7 +175,7 @@ export class FileDirs {
     return join(this.#root, 'trash', randomId(this.#random));
   }
 
-  /** X3. */
+  /** Replaces a file by way of `placing`, so that one version survives a crash (X3). */
   async #replace(draft: string, dir: string): Promise<void> {
     const placing = this.#placing(dir);
     const old = this.#inTrash();
@@ -204,7 +204,7 @@ export class FileDirs {
     this.#stuck.delete(placing);
   }
 
-  /** X3. */
+  /** Finishes or abandons the replacements that a crash interrupted (X3). */
   async #endPlacing(): Promise<void> {
     const from = join(this.#root, 'placing');
     for (const name of await this.#disk.list(from)) {

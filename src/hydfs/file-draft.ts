@@ -1,7 +1,6 @@
 /**
- * A file that is copied from elsewhere, aside, until it is whole and takes the place of what is there
- * under its name. What was there stays until then, and a copy that was cut short is never taken for
- * one that is whole.
+ * A file being copied from another replica into a temporary directory. It replaces the existing
+ * file of that name only when complete, so a partial copy is never mistaken for a complete one.
  */
 import { fault } from '../core/index.ts';
 import type { Payload } from '../storage/index.ts';
@@ -9,11 +8,11 @@ import type { OpenFile } from './open-file.ts';
 import type { StoredDraft, StoredFile } from './replication/stored-files.ts';
 
 export interface FileDraftOptions {
-  /** Open, in a directory aside. */
+  /** Open in the temporary directory. */
   readonly file: OpenFile;
-  /** Moves the file, which is durable and closed, to its place. */
+  /** Moves the durable, closed file to its final directory. */
   readonly place: (signal?: AbortSignal) => Promise<StoredFile>;
-  /** Deletes what is aside. */
+  /** Deletes the temporary directory. */
   readonly discard: () => Promise<void>;
 }
 

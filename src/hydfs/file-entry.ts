@@ -1,17 +1,18 @@
 /**
  * The payloads of a file's log.
  *
- *   create:    u8 0, then the token of the creation to the end
+ *   create:    u8 0, then the creation token to the end
  *   open:      u8 1, varint epoch, text writer
  *   append:    u8 2, varint writer id, varint epoch, varint seq, bytes meta, then data to the end
  *   anonymous: u8 3, then data to the end
  *   snapshot (the header of a segment):
- *              u8 2 (format), text name, varint created at (ms), text token of the creation,
+ *              u8 2 (format), text name, varint created at (ms), text creation token,
  *              varint length, varint writers,
  *              per writer: text name, varint epoch, varint seq, bytes meta
  *              (format 1 has no token)
  *
- * A writer's id is its place in the order of first opens, in the snapshot too, so it never changes.
+ * A writer's id is its index in order of first open. Snapshots keep that order, so ids never
+ * change.
  */
 import { assert, bytesIn, fault, inOnePiece } from '../core/index.ts';
 import { ByteReader, ByteWriter, checkForm, Malformed } from './bytes.ts';
@@ -28,12 +29,12 @@ import type { WriterAppend } from './replication/stored-files.ts';
 
 const KIND = { create: 0, open: 1, append: 2, anonymous: 3 } as const;
 const SNAPSHOT_FORMAT = 2;
-/** Written before creations had tokens. */
+/** Written before creation tokens existed. */
 const SNAPSHOT_WITHOUT_TOKEN = 1;
 const NO_META = new Uint8Array(0);
 const NO_DATA = new Uint8Array(0);
 
-/** The bytes in front of the data. An append needs the row of its writer in `state`. */
+/** Encodes the header that precedes the data. An append's writer must be in `state`. */
 export function encodeRequest(state: FileState, request: FileRequest): Uint8Array {
   const out = new ByteWriter();
   switch (request.kind) {
@@ -90,23 +91,23 @@ function decodeAppend(
   return { request: { kind: 'append', ...request }, data };
 }
 
-/** A logged request, and its data in pieces. */
+/** A logged request and its data, in chunks. */
 export interface DecodedEntry {
   readonly request: FileRequest;
   readonly data: readonly Uint8Array[];
 }
 
-/** As `decodeEntry`, of a payload in pieces; its data is not copied. @throws Malformed */
+/** Like `decodeEntry`, for a chunked payload; the data is not copied. @throws Malformed */
 export function decodeParts(state: FileState, parts: readonly Uint8Array[]): DecodedEntry {
   if (parts.length > 1) {
     try {
       const { request, data } = decodeEntry(state, parts[0]);
       const pieces = [data, ...parts.slice(1)];
-      // what has no data, such as the token of a creation, goes on in the next piece
+      // only appends have data: a creation token, for example, continues in the next chunk
       if (request.kind === 'append')
         return { request: { ...request, bytes: bytesIn(pieces) }, data: pieces };
     } catch (error) {
-      // what stands before the data may be in several pieces itself
+      // the header itself may span several chunks
       if (!(error instanceof Malformed)) throw error;
     }
   }
@@ -143,7 +144,7 @@ export function decodeSnapshot(bytes: Uint8Array): FileState {
   return state;
 }
 
-/** The name alone, without making the writers' rows. @throws Malformed */
+/** Decodes only the name, skipping the writers. @throws Malformed */
 export function nameInSnapshot(bytes: Uint8Array): string {
   const input = new ByteReader(bytes);
   formatOf(input);
@@ -163,7 +164,7 @@ export interface Cursor {
   offset: number;
 }
 
-/** The entry at `at` as readers see it; null for one that they do not. */
+/** The entry at `at` as readers see it; null for the create entry, which they do not see. */
 export function toEntry(
   state: FileState,
   at: Readonly<Cursor> & { readonly payload: Uint8Array },
@@ -172,7 +173,7 @@ export function toEntry(
   return entryOf(request, data, at);
 }
 
-/** As `toEntry`, of a request. */
+/** Like `toEntry`, for a decoded request. */
 export function entryOf(
   request: FileRequest,
   data: Uint8Array,
@@ -185,13 +186,13 @@ export function entryOf(
   return { kind, index: at.index, offset: at.offset, writer, epoch, seq, meta, data };
 }
 
-/** What `append` asks of its file; its bytes go beside it. */
+/** The request for `append`; its data is passed separately. */
 export function requestOf(append: WriterAppend): AppendRequest {
   const { writer, epoch, seq, parts, meta = NO_META } = append;
   return { kind: 'append', writer, epoch, seq, bytes: bytesIn(parts), meta: meta.slice() };
 }
 
-/** What `decode` makes of bytes of the file in `dir`. @throws LOG_CORRUPT when it cannot */
+/** Decodes bytes of the file in `dir`. @throws LOG_CORRUPT when they are malformed */
 export function readable<B, T>(dir: string, bytes: B, decode: (bytes: B) => T): T {
   try {
     return decode(bytes);

@@ -3,7 +3,7 @@ import { ringHash, ringPointOf } from '../control/index.ts';
 import { fault } from '../core/index.ts';
 import { validateFileName } from '../job/index.ts';
 
-/** Where a file lives. Neither field tells anything about its name to who reads the disk. */
+/** A file's location. Neither field reveals its name to a reader of the disk. */
 export interface FilePlace {
   /** The ring point. */
   readonly fileId: number;
@@ -11,11 +11,11 @@ export interface FilePlace {
   readonly path: string;
 }
 
-/** Places that are remembered: a name is hashed once for all steps of its opening. */
+/** Cached locations, so that opening a file hashes its name only once. */
 const REMEMBERED_MAX = 256;
 const remembered = new Map<string, FilePlace>();
 
-/** The place of the file `name`. */
+/** The location of the file `name`. */
 export function placeOf(name: string): FilePlace {
   const known = remembered.get(name);
   if (known !== undefined) return known;

@@ -1,20 +1,20 @@
 /**
- * What a file knows, and what it answers to each request: the pure core of HyDFS.
+ * A file's state and its response to each request: the pure core of HyDFS.
  *
- * The same rules decide about a new request and check a logged one at replay, so a replica that
- * reads its log arrives where the one that wrote it was. No disk, no clock. The state is changed in
- * place, by `apply` alone.
+ * The same rules decide a new request and validate a logged one at replay, so replaying a log
+ * reproduces the state of the replica that wrote it. There is no I/O and no clock. Only `apply`
+ * mutates the state.
  *
- * F1 A writer's appends are numbered 1, 2, 3, ...; each number takes effect once. A number at or
- *    below the last one is a repeat, one beyond the next is a gap.
- * F2 Opening a writer with an epoch is itself an entry. From then on requests with a lower epoch are
- *    fenced, whoever sends them and whenever they arrive. Epochs never fall.
- * F3 An append needs an epoch that was opened.
- * F4 Anonymous appends (writer '') have no number and are never dropped; only a person at a command
- *    line uses them.
- * F5 A writer keeps its row for as long as the file lives: dedup does not expire.
- * F6 A file keeps the token of its creation for as long as it lives, so whoever has it knows a
- *    repeat of that creation from another one.
+ * F1 A writer's appends have sequence numbers 1, 2, 3, ...; each takes effect once. A number at or
+ *    below the last is a duplicate, and one beyond the next is a gap.
+ * F2 Opening a writer with an epoch is itself an entry. From then on, requests with a lower epoch
+ *    are fenced, whatever their sender or arrival time. Epochs never decrease.
+ * F3 An append requires an epoch that was opened.
+ * F4 Anonymous appends (writer '') have no sequence number and are never deduplicated; only
+ *    command-line users make them.
+ * F5 A writer's state is kept for the life of the file: deduplication does not expire.
+ * F6 A file keeps its creation token for life, so any replica can distinguish a retry of that
+ *    creation from another creation.
  */
 import { assert } from '../core/index.ts';
 
@@ -24,23 +24,23 @@ export interface WriterState {
   readonly id: number;
   readonly name: string;
   epoch: number;
-  /** The number of its last append, 0 before the first. */
+  /** The sequence number of its last append, 0 before the first. */
   seq: number;
-  /** What its last append said about itself; opaque here. */
+  /** The metadata of its last append; opaque here. */
   meta: Uint8Array;
-  /** The log index of its last entry, -1 when that lies before what was replayed. */
+  /** The log index of its last entry; -1 when that precedes the replayed entries. */
   lastIndex: number;
 }
 
 export interface FileState {
   readonly name: string;
   readonly createdAt: number;
-  /** The token of the creation that made it; empty for one without. */
+  /** The creation token; empty if there was none. */
   creation: string;
   /** Logical data bytes. */
   length: number;
   readonly writers: Map<string, WriterState>;
-  /** The same rows by `id`. */
+  /** The same writers by `id`. */
   readonly byId: WriterState[];
 }
 
@@ -67,16 +67,16 @@ export type Outcome =
   | { readonly kind: 'not-open'; readonly newest: number };
 
 export interface FileCore {
-  /** What becomes of `request`; the state is only looked at. */
+  /** Decides the outcome of `request` without changing the state. */
   decide(state: FileState, request: FileRequest): Outcome;
-  /** The effect of a request that was decided `logged`, as entry `index`. */
+  /** Applies a request whose outcome was `logged`, as entry `index`. */
   apply(state: FileState, request: FileRequest, index: number): void;
 }
 
 const LOGGED: Outcome = { kind: 'logged' };
 const NO_META = new Uint8Array(0);
 
-/** The rules F1 to F6. */
+/** Deduplication and fencing of writers (F1 to F6). */
 export const fileCore: FileCore = {
   decide(state, request) {
     if (request.kind === 'create') return LOGGED;
@@ -110,7 +110,7 @@ export function emptyFile(name: string, createdAt: number): FileState {
   return { name, createdAt, creation: '', length: 0, writers: new Map(), byId: [] };
 }
 
-/** Adds a writer's row; its `id` is its place in the order of first opens. */
+/** Adds a writer; its `id` is its index in order of first open. */
 export function addWriter(state: FileState, name: string): WriterState {
   assert(!state.writers.has(name), 'a writer has one row');
   const id = state.byId.length;

@@ -1,15 +1,15 @@
 /**
- * The files of one node on its disk: every file is a log in a directory of its own (see `file-dirs.ts`).
+ * A node's files on disk: each is a log in its own directory (see `file-dirs.ts`).
  *
- * S1 A name never becomes part of a path; it is in the snapshots of the file's log.
- * S2 A log is opened when its file is first used, once, and stays open. What an idle one costs is its
- *    state and a few objects: no descriptor (C5 of `committer.ts`) and no buffer.
- * S3 Creating, loading, installing and removing one name happen one after the other, and discarding a
- *    ring point happens alone. No such step waits for a replica: a replica receives what it lacks
- *    through the same steps, and each would wait for the other.
- * S4 A file whose log has failed is opened again from the disk when the inventory of its point is taken.
- *    What was durable before must be there: where it is not, the file is damaged, and nothing is cut.
- * S5 Inventories and listings read `READ_FILES_MAX` files at a time, of however many points at once.
+ * S1 A name never becomes part of a path; it is stored in the snapshots of the file's log.
+ * S2 A log is opened once, on first use, and stays open. An idle one costs only its state and a few
+ *    objects: no descriptor (C5 of `committer.ts`) and no buffer.
+ * S3 Creating, loading, installing and removing are serialized per name, and discarding a ring
+ *    point excludes them all. No such step waits for a replica: replicas receive data through the
+ *    same steps, so they would deadlock.
+ * S4 A file whose log has failed is reopened from disk at the next inventory of its point. Entries
+ *    that were durable must still be there; otherwise the file is corrupt and is not truncated.
+ * S5 Inventories and listings read at most `READ_FILES_MAX` files at a time, across all points.
  */
 import { ringPointOf } from '../control/index.ts';
 import {
@@ -48,14 +48,14 @@ export interface FileStoreOptions {
   /** Default 16 MiB. */
   readonly segmentBytes?: number;
   readonly random?: Random;
-  /** The rules; a test may plant other ones. */
+  /** The rules; tests may substitute faulty ones. */
   readonly core?: FileCore;
 }
 
-/** Each has a descriptor while it is read (S5). */
+/** Files read concurrently; each holds a descriptor (S5). */
 const READ_FILES_MAX = 32;
 
-/** A file aside, closed and durable. */
+/** A closed, durable file in a temporary directory. */
 interface Aside {
   readonly dir: string;
   /** The index that its next entry will have. */
@@ -65,7 +65,7 @@ interface Aside {
 interface Found {
   readonly file: OpenFile;
   readonly isNew: boolean;
-  /** Resolves when the file is created; null where it was long ago. */
+  /** Resolves when the creation commits; null if it already has. */
   readonly created: Promise<void> | null;
 }
 
@@ -75,7 +75,7 @@ export class FileStore {
   readonly #dirs: FileDirs;
   readonly #reads = new Semaphore(READ_FILES_MAX);
   readonly #open = new OpenFiles();
-  /** How far files were durable whose logs have failed, until they are open again (S4). */
+  /** The durable index of each file whose log failed, until it is reopened (S4). */
   readonly #durable = new Map<string, number>();
   readonly #turns = new PointTurns();
   /** Files whose first entry is not committed yet. */
@@ -90,7 +90,7 @@ export class FileStore {
     this.#dirs = new FileDirs({ disk, root, random: this.#random });
   }
 
-  /** Makes the directories of the store and finishes what was begun. Call it before anything else. */
+  /** Creates the store's directories and finishes interrupted operations. Call it first. */
   protected prepare(): Promise<void> {
     return this.#dirs.prepare();
   }
@@ -104,7 +104,7 @@ export class FileStore {
     return file;
   }
 
-  /** The file `name`, which is created where there is none: then it is committed. */
+  /** Opens the file `name`, or creates it and waits for the creation to commit. */
   protected async openOrCreate(
     name: string,
     creation: { readonly token: string; readonly createdAt: number },
@@ -112,7 +112,7 @@ export class FileStore {
     checkName(name);
     const step = (): Promise<Found> => this.#loadOrCreate(name, creation);
     const { file, isNew, created } = await this.#inTurn(name, step);
-    // all callers wait for the same promise, so they go on in the order of their calls
+    // all callers await the same promise, so they resume in call order
     if (created !== null) await created;
     return { file, isNew };
   }
@@ -142,8 +142,8 @@ export class FileStore {
   }
 
   /**
-   * What `read` gives for each file, in no particular order: it gets the directory, and the file where
-   * that is open. Null is left out.
+   * Calls `read` for each file, with its directory and, if it is open, the file. Returns the
+   * non-null results in no particular order.
    */
   protected async readAll<T>(
     read: (dir: string, file: OpenFile | null) => Promise<T | null>,
@@ -249,7 +249,7 @@ export class FileStore {
     this.#open.clear();
   }
 
-  /** S3. */
+  /** Serializes the steps that create, load, install or remove one name (S3). */
   #inTurn<T>(name: string, step: () => Promise<T>): Promise<T> {
     this.#refuseIfClosed();
     return this.#turns.ofFile(name, step);
@@ -261,7 +261,7 @@ export class FileStore {
     const file = await OpenFile.load(this.#fileOptions(name));
     if (file === null) return null;
     if (file.nextIndex === 0) {
-      // its creation was cut short before its first entry: nobody was told that it exists
+      // its creation was interrupted before the first entry, so it was never acknowledged
       await file.close();
       await this.#dirs.discard(this.#dirs.of(name));
       return null;
@@ -272,7 +272,7 @@ export class FileStore {
     return file;
   }
 
-  /** Begins the file `name` in its directory, which is empty, without its first entry. */
+  /** Starts the file `name` in its empty directory, without writing its first entry. */
   #begin(name: string, state: FileState): OpenFile {
     const file = OpenFile.begin(this.#fileOptions(name), state);
     this.#setGateOf(file);
@@ -303,7 +303,7 @@ export class FileStore {
     return { file, isNew: true, created };
   }
 
-  /** A file whose creation fails is closed, or left to its primary, which takes its inventory (S4). */
+  /** If the creation fails, closes the file or leaves it to its primary's next inventory (S4). */
   async #whenCreated(name: string, file: OpenFile, created: Promise<void>): Promise<void> {
     try {
       await created;
@@ -316,7 +316,7 @@ export class FileStore {
     }
   }
 
-  /** The state in the snapshot of the file `name`. @throws LOG_CORRUPT when it is none */
+  /** Decodes a snapshot of the file `name`. @throws LOG_CORRUPT if invalid or of another file */
   #stateIn(name: string, snapshot: Uint8Array): FileState {
     checkName(name);
     const path = this.#dirs.of(name);
@@ -326,7 +326,7 @@ export class FileStore {
     throw fault('LOG_CORRUPT', { path, offset: 0, reason });
   }
 
-  /** Makes the log of a file that begins at an index above 0, aside; it is durable. */
+  /** Creates, in a temporary directory, a durable log that starts at an index above 0. */
   async #beginAside(snapshot: Uint8Array, firstIndex: number): Promise<string> {
     const dir = await this.#dirs.makeDraft();
     const { disk, log } = this.#options;
@@ -345,7 +345,7 @@ export class FileStore {
     file.gate = this.#gateOf?.(file) ?? null;
   }
 
-  /** What is durable of a file; null when it is missing or damaged. */
+  /** The durable extent of a file; null when it is missing or corrupt. */
   async #extent(name: string): Promise<FileExtent | null> {
     try {
       const file = await this.#inTurn(name, () => this.#loadWorking(name));
@@ -361,7 +361,7 @@ export class FileStore {
     }
   }
 
-  /** S4. */
+  /** Loads a file, reopening it from disk if its log has failed (S4). */
   async #loadWorking(name: string): Promise<OpenFile | null> {
     const file = await this.#load(name);
     if (file === null || !(await file.fails())) return file;
@@ -386,7 +386,7 @@ export class FileStore {
     await this.#dirs.discard(this.#dirs.of(name));
   }
 
-  /** The file aside takes the place of the one that may be there. */
+  /** Moves a file from its temporary directory into place, replacing any existing one. */
   async #place(name: string, { dir, nextIndex }: Aside, signal?: AbortSignal): Promise<OpenFile> {
     signal?.throwIfAborted();
     await this.#close(name);

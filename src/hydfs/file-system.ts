@@ -1,15 +1,16 @@
 /**
- * Files that only grow, as the rest of the program sees them; one replica or many look the same.
+ * Append-only files as the rest of the program sees them, with one replica or many.
  *
- * H1 `create` succeeds once per name, until the file is removed; a repeat with the token that made the
- *    file is the same creation, and succeeds again.
- * H2 A promise of an append resolves when the data is as safe as the file system promises, and then
- *    so is everything appended to that file before.
- * H3 A writer's numbers take effect once (see `file-state.ts`), whatever is repeated, and across
+ * H1 `create` succeeds once per name, until the file is removed. A retry with the token that
+ *    created the file also succeeds.
+ * H2 An append resolves when its data, and everything appended to the file before it, has the
+ *    durability that the file system guarantees.
+ * H3 Each sequence number of a writer takes effect once (see `file-state.ts`), across retries and
  *    restarts.
- * H4 Readers see bytes for which H2 holds, and no others.
- * H5 A writer replaces a file by removing it with a new epoch, writing it again with that epoch, and
- *    appending nothing. Readers wait meanwhile (`replacements.ts`), and an older epoch removes nothing.
+ * H4 Readers see only bytes for which H2 holds.
+ * H5 A writer replaces a file by removing it with a new epoch, rewriting it with that epoch, and
+ *    making an empty append. Readers wait meanwhile (`replacements.ts`), and an older epoch cannot
+ *    remove the file.
  */
 
 export interface FileInfo {
@@ -18,7 +19,7 @@ export interface FileInfo {
   readonly fileId: number;
   /** Logical data bytes, counted from the file's beginning even when that was trimmed. */
   readonly length: number;
-  /** Bytes below are gone. */
+  /** Bytes below this offset were trimmed. */
   readonly trimmedTo: number;
   /** Milliseconds since 1970. */
   readonly createdAt: number;
@@ -26,11 +27,11 @@ export interface FileInfo {
   readonly writers: number;
   /** The nodes that hold the file. */
   readonly replicas: readonly string[];
-  /** In lists: why the file cannot be read. Its numbers are 0 then. */
+  /** In listings: why the file cannot be read. Its counts and times are then 0. */
   readonly damaged?: string;
 }
 
-/** Where a writer stands: its epoch and the number and meta of its last append (0 and empty before). */
+/** A writer's epoch, and its last append's sequence number and metadata (initially 0 and empty). */
 export interface WriterPosition {
   readonly epoch: number;
   readonly seq: number;
@@ -40,21 +41,21 @@ export interface WriterPosition {
 export interface WriterEntry {
   /** One more than the writer's last. */
   readonly seq: number;
-  /** The data in pieces, given away: nobody changes them any more, also when it is durable. */
+  /** The data in chunks. Ownership is transferred: never modify them, even once durable. */
   readonly parts: readonly Uint8Array[];
-  /** The CRC-32 of `parts`, if the writer knows it. A store in this process then need not read them for it. */
+  /** The CRC-32 of `parts`, if known; it saves an in-process store from computing it. */
   readonly crc?: number | undefined;
-  /** A few bytes about the append, given back by `openWriter`. */
+  /** A few bytes of metadata, returned by `openWriter`. */
   readonly meta?: Uint8Array;
 }
 
 export interface FileWriter {
   readonly name: string;
-  /** Where the writer stood when it was opened. */
+  /** The writer's position when it was opened. */
   readonly position: WriterPosition;
   /**
-   * Appends; the order of calls is the order in the file. A number at or below the last one has no
-   * effect and resolves when its original is durable.
+   * Appends in call order. A sequence number at or below the last has no effect, and resolves when
+   * the original append is durable.
    * @throws FENCED, WRITER_GAP, WRITER_NOT_OPEN, or the fault that ended the file's log
    */
   append(entry: WriterEntry): Promise<void>;
@@ -74,10 +75,10 @@ export interface FileEntry {
   readonly data: Uint8Array;
 }
 
-/** One piece, which stays the caller's, or several in a row, which are given away as a writer's are. */
+/** One chunk, which the caller still owns, or an array of chunks whose ownership is transferred. */
 export type AppendData = Uint8Array | readonly Uint8Array[];
 
-/** `data` in pieces that nobody changes any more. */
+/** `data` as chunks that will not be modified. */
 export function givenPieces(data: AppendData): readonly Uint8Array[] {
   return data instanceof Uint8Array ? [data.slice()] : data;
 }
@@ -91,16 +92,16 @@ export interface ReadRange {
 }
 
 export interface WriterOptions {
-  /** Makes the file when there is none. */
+  /** Creates the file if it does not exist. */
   readonly create?: boolean;
   /**
-   * Only the file that was made with this token will do, and a new one is made with it: a file of the
-   * same name that somebody else has made since is not written to.
+   * The required creation token, also used for a new file. It prevents writing to a file of the
+   * same name that another client has created since.
    */
   readonly creation?: string;
 }
 
-/** The writer that will write a removed file again (H5). */
+/** The writer that will rewrite a removed file (H5). */
 export interface Replacer {
   readonly writer: string;
   readonly epoch: number;
@@ -114,14 +115,14 @@ export type WritableFiles = Pick<
 
 export interface FileSystem {
   /**
-   * Makes a file. `token` names this creation: whoever asks again with it is told what was made.
+   * Creates a file. `token` makes it idempotent: a retry with the same token returns the same file.
    * @throws FILE_EXISTS, INVALID_NAME
    */
   create(name: string, token?: string): Promise<FileInfo>;
   /**
-   * Makes `epoch` the writer's, after which its older epochs are fenced.
+   * Opens the writer at `epoch`, which fences its older epochs.
    * @throws FENCED when a newer epoch was opened, FILE_MISSING unless `create` is set, FILE_REMADE
-   * when the file there is not the one of `creation`
+   * when the file's token differs from `creation`
    */
   openWriter(
     name: string,
@@ -129,13 +130,13 @@ export interface FileSystem {
     epoch: number,
     options?: WriterOptions,
   ): Promise<FileWriter>;
-  /** Appends without a writer: a repeat appends again. Gives the file's length after it. */
+  /** Appends without a writer, so a retry appends again. Returns the file's new length. */
   append(name: string, data: AppendData): Promise<{ readonly length: number }>;
   /** @throws FILE_MISSING */
   stat(name: string): Promise<FileInfo>;
   /** The names that begin with `prefix`, sorted. */
   list(prefix?: string): Promise<readonly string[]>;
-  /** What `stat` tells of each file whose name begins with `prefix`, by name; the damaged ones too. */
+  /** `stat` of each file whose name begins with `prefix`, corrupt ones included, sorted by name. */
   statAll(prefix?: string): Promise<readonly FileInfo[]>;
   /** @throws FILE_MISSING; with a `replacer`, FENCED instead (H5) */
   remove(name: string, replacer?: Replacer): Promise<void>;
@@ -153,6 +154,6 @@ export interface FileSystem {
   ): AsyncIterable<FileEntry>;
   /** A hint that bytes before `beforeOffset` are not needed; whole segments are freed. */
   trim(name: string, beforeOffset: number): Promise<void>;
-  /** Waits for what was appended and closes everything. */
+  /** Waits for pending appends and closes everything. */
   close(): Promise<void>;
 }

@@ -1,7 +1,7 @@
 import { fault } from '../core/index.ts';
 import type { FileInfo } from './file-system.ts';
 
-/** Where reading from byte `from` begins; at the first that was not trimmed unless given. @throws FILE_TRIMMED */
+/** The offset at which a read starts: `from`, or the first untrimmed byte. @throws FILE_TRIMMED */
 export function firstByte(
   { name, trimmedTo }: Pick<FileInfo, 'name' | 'trimmedTo'>,
   from = trimmedTo,

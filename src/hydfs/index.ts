@@ -1,9 +1,9 @@
 /**
- * hydfs: files that only grow, with appends that take effect once.
+ * hydfs: append-only files with exactly-once appends.
  *
- * Each append carries (writer, epoch, number). That one primitive gives an order per client, the
- * write-ahead log of a task and a sink that can be retried. `FileSystem` is the face; a
- * `LocalFileSystem` keeps the files of one node; the rules themselves are `fileCore`.
+ * Each append carries (writer, epoch, sequence number). That one primitive provides per-client
+ * ordering, a task's write-ahead log and an idempotent sink. `FileSystem` is the interface,
+ * `LocalFileSystem` stores the files of one node, and `fileCore` holds the rules.
  *
  *   const files = await LocalFileSystem.open({
  *     disk: nodeDisk, root: '/var/lib/rainstorm/hydfs', clock: systemClock, log: silentLog,

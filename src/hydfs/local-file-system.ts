@@ -26,7 +26,7 @@ import type { AppendOutcome, StoredFiles, WriterAppend } from './replication/sto
 
 export interface LocalFileSystemOptions extends FileStoreOptions {
   readonly clock: Clock;
-  /** What `stat` says of where files live; default `local`. */
+  /** The replicas that `stat` reports; default `local`. */
   readonly replicas?: readonly string[];
 }
 
@@ -88,7 +88,7 @@ export class LocalFileSystem extends FileStore implements FileSystem, StoredFile
 
   async append(name: string, data: AppendData): Promise<{ readonly length: number }> {
     const file = await this.#committedFile(name);
-    // until it is durable a single piece does not change either: only replicas keep it longer
+    // the caller leaves a single chunk unchanged until it is durable; only replication needs a copy
     const parts = data instanceof Uint8Array && !file.gated ? [data] : givenPieces(data);
     const numbers = { writer: ANONYMOUS, epoch: 0, seq: 0, bytes: bytesIn(parts), meta: NO_META };
     const appended = file.append({ kind: 'append', ...numbers }, parts);
@@ -181,7 +181,7 @@ export class LocalFileSystem extends FileStore implements FileSystem, StoredFile
     return file;
   }
 
-  /** A damaged file is listed as that, and hides no other. */
+  /** Lists a corrupt file as such, so that it does not fail the whole listing. */
   async #peeked(dir: string, prefix: string): Promise<FileInfo | null> {
     const { disk, core = fileCore } = this.#options;
     try {

@@ -1,17 +1,15 @@
 /**
- * One file that is open: the core's rules driven by a log.
+ * An open file: the core's rules applied to a log.
  *
- * O1 A request is decided, placed in the log and applied in one turn, so the order of calls is the
- *    order of entries and a snapshot taken by a rolling segment never contains its own first entry.
- * O2 The state runs ahead of the disk and of the replicas; whatever is told to anyone waits for the log
- *    and for the gate, when there is one. A repeat is answered only when the writer's last entry may
- *    be told, and an open when all before it may.
- * O3 Followers are given new entries from memory (see `recent-entries.ts`), but never before they may
- *    be told.
- * O4 What was decided once is decided the same way at replay and at every replica, or the log is
- *    damaged.
- * O5 A request passes the gate in the turn in which it is placed (G1, G2). Entries that came from
- *    elsewhere were not watched by it, so it is asked about them once, by whoever wants to be told.
+ * O1 A request is decided, placed (given its log index) and applied synchronously, so entries are
+ *    in call order and a new segment's snapshot never includes that segment's first entry.
+ * O2 The state runs ahead of the disk and the replicas. Clients see only committed entries: durable
+ *    in the log and confirmed by the gate, if any. A duplicate is acknowledged only once the
+ *    writer's last entry is committed, and an open once everything before it is.
+ * O3 Followers get new entries from memory (`recent-entries.ts`), but only once they are committed.
+ * O4 A request is decided the same way at replay and on every replica, or the log is corrupt.
+ * O5 A request passes the gate in the tick in which it is placed (G1, G2). Inherited entries
+ *    (replayed or copied in) bypassed it, so the first caller to need them awaits their commit.
  */
 import {
   assert,
@@ -83,11 +81,11 @@ export class OpenFile implements StoredFile {
   readonly #recent = new RecentEntries();
   readonly #committed = new CommittedPosition();
   #gate: ReplicaGate | null = null;
-  /** Entries before it were not placed under the gate of now. */
+  /** Entries before this index were not placed under the current gate. */
   #inherited = 0;
   #closed = false;
 
-  /** Opens the file in `dir`; null when there is none (its creation may have been cut short). */
+  /** Opens the file in `dir`; null when there is none (its creation may have been interrupted). */
   static async load(options: OpenFileOptions): Promise<OpenFile | null> {
     if ((await options.disk.list(options.dir)).length === 0) return null;
     const offsets = new Map<number, number>();
@@ -110,8 +108,8 @@ export class OpenFile implements StoredFile {
   }
 
   /**
-   * A new file in `dir`, which is there and empty, without its first entry: the file does not exist before
-   * that is durable.
+   * Starts a new file in the existing, empty `dir`, without its first entry. The file exists only
+   * once that entry is durable.
    */
   static begin(options: OpenFileOptions, state: FileState): OpenFile {
     const offsets = new Map<number, number>();
@@ -128,7 +126,7 @@ export class OpenFile implements StoredFile {
     this.#offsets = parts.offsets;
   }
 
-  /** Data bytes that may be told. */
+  /** Committed data bytes. */
   get length(): number {
     return this.#committedNow().length;
   }
@@ -145,12 +143,12 @@ export class OpenFile implements StoredFile {
     return this.#log.durableIndex;
   }
 
-  /** True when the log takes no more entries. */
+  /** True when the log accepts no more entries. */
   get failed(): boolean {
     return this.#log.failure !== null;
   }
 
-  /** Waits for what has its place; true when that has failed. */
+  /** Waits for the placed entries to be written; true if the log has failed. */
   async fails(): Promise<boolean> {
     await this.whenDurable().catch(() => {});
     return this.failed;
@@ -160,31 +158,31 @@ export class OpenFile implements StoredFile {
     return this.#gate !== null;
   }
 
-  /** Who is asked about entries from now on. */
+  /** Sets the gate for subsequent entries. */
   set gate(gate: ReplicaGate | null) {
     this.#gate = gate;
     this.#inherited = this.#log.nextIndex;
   }
 
-  /** Places the entry that makes it a file; resolves when that may be told. @throws as the gate */
+  /** Places the create entry; resolves when it is committed. @throws the gate's faults */
   async create(token: string): Promise<void> {
     this.#gate?.admit();
     await this.#place({ kind: 'create', token }, []);
   }
 
-  /** True when all may be told of which the gate has not heard (O5). */
+  /** True when all inherited entries are committed (O5). */
   get hasInherited(): boolean {
     return this.#committed.now.index >= this.#inherited && this.#committed.now.index > 0;
   }
 
-  /** Resolves when all may be told of which the gate has not heard: at once, mostly (O5). */
+  /** Resolves when all inherited entries are committed, which is usually at once (O5). */
   async inherited(): Promise<void> {
     this.#committedNow();
     if (this.hasInherited) return;
     await this.#whenCommitted(Math.max(this.#inherited, 1) - 1);
   }
 
-  /** Logs the new epoch of a writer; where the writer stands. @throws FENCED */
+  /** Logs a writer's new epoch and returns its position. @throws FENCED */
   async openWriter(writer: string, epoch: number): Promise<WriterPosition> {
     this.#gate?.admit();
     const outcome = this.#core.decide(this.state, { kind: 'open', writer, epoch });
@@ -197,7 +195,7 @@ export class OpenFile implements StoredFile {
     return position;
   }
 
-  /** Appends, or waits for the original of a repeat. @throws FENCED, WRITER_GAP, WRITER_NOT_OPEN */
+  /** Appends, or awaits a duplicate's original. @throws FENCED, WRITER_GAP, WRITER_NOT_OPEN */
   async append(request: AppendRequest, parts: readonly Uint8Array[], crc?: number): Promise<void> {
     this.#gate?.admit();
     const outcome = this.#core.decide(this.state, request);
@@ -264,7 +262,7 @@ export class OpenFile implements StoredFile {
     if (nextIndex > durableIndex) await this.#durable(nextIndex - 1);
   }
 
-  /** Bytes below this offset are gone. */
+  /** Bytes below this offset were trimmed. */
   trimmedTo(): Promise<number> {
     return this.#offsetOf(this.#log.firstIndex);
   }
@@ -279,10 +277,7 @@ export class OpenFile implements StoredFile {
     }
   }
 
-  /**
-   * The opens and appends from byte `from` on: the durable ones, and with `follow` also new ones as
-   * they become durable.
-   */
+  /** The committed opens and appends from byte `from` on; with `follow`, new ones too. */
   async *entries(
     from: number,
     options: { readonly follow: boolean; readonly signal: AbortSignal | undefined },
@@ -303,7 +298,7 @@ export class OpenFile implements StoredFile {
     }
   }
 
-  /** The durable entries from `at`, which moves on with them, before index `end()`. */
+  /** The durable entries from `at` to before index `end()`; advances `at`. */
   async *#stored(
     at: Cursor,
     signal: AbortSignal | undefined,
@@ -318,14 +313,14 @@ export class OpenFile implements StoredFile {
     }
   }
 
-  /** The place of the last segment that begins before byte `from`. */
+  /** The start of the last segment that begins before byte `from`. */
   async #cursorBefore(from: number): Promise<Cursor> {
     const starts = this.#log.segmentStarts;
     const index = starts[await this.#lastStart(starts, (offset) => offset < from)];
     return { index, offset: await this.#offsetOf(index) };
   }
 
-  /** As `#stored`, then new entries when they may be told, from memory where possible (O3). */
+  /** Like `#stored`, then new entries as they commit, from memory where possible (O3). */
   async *#follow(at: Cursor, signal: AbortSignal | undefined): AsyncGenerator<FileEntry> {
     const follower = this.#recent.join(at.index);
     const end = (): number => this.#committedNow().index;
@@ -355,24 +350,24 @@ export class OpenFile implements StoredFile {
     return this.#log.close();
   }
 
-  /** What may be told now (O2). */
+  /** The current committed position (O2). */
   #committedNow(): LogPosition {
     const { durableIndex } = this.#log;
     const everywhere = this.#gate === null ? durableIndex : this.#gate.committedIndex;
     return this.#committed.upTo(Math.min(durableIndex, everywhere));
   }
 
-  /** Waits until entry `index` may be told. @throws as the gate; the fault that ended the log */
+  /** Waits until entry `index` is committed. @throws the gate's faults, or the log's */
   async #whenCommitted(index: number): Promise<void> {
     const gate = this.#gate;
     if (gate === null) return this.#durable(index);
-    // an entry of long ago is known by -1: it is among those that were not watched
+    // -1 stands for an entry before the replayed ones, which is therefore inherited
     const last = index < 0 ? Math.max(this.#inherited, 1) - 1 : index;
     await Promise.all([this.#durable(last), gate.committed(last)]);
     this.#committed.upTo(last + 1);
   }
 
-  /** True when entry `index` may be told; false when `signal` aborts or the log closes before. */
+  /** True once entry `index` is committed; false if `signal` aborts or the log closes first. */
   async #news(index: number, signal: AbortSignal | undefined): Promise<boolean> {
     if (!(await this.#log.waitFor(index, signal))) return false;
     if (this.#gate !== null) await orAborted(this.#whenCommitted(index), signal);
@@ -392,7 +387,9 @@ export class OpenFile implements StoredFile {
     this.#committed.mark({ index: this.#log.nextIndex, length: this.state.length });
   }
 
-  /** An entry that was accepted before, here or elsewhere (O4). @throws LOG_CORRUPT */
+  /**
+   * Decodes and validates an entry accepted earlier, here or elsewhere (O4). @throws LOG_CORRUPT
+   */
   #checked(payload: readonly Uint8Array[], index: number): DecodedEntry {
     const entry = readable(this.#dir, payload, (parts) => decodeParts(this.state, parts));
     const outcome = this.#core.decide(this.state, entry.request);
@@ -401,7 +398,7 @@ export class OpenFile implements StoredFile {
     throw fault('LOG_CORRUPT', { path: this.#dir, offset: 0, reason });
   }
 
-  /** Places an accepted request (O1); resolves when it may be told (O2). */
+  /** Places an accepted request (O1); resolves when it is committed (O2). */
   async #place(request: FileRequest, parts: readonly Uint8Array[], crc?: number): Promise<void> {
     const payload = payloadAfter(encodeRequest(this.state, request), parts, crc);
     const { index, durable } = this.#log.place(payload);
@@ -419,7 +416,7 @@ export class OpenFile implements StoredFile {
     this.#committed.upTo(index + 1);
   }
 
-  /** The effect of an entry of elsewhere that was just placed. */
+  /** Applies an entry that was just copied in from another replica. */
   #applied({ request, data }: DecodedEntry): void {
     const index = this.#log.nextIndex - 1;
     const offset = this.state.length;
@@ -428,14 +425,14 @@ export class OpenFile implements StoredFile {
     if (this.#recent.wanted) this.#remember(request, data, { index, offset });
   }
 
-  /** Keeps a new entry for followers; the data of an append without a writer is the caller's. */
+  /** Caches a new entry for followers; copies anonymous data, which the caller still owns. */
   #remember(request: FileRequest, parts: readonly Uint8Array[], at: Cursor): void {
     const single = parts.length === 1 && request.kind === 'append' && request.writer !== ANONYMOUS;
     const entry = entryOf(request, single ? parts[0] : Buffer.concat(parts), at);
     if (entry !== null) this.#recent.keep(entry);
   }
 
-  /** What a reader is told: that the file is gone, where that is why its bytes are. */
+  /** Reports a disk error as LOG_CLOSED when the file was closed during the read. */
   #readFailure(error: unknown): unknown {
     if (!this.#closed || !isFault(error, 'DISK_FAILED')) return error;
     return fault('LOG_CLOSED', { path: this.state.name }, error);
@@ -447,8 +444,8 @@ export class OpenFile implements StoredFile {
   }
 
   /**
-   * The fault for a refused request. After a failed write the state holds what never became durable,
-   * so that failure is the answer; that a writer was replaced is told once it is durable (O2).
+   * The fault for a rejected request. After a failed write the state includes entries that never
+   * became durable, so that failure is returned. Fencing is reported only once committed (O2).
    */
   async #refusal(
     outcome: Exclude<Outcome, { kind: 'logged' } | { kind: 'repeat' }>,
@@ -476,7 +473,7 @@ export class OpenFile implements StoredFile {
     return length;
   }
 
-  /** The place in `starts` of the last segment whose offset is `within`; 0 when none is. */
+  /** The index in `starts` of the last segment whose offset is `within`; 0 when none is. */
   async #lastStart(
     starts: readonly number[],
     within: (offset: number) => boolean,

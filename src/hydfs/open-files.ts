@@ -1,7 +1,7 @@
 import { ringPointOf } from '../control/index.ts';
 import type { OpenFile } from './open-file.ts';
 
-/** The open files of a store, by name and by ring point: a point is looked at whenever a node comes or goes. */
+/** A store's open files, by name and by ring point: every membership change inspects points. */
 export class OpenFiles {
   readonly #files = new Map<string, OpenFile>();
   readonly #points = new Map<number, Map<string, OpenFile>>();
@@ -29,7 +29,7 @@ export class OpenFiles {
     if (there?.size === 0) this.#points.delete(point);
   }
 
-  /** The files of ring point `point`, as they are now. */
+  /** A snapshot of the open files of `point`. */
   in(point: number): [name: string, file: OpenFile][] {
     return [...(this.#points.get(point) ?? [])];
   }

@@ -4,11 +4,11 @@ import { Malformed } from './bytes.ts';
 import { decodeEntry, decodeSnapshot, nameInSnapshot } from './file-entry.ts';
 import type { FileCore } from './file-state.ts';
 
-/** What a listing says of a file beside its name and where it is. */
+/** A file's attributes in a listing, other than its name and location. */
 export interface FileFacts {
   /** Logical data bytes. */
   readonly length: number;
-  /** Bytes below are gone. */
+  /** Bytes below this offset were trimmed. */
   readonly trimmedTo: number;
   /** Milliseconds since 1970. */
   readonly createdAt: number;
@@ -20,8 +20,8 @@ export interface PeekedFile extends FileFacts {
 }
 
 /**
- * What the file in `dir`, which is not open, has on the disk; null when there is none or its name does not
- * begin with `prefix`. Opening would make its last entries durable first, which costs a sync.
+ * Reads the attributes of the closed file in `dir`; null when there is none or its name does not
+ * begin with `prefix`. This avoids opening it, which would sync its last entries.
  * @throws LOG_CORRUPT
  */
 export async function peekFile(

@@ -1,7 +1,6 @@
 /**
- * The order of steps that create, load, replace or remove files: those of one name run one after the
- * other, and a step of a whole ring point runs alone among all names of that point. A step that fails
- * does not stop the next.
+ * Serializes the steps that create, load, replace or remove files. Steps on one name run in order,
+ * and a step on a ring point excludes all steps on its files. A failed step does not stop the next.
  */
 import { ringPointOf } from '../control/index.ts';
 
@@ -26,13 +25,13 @@ export class PointTurns {
     return entered(this.#points, point, turn);
   }
 
-  /** Resolves when the steps that run or wait now have ended. */
+  /** Resolves when all currently running or queued steps have ended. */
   async whenIdle(): Promise<void> {
     await Promise.allSettled([...this.#names.values(), ...this.#points.values()]);
   }
 }
 
-/** Makes `turn` the last of `key` until it has ended. */
+/** Registers `turn` as the last step of `key` until it ends. */
 function entered<K, T>(turns: Map<K, Promise<unknown>>, key: K, turn: Promise<T>): Promise<T> {
   turns.set(key, turn);
   const leave = (): void => {

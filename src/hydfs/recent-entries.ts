@@ -1,12 +1,12 @@
 /**
- * The newest entries of a file that somebody follows: a follower that keeps up is served from memory
- * and never reads back from the disk what was written a moment ago.
+ * A cache of a followed file's newest entries, so that a follower that keeps up never reads from
+ * disk what was just written.
  *
- * M1 Nothing is kept while nobody follows, nor once every follower is past it.
- * M2 At most RECENT_BYTES in at most RECENT_ENTRIES are kept; the oldest entries go first, read or
- *    not: they are on the disk. An entry without data counts too: it has meta, and is an object.
- * M3 Entries are kept from when they are placed, but handed out only below the index that the asker
- *    knows to be durable.
+ * M1 Nothing is cached without followers, and an entry is dropped once all of them have passed it.
+ * M2 The cache holds at most RECENT_BYTES and RECENT_ENTRIES. The oldest entries are evicted first,
+ *    read or not, since they are on disk. An entry without data still costs its meta and its
+ *    object.
+ * M3 Entries are cached when placed, but returned only below the caller's durable index.
  */
 import { assert } from '../core/index.ts';
 import type { FileEntry } from './file-system.ts';
@@ -14,13 +14,13 @@ import type { FileEntry } from './file-system.ts';
 /** Memory kept for the followers of one file. */
 export const RECENT_BYTES = 4 * 1024 * 1024;
 
-/** Entries kept for the followers of one file: dropping one moves the others, so they stay few. */
+/** Entries cached per file; kept low because an eviction shifts the array. */
 export const RECENT_ENTRIES = 8192;
 
-/** What an entry costs beside its data and meta: the object and its two views. */
+/** An entry's overhead beyond its data and meta: the object and its two views. */
 const ENTRY_BYTES = 256;
 
-/** Where one follower stands. */
+/** A follower's position. */
 export interface Follower {
   /** The index of the entry that it wants next. */
   index: number;
@@ -32,7 +32,7 @@ export class RecentEntries {
   #entries: FileEntry[] = [];
   #bytes = 0;
 
-  /** True when an entry that is placed now should be handed to `keep`. */
+  /** True when newly placed entries should be passed to `keep`. */
   get wanted(): boolean {
     return this.#followers !== null;
   }

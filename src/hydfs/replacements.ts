@@ -1,15 +1,15 @@
 /**
- * Files that are being replaced: removed, and written again under the same name (H5).
+ * Files that are being replaced: removed, then rewritten under the same name (H5).
  *
- * Readers wait from the removal until the writer's first empty append, so that they find neither a
- * missing file nor a partial one. The wait is not durable: it ends when the writer falls silent, and a
- * new primary does not know of it.
+ * Readers wait from the removal until the writer's first empty append, so that they see neither a
+ * missing file nor a partial one. The wait is not durable: it times out if the writer stops
+ * appending, and a new primary does not know of it.
  */
 import { type Clock, fault, type Timer } from '../core/index.ts';
 import type { WriterState } from './file-state.ts';
 import type { Replacer } from './file-system.ts';
 
-/** How long readers wait for the writer's next append; half of a client's patience. */
+/** How long readers wait for the writer's next append; half of a client's `patienceMs`. */
 const SILENCE_MS = 15_000;
 
 interface Replacement {
@@ -27,8 +27,8 @@ export class Replacements {
   }
 
   /**
-   * Call it in the turn that removes the file.
-   * @param writers of that file; undefined if there is none
+   * Call it in the tick that removes the file.
+   * @param writers the file's writers; undefined if there is no file
    * @throws FENCED
    */
   begin(

@@ -4,12 +4,12 @@ import { type Disk, diskFault, errorCode } from '../storage/index.ts';
 
 const FILE = 'store-id';
 const ID = /^[0-9a-f]{32}\n$/;
-/** Longer than an id, so that a file with more in it is not taken for one. */
+/** Longer than an id, so that a file with trailing bytes is rejected. */
 const READ_BYTES = 64;
 
 /**
- * The id of the store in the directory `root`: 128 random bits in hexadecimal, made when the store is
- * used for the first time and the same for ever after, whatever the node's address.
+ * The id of the store in `root`: 128 random bits in hexadecimal. It is generated on first use and
+ * never changes, even if the node's address does.
  * @throws STORE_ID_INVALID when the file does not hold an id, DISK_FAILED, DISK_FULL
  */
 export async function openStoreId(disk: Disk, root: string, random: Random): Promise<string> {
@@ -38,7 +38,7 @@ async function read(disk: Disk, path: string): Promise<string | null> {
   }
 }
 
-/** The file gets its name when it is whole, so that it is never found half written. */
+/** Writes a temporary file and renames it, so that the id is never seen half written. */
 async function make(disk: Disk, root: string, id: string): Promise<string> {
   await disk.mkdir(root);
   const draft = join(root, `${FILE}.new`);
