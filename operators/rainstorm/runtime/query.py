@@ -174,6 +174,8 @@ class QueryOperator(StatefulOperator):
         if len(self._task('ended')) == len(self.node.inputs):
             self.flush()
             self.forward(FOREVER)
+            if not self.state.is_logged:
+                self.state.close_view()
 
     def _advance_view(self, side: int, watermark: int) -> None:
         if side >= len(self.node.tables):
@@ -242,7 +244,7 @@ class QueryOperator(StatefulOperator):
 
     def settle(self, has_batch: Callable[[float], bool] | None = None) -> None:
         """Call this after a batch. `has_batch` waits up to some seconds for the next; without it, flush now."""
-        if self._task('open'):  # (1)
+        if self._task('open') or self.watermark == FOREVER:  # (1)
             return
         if self.state.binding.plan is None and self._held.data:
             self._bind(is_due=has_batch is None or not has_batch(0))

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import weakref
 from time import monotonic
 
 from ..sql.api import View
@@ -49,7 +50,13 @@ class ViewState(StepState):
             memory = self.store.memory and max(self.store.memory, MEMORY_BYTES_MIN)
             folder = os.path.join(self.store.folder, f'duckdb-{os.urandom(8).hex()}')
             self._view = View(self.binding.plan, self._threads, memory, folder)
+            self._close_view = weakref.finalize(self, self._view.close)
         return self._view
+
+    def close_view(self) -> None:
+        if self._view is not None:
+            self._close_view()
+            self._view = None
 
     def rows(self) -> int:
         if self._view is not None and monotonic() >= self._next_count:
@@ -77,9 +84,8 @@ class ViewState(StepState):
 
     def apply(self, changes: dict[Any, TableChanges]) -> None:
         values, operations = changes.get(VIEW, ({}, []))
-        if 'binding' in values and self._view is not None:  # a snapshot that extends another replaces its view
-            self._view.close()
-            self._view = None
+        if 'binding' in values:  # a snapshot that extends another replaces its view
+            self.close_view()
         values = operations[0].values if operations else values
         if 'binding' in values and self.binding.plan is None:
             self.binding, self._is_binding_logged = Binding.decode(values['binding']), True

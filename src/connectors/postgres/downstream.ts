@@ -18,7 +18,7 @@ export interface Downstream {
   readonly statefulStep: string | null;
   /** They reach no stateful step, and only sinks that keep the last result of each key. */
   readonly onlyUpserts: boolean;
-  /** How many of the sinks that they reach mirror the table, with `apply`. */
+  /** How many of the sinks that they reach mirror the table, with `apply`. A query keeps its own mirror. */
   readonly mirrors: 'none' | 'some' | 'all';
   /** A stage with a query reads them, so the snapshot is one transaction. */
   readonly isQueried: boolean;
@@ -29,11 +29,32 @@ export function downstreamOf(job: Pick<JobPlan, 'id' | 'spec'>, source: number):
   const sinks = sinksOf(job).filter((output) => originOf(output).sources.includes(source));
   const onlyUpserts = statefulStep === null && sinks.every(({ sink }) => isUpsert(sink));
   const applying = sinks.filter(({ sink }) => sink.apply === true).length;
-  const mirrors = applying === 0 ? 'none' : applying < sinks.length ? 'some' : 'all';
+  const mirrors = isTableOfQuery(job.spec, source)
+    ? 'all'
+    : applying === 0
+      ? 'none'
+      : applying < sinks.length
+        ? 'some'
+        : 'all';
   const isQueried = sourceReaders(job.spec.stages, source).some(
     (stage) => queriesOf(job.spec, job.spec.stages[stage - 1]).length > 0,
   );
   return { statefulStep, onlyUpserts, mirrors, isQueried };
+}
+
+/** Whether only queries read the changes of a source, so that they hold its current rows. */
+function isTableOfQuery({ stages, sources }: JobSpec, source: number): boolean {
+  if (sources[source].connector?.options.envelope !== true) return false;
+  return sourceReaders(stages, source).every((stage) => {
+    const { part } = stages[stage - 1];
+    const name = part?.inputs.find(({ numbers }) => numbers.includes(source))?.source ?? '';
+    const readers = part?.details?.filter(({ inputs }) => inputs.includes(name)) ?? [];
+    return (
+      readers.length > 0 &&
+      readers.every(({ kind }) => kind === 'sql') &&
+      part?.outputs.length === 1
+    );
+  });
 }
 
 function firstStatefulStep(spec: JobSpec, source: number): string | null {

@@ -1,0 +1,67 @@
+/** `rainstorm.sql` as a step of a job: its sinks, its state and its updates. */
+import { appendFileSync } from 'node:fs';
+import { DatabaseSync } from 'node:sqlite';
+import test from 'ava';
+import { until } from '../helpers/poll.ts';
+import { Place } from './helpers/place.ts';
+
+const job = (measure: string): string => `import rainstorm
+stock = rainstorm.sql(
+    "SELECT shelf, ${measure} AS n FROM 'moves.jsonl' GROUP BY 1",
+    follow=True, keys={'moves.jsonl': 'id'}, changes=['moves.jsonl'],
+)
+stock.to('sqlite:shop.db?table=stock').to('stock.jsonl', keep='last').to('changes.jsonl')
+rainstorm.run()
+`;
+const put = (id: number, shelf: number | null, n: number): string =>
+  `${JSON.stringify({ op: 'update', after: { id, shelf, n } })}\n`;
+const drop = (id: number): string => `${JSON.stringify({ op: 'delete', before: { id } })}\n`;
+
+test.serial('a query keeps its sinks current across a resume and a savepoint', async (t) => {
+  const place = new Place(t);
+  place.write('j.py', job('sum(n)'));
+  place.write('moves.jsonl', put(1, 7, 5) + put(2, null, 3) + put(3, 8, 1));
+  const reach = async (expected: string[], ...flags: string[]): Promise<void> => {
+    const running = place.start(['run', 'j.py', '--quiet', ...flags]);
+    t.teardown(() => running.interrupt());
+    const lines = (): string[] =>
+      place.files().includes('stock.jsonl') ? place.lines('stock.jsonl').sort() : [];
+    const ended = running.ended.then(({ stderr }) => Promise.reject(new Error(stderr)));
+    await Promise.race([ended, until(() => lines().join() === expected.join(), { what: 'stock' })]);
+    running.interrupt();
+    await running.ended;
+  };
+  await reach(['{"shelf":7,"n":5}', '{"shelf":8,"n":1}', '{"shelf":null,"n":3}']);
+
+  place.write('j.py', job('max(n)'));
+  const refused = await place.run(['update', 'j.py']);
+  t.regex(refused.stderr.replace(/\s+/g, ' '), /its query would keep other state/);
+  place.write('j.py', job('sum(n)'));
+
+  appendFileSync(place.path('moves.jsonl'), drop(3) + put(4, null, 10));
+  await reach(['{"shelf":7,"n":5}', '{"shelf":null,"n":13}']);
+  await place.done(t, ['savepoint', 'j', 'saved']);
+  await place.done(t, ['verify', 'j']);
+  using database = new DatabaseSync(place.path('shop.db'), { readOnly: true });
+  const rows = database.prepare('SELECT shelf, n FROM stock ORDER BY 1').all();
+  t.deepEqual(
+    rows.map(({ shelf, n }) => `${shelf} ${n}`),
+    ['null 13', '7 5'],
+  );
+
+  appendFileSync(place.path('moves.jsonl'), drop(2) + put(1, null, 5));
+  await reach(['{"shelf":null,"n":15}'], '--from', 'saved', '--restart');
+});
+
+test.serial('a value that does not fit its column is a dead letter', async (t) => {
+  const place = new Place(t);
+  place.write('in.csv', 'zip,n\n01067,1\n01067,1.5\n01067,2\n');
+  place.write(
+    'j.py',
+    `import rainstorm
+rainstorm.sql("SELECT zip, sum(n) AS n FROM 'in.csv' GROUP BY 1", types={'n': 'INTEGER'}).run()`,
+  );
+  const summary = await place.done(t, ['run', 'j.py', '--to', 'out.csv', '--format', 'csv']);
+  t.regex(summary, /record 2 of in.csv: "01067,1.5"/);
+  t.deepEqual(place.lines('out.csv'), ['zip,n', '01067,3']);
+});

@@ -1,0 +1,89 @@
+"""`rainstorm.sql` as a step of a graph, in tests and under plain Python."""
+
+import datetime
+import json
+import tempfile
+import unittest
+from decimal import Decimal
+from pathlib import Path
+
+import rainstorm
+from rainstorm.graph.nodes import GraphError
+from rainstorm.runtime.context import UnsupportedError
+from rainstorm.runtime.query_rows import is_plain_csv
+
+
+def change(op, before=None, after=None):
+    return {'op': op, 'before': before, 'after': after}
+
+
+class Bounded(unittest.TestCase):
+    def test_steps_come_before_and_after_a_join(self):
+        parcels, zones = rainstorm.csv('parcels.csv'), rainstorm.jsonl('zones.jsonl')
+        parcels.transform(lambda row: {'zip': row.zip, 'fee': Decimal(row.fee), 'day': row.day})
+        query = 'SELECT zone, sum(fee) AS fee, max(day) AS day FROM parcels JOIN zones USING (zip) GROUP BY 1 ORDER BY 2'
+        fees = rainstorm.sql(query, types={'fee': 'DECIMAL(9,2)'}, parcels=parcels, zones=zones)
+        fees.transform(lambda row: (row.zone, row.fee, row.day))
+        found = fees.test(
+            parcels=['zip,fee,day', '01067,0.10,2026-03-01', '01067,0.20,2026-03-02', '80331,0.25,2026-03-01'],
+            zones=[{'zip': '01067', 'zone': 'east'}, {'zip': '80331', 'zone': 'south'}],
+        )
+        days = datetime.date(2026, 3, 1), datetime.date(2026, 3, 2)
+        self.assertEqual(found, [('south', Decimal('0.25'), days[0]), ('east', Decimal('0.30'), days[1])])
+
+    def test_a_value_is_never_rounded(self):
+        counts = rainstorm.sql('FROM t', types={'n': 'INTEGER'}, t=rainstorm.csv())
+        with self.assertRaisesRegex(ValueError, '1.5.* does not fit'):
+            counts.test('name,n', 'a,1', 'b,1.5')
+
+    def test_the_format_of_a_quoted_file_is_detected(self):
+        with tempfile.TemporaryDirectory() as folder:
+            Path(folder, 'a.txt').write_bytes('Bericht\n\nort;preis\nKöln;1,50\nKöln;2,25\n'.encode('cp1252'))
+            Path(folder, 'b.txt').write_text(json.dumps({'ort': 'Köln', 'n': 2}) + '\n')
+            query = f"SELECT ort, sum(preis * n) AS total FROM '{folder}/a.txt' JOIN '{folder}/b.txt' USING (ort) GROUP BY 1"
+            self.assertEqual(rainstorm.sql(query).collect(), [{'ort': 'Köln', 'total': 7.5}])
+
+    def test_mistakes_are_named(self):
+        with self.assertRaisesRegex(GraphError, 'there is no table orders'):
+            rainstorm.sql('FROM orders')
+        with self.assertRaisesRegex(GraphError, "keys= of sql.. names 'b.csv'"):
+            rainstorm.sql("FROM 'a.csv'", keys={'b.csv': 'id'})
+        with self.assertRaisesRegex(UnsupportedError, 'a type is declared for pirce'):
+            rainstorm.sql('FROM t', types={'pirce': 'DOUBLE'}, t=rainstorm.jsonl()).test({'price': 1})
+
+    def test_only_regular_csv_bypasses_the_reader(self):
+        layout = {'delimiter': ',', 'names': ['a', 'b'], 'repeated': ['id', 'name']}
+        self.assertTrue(is_plain_csv(b'1,"x,\n""y"""\n2,\n', 2, layout))
+        for data in (b'1\n2,3,4\n', b'1,2\n\n', b'1,2\n,\n', b'1,a"b\n2,c"\n', b'id,name\n1,2\n', b'1,\xff\n2,3\n'):
+            self.assertFalse(is_plain_csv(data, 2, layout), data)
+
+
+class Changing(unittest.TestCase):
+    def test_a_tombstone_deletes_its_key(self):
+        topic = rainstorm.jsonl('kafka://broker/stock', envelope=True)
+        stock = rainstorm.sql('FROM stock ORDER BY id', keys={'stock': 'id'}, stock=topic)
+        values = [('1', {'id': 1, 'n': 5}), ('2', {'id': 2, 'n': 6}), ('1', None), ('2', {'id': 2, 'n': 7})]
+        self.assertEqual(stock.test(*({'key': key, 'value': value} for key, value in values)), [{'id': 2, 'n': 7}])
+
+    def test_debezium_changes_may_be_wrapped(self):
+        stock = rainstorm.sql('FROM t', keys={'t': 'id'}, changes=['t'], t=rainstorm.jsonl())
+        changes = change('r', None, {'id': 1}), change('c', None, {'id': 2}), change('d', {'id': 1})
+        self.assertEqual(stock.test(*({'schema': {}, 'payload': one} for one in changes)), [{'id': 2}])
+
+    def test_a_query_reads_the_changes_of_another(self):
+        visits = rainstorm.jsonl(follow=True)
+        counts = rainstorm.sql('SELECT page, count(*) AS n FROM visits GROUP BY 1', visits=visits)
+        most = rainstorm.sql('SELECT max(n) AS n FROM counts', counts=counts)
+        self.assertEqual(most.test({'page': 'a'}, {'page': 'b'}, {'page': 'a'}), [change('insert', None, {'n': 2})])
+
+    def test_the_watermark_of_a_timed_stream_closes_groups(self):
+        visits = rainstorm.jsonl(follow=True).timed('at')
+        query = "SELECT time_bucket(INTERVAL '1 min', \"at\") AS m, count(*) AS n FROM visits GROUP BY 1"
+        counts = rainstorm.sql(query, visits=visits)
+        times = ['2026-03-01T10:00:01Z', '2026-03-01T10:00:59Z', '2026-03-01T10:01:10Z']
+        found = counts.test(*({'at': one} for one in times), until='2026-03-01T10:01:30Z')
+        self.assertEqual([(one['m'].minute, one['n']) for one in found], [(0, 2)])
+
+
+if __name__ == '__main__':
+    unittest.main()
