@@ -10,7 +10,7 @@ stock = rainstorm.sql(
     "SELECT shelf, ${measure} AS n FROM 'moves.jsonl' GROUP BY 1",
     follow=True, keys={'moves.jsonl': 'id'}, changes=['moves.jsonl'],
 )
-stock.to('sqlite:shop.db?table=stock').to('stock.jsonl', keep='last').to('changes.jsonl')
+stock.to('sqlite:shop.db/stock').to('stock.jsonl', keep='last').to('changes.jsonl')
 rainstorm.run()
 `;
 const put = (id: number, shelf: number | null, n: number): string =>
@@ -25,7 +25,12 @@ test.serial('a query keeps its sinks current across a resume and a savepoint', a
     const running = place.start(['run', 'j.py', '--quiet', ...flags]);
     t.teardown(() => running.interrupt());
     const lines = (): string[] =>
-      place.files().includes('stock.jsonl') ? place.lines('stock.jsonl').sort() : [];
+      place.files().includes('stock.jsonl')
+        ? place
+            .lines('stock.jsonl')
+            .map((line) => line.replaceAll(' ', ''))
+            .sort()
+        : [];
     const ended = running.ended.then(({ stderr }) => Promise.reject(new Error(stderr)));
     await Promise.race([ended, until(() => lines().join() === expected.join(), { what: 'stock' })]);
     running.interrupt();
