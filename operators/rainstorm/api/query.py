@@ -12,7 +12,7 @@ from ..graph.query import CHANGES, MESSAGES, ROWS, Query, TableInput
 from ..graph.time import Timed
 from ..sql.api import SqlError, find_tables, parse_sql_type
 from .functions import source
-from .running import declare
+from .running import declare, is_on_spark
 from .stream import Stream, node_of
 
 TYPE_CHECKING = False
@@ -137,7 +137,10 @@ def _format_of(path: str, follow: bool) -> Format:
     is_listener = scheme in ('http', 'https') and follow
     if scheme in (*POSTGRES, 'sqlite', 'kafka') or is_listener or (extensions and extensions[-1] in JSON_EXTENSIONS):
         return Format('jsonl')
-    if not IS_STARTED and _begins_with_json(path):
+    if is_on_spark():  # its executors must decide alike, and may not see the file
+        if extensions[-1:] == ['parquet']:
+            return Format('jsonl')
+    elif not IS_STARTED and _begins_with_json(path):
         return Format('jsonl')
     form = Format('csv', dialect=Dialect(decimal='auto'))
     form.is_detected = True

@@ -21,12 +21,12 @@ if TYPE_CHECKING:
 declared: list[Node] = []
 
 
-def _is_on_spark() -> bool:
+def is_on_spark() -> bool:
     """Whether `rainstorm run --spark` or `spark-submit` has started this process."""
     return 'RAINSTORM_SPARK' in os.environ or 'PYSPARK_GATEWAY_PORT' in os.environ
 
 
-if _is_on_spark():
+if is_on_spark():
     from ..spark.shipping import note_opened
 
     sys.addaudithook(note_opened)
@@ -53,7 +53,7 @@ def start(caller: FrameType, sinks: Sequence[Sink], files: Sequence[str], expect
         from .._connection import serve
 
         serve(graph, caller)
-    elif _is_on_spark():
+    elif is_on_spark():
         from ..spark.driver import start as start_on_spark
 
         declared.clear()  # an executor may load another file later

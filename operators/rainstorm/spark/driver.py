@@ -49,6 +49,7 @@ def start(graph: Graph, files: Sequence[str]) -> None:
         plan_for_spark(graph, True)
         shipment = Shipment(sys.argv[0], options.files.split(',') if options.files else ())
         _check_installation()
+        _share_sql_library(graph)
         with take_stdout() as out:
             _run_in_session(graph, options, paths, shipment, out)
     except (SparkError, Unreadable) as error:
@@ -124,6 +125,15 @@ def _check_installation() -> None:
             'Java was not found; install Java 17 or newer, for example with `apt install default-jre-headless`, '
             'or set JAVA_HOME'
         )
+
+
+def _share_sql_library(graph: Graph) -> None:
+    """Local executors inherit the variable. Those of a cluster need the `duckdb` module or the `rainstorm` command."""
+    if any(node.kind == 'sql' for node in graph.nodes):
+        from ..sql.api import LIBRARY_VARIABLE, LIBRARY_VERSION
+        from ..sql.locate import find_library
+
+        os.environ[LIBRARY_VARIABLE] = find_library(LIBRARY_VERSION) or ''
 
 
 def _run_in_session(
