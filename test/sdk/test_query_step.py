@@ -21,7 +21,7 @@ class Bounded(unittest.TestCase):
     def test_steps_come_before_and_after_a_join(self):
         parcels, zones = rainstorm.csv('parcels.csv'), rainstorm.jsonl('zones.jsonl')
         parcels.transform(lambda row: {'zip': row.zip, 'fee': Decimal(row.fee), 'day': row.day})
-        query = 'SELECT zone, sum(fee) AS fee, max(day) AS day FROM parcels JOIN zones USING (zip) GROUP BY 1 ORDER BY 2'
+        query = 'SELECT zone, sum(fee) AS fee, max(day) AS day FROM parcels NATURAL JOIN zones GROUP BY 1 ORDER BY 2'
         fees = rainstorm.sql(query, types={'fee': 'DECIMAL(9,2)'}, parcels=parcels, zones=zones)
         fees.transform(lambda row: (row.zone, row.fee, row.day))
         found = fees.test(
@@ -40,7 +40,8 @@ class Bounded(unittest.TestCase):
         with tempfile.TemporaryDirectory() as folder:
             Path(folder, 'a.txt').write_bytes('Bericht\n\nort;preis\nKöln;1,50\nKöln;2,25\n'.encode('cp1252'))
             Path(folder, 'b.txt').write_text(json.dumps({'ort': 'Köln', 'n': 2}) + '\n')
-            query = f"SELECT ort, sum(preis * n) AS total FROM '{folder}/a.txt' JOIN '{folder}/b.txt' USING (ort) GROUP BY 1"
+            tables = f"'{folder}/a.txt' JOIN '{folder}/b.txt' USING (ort)"
+            query = f'SELECT ort, sum(preis * n) AS total FROM {tables} GROUP BY 1'
             self.assertEqual(rainstorm.sql(query).collect(), [{'ort': 'Köln', 'total': 7.5}])
 
     def test_mistakes_are_named(self):

@@ -49,7 +49,7 @@ def is_plain_csv(data: bytes, count: int, layout: Mapping[str, Any]) -> bool:
     if b'"' in data:
         field = b'(?<![^%s\n])"[^"]*(?:""[^"]*)*"(?![^%s\n])' % (re.escape(delimiter), re.escape(delimiter))
         data = re.sub(field, b'', data)
-    row = delimiter * (len(layout['names']) - 1) + b'\n'
+    row: bytes = delimiter * (len(layout['names']) - 1) + b'\n'
     return data.translate(None, bytes(set(range(256)) - {delimiter[0], *b'"\n'})) == row * count
 
 
