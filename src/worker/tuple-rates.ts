@@ -1,8 +1,8 @@
 import type { TaskCounts } from './counts.ts';
 
 /**
- * How many tuples a second an attempt takes in and gives out. What its predecessors have counted, and
- * it has found in their log, is not its own speed: a span begins when it starts to run.
+ * An attempt's input and output rates, in records per second. Counts recovered from the log belong
+ * to its predecessors, so the first interval begins when it starts to run.
  */
 export class TupleRates {
   in = 0;
@@ -14,13 +14,13 @@ export class TupleRates {
     this.#at = now;
   }
 
-  /** What has been counted until `now` does not matter. */
+  /** Starts an interval at `now`, ignoring earlier counts. */
   begin({ in: taken, out: given }: TaskCounts, now: number): void {
     this.#counted = { in: taken, out: given };
     this.#at = now;
   }
 
-  /** Ends one span and begins the next. */
+  /** Ends one interval and starts the next. */
   measure(counts: TaskCounts, now: number): void {
     const seconds = (now - this.#at) / 1000;
     if (seconds <= 0) return;

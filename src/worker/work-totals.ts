@@ -1,13 +1,13 @@
 /**
- * What the tasks of a node have done here, by job and stage: counters that only grow.
+ * Monotonic counters of the work done on this node, by job and stage.
  *
- * An attempt that moves in brings the counts of earlier ones along, from its log. They were counted where that was
- * done, so only what it adds is taken.
+ * An attempt inherits the counts of earlier attempts from its log. Those were counted on the nodes
+ * that did the work, so only its own increments are added here.
  */
 import { type JobSpec, lateCounts, sumOfLate } from '../job/index.ts';
 import type { TaskCounts } from './counts.ts';
 
-/** So long the totals of a job stay when nothing of it runs here any more. */
+/** How long a job's totals are kept after its last task has left this node. */
 const KEPT_MS = 3_600_000;
 
 const counted = [
@@ -25,7 +25,7 @@ const counted = [
 type Late = { dropped: number; handled: number };
 type Totals = { [N in (typeof counted)[number]]: number };
 
-/** The last ones are milliseconds of each `Doing`. */
+/** Includes the milliseconds spent in each `Doing`. */
 export interface StageTotals extends Readonly<Totals> {
   /** Names of the job and of its stage. */
   readonly job: string;
@@ -38,7 +38,7 @@ interface Progress {
   readonly before: TaskCounts;
   readonly counts: TaskCounts;
   readonly now: number;
-  /** The job and the number of the stage, which tell whether late records are handled. */
+  /** The job and the stage's number, which determine whether late records are handled. */
   readonly spec: JobSpec | null;
   readonly number: number;
 }
@@ -54,7 +54,7 @@ interface Kept {
 export class WorkTotals {
   readonly #stages = new Map<string, Kept>();
 
-  /** Adds what `counts` has more than `before`, counts of the same attempt. */
+  /** Adds the difference between `counts` and `before`, both from the same attempt. */
   add(
     { job, stage }: Pick<StageTotals, 'job' | 'stage'>,
     { before, counts, now, spec, number }: Progress,

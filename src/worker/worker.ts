@@ -1,15 +1,15 @@
 /**
- * The worker of a node: runs the attempts that the leader orders, and says how they are.
+ * The worker of a node: runs the attempts that the leader orders, and reports their state.
  *
  * Invariants
- *   W1  Orders of a term older than the highest ever seen are not obeyed.
- *   W2  At most one attempt of a task lives here, the one with the highest epoch ordered; an older one
- *       is stopped, with its operators, before the next starts.
- *   W3  Every change of an attempt's state is reported to whoever gave the last order; so is, once
- *       more, everything that is alive when a new leader connects.
- *   W4  A finished or failed attempt stays listed until the leader stops it.
- *   W5  Who asks for the attempts in a term leads in that term: it hears what is reported from then on,
- *       also when an order of the same term still comes over the connection that it had before.
+ * W1  Orders from a term older than the highest one seen are ignored.
+ * W2  At most one attempt of a task runs here: the one with the highest epoch ordered. An older one
+ *     is stopped, with its operators, before the next starts.
+ * W3  Every change of an attempt's state is reported to the leader that gave the last order. When a
+ *     new leader connects, all attempts are reported again.
+ * W4  A finished or failed attempt stays listed until the leader stops it.
+ * W5  The connection that lists the attempts in a term is that term's leader. It gets all later
+ *     reports, even if an order of the same term still arrives over its previous connection.
  */
 import { z } from 'zod';
 import {
@@ -78,10 +78,10 @@ import { type StageTotals, WorkTotals } from './work-totals.ts';
 
 /** How often counts and rates of running attempts are reported. */
 const REPORT_MS = 250;
-/** Of a command line with long arguments, so much is told: reports are many and frames bounded. */
+/** Command lines are truncated to this length: reports are frequent and frames are bounded. */
 const OPERATOR_CHARS_MAX = 256;
 
-/** What a leader says when it asks for the attempts. */
+/** The parameters of a leader's request to list the attempts. */
 const termSchema = z.strictObject({ term: z.int().nonnegative() });
 
 export interface WorkerOptions extends TaskServices {
@@ -103,11 +103,11 @@ interface Running {
   outage: Fault | null;
   reportDue: boolean;
   readonly rates: TupleRates;
-  /** What is in the totals of this node; null before the attempt has begun to work. */
+  /** The counts already added to this node's totals; null before the attempt runs. */
   totalled: TaskCounts | null;
 }
 
-/** What the tasks of a node do at this moment. */
+/** The current load of a node's tasks. */
 export interface WorkerLoad {
   /** attempts that have not ended */
   readonly tasks: number;
@@ -121,7 +121,7 @@ export class Worker {
   readonly #hub: ChannelHub;
   readonly #routes = new Routes();
   readonly #running = new Map<string, Running>();
-  /** attempts that are off the list and still letting go of what they own, by task */
+  /** by task, removed attempts that are still releasing their resources */
   readonly #stopping = new Map<string, Promise<void>>();
   #leader: Connection | null = null;
   #term = 0;
@@ -166,7 +166,7 @@ export class Worker {
     return this.#totals.all(this.#options.clock.now());
   }
 
-  /** Bytes that the sources read here have and were not read, by the name of the job. */
+  /** Unread bytes of the sources that are read on this node, by job name. */
   get unread(): readonly { readonly job: string; readonly bytes: number }[] {
     const bytes = new Map<string, number>();
     for (const { attempt, plan, task } of this.#running.values()) {
@@ -188,7 +188,7 @@ export class Worker {
     });
   }
 
-  /** The keys that the tasks of a job get most often here. */
+  /** The most frequent keys of a job's tasks on this node. */
   hotKeys(job: string): (HotKey & { readonly task: string })[] {
     const running = [...this.#running.values()].filter(({ attempt }) => attempt.job === job);
     return running.flatMap(({ plan, attempt, task }) => {
@@ -204,7 +204,7 @@ export class Worker {
     });
   }
 
-  /** Kills the operator with this process id, with its group; null when it is of no task here. */
+  /** Kills the process group of the operator with this pid; null if no task here owns it. */
   killOperator(pid: number): string | null {
     for (const { plan, attempt, task } of this.#running.values()) {
       if (task.pids().includes(pid) && signalGroup(pid, 'SIGKILL')) return taskName(plan, attempt);
@@ -212,14 +212,14 @@ export class Worker {
     return null;
   }
 
-  /** What `connection` may ask. */
+  /** The RPC methods served on `connection`. */
   methods(connection: Connection): RpcMethods {
     return {
       'worker.attempts': unary(termSchema, async (order) => this.#listFor(connection, order)),
     };
   }
 
-  /** W5. */
+  /** Lists the attempts, and sends all later reports to `connection` (W5). */
   #listFor(connection: Connection, order: { term: number }): Attempt[] {
     if (this.#leader !== connection && order.term >= this.#term) this.#leader = null;
     if (!this.#obeys(connection, order)) {
@@ -336,7 +336,7 @@ export class Worker {
     });
   }
 
-  /** Writes into the log of a task that it has begun or ended, once each. */
+  /** Writes the start and the end of an attempt to its diagnostic log, once each. */
   #note(running: Running): void {
     const { task, diagnostics, noted, rates } = running;
     if (task.state === noted) return;
@@ -387,7 +387,9 @@ export class Worker {
     this.#hub.routesChanged();
   }
 
-  /** Tasks that send to the stage deal by its new slot table; those of the stage that get keys wake up. */
+  /**
+   * Gives a stage's new slot table to its producers, and to its tasks, which wake if given keys.
+   */
   #repartition({ job, stage, version, table: bytes }: TaskSlots): void {
     const table = decodeSlots(bytes);
     for (const { attempt, plan, task } of this.#running.values()) {
@@ -413,7 +415,7 @@ export class Worker {
     if (!others) this.#routes.forget(order.job);
   }
 
-  /** Takes the attempt off the list; resolves when everything it owned is gone. */
+  /** Removes the attempt; resolves when its resources are released. */
   #drop(key: string): Promise<void> {
     const before = this.#stopping.get(key) ?? Promise.resolve();
     const running = this.#running.get(key);

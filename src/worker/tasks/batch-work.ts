@@ -1,10 +1,10 @@
 /**
- * What the kernels do for a batch: operator text out of its blocks, and out of the answers what is to
- * be made durable.
+ * The kernel work for a batch: encodes its blocks as operator input, and turns the answers into a
+ * staged batch to commit.
  *
- * Texts, answers and merged blocks belong to one batch and are given back when it has no more use for
- * them: a text when all of it is answered, answers when the outputs are made. Blocks that arrived or
- * that are kept have other users.
+ * Encoded input, answers and merged blocks belong to one batch, and their buffers are recycled: the
+ * input when all of it is answered, the answers when the outputs are built. Received blocks and
+ * kept blocks are shared, so they are not recycled.
  */
 import { InputNames } from '../../connectors/index.ts';
 import { fault, spareBytes, truncate } from '../../core/index.ts';
@@ -50,10 +50,10 @@ import { storeWarnings } from './store-warnings.ts';
 import type { TaskContext } from './task-context.ts';
 import type { TaskOutputs } from './task-outputs.ts';
 
-/** Characters of a result that a sentence shows. */
+/** Characters of a result that an error message shows. */
 const RESULT_CHARS_MAX = 200;
 
-/** The inputs of a batch in one block, and as operator text. */
+/** The inputs of a batch, as one block and encoded for the operator. */
 export interface PreparedBatch {
   readonly block: Uint8Array;
   /** the block was made for this batch alone */
@@ -63,19 +63,19 @@ export interface PreparedBatch {
   /** how many inputs the task had consumed before it */
   readonly position: number;
   readonly tags?: BatchTags | undefined;
-  /** where its outputs go, whatever is decided meanwhile */
+  /** where its outputs go, even if the slot table changes meanwhile */
   readonly shape: OutputShape;
 }
 
-/** Some answers, and the tuples of a block that they belong to. */
+/** Some answers, and the records of a block that they belong to. */
 interface Answered {
   readonly shape: OutputShape;
   readonly block: Uint8Array;
-  /** tuples of the block before the first one answered here */
+  /** records of the block before the first one answered here */
   readonly from: number;
   /** how many inputs the task had consumed before that one */
   readonly position: number;
-  /** tuples of the block that have no part in the answers */
+  /** records of the block that the answers do not cover */
   readonly dead?: readonly number[];
   readonly count: number;
   readonly answers: Uint8Array;
@@ -94,7 +94,7 @@ export class BatchWork {
   readonly #context: TaskContext;
   readonly #outputs: Pick<TaskOutputs, 'shape'>;
   readonly #kernels: KernelPool;
-  /** how the texts of the operator are written */
+  /** how the operator's input is encoded */
   readonly #form: TextForm;
   /** keep the inputs in the log, to rebuild the operator's state */
   readonly #keepsInputs: boolean;
@@ -174,7 +174,7 @@ export class BatchWork {
     return { block, ...ingest({ block, skip: 0, form }) };
   }
 
-  /** What `answer` makes of the tuples of a batch from number `from` on. */
+  /** Stages `answer`, which covers the records of a batch from index `from` on. */
   async stage(
     prepared: PreparedBatch,
     answer: BatchAnswer,
@@ -183,7 +183,7 @@ export class BatchWork {
   ): Promise<StagedBatch> {
     const { block, tuples, shape, tags } = prepared;
     const { count, answers, lineLengths, dead, changes } = answer;
-    // outputs that do not tell their inputs are given to those that did not fail
+    // Outputs that do not name their inputs are attributed to the inputs that did not fail.
     const silent = this.#form === 'records' ? dead.map(({ index }) => index) : [];
     const alive = count - silent.length;
     const selection = { shape, block, from, dead: alive === 0 ? [] : silent };
@@ -221,7 +221,7 @@ export class BatchWork {
     };
   }
 
-  /** Nothing of the batch is needed any more. */
+  /** Recycles the buffers of a batch that is no longer needed. */
   release({ block, merged, text }: PreparedBatch): void {
     if (text.buffer !== block.buffer) spareBytes.give(text);
     if (merged && !this.#keepsInputs) spareBytes.give(block);

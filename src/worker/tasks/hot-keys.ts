@@ -1,25 +1,26 @@
 /**
- * Which keys a task gets most often, by a few of its inputs.
+ * Estimates a task's most frequent keys from a sample of its input.
  *
- * A key that has many tuples keeps one task busy however many there are. Counting all keys would cost memory for
- * each, so a few counters are kept: a key that has none takes that of the rarest, with its count (Metwally et al.,
- * "Efficient computation of frequent and top-k elements", 2005). What was long ago counts less and less.
+ * A hot key keeps one task busy however many tasks there are. Counting every key would take
+ * unbounded memory, so this uses the Space-Saving algorithm: a key without a counter takes over
+ * that of the rarest key, with its count (Metwally et al., "Efficient computation of frequent and
+ * top-k elements", 2005). Counts decay over time.
  */
 import { decodeBlock, isBinaryBlock, TextBlock } from '../../tuples/index.ts';
 
-/** Counters. A key with more than this part of all inputs is never missed. */
+/** A key with more than 1 / `COUNTERS` of the samples is never missed. */
 const COUNTERS = 64;
-/** Keys that are looked at in one block, and how often a block is. */
+/** Keys sampled per block, and the minimum interval between sampled blocks. */
 const KEYS = 8;
 const LOOK_MS = 20;
-/** After so many keys every count is halved. */
+/** All counts are halved after this many samples. */
 const FORGET = 8192;
 const SHOWN = 3;
 const KEY_BYTES_MAX = 100;
 
 export interface HotKey {
   readonly key: string;
-  /** its part of the inputs, from 0 to 1 */
+  /** its share of the input, from 0 to 1 */
   readonly share: number;
 }
 
@@ -28,7 +29,7 @@ export class HotKeys {
   #seen = 0;
   #lookedAt = Number.NEGATIVE_INFINITY;
 
-  /** A block was taken in. */
+  /** Samples a block of input. */
   take(bytes: Uint8Array, now: number): void {
     if (now - this.#lookedAt < LOOK_MS || isBinaryBlock(bytes)) return;
     this.#lookedAt = now;
@@ -54,7 +55,7 @@ export class HotKeys {
     for (const [each, count] of this.#counts) this.#counts.set(each, count / 2);
   }
 
-  /** The most frequent keys, the first one most. */
+  /** The most frequent keys, in descending order. */
   top(): HotKey[] {
     const sorted = [...this.#counts].sort(([, a], [, b]) => b - a);
     return sorted.slice(0, SHOWN).map(([key, count]) => ({ key, share: count / this.#seen }));

@@ -1,6 +1,6 @@
 /**
- * The operator of a task that has no keys yet: its processes start when it gets some, or a first input. One that
- * never had an input has nothing to say at the end.
+ * The operator of a task that has no keys yet. Its processes start lazily, when it gets keys or its
+ * first input. If it never started, it has no output at the end.
  */
 import type {
   BatchAnswer,
@@ -32,7 +32,7 @@ export class LateOperator implements Operator {
 
   async start(): Promise<void> {}
 
-  /** Starts the processes, if that was not done. */
+  /** Starts the processes, unless they have been started. */
   wake(): Promise<void> {
     this.#started ??= this.#operator.start();
     return this.#started;

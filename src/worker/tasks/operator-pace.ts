@@ -1,24 +1,24 @@
 import type { Clock } from '../../core/index.ts';
 import { RunCost } from './run-cost.ts';
 
-/** Work that one batch should be: so much waits for its turn in another process, or is done again. */
+/** Target duration of a batch, which bounds the work that waits on one process or is redone. */
 const BATCH_MS = 200;
-/** Work that an operator is given ahead: enough that it never waits, and little to be left at a pause. */
+/** Work queued at an operator: enough to keep it busy, but little to finish at a pause. */
 const AHEAD_MS = 1000;
-/** One slow answer is no slow operator: an estimate grows by this factor at most. */
+/** An estimate grows by at most this factor, so that one slow answer does not dominate it. */
 const GROWTH_MAX = 4;
-/** A batch takes at least this many times its overhead. Otherwise batches would shrink to one tuple. */
+/** A batch takes at least this many times its overhead, or batches would shrink to one record. */
 const OVERHEADS_MIN = 4;
 
-/** How fast an operator answers, all its processes together, and so how much it is given. */
+/** Measures an operator's throughput, across all its processes, to size its batches and queue. */
 export class OperatorPace {
   readonly #clock: Clock;
   readonly #processes: number;
   readonly #firstTuples: number;
-  /** Time for one tuple; 0 as long as nothing was answered. */
+  /** Time per record; 0 before the first answer. */
   #tupleMs = 0;
   #batchMs = BATCH_MS;
-  /** Null where a batch costs no more than its tuples. */
+  /** Null unless the operator is started for each batch. */
   readonly #runs: RunCost | null;
   #waiting = 0;
   #since = 0;
@@ -26,7 +26,7 @@ export class OperatorPace {
   #busySince = 0;
 
   /**
-   * @param options.firstTuples size of the first batches; 1 unless a batch costs more than a tuple
+   * @param options.firstTuples size of the first batches; 1 unless a batch has a fixed cost
    * @param options.restartsPerBatch whether the operator is started for each batch
    */
   constructor(options: {
@@ -41,13 +41,15 @@ export class OperatorPace {
     this.#processes = options.processes;
   }
 
-  /** The operator has as much as it should have; before its first answers that is a first batch of full size each. */
+  /**
+   * The operator's queue is full. Before any answer, that means one full first batch per process.
+   */
   get full(): boolean {
     if (this.#tupleMs === 0) return this.#waiting >= this.#processes * this.#firstTuples;
     return this.#waiting >= this.#processes && this.#waiting * this.#tupleMs >= AHEAD_MS;
   }
 
-  /** How many tuples the next batch may have. */
+  /** How many records the next batch may have. */
   get tuplesMax(): number {
     if (this.#tupleMs === 0) return this.#firstTuples;
     const tuples = this.#runs?.tuplesIn(BATCH_MS) ?? this.#batchMs / this.#tupleMs;
@@ -58,7 +60,7 @@ export class OperatorPace {
     return this.#waiting > 0;
   }
 
-  /** Milliseconds in which the operator had something to do. */
+  /** Milliseconds for which the operator has been busy. */
   get busyMs(): number {
     return this.#busyMs + (this.#waiting > 0 ? this.#clock.now() - this.#busySince : 0);
   }
@@ -68,7 +70,7 @@ export class OperatorPace {
     this.#waiting += tuples;
   }
 
-  /** @param overheadMs the part of the time that does not depend on the number of tuples */
+  /** @param overheadMs the part of the time that does not depend on the number of records */
   answered(tuples: number, overheadMs = 0): void {
     this.#batchMs = Math.max(BATCH_MS, OVERHEADS_MIN * overheadMs);
     this.#waiting -= tuples;
@@ -78,7 +80,7 @@ export class OperatorPace {
     this.#since = now;
     if (this.#waiting === 0) this.#busyMs += now - this.#busySince;
     const slowest = this.#tupleMs === 0 ? measured : GROWTH_MAX * this.#tupleMs;
-    // never 0, which stands for not known
+    // never 0, which means unknown
     this.#tupleMs = Math.max(1e-6, Math.min(measured, slowest));
   }
 }

@@ -1,7 +1,7 @@
 import type { FieldRef, LogFormat, SinkFormat } from '../../job/index.ts';
 import type { TupleRoutes } from '../../kernels/index.ts';
 
-/** Where outputs go: partitioned over the tasks that consume them, or as lines into the destination. */
+/** Where outputs go: partitioned over the consumer tasks, or as lines into the sink. */
 export type OutputShape =
   | { readonly kind: 'partition'; readonly routes: TupleRoutes }
   | {

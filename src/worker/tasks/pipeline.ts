@@ -1,17 +1,17 @@
 /**
- * The middle of a stage task: blocks in, through the operator, staged batches out to the commit.
+ * The core of a stage task: runs blocks through the operator and commits the staged batches.
  *
  * Invariants
- *   P1  Batches are submitted to the operator in the order they were taken, and committed in that
- *       order, however long their kernels take and whichever process answers first.
- *   P2  What is between `run` and durability is bounded by `PIPELINE_BYTES`, and what an operator has
- *       ahead by its pace (`operator-pace.ts`); the owner asks `full`.
- *   P3  The first error stops the pipeline for good; nothing is committed after it.
- *   P4  A batch that is answered at once is one log entry; a slow one is committed part by part, as its
- *       answers come. An operator that makes much of little gets fewer tuples a batch, and outputs that
- *       are staged but not durable count as what is between `run` and durability.
- *   P5  A part counts as ours in the moment in which the operator gives it away: whoever rebuilds its
- *       state waits until that is durable.
+ * P1  Batches are submitted to the operator and committed in the order they were taken, however
+ *     long their kernels take and whichever process answers first.
+ * P2  Input between `run` and durability is bounded by `PIPELINE_BYTES`, and the operator's queue
+ *     by its pace (`operator-pace.ts`). The owner checks `full`.
+ * P3  The first error stops the pipeline permanently; nothing is committed after it.
+ * P4  A batch answered at once is one log entry; a slow one is committed in parts as its answers
+ *     arrive. An operator that expands its input gets smaller batches, and staged outputs that are
+ *     not yet durable also count toward `full`.
+ * P5  A part of an answer counts as pending from the moment the operator returns it. Rebuilding the
+ *     operator's state waits until all such parts are durable.
  */
 import { assert, type Clock } from '../../core/index.ts';
 import type {
@@ -31,13 +31,13 @@ import { OperatorPace } from './operator-pace.ts';
 
 /** Input bytes of batches that are in the operator or on their way to the log. */
 export const PIPELINE_BYTES = 6 * 1024 * 1024;
-/** What the answers of one batch should come to: far below what one log entry can hold. */
+/** Target size of one batch's answers: far below the limit of a log entry. */
 const ANSWER_BYTES = 8 * 1024 * 1024;
-/** Outputs that wait for their log entry before no more inputs are taken. */
+/** Bytes of output that may await their log entry before the task stops taking input. */
 const STAGED_BYTES_MAX = 64 * 1024 * 1024;
-/** Tuples of the batches before any answer has been seen. */
+/** Records per batch before the first answer. */
 const FIRST_TUPLES = 256;
-/** Batches with which a process has enough to do: one that it works on, and the next. */
+/** Batches that keep a process busy: the one it is working on, and the next. */
 const SUPPLY_BATCHES = 2;
 
 export interface PipelineOptions {
@@ -65,12 +65,12 @@ export class Pipeline {
   #lastPlaced: Promise<void> = Promise.resolve();
   #running = 0;
   #bytes = 0;
-  /** Batches that the operator has not answered whole. */
+  /** Batches that the operator has not fully answered. */
   #unanswered = 0;
   /** bytes of answers per input, by the batches so far */
   #answerBytes = 0;
   #broken = false;
-  /** Parts that the operator has given away and that are not durable yet (P5). */
+  /** Parts that the operator has returned and that are not durable yet (P5). */
   #givenNotDurable = 0;
   #durableWaiters: (() => void)[] = [];
 
@@ -89,16 +89,16 @@ export class Pipeline {
   }
 
   /**
-   * The operator does not wait for more before it has answered a batch. Until then inputs gather: a few large
-   * batches cost less than many small ones.
+   * The operator has enough work until its next answer. Input accumulates meanwhile, because a few
+   * large batches cost less than many small ones.
    */
   get isSupplied(): boolean {
     return this.#unanswered >= SUPPLY_BATCHES * this.#options.processes;
   }
 
   /**
-   * How many tuples the next batch may have: as many as take a moment, and as few as keep their answers
-   * near `ANSWER_BYTES`, by the longest answers lately (P4).
+   * How many records the next batch may have: limited by the operator's pace, and so that the
+   * answers stay near `ANSWER_BYTES`, judging by the largest recent ones (P4).
    */
   get tuplesMax(): number {
     const fitting =
@@ -108,12 +108,12 @@ export class Pipeline {
     return Math.max(1, Math.min(fitting, this.#pace.tuplesMax));
   }
 
-  /** The operator has something to do. */
+  /** The operator is busy. */
   get isOperating(): boolean {
     return this.#pace.isBusy;
   }
 
-  /** Milliseconds in which the operator had something to do. */
+  /** Milliseconds for which the operator has been busy. */
   get busyMs(): number {
     return Math.round(this.#pace.busyMs);
   }
@@ -123,15 +123,15 @@ export class Pipeline {
     return this.#running === 0;
   }
 
-  /** Resolves when everything that the operator has given away is durable; needs nothing from it. */
+  /** Resolves when all that the operator has returned is durable. Does not need the operator. */
   whenGivenIsDurable(): Promise<void> {
     if (this.#givenNotDurable === 0) return Promise.resolve();
     return new Promise((resolve) => this.#durableWaiters.push(resolve));
   }
 
   /**
-   * Takes `batch` in; `committed` or `broken` follows.
-   * @param ready when the operator may be given the batch, and those behind it
+   * Processes `batch`; `committed` or `broken` follows.
+   * @param ready resolves when this batch, and later ones, may be submitted to the operator
    */
   run(batch: InboxBatch, ready: Promise<void> | null = null): void {
     this.#running += 1;
@@ -165,7 +165,7 @@ export class Pipeline {
     committed(staged.inputs, staged.outputs);
   }
 
-  /** An end of a producer has no tuples, but keeps its place behind the batches before it. */
+  /** A producer's end has no records, but is still committed in order. */
   async #end(batch: InboxBatch, before: Promise<void>): Promise<void> {
     const { inputs } = batch;
     const counts = { tuplesIn: 0, tuplesOut: 0, filtered: 0 };
@@ -202,7 +202,7 @@ export class Pipeline {
     work.release(prepared);
   }
 
-  /** P1. The answer is wrapped, since to wait for the submission is not to wait for that. */
+  /** Submits in order (P1). The answer is wrapped so that awaiting this does not await it too. */
   #submit(
     preparing: Promise<PreparedBatch>,
     ready: Promise<void> | null,
@@ -221,7 +221,7 @@ export class Pipeline {
     return submitted;
   }
 
-  /** Counts each part as soon as it is given (P5). */
+  /** Counts each part as pending as soon as the operator returns it (P5). */
   #take(given: Promise<BatchAnswer>, tags: BatchTags | undefined): Promise<BatchAnswer> {
     const taken = given.then((part): BatchAnswer => {
       this.#givenNotDurable += 1;
@@ -238,7 +238,7 @@ export class Pipeline {
     return taken;
   }
 
-  /** @param finished the batch, when nothing of it follows */
+  /** @param finished the batch, if this is its last part */
   #commit(staged: StagedBatch, finished: InboxBatch | null, isAnswer: boolean): void {
     if (this.#broken) throw new StoppedPipeline();
     this.#options.strategy.commit(staged).then(
@@ -266,5 +266,5 @@ export class Pipeline {
   }
 }
 
-/** Rejects what stood behind the batch that broke; the cause has been reported with that one. */
+/** Rejects the batches queued after a failed one, whose error has already been reported. */
 class StoppedPipeline extends Error {}

@@ -1,15 +1,16 @@
 /**
- * What a batch costs an operator that begins anew for each: a Unix filter, whose start may take longer than
- * thousands of lines.
+ * Estimates the cost of a batch for an operator that is started for each one, such as a Unix
+ * filter, whose start-up may take longer than thousands of lines.
  *
- *   batch of n tuples:  start + n x tuple
+ *   batch of n records:  start + n x record
  *
- * Two batches of different sizes tell both. Until then the next one is made larger, or smaller when it took too long.
+ * Two batches of different sizes determine both terms. Until then the batch size is doubled, or
+ * halved if the last batch took too long.
  */
 
-/** The sizes of two batches that tell something differ by this factor. */
+/** Two batches give an estimate only if their sizes differ by at least this factor. */
 const DIFFERENT = 1.5;
-/** A batch is so large that its start is a fifth of its time. */
+/** Batches are sized so that start-up takes at most a fifth of their time. */
 const WORK_PER_START = 4;
 
 interface Run {
@@ -32,14 +33,15 @@ export class RunCost {
       this.#tupleMs = this.#tupleMs === null ? tupleMs : (this.#tupleMs + tupleMs) / 2;
       this.#startMs = Math.max(0, run.ms - run.tuples * this.#tupleMs);
     } else if (this.#tupleMs !== null) {
-      // one of the same size does not tell which has changed; a start that seems longer would make batches larger
+      // A batch of the same size cannot show which term changed, so both are scaled. Attributing it
+      // to start-up would make batches larger.
       const change = run.ms / Math.max(1e-6, this.#startMs + run.tuples * this.#tupleMs);
       this.#tupleMs *= change;
       this.#startMs *= change;
     }
   }
 
-  /** How many tuples a batch may have that takes `ms`, or longer where the start does. */
+  /** How many records fit in a batch that takes `ms`, or longer if start-up is slow. */
   tuplesIn(ms: number): number {
     if (this.#tupleMs === null) {
       const last = this.#last ?? { tuples: 1, ms: 0 };

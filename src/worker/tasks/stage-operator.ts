@@ -1,4 +1,4 @@
-/** Makes the operator of a stage task: its processes start with `start`. */
+/** Creates the operator of a stage task; its processes start with `start`. */
 
 import { producersOf, stageOf, stageSpecOf } from '../../job/index.ts';
 import { formerOpening } from '../../old-formats/index.ts';
@@ -10,13 +10,13 @@ import type { TaskContext } from './task-context.ts';
 
 export interface StageOperatorOptions {
   readonly command: OperatorCommand;
-  /** no earlier attempt has taken anything in */
+  /** no earlier attempt has consumed any input */
   readonly isFresh: boolean;
-  /** gives a fresh process what it has to know; nothing for an operator without state */
+  /** restores the state of a new process; empty for a stateless operator */
   readonly memory: OperatorRecovery;
 }
 
-/** A task that gets keys only when its stage grows has no processes before. */
+/** A task that gets keys only when its stage scales out starts no processes until then. */
 export function makeStageOperator(context: TaskContext, options: StageOperatorOptions): Operator {
   const { plan, attempt } = context;
   const operator = makeOperator(context, options);

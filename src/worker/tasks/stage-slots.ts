@@ -1,11 +1,11 @@
 /**
- * What a stage task has to do with slot tables: it deals its outputs by those of its consumers, and tells its
- * producers when it is through with what it got by an earlier one of its own stage.
+ * Slot table changes in a stage task. The task routes its outputs by its consumers' tables, and
+ * notifies its producers when it has drained the input routed by an earlier table of its own stage.
  *
- * Where the stage keeps states that go with their keys, it says so when it has given them up (`state-moves.ts`).
+ * Where state moves with the keys, it notifies them after the handover (`state-moves.ts`).
  *
- * Another table is taken between two batches. When the inputs of the task have ended, none is taken any more:
- * what is left goes by the table in force.
+ * The table changes between two batches. Once the task's input has ended, no new table is accepted,
+ * and the remaining output is routed by the current one.
  */
 
 import type { Inbox } from '../channels/inbox.ts';
@@ -19,27 +19,27 @@ import type { StateMoves } from '../state/state-moves.ts';
 import type { Pipeline } from './pipeline.ts';
 
 export interface StageSlotsOptions {
-  /** The newest table of each consumer stage that the leader has told of. */
+  /** The newest table of each consumer stage that the leader has announced. */
   readonly announced: ReadonlyMap<number, SlotChange>;
   /** null: a last stage, which has no consumers */
   readonly slots: OutputSlots | null;
   readonly strategy: CommitStrategy;
   readonly ports: readonly OutputPort[];
   readonly drain: SlotDrain;
-  /** null: no states go with the keys of the stage */
+  /** null unless state moves with the stage's keys */
   readonly moves: StateMoves | null;
   /** A table has come into force. */
   readonly changed: () => void;
-  /** States have gone to other tasks. */
+  /** State has been handed over to other tasks. */
   readonly moved: () => void;
   readonly broken: (error: unknown) => void;
 }
 
 export class StageSlots {
   readonly #options: StageSlotsOptions;
-  /** By stage, the version by which outputs are made. */
+  /** By stage, the version by which new outputs are routed. */
   readonly #taken = new Map<number, number>();
-  /** The version whose states have come, or are coming. */
+  /** The version whose state has been imported, or is being imported. */
   #arrived = 1;
 
   constructor(options: StageSlotsOptions) {
@@ -52,7 +52,7 @@ export class StageSlots {
     return slots?.versions(announced, isEnding) ?? {};
   }
 
-  /** Deals what follows by the newest tables. */
+  /** Routes subsequent outputs by the newest tables. */
   takeNewest(pipeline: Pipeline): void {
     const { announced, slots, strategy, changed, broken } = this.#options;
     if (slots === null) return;
@@ -84,7 +84,9 @@ export class StageSlots {
     }, broken);
   }
 
-  /** Resolves when the states are here that `batch` needs; null: they are. */
+  /**
+   * Resolves when the state that `batch` needs has been imported; null if there is no need to wait.
+   */
   arrival({ inputs, isEndMarker }: InboxBatch): Promise<void> | null {
     const { drain, moves } = this.#options;
     const given = inputs.filter(({ ended }) => !ended || isEndMarker === true);
@@ -99,7 +101,7 @@ export class StageSlots {
     return this.#options.drain.isTurning();
   }
 
-  /** Nothing keeps the task from ending when its inputs have. */
+  /** No pending handover prevents the task from ending with its input. */
   get isOver(): boolean {
     return this.#options.moves?.isOver ?? true;
   }

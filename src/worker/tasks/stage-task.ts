@@ -2,23 +2,23 @@
  * A task of an operator stage: receive, run, commit, acknowledge, send.
  *
  * Invariants
- *   T1  The log (or destination) is opened with this attempt's epoch before it is read, so what is
- *       read is final: an older attempt cannot add to it any more.
- *   T2  Channels are accepted only after recovery, with the recovered committed sequence numbers, and when the task's
- *       own channels are open: readiness spreads from the last stage to the sources.
- *   T3  Inputs are acknowledged only by `Inbox.committed`, which only the commit's promise calls.
- *   T4  The task is finished when every producer's end is durable, then what the operator answered
- *       after the end of its input, and every output is acknowledged by its receiver.
- *   T6  What an operator answers at the end counts when it is known to stand for all inputs: those of a
- *       stateful one are kept; another one must have had them all in this attempt. That of an ordered part
- *       depends on no input.
- *   T7  A pause lasts a moment: what has arrived is worked off for `DRAIN_MS`, then only what the
- *       operator has been given is awaited, for `GIVEN_MS`. The rest is for the next attempt. A handover
- *       awaits the operator for `HANDOVER_MS`, so that no record is processed twice.
- *   T8  Where states go with the keys of a stage, a batch waits for those that it needs, and the end for what the task
- *       has to give up and to take in (`state-moves.ts`).
- *   T5  `stop` ends everything this attempt owns: operators, ports, pipeline. It is the only way out,
- *       also after a failure or a fence.
+ * T1  The log (or sink) is opened with this attempt's epoch before it is read. That fences older
+ *     attempts, so what is read is final.
+ * T2  Channels are accepted only after recovery, at the recovered committed sequence numbers, and
+ *     once the task's own channels are open. Readiness spreads from the last stage to the sources.
+ * T3  Inputs are acknowledged only by `Inbox.committed`, which only the commit's promise calls.
+ * T4  The task finishes when every producer's end is durable, then the operator's final output, and
+ *     every output has been acknowledged by its receiver.
+ * T5  `stop` releases everything this attempt owns: operators, ports, pipeline. It is the only
+ *     exit, even after a failure or a fence.
+ * T6  An operator's final output is accepted only if it is known to reflect all input. A stateful
+ *     operator is restored; any other must have seen all input in this attempt. The final output of
+ *     an ordered part depends on no input.
+ * T7  A pause is short: queued input is processed for `DRAIN_MS`, then only submitted batches are
+ *     awaited, for `GIVEN_MS`. The rest is left to the next attempt. A handover awaits the operator
+ *     for `HANDOVER_MS`, so that no record is processed twice.
+ * T8  Where state moves with the keys, a batch waits for the state it needs, and the end waits for
+ *     pending handovers and imports (`state-moves.ts`).
  */
 import { type Fault, failpoint, fault } from '../../core/index.ts';
 import { stageSpecOf, type TaskRetries, taskName } from '../../job/index.ts';
@@ -49,15 +49,15 @@ import { openOutputs, type TaskOutputs } from './task-outputs.ts';
 import { leastEpochs, openRetries, RetryFeed, retriedIds } from './task-retry.ts';
 import { TimeSpent } from './time-spent.ts';
 
-/** Output bytes that wait for their receivers before the task stops taking inputs. */
+/** Unacknowledged output bytes at which the task stops taking input. */
 const OUTPUT_BYTES_MAX = 6 * 1024 * 1024;
 
-/** How long a paused task goes on taking what has arrived, and then awaits its operator (T7). */
+/** How long a paused task keeps processing queued input, and then awaits its operator (T7). */
 const DRAIN_MS = 500;
 const GIVEN_MS = 1000;
 const HANDOVER_MS = 60_000;
 
-/** What a running attempt works with. */
+/** The resources of a running attempt. */
 interface Live {
   readonly inbox: Inbox;
   readonly outputs: TaskOutputs;
@@ -69,17 +69,17 @@ interface Live {
 export class StageTask implements Task {
   readonly #context: TaskContext;
   readonly #life: TaskLife<Live>;
-  /** What the attempt had done when it failed; the leader judges the job by it. */
+  /** The attempt's counts when it failed, which the leader uses to decide about the job. */
   #countsAtFailure: TaskCounts | null = null;
   #pause: 'none' | 'draining' | 'waiting' | 'overdue' = 'none';
-  /** The ports have been told that nothing follows. */
+  /** `end` has been called on the ports. */
   #endsGiven = false;
   /** The newest slot table of its own stage. */
   #share: SlotChange | null = null;
   #moves: StateMoves | null = null;
   /** By stage, the newest slot table of those that consume its outputs. */
   readonly #announced = new Map<number, SlotChange>();
-  /** Null where no stage behind it can grow. */
+  /** Null if no downstream stage can scale out. */
   readonly #pace: QueuePace | null;
   readonly #hotKeys = new HotKeys();
   readonly #samples: OutputSamples;
@@ -144,7 +144,7 @@ export class StageTask implements Task {
     return this.#life.live?.inbox ?? null;
   }
 
-  /** Every producer's end is durable; a producer that asks again is told so. */
+  /** Every producer's end is durable; a producer that reconnects is refused as `finished`. */
   get inputsFinished(): boolean {
     const { phase, live } = this.#life;
     if (live === null) return phase.kind === 'finished';
@@ -167,7 +167,7 @@ export class StageTask implements Task {
     try {
       this.#life.enter({ kind: 'recovering' });
       const { plan, attempt, services } = this.#context;
-      // may have to be fetched and tried: that takes no longer than opening the log
+      // Resolving may fetch and probe the operator, so it runs while the log is being opened.
       const command = services.resolveOperator(plan, attempt.stage);
       command.catch(() => {}); // told by whoever needs it
       this.#retries = await openRetries(this.#context);
@@ -205,20 +205,20 @@ export class StageTask implements Task {
     this.#resume();
   }
 
-  /** Another table says which keys the tasks of the stage have. */
+  /** A new slot table assigns the keys of this task's stage. */
   share(change: SlotChange): void {
     this.#share = change;
     this.#moves?.announce(change);
     if (change.table.includes(this.#context.attempt.index)) this.#wake();
   }
 
-  /** The task has keys from now on. */
+  /** Starts a lazy operator, now that the task has keys. */
   #wake(): void {
     const operator = this.#life.live?.operator;
     if (operator instanceof LateOperator) operator.wake().catch((error) => this.#fail(error));
   }
 
-  /** T7. */
+  /** Processes queued input briefly, then awaits only the submitted batches (T7). */
   #beginPause(): void {
     const { clock } = this.#context.services;
     this.#pause = 'draining';
@@ -246,7 +246,7 @@ export class StageTask implements Task {
     this.#life.fail(error);
   }
 
-  /** Dead letters that are to be taken in again. */
+  /** Feeds the retried dead letters into the inbox. */
   async #takeLetters({ inbox }: Live): Promise<void> {
     if (this.#retries === null || this.#retries.letters === 0) return;
     const feed = new RetryFeed(this.#context, this.#retries, inbox);
@@ -268,7 +268,7 @@ export class StageTask implements Task {
     return outputs;
   }
 
-  /** Everything was consumed by an earlier attempt; only outputs are owed. */
+  /** An earlier attempt consumed all input; only outputs remain to be delivered. */
   #ended(outputs: TaskOutputs): Live {
     return { ...this.#receive(outputs), outputs, operator: null, pipeline: null };
   }
@@ -418,7 +418,7 @@ export class StageTask implements Task {
     return pipeline?.idle === false ? 'syncing' : 'waiting';
   }
 
-  /** Records that go to a stream as text have no keys. */
+  /** Samples hot keys. Records that go to a stream as text have no keys. */
   #look({ blocks }: InboxBatch): void {
     const { operator } = this.#life.live ?? {};
     if (blocks.length === 0 || operator?.form === 'records') return;
@@ -434,7 +434,7 @@ export class StageTask implements Task {
     return this.#pace !== null && this.#pace.room(sentTo(outputs.ports), now) === 0;
   }
 
-  /** All inputs are in and durable: the operator is asked for its last answer, then the ends follow. */
+  /** All input is durable: commits the operator's final output, then sends the ends. */
   #end(live: Live): void {
     this.#life.enter({ kind: 'ending', live });
     failpoint('task.end-recorded');
@@ -447,7 +447,7 @@ export class StageTask implements Task {
       .catch((error: unknown) => this.#fail(error));
   }
 
-  /** T6. */
+  /** Commits the operator's final output, provided that it reflects all input (T6). */
   async #commitLast({ operator, pipeline, outputs }: Live): Promise<void> {
     if (operator === null || pipeline === null) return;
     await outputs.moves?.arrive(); // T8

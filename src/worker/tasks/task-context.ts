@@ -1,4 +1,4 @@
-/** What every task is given: who it is, the services of its node, and whom to tell. */
+/** What every task is given: its identity, the services of its node, and its callbacks. */
 import type { Clock, Fault, Logger, Random } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
 import type { Attempt, JobPlan } from '../../job/index.ts';
@@ -12,7 +12,7 @@ import type { HotKey } from './hot-keys.ts';
 import type { OutputSample } from './output-samples.ts';
 import type { TaskDiagnostics } from './task-diagnostics.ts';
 
-/** States that a task reports; the leader moves the job by them. */
+/** The states that a task reports; they drive the leader's state machine for the job. */
 export type TaskState =
   | 'starting'
   | 'recovering'
@@ -23,7 +23,7 @@ export type TaskState =
   | 'fenced'
   | 'stopped';
 
-/** Services of the node that tasks stand on. */
+/** The node's services that tasks depend on. */
 export interface TaskServices {
   readonly fs: FileSystem;
   readonly kernels: KernelPool;
@@ -48,7 +48,7 @@ export interface TaskServices {
   readonly groupsFile: string;
   /** Where state spills to disk; without it, state stays in memory. */
   readonly spillFolder?: string;
-  /** Who runs the tasks, for their logs. */
+  /** The node that runs the tasks, for their logs. */
   readonly node: string;
 }
 
@@ -57,11 +57,11 @@ export interface TaskContext {
   readonly attempt: Attempt;
   readonly services: TaskServices;
   readonly log: Logger;
-  /** The log of the task, as its node keeps it. */
+  /** The task's diagnostic log on its node. */
   readonly diagnostics: TaskDiagnostics;
   /** Connects a channel; the hub keeps trying until the port is closed. */
   connect(port: ChannelPort): void;
-  /** Lets go of every channel into `inbox`; producers open them again, to whoever comes next. */
+  /** Drops every channel into `inbox`; producers reopen them to the next attempt. */
   disconnect(inbox: Inbox): void;
   /** The state has changed. */
   changed(): void;
@@ -69,7 +69,7 @@ export interface TaskContext {
   readonly waitsFor: (reason: Fault | null) => void;
 }
 
-/** The face that the worker sees. */
+/** A task as the worker sees it. */
 export interface Task {
   readonly state: TaskState;
   readonly fault: Fault | null;
@@ -80,19 +80,19 @@ export interface Task {
   pids(): readonly number[];
   /** Called a few times a second, for values that change without an event. */
   look?(): void;
-  /** The keys that it gets most often; none of a source. */
+  /** Its most frequent keys; none for a source. */
   hotKeys(): readonly HotKey[];
   /** Its latest outputs. A call starts or extends sampling. */
   samples?(): readonly OutputSample[];
   /** Recovers and runs; never rejects: a failure is a state. */
   start(): Promise<void>;
-  /** Takes nothing more; the state becomes `drained` when nothing is awaited (see each task). */
+  /** Stops taking input; the state becomes `drained` when nothing is pending (see each task). */
   pause(): void;
   /** A source ends the stream at its present record; other tasks end when their producers do. */
   drain(): void;
   /** For a savepoint: a source reads nothing new, and other tasks consume all that they are sent. */
   hold(isHeld: boolean): void;
-  /** Deals its outputs by another slot table as soon as it can. */
+  /** Routes its outputs by a new slot table as soon as it can. */
   repartition(change: SlotChange): void;
   /** Ends at once and releases everything. Idempotent. */
   stop(): Promise<void>;

@@ -1,17 +1,17 @@
 /**
- * What a task says in its log, in lines of its own between what its operators write to stderr.
+ * The engine's lines in a task's diagnostic log, interleaved with its operators' stderr.
  *
  *   2026-03-01T12:00:00.000Z rainstorm: restart of copy/say[0], attempt 2, node 127.0.0.1:7070, pid 41
  *   2026-03-01T12:00:00.100Z rainstorm: duplicate rejected in.txt:5
  *   2026-03-01T12:00:00.200Z rainstorm: output "Street": "41"
  *
  * Invariants
- *   Y1  Each tuple that is rejected because it was taken before has a line with its id, up to
- *       `DUPLICATE_LINES` a second; one line counts those beyond, so lines and counts sum up.
- *       The records of a binary block have no ids, and share a line.
- *   Y2  Outputs are written down when they are durable: one of each batch, `SAMPLE_LINES` a second, or
- *       all (`logOutputs`), and never a part of the outputs of a batch that did not take effect.
- *   Y3  Nothing here makes a task fail or wait (see `TaskLog`).
+ * Y1  Each record dropped as a duplicate gets a line with its id, up to `DUPLICATE_LINES` per
+ *     second. One more line counts the rest, so the log adds up to the counts. The records of a
+ *     binary block have no ids, and share a line.
+ * Y2  Outputs are logged only once they are durable, never from a batch that did not commit: one
+ *     per batch, up to `SAMPLE_LINES` per second, or all of them (`logOutputs`).
+ * Y3  Logging never fails or blocks a task (see `TaskLog`).
  */
 
 import type { Clock, Logger, Timer } from '../../core/index.ts';
@@ -21,14 +21,14 @@ import { type OperatorEvent, TaskLog, type TaskLogSink } from '../../operator/in
 import { type Block, decodeBlock, formatTupleId, isBinaryBlock } from '../../tuples/index.ts';
 import type { StagedOutput } from '../commits/staged-batch.ts';
 
-/** Lines a second for rejected tuples. */
+/** Lines per second for duplicate records. */
 export const DUPLICATE_LINES = 1000;
-/** Lines a second for sampled outputs. */
+/** Lines per second for sampled outputs. */
 export const SAMPLE_LINES = 5;
 const SECOND_MS = 1000;
 /** Characters of a key or value that are shown. */
 const SHOWN_CHARS = 200;
-/** A log of all outputs is larger than one of samples, and still has an end. */
+/** A log of all outputs may be larger than one of samples, but is still bounded. */
 const FULL_LOG_BYTES = 256 * 1024 * 1024;
 
 export interface TaskDiagnosticsOptions {
@@ -39,7 +39,7 @@ export interface TaskDiagnosticsOptions {
   /** where it runs */
   readonly node: string;
   readonly outputs: OutputLogging;
-  /** names of the sources, for tuple ids */
+  /** names of the sources, for record ids */
   readonly sources: readonly string[];
   readonly clock: Clock;
   readonly logger: Logger;
@@ -69,7 +69,7 @@ export class TaskDiagnostics implements TaskLogSink {
     this.#log.write(bytes);
   }
 
-  /** The attempt is at work. */
+  /** Logs that the attempt is running. */
   started(pids: readonly number[], operator: string): void {
     const { task, epoch, node } = this.#options;
     const kind = epoch === 1 ? 'start' : 'restart';
@@ -91,7 +91,7 @@ export class TaskDiagnostics implements TaskLogSink {
     else if (event.kind === 'dead-input') this.line(`dead letter: ${event.reason}`);
   }
 
-  /** The first `count` tuples of `bytes` had been taken before (Y1). */
+  /** The first `count` records of `bytes` were duplicates (Y1). */
   rejected(bytes: Uint8Array, count: number): void {
     const lines = this.#duplicates.take(count);
     if (isBinaryBlock(bytes)) {
@@ -104,7 +104,7 @@ export class TaskDiagnostics implements TaskLogSink {
     }
   }
 
-  /** Outputs are durable (Y2); as blocks, or as lines of the destination. */
+  /** Logs outputs that are durable (Y2); they are blocks, or lines for the sink. */
   emitted(staged: readonly StagedOutput[], shape: 'partition' | LogFormat): void {
     const { outputs: wanted } = this.#options;
     const outputs = staged.filter(({ isOpaque }) => isOpaque !== true);
@@ -144,13 +144,13 @@ function tupleText({ keys, keyEnds, values, valueEnds }: Block, i: number): stri
   return `${shown(key.toString('utf8'))}: ${shown(value.toString('utf8'))}`;
 }
 
-/** One line whatever is in it, and not too long. */
+/** Escapes `text` onto one line and truncates it. */
 function shown(text: string): string {
   const cut = text.length > SHOWN_CHARS ? `${text.slice(0, SHOWN_CHARS)}...` : text;
   return JSON.stringify(cut);
 }
 
-/** So many a second; those beyond are told together at the end of the second. */
+/** A rate limit per second; the excess is reported as one count at the end of the second. */
 class Budget {
   readonly #clock: Clock;
   readonly #perSecond: number;
@@ -166,7 +166,7 @@ class Budget {
     this.#left = perSecond;
   }
 
-  /** How many of `count` are within it. */
+  /** How many of `count` are within the limit. */
   take(count: number): number {
     this.#timer ??= this.#clock.timer(SECOND_MS, () => this.#renew());
     const given = Math.min(count, this.#left);

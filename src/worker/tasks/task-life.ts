@@ -1,12 +1,12 @@
 /**
- * The life of an attempt, the same for every kind of task: which phase it is in, what it owns, and
- * the one way out.
+ * The life cycle of an attempt, shared by all kinds of task: its phase, its resources and its
+ * single exit path.
  *
  * Invariants
- *   A1  Phases follow `edges`; any other step is a bug.
- *   A2  What was given to `own` is released exactly once, last first, when the attempt is over:
- *       finished, failed, fenced or stopped.
- *   A3  Only the first failure counts; after the end nothing is reported any more.
+ * A1  Phases follow `edges`; any other transition is a bug.
+ * A2  Everything passed to `own` is released exactly once, in reverse order, when the attempt is
+ *     finished, failed, fenced or stopped.
+ * A3  Only the first failure counts; nothing is reported after the attempt has ended.
  */
 import {
   assert,
@@ -68,13 +68,13 @@ export class TaskLife<Live> {
     return this.#phase;
   }
 
-  /** What the running attempt works with; null before and after. */
+  /** The resources of the running attempt; null before and after. */
   get live(): Live | null {
     const phase = this.#phase;
     return phase.kind === 'running' || phase.kind === 'ending' ? phase.live : null;
   }
 
-  /** The phase in the words of reports. */
+  /** The phase, as reported to the leader. */
   get state(): TaskState {
     const phase = this.#phase;
     if (phase.kind === 'failed') return phase.fenced ? 'fenced' : 'failed';
@@ -98,7 +98,7 @@ export class TaskLife<Live> {
     if (this.over) void this.#release();
   }
 
-  /** Takes the next phase (A1). A finished attempt lets go of what it owns. */
+  /** Enters the next phase (A1). A terminal phase releases the attempt's resources. */
   enter(phase: Phase<Live>): void {
     const legal: readonly PhaseKind[] = edges[this.#phase.kind];
     assert(legal.includes(phase.kind), `a task goes from ${this.#phase.kind} to ${phase.kind}`);
@@ -119,13 +119,13 @@ export class TaskLife<Live> {
     resume();
   }
 
-  /** A paused task counts as drained after `ms` at the latest: what is still under way then is done again. */
+  /** A paused task counts as drained after `ms` at the latest; work still in flight is redone. */
   drainWithin(clock: Clock, ms: number): void {
     const timer = clock.timer(ms, () => this.drained());
     this.own(() => timer.cancel());
   }
 
-  /** Says once that nothing is awaited of a paused task any more. */
+  /** Reports, once, that a paused task has nothing pending. */
   drained(): void {
     if (this.#isDrained || this.over) return;
     this.#isDrained = true;
@@ -140,7 +140,7 @@ export class TaskLife<Live> {
     this.enter({ kind: 'failed', fault: known, fenced: isFault(error, 'FENCED') });
   }
 
-  /** Ends the attempt from outside and waits until everything it owned is gone. Idempotent. */
+  /** Ends the attempt from outside and waits until its resources are released. Idempotent. */
   async stop(): Promise<void> {
     if (!this.over) this.enter({ kind: 'stopped' });
     await this.#release();

@@ -45,16 +45,16 @@ import { producerCount } from './producers.ts';
 import type { TaskContext } from './task-context.ts';
 import { producersAgain } from './task-retry.ts';
 
-/** So much more of a log is read so that what it keeps can be repeated; else it stays unrepeated. */
+/** Recovery reads up to this much extra log to fill the replay file; a larger gap is left. */
 const UNREPEATED_BYTES = 2 * 1024 * 1024;
 
-/** The committed sequence numbers that a task goes on from. */
+/** The committed sequence numbers that a task resumes from. */
 export interface RecoveredInputs {
   readonly committedSeqs: readonly number[];
   readonly ended: readonly boolean[];
-  /** nothing is left to be done but to deliver: the last batch is committed */
+  /** the last batch is committed, so only delivery remains */
   readonly isOver: boolean;
-  /** no earlier attempt has taken anything in */
+  /** no earlier attempt has consumed any input */
   readonly isFresh: boolean;
 }
 
@@ -66,19 +66,19 @@ export interface TaskOutputs {
   readonly shape: OutputShape;
   /** null: a last stage, which has no consumers */
   readonly slots: OutputSlots | null;
-  /** where the inputs are that rebuild the operator's state, or that state itself; null: it has none */
+  /** where the operator's state is restored from; null if it is stateless */
   readonly rebuildsFrom: 'log' | 'source' | 'states' | null;
-  /** With `states`. */
+  /** Set if `rebuildsFrom` is `states`. */
   readonly states: StateSnapshots | null;
-  /** Null where no states go with the keys of the stage. */
+  /** Null unless state moves with the stage's keys. */
   readonly moves: StateMoves | null;
   /** Resolves when the job's file has all dead letters of the task. */
   lettersFlushed(): Promise<void>;
-  /** nothing is owed to any receiver */
+  /** every output and dead letter has been acknowledged */
   readonly isFlushed: boolean;
   /** Resolves when every port has been connected once: from then on inputs flow straight through. */
   ready(): Promise<unknown>;
-  /** Hands out what earlier attempts committed and receivers may lack. */
+  /** Resends the outputs that earlier attempts committed and receivers may lack. */
   redeliver(): void;
   close(): void;
 }
@@ -89,9 +89,10 @@ export function writerName(context: Pick<TaskContext, 'attempt'>): string {
 }
 
 /**
- * Opens the outputs of a task with its epoch, which fences every older attempt, then reads what
- * they left.
- * @param retries what the task takes in again: their producers count as not ended, whatever the log says
+ * Opens the outputs of a task with its epoch, which fences every older attempt, then recovers what
+ * those attempts committed.
+ * @param retries the task's dead-letter retries; their producers count as not ended, whatever the
+ * log says
  * @throws FENCED when a newer attempt has already opened them
  */
 export function openOutputs(
@@ -192,7 +193,7 @@ async function openLog(
         }
       });
       deadLetters.rewrite(recovered.deadLetters);
-      // behind what is owed: a checkpoint says what is not
+      // Must follow the redelivery, because a checkpoint records what has been acknowledged.
       if (isReopened) strategy.reopened().catch(broken);
     },
   });
@@ -241,7 +242,7 @@ async function openSinkCommit(
   });
 }
 
-/** What the next append says besides what is new (K1). */
+/** The progress that the next append starts from, with a retry's producers reopened (K1). */
 function reopenedMeta(context: TaskContext, held: SinkMeta, retries: TaskRetries): SinkMeta {
   const { retry = 0, last: _, ...meta } = held;
   if (retries.newest <= retry) return held;
@@ -347,7 +348,7 @@ function lastBeforeUnacked(recovered: RecoveredTask, port: number): number {
 
 interface PortOpener {
   readonly count: number;
-  /** Numbers that a task without a log goes on from. */
+  /** The sequence numbers that a task without a log continues from. */
   fresh(): number[];
   open(delivered: (port: number) => number, placed: readonly number[]): OutputPort[];
 }

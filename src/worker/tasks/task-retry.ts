@@ -1,12 +1,13 @@
 /**
- * The dead letters that a stage task takes in again (`job/retries.ts`), as one more producer of it.
+ * Feeds retried dead letters (`job/retries.ts`) into a stage task, as one more producer.
  *
  * Invariants
- *   F1  What the task has consumed of them is read from its log, as for any other producer, and the feed begins
- *       behind that: a letter takes effect once, whatever dies.
- *   F2  What is on its way is bounded by the credit of the inbox, however many letters there are.
- *   F3  A block has letters of one kind: from the same producer, and all with or all without a retry payload.
- *   F4  They end when the last one is in, so the task cannot end without them.
+ * F1  As for any producer, the task's log says how much it has consumed, and the feed resumes after
+ *     that. So a letter takes effect exactly once, across any crash.
+ * F2  The bytes in flight are bounded by the inbox's credit, however many letters there are.
+ * F3  The letters of a block are of one kind: from the same producer, and all with or all without a
+ *     retry payload.
+ * F4  The feed ends only after its last letter, so the task cannot finish without them.
  */
 import { InputNames } from '../../connectors/index.ts';
 import { assert, isFault } from '../../core/index.ts';
@@ -34,7 +35,7 @@ import type { RetriedFrom } from '../channels/input-queue.ts';
 import { producerTasks } from './producers.ts';
 import type { TaskContext } from './task-context.ts';
 
-/** What was ever taken in again at the stage of an attempt; null for most. */
+/** All dead-letter retries that affect an attempt's stage; null if there are none. */
 export async function openRetries({
   attempt,
   services,
@@ -50,7 +51,7 @@ export async function openRetries({
   }
 }
 
-/** The producers of a task that have not ended any more, by retries behind number `since`. */
+/** The producers of a task that were reopened by retries after number `since`. */
 export function producersAgain(
   { plan, attempt }: Pick<TaskContext, 'plan' | 'attempt'>,
   retries: TaskRetries,
@@ -61,7 +62,7 @@ export function producersAgain(
   return retries.letters === 0 ? again : [...again, producers.length];
 }
 
-/** Per producer the first attempt that may be heard. */
+/** Per producer, the lowest epoch that is accepted. */
 export function leastEpochs(
   { plan, attempt }: Pick<TaskContext, 'plan' | 'attempt'>,
   retries: TaskRetries | null,
@@ -98,7 +99,7 @@ export class RetryFeed implements InboundLink {
     this.#names = new InputNames(plan, services.fs);
   }
 
-  /** Gives the inbox what the task has not consumed; resolves when all of it is there. */
+  /** Feeds the unconsumed letters to the inbox; resolves when all of them are there. */
   async run(): Promise<void> {
     const [inbox, producer] = [this.#inbox, this.#producer];
     const { epoch } = this.#context.attempt;
@@ -143,7 +144,7 @@ export class RetryFeed implements InboundLink {
     assert(false, 'letters are fed in their order');
   }
 
-  /** F2. */
+  /** Waits until the bytes in flight are below the inbox's credit (F2). */
   async #room(): Promise<void> {
     const bytes = (): number => this.#underway.reduce((sum, each) => sum + each.bytes, 0);
     while (!this.#isClosed && this.#underway.length > 0 && bytes() >= this.#credit) {
@@ -152,7 +153,7 @@ export class RetryFeed implements InboundLink {
     }
   }
 
-  /** The letters behind number `consumed`, in blocks. */
+  /** The letters after number `consumed`, in blocks. */
   async *#blocks(consumed: number): AsyncGenerator<Batch> {
     let batch = new LetterBlock();
     for await (const letter of retriedLetters(this.#context, this.#retries, consumed)) {
@@ -200,7 +201,7 @@ async function* retriedLetters(
   }
 }
 
-/** A block while it is put together. */
+/** A block under construction. */
 class LetterBlock {
   readonly #his: number[] = [];
   readonly #los: number[] = [];

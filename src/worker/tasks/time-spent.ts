@@ -1,7 +1,7 @@
 import type { Clock } from '../../core/index.ts';
 import { type Doing, noTime, type TimeCounts } from '../counts.ts';
 
-/** How long a task has done what. The clock is read only when that changes. */
+/** The time that a task has spent in each activity. The clock is read only on a change. */
 export class TimeSpent {
   readonly #clock: Clock;
   readonly #spent: TimeCounts = { ...noTime };
