@@ -234,7 +234,7 @@ export class ChannelHub {
 
   #consume(connection: Connection, message: Data | End | ChannelTurn): void {
     const inbound = this.#inbound.get(connection)?.get(message.channel);
-    if (inbound === undefined || inbound.epoch !== message.toEpoch) return; // (H2) of before a reset
+    if (inbound === undefined || inbound.epoch !== message.toEpoch) return; // stale frame (H2)
     const { inbox, producer, link } = inbound;
     try {
       if (message.kind === 'data') inbox.data(producer, link, message);

@@ -139,7 +139,7 @@ export class ChannelSender {
     const firstSeq = this.#nextSeq;
     this.#nextSeq += count;
     if (this.#consumerDone) this.#ackedSeq = this.#nextSeq - 1;
-    if (firstSeq + count - 1 <= this.#ackedSeq) return firstSeq; // made again, and there already (S7)
+    if (firstSeq + count - 1 <= this.#ackedSeq) return firstSeq; // the consumer has it (S7)
     this.#kept.push({ firstSeq, count, bytes });
     this.#keptBytes += bytes.length;
     return firstSeq;

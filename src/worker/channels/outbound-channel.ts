@@ -199,7 +199,7 @@ export class OutboundChannel {
 
   #connected(connection: Connection): void {
     if (this.#wire.kind !== 'connecting') return;
-    if (this.#options.peers.hasLost(connection)) return this.#retryLater(); // nobody will say so again
+    if (this.#options.peers.hasLost(connection)) return this.#retryLater(); // reported only once
     const number = this.#options.attach(connection, this);
     this.#wire = { kind: 'opening', connection, number, toEpoch: 0 };
     this.#port.sender.opening();

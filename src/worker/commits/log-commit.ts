@@ -177,7 +177,7 @@ export class LogCommit implements CommitStrategy {
     this.#trim();
   }
 
-  /** C3. */
+  /** Trims the log up to the oldest point that recovery needs (C3). */
   #trim(): void {
     const { kept, logsState } = this.#options;
     if (kept !== null || (logsState && this.#durableSnapshot === null)) return;
@@ -189,7 +189,7 @@ export class LogCommit implements CommitStrategy {
     this.#lastTrim = this.#lastTrim.then(() => fs.trim(writer.name, free)).catch(broken);
   }
 
-  /** C6. */
+  /** Checkpoints the start of a dead-letter retry (C6). */
   reopened(): Promise<void> {
     return this.#checkpoint();
   }

@@ -184,7 +184,7 @@ export class Delivery {
   }
 
   async #append(destination: Destination, next: LogBatch): Promise<void> {
-    if (this.#log.state.pending === null) await this.#log.write({ pending: next.to }); // D2
+    if (this.#log.state.pending === null) await this.#log.write({ pending: next.to }); // log before appending (D2)
     const block = next.block();
     const batch = this.#withoutSkipped(next, block);
     this.#options.signal.throwIfAborted();
@@ -205,7 +205,7 @@ export class Delivery {
     );
     if (known.length > 0) return this.#reject(known, block);
     if (numbers.length > 1 && (await this.#split(destination, next, 'rejection'))) return;
-    const why = numbers.length > 1 ? 'its whole transaction was rejected: ' : ''; // D6
+    const why = numbers.length > 1 ? 'its whole transaction was rejected: ' : ''; // a transaction is not split (D6)
     const all = numbers.map((result) => ({ result, reason: why + rejections[0].reason }));
     return this.#reject(all, block);
   }
@@ -277,7 +277,7 @@ export class Delivery {
     this.#timeouts = 0;
     if (to - this.#trimmedTo < TRIM_BYTES) return;
     this.#trimmedTo = to;
-    await fs.trim(outputFileName(output), to); // D5
+    await fs.trim(outputFileName(output), to); // only what was delivered (D5)
   }
 }
 

@@ -240,8 +240,8 @@ export class SourceTask implements Task {
     this.#resumeAfter(log.acknowledged(acked, now, this.#life.isHeld));
     live.slots.progressed();
     if (this.#isTurning || this.#turns(live)) return;
-    if (log.isStopping) return; // the place is being logged: nothing is read beyond it (F3)
-    const asked = live.isInTransaction ? 'nothing' : this.#asked; // F9
+    if (log.isStopping) return; // nothing is read beyond a stop that is being logged (F3)
+    const asked = live.isInTransaction ? 'nothing' : this.#asked; // finish the transaction first (F9)
     const ends = (asked === 'drain' && live.source.canEnd !== false) || this.#isUnfinished;
     if (ends && log.stopAt === null && this.#hasCaughtUp(live)) return this.#stopHere(live);
     if (asked === 'pause') {
@@ -251,10 +251,10 @@ export class SourceTask implements Task {
     if (this.#hasEnded) return this.#endStream(live);
     if (this.#life.isHeld && this.#hasCaughtUp(live) && !live.isInTransaction) return;
     if (this.#isReading || this.#isWaiting || this.#timer !== null) return;
-    if (live.queuedBytes > SOURCE_QUEUE_BYTES) return; // F4
+    if (live.queuedBytes > SOURCE_QUEUE_BYTES) return; // the channels are full (F4)
     if (live.notices?.isBlocked === true) return;
     const room = this.#pace?.room(sentTo(ports), now) ?? Number.MAX_SAFE_INTEGER;
-    if (room === 0) return; // F7
+    if (room === 0) return; // enough work is queued downstream (F7)
     this.#isReading = true;
     this.#resumeAfter(
       this.#step(live, room).finally(() => {
@@ -278,7 +278,7 @@ export class SourceTask implements Task {
     if (next === undefined || log.isStopping || log.isOver) return false;
     const { exactlyOnce } = this.#context.plan.spec;
     if (exactlyOnce && !this.#hasCaughtUp(live)) return false;
-    if (this.#isReading || log.isLogging) return true; // what is under way resumes here
+    if (this.#isReading || log.isLogging) return true; // the pending work resumes when done
     const turning = live.turn(next);
     if (turning === null) return false;
     this.#isTurning = true;
@@ -356,7 +356,7 @@ export class SourceTask implements Task {
 
   /** Ends the stream at the present record (F3). */
   #stopHere({ log }: SourceSide): void {
-    if (this.#isReading || log.isLogging) return; // what is under way resumes here
+    if (this.#isReading || log.isLogging) return; // the pending work resumes when done
     this.#timer?.cancel();
     this.#timer = null;
     this.#resumeAfter(
@@ -375,7 +375,7 @@ export class SourceTask implements Task {
       Promise.all([
         live.source.confirm(),
         live.sent,
-        ...(feedsElastic(this.#context) || live.notices !== null ? [live.log.finish()] : []), // F6, F8
+        ...(feedsElastic(this.#context) || live.notices !== null ? [live.log.finish()] : []), // log the end first (F6, F8)
       ]).then(() => {
         for (const port of live.ports) port.end();
         this.#endsGiven = true;

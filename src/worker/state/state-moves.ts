@@ -143,11 +143,11 @@ export class StateMoves {
     for (let isOver = false; !isOver; ) {
       const { restarts } = operator;
       const gone = await release(operator, shares, files);
-      if (gone === null) continue; // the next process has all of them
+      if (gone === null) continue; // the process died; its successor has all the state
       for (const file of files) await file.end();
       failpoint('task.states-given');
       for (const changes of gone) await log.commit(changing(changes));
-      isOver = operator.restarts === restarts; // G2
+      isOver = operator.restarts === restarts; // ask a restarted process again (G2)
     }
     goOn();
     failpoint('task.states-gone');

@@ -109,7 +109,7 @@ export class StateSnapshots {
     const { context, log } = this.#options;
     await whenDurable();
     const { fs } = context.services;
-    await this.#naming; // what is read now is not trimmed: no other snapshot counts before the operator is back
+    await this.#naming; // no later snapshot can trim this one until the operator is restored
     const { snapshot } = log;
     for await (const state of snapshot === null
       ? []
@@ -146,14 +146,14 @@ export class StateSnapshots {
     for (let written = Promise.resolve(); ; ) {
       const part = (await operator.states?.(mayExtend)) ?? null;
       await written;
-      if (part === null) return; // its process has died: the next one begins anew
+      if (part === null) return; // the process died; its successor starts over
       const { data, spilled, isIncrement } = part;
       if (data.length === 0) break;
       if (isIncrement) from = present(log.snapshot, 'an increment follows a snapshot').from;
       if (spilled !== undefined) resident = (resident ?? 0) + data.length - spilled;
       failpoint('task.snapshot-part');
       written = this.#append(data);
-      written.catch(() => {}); // heard with the next part
+      written.catch(() => {}); // awaited with the next part
     }
     const { code } = this.#options.context.plan.spec;
     const snapshot: StateSnapshot = {
@@ -166,7 +166,7 @@ export class StateSnapshots {
     await new Promise<void>((resolve, reject) => {
       between(() => {
         if (operator.restarts !== restarts || this.#moves !== moves || log.hasLast)
-          resolve(); // N2, N5, N6
+          resolve(); // discard the snapshot (N2, N5, N6)
         else {
           this.#mayExtend = true;
           this.#naming = this.#name(snapshot);

@@ -234,7 +234,7 @@ export class Pipeline {
       this.#options.answered(part.feedback);
       return rest === null ? part : { ...part, rest: this.#take(rest, tags) };
     });
-    taken.catch(() => {}); // who works on the part before hears it later
+    taken.catch(() => {}); // `#operate` sees the error when it awaits this part
     return taken;
   }
 

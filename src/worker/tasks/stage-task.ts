@@ -169,7 +169,7 @@ export class StageTask implements Task {
       const { plan, attempt, services } = this.#context;
       // Resolving may fetch and probe the operator, so it runs while the log is being opened.
       const command = services.resolveOperator(plan, attempt.stage);
-      command.catch(() => {}); // told by whoever needs it
+      command.catch(() => {}); // reported where it is awaited
       this.#retries = await openRetries(this.#context);
       const outputs = await this.#openOutputs();
       if (this.#life.over) return;
@@ -450,7 +450,7 @@ export class StageTask implements Task {
   /** Commits the operator's final output, provided that it reflects all input (T6). */
   async #commitLast({ operator, pipeline, outputs }: Live): Promise<void> {
     if (operator === null || pipeline === null) return;
-    await outputs.moves?.arrive(); // T8
+    await outputs.moves?.arrive(); // import moved state first (T8)
     const last = await operator.finish(pipeline.endTags);
     const { plan, attempt } = this.#context;
     const isOrdered = stageSpecOf(plan, attempt.stage).part?.mode === 'ordered';
