@@ -1,6 +1,6 @@
 /**
- * Says when a file may have changed: at once where the kernel tells, and every `POLL_MS` as well,
- * because network file systems tell nothing, and nobody tells that a link leads elsewhere.
+ * Reports when a file may have changed: at once on a kernel notification, and also every `POLL_MS`,
+ * because network file systems send none, and neither does a symlink that is retargeted.
  */
 import { type FSWatcher, watch } from 'node:fs';
 import type { Clock, Timer } from '../../core/index.ts';
@@ -14,14 +14,14 @@ export class FileWatch {
   #watched = 0;
   #timer: Timer | null = null;
 
-  /** @param polls false: somebody else looks at the file from time to time */
+  /** @param polls false if the caller polls the file itself */
   constructor(clock: Clock, changed: () => void, polls = true) {
     this.#clock = clock;
     this.#changed = changed;
     if (polls) this.#poll();
   }
 
-  /** Watches the file at `path`, which has this inode, in place of the one before. */
+  /** Watches the file at `path`, which has this inode, instead of the previous one. */
   follow(path: string, inode: number): void {
     if (this.#watched === inode) return;
     this.#watcher?.close();
@@ -35,7 +35,7 @@ export class FileWatch {
     this.#watcher?.close();
   }
 
-  /** Null where there is nothing to watch, or no watch is left for this user: the poll remains. */
+  /** Null if the file is missing or the user has run out of watches; polling still works. */
   #watch(path: string): FSWatcher | null {
     try {
       const watcher = watch(path, { persistent: false }, this.#changed);

@@ -4,23 +4,23 @@ import type { Clock } from '../../core/index.ts';
 import { isAbsent, type LogNeighbours } from './log-folder.ts';
 import { logNamesOf } from './rotated-names.ts';
 
-/** A folder may change again within the time that its own time tells. */
+/** A folder can change again within this interval without its mtime changing. */
 const MTIME_GRANULARITY_MS = 2000;
 
 interface KnownFolder {
   readonly modifiedMs: number;
-  /** by the paths of the logs that they may belong to */
+  /** rotated file names, by the path of the log that they may belong to */
   readonly rotated: ReadonlyMap<string, readonly string[]>;
   readonly isStable: boolean;
 }
 
-/** The rotated files of many logs in few folders, which are read again only when they have changed. */
+/** Caches the rotated files of many logs by folder; a folder is re-read only if it has changed. */
 export class FolderIndex implements LogNeighbours {
   readonly #clock: Clock;
   readonly #folders = new Map<string, KnownFolder>();
   readonly isOther: (path: string) => boolean;
 
-  /** @param isOther tells paths that are logs of their own */
+  /** @param isOther whether a path is a log of its own */
   constructor(clock: Clock, isOther: (path: string) => boolean) {
     this.#clock = clock;
     this.isOther = isOther;

@@ -1,14 +1,15 @@
 /**
- * A log that is followed across its rotations, as `tail -F` does, also across those that happened while
- * nobody was reading.
+ * A log that is followed across rotations, like `tail -F`, including rotations that happened while
+ * the job was not running.
  *
  * Invariants
- *   R1  A file is read to its end before the next one. The one in front of the present file stays open,
- *       because its writer may not have opened the new one yet.
- *   R2  A file is known by its content: it begins with what was read. Names and inodes only say where to
- *       look. So the copy of a file that was truncated is read on where that was left, and the new content
- *       of the file from its beginning.
- *   R3  No record is made of the bytes of two files, nor of half a line that may still be finished.
+ * R1  Each file is read to its end before the next. The file before the current one stays open,
+ *     because its writer may not have switched to the new one yet.
+ * R2  A file is identified by its content: it starts with the bytes already read. Names and inodes
+ *     only say where to look. So after a copy and truncate, reading continues in the copy at the
+ *     same offset, and then from the start of the truncated file.
+ * R3  No record spans two files, and no record is made of a partial line that may still be
+ *     completed.
  */
 import { type Clock, type Logger, present } from '../../core/index.ts';
 import type { CutRecords } from '../text/record-cutter.ts';
@@ -17,7 +18,7 @@ import { type LogFile, type LogFiles, type LogNeighbours, logFileAt } from './lo
 import { type GenerationPlace, LogGeneration, type LogRecords } from './log-generation.ts';
 import { LogSearch } from './log-search.ts';
 
-/** How long half a line at the end of a rotated file waits for its other half. */
+/** How long a partial line at the end of a rotated file may take to be completed. */
 const UNFINISHED_MS = 5000;
 
 export interface FollowedLogOptions {
@@ -28,15 +29,15 @@ export interface FollowedLogOptions {
   readonly log: Logger;
 }
 
-/** Where an attempt is in a log. */
+/** An attempt's position in a log. */
 export interface LogPlace {
   /** the files that the next attempt needs, oldest first; at least one */
   readonly files: readonly GenerationPlace[];
-  /** text of the files in front of them */
+  /** bytes of text in the files before those */
   readonly bytesBefore: number;
 }
 
-/** The records that are wanted: at most `most`, numbered from `first`. */
+/** The records requested: at most `most`, numbered from `first`. */
 interface Wanted {
   readonly first: number;
   readonly most: number;
@@ -45,18 +46,20 @@ interface Wanted {
 interface Begun {
   readonly file: LogGeneration;
   readonly cut: CutRecords;
-  /** the file in front of it, when that was empty: its writer may not have opened the new one yet (R1) */
+  /**
+   * the previous file, if it was empty: its writer may not have switched to the new one yet (R1)
+   */
   readonly empty: LogGeneration | null;
 }
 
 export class FollowedLog {
   readonly #options: FollowedLogOptions;
   readonly #search: LogSearch;
-  /** Files of which something was read, oldest first. */
+  /** The files that have been read from, oldest first. */
   #files: readonly LogGeneration[] = [];
-  /** How far the newest file was read, when that is not open: it is gone, or nothing was read yet. */
+  /** The position in the newest file, if that file is gone or nothing has been read from it yet. */
   #lost: GenerationPlace | null = null;
-  /** What the path led to when it was looked at last, while nothing of it was read. */
+  /** The file last seen at the path, as long as nothing has been read from it. */
   #unread: LogGeneration | null = null;
   #bytesBefore = 0;
   #rotatedAt = 0;
@@ -66,7 +69,7 @@ export class FollowedLog {
     this.#search = new LogSearch(options.path, options.records, options.neighbours);
   }
 
-  /** Begins with the file that is there. @throws what opening a file throws */
+  /** Starts with the file now at the path. @throws any error from opening it */
   static async begin(options: FollowedLogOptions): Promise<FollowedLog> {
     const log = new FollowedLog(options);
     log.#unread = await LogGeneration.open({ ...options, isRotated: false });
@@ -74,7 +77,7 @@ export class FollowedLog {
     return log;
   }
 
-  /** Goes on where an earlier attempt was. */
+  /** Resumes at the position of an earlier attempt. */
   static async resume(
     options: FollowedLogOptions,
     { files, bytesBefore }: LogPlace,
@@ -107,7 +110,7 @@ export class FollowedLog {
     return files.reduce((sum, { offset }) => sum + offset, bytesBefore);
   }
 
-  /** Of the files that are open, and of the present one. */
+  /** Unread bytes in the open files and in the live file. */
   async unreadBytes(): Promise<number> {
     const files = this.#files;
     const unread = await Promise.all(files.map((file) => file.unreadBytes()));
@@ -125,7 +128,7 @@ export class FollowedLog {
     return newest?.place.identity.inode ?? 0;
   }
 
-  /** All that the log had when it was read last was taken; only its present file is read. */
+  /** Everything that the log had at the last read has been taken, and only one file is open. */
   get isReadToEnd(): boolean {
     const [file, ...others] = this.#files;
     return this.#lost === null && others.length === 0 && file.isReadToEnd;
@@ -140,7 +143,7 @@ export class FollowedLog {
         const cut = await this.#takeFrom(file, wanted);
         if (cut !== null) return cut;
       }
-      if (this.#files !== files) continue; // another has taken the place of one
+      if (this.#files !== files) continue; // a file was dropped or replaced
       const cut = await this.#takeFromNext(wanted);
       if (cut !== 'changed') return cut;
     }
@@ -168,13 +171,15 @@ export class FollowedLog {
       this.#bytesBefore += file.place.offset;
       await this.#drop(file);
     } else if (file.hasUnfinished && clock.now() - this.#rotatedAt > UNFINISHED_MS) {
-      file.finish(); // R3
+      file.finish(); // the partial line will not be completed (R3)
       return this.#takeFrom(file, wanted);
     }
     return null;
   }
 
-  /** The content of `file` is gone. Where it was copied before, reading goes on in the copy (R2). */
+  /**
+   * The content of `file` was replaced. If it was copied first, reading continues in the copy (R2).
+   */
   async #replace(file: LogGeneration, isNewest: boolean): Promise<void> {
     const { place } = file;
     await this.#drop(file);
@@ -194,7 +199,7 @@ export class FollowedLog {
     await file.close();
   }
 
-  /** Begins with the next file that has a record; those that were begun were read to their ends. */
+  /** Moves to the next file that has a record. The open files have been read to their ends. */
   async #takeFromNext(wanted: Wanted): Promise<CutRecords | 'changed' | null> {
     const live = await logFileAt(this.#options.path);
     const files = this.#files;
@@ -213,20 +218,20 @@ export class FollowedLog {
     this.#lost = null;
     this.#files = [...this.#files, ...(empty === null ? [] : [empty]), file];
     this.#rotatedAt = this.#options.clock.now();
-    for (const older of this.#files.slice(0, -2)) older.finish(); // R1
+    for (const older of this.#files.slice(0, -2)) older.finish(); // only the previous file may still grow (R1)
     return cut;
   }
 
   /**
-   * Which file is the next one is found out anew until a record was taken from it: while nothing was read of
-   * a file, only its neighbours tell that it was copied and truncated meanwhile.
+   * The next file is determined afresh until a record has been taken from it. While a file is
+   * unread, only its neighbours can reveal that it was copied and truncated meanwhile.
    */
   async #beginNext(files: LogFiles, wanted: Wanted): Promise<Begun | 'changed' | null> {
     const behind = await this.#filesBehind(files);
     if (behind === 'moved') return 'changed';
     const removed = await this.#takeFromRemoved(files, wanted);
     if (removed !== null) return removed;
-    const opened = new Set<LogGeneration>(); // in none of these reading goes on
+    const opened = new Set<LogGeneration>(); // unused files, to be closed
     try {
       let empty: LogGeneration | null = null;
       for (const at of behind) {
@@ -236,7 +241,7 @@ export class FollowedLog {
         let cut = await file.take(wanted.first, wanted.most);
         const isOld = this.#options.clock.wall() - at.modifiedMs > UNFINISHED_MS;
         if (cut === null && !isLive && file.hasUnfinished && isOld) {
-          file.finish(); // R3
+          file.finish(); // the partial line will not be completed (R3)
           cut = await file.take(wanted.first, wanted.most);
         }
         const isNext = cut !== null && (!isLive || (await this.#isStillBehind(behind)));
@@ -258,7 +263,10 @@ export class FollowedLog {
     }
   }
 
-  /** The files behind the newest place, oldest first; `moved` when its file was put back or replaced by a copy. */
+  /**
+   * The files after the newest position, oldest first; `moved` if the file at that position was
+   * renamed back or replaced by a copy.
+   */
   async #filesBehind(files: LogFiles): Promise<readonly LogFile[] | 'moved'> {
     const newest = this.#files.at(-1);
     const isOpen = this.#lost === null;
@@ -278,7 +286,7 @@ export class FollowedLog {
     return now !== 'moved' && inodes(now) === inodes(known);
   }
 
-  /** What was written to a file that was removed before anything of it was read. */
+  /** Reads the records of a file that was removed before any of it was read. */
   async #takeFromRemoved({ rotated, live }: LogFiles, wanted: Wanted): Promise<Begun | null> {
     const file = this.#unread;
     if (file === null) return null;
@@ -294,7 +302,7 @@ export class FollowedLog {
     return null;
   }
 
-  /** Half a line of the file was read, and then its content was replaced. */
+  /** Discards a file whose content was replaced after only a partial line had been read. */
   async #forgetUnread(error: unknown): Promise<'changed'> {
     if (!(error instanceof ContentReplaced)) throw error;
     await this.#unread?.close();

@@ -1,5 +1,5 @@
 /**
- * A local log that is followed. What it holds now may be gone when an attempt comes back, so the task logs
+ * A followed local log. Its current content may be gone when an attempt restarts, so the task logs
  * the records themselves (`isReplayable`).
  */
 import type { SourceSpec } from '../../job/index.ts';
@@ -12,19 +12,19 @@ import { openLocalInput } from './local-input.ts';
 import { isAbsent, type LogNeighbours, logFileAt } from './log-folder.ts';
 import { type GenerationPlace, LogGeneration, type LogRecords } from './log-generation.ts';
 
-/** `SourcePosition` of this connector: that of a file that is read, while the log was never rotated. */
+/** This connector's `SourcePosition`. Until the first rotation it is that of a plain file. */
 export interface FollowedPosition extends GenerationPlace {
   /** rotated files that may still get lines, oldest first */
   readonly former?: readonly GenerationPlace[];
   readonly bytesBefore?: number;
 }
 
-/** What is different for one of several logs that are followed as one source. */
+/** Options for one of several logs that are followed as one source. */
 export interface LogOfMany {
-  /** its number in tuple ids */
+  /** its number in record ids */
   readonly number: number;
   readonly neighbours: LogNeighbours;
-  /** text that is read at a time, when that is less than usual */
+  /** bytes per read, if fewer than the default */
   readonly readBytes?: number | undefined;
 }
 
@@ -47,7 +47,7 @@ export class FollowedSource implements Source {
   ) {
     this.name = path;
     this.#log = log;
-    this.#hasEnded = until !== null; // all records in front of that place are in the log of the task
+    this.#hasEnded = until !== null; // the task's log has all records up to there
     this.#arrived = arrived;
     this.#polls = isAlone;
     this.#watch = new FileWatch(clock, () => this.look(), isAlone);
@@ -71,7 +71,7 @@ export class FollowedSource implements Source {
     const began = ofMany === null ? options.plan.spec.sources[options.index].began : undefined;
     const from = (options.from as FollowedPosition | null) ?? (await placeBefore(path, began));
     if (from === null) {
-      await (await openLocalInput(path)).close(); // says what is wrong with the path
+      await (await openLocalInput(path)).close(); // throws a clear error for a bad path
       return new FollowedSource(await FollowedLog.begin(about), options, place);
     }
     const { former = [], bytesBefore = 0, ...last } = from;
@@ -80,7 +80,8 @@ export class FollowedSource implements Source {
   }
 
   /**
-   * Whether the file at `path` begins with what was read of a log; null when it is gone or changes in this moment.
+   * Whether the file at `path` starts with what was read of a log; null if it is gone or changes
+   * during the check.
    */
   static async hasRead(
     path: string,
@@ -119,12 +120,12 @@ export class FollowedSource implements Source {
     return this.#log.unreadBytes();
   }
 
-  /** All that the log had was taken, and no rotated file of it may get more. */
+  /** The whole log has been read, and none of its rotated files can still grow. */
   get isReadToEnd(): boolean {
     return this.#log.isReadToEnd;
   }
 
-  /** The log may have more. */
+  /** Notes that the log may have grown. */
   look(): void {
     this.#isDirty = true;
     if (!this.#isWaiting) return;
@@ -139,7 +140,8 @@ export class FollowedSource implements Source {
       const cut = await this.#log.take(first, most);
       this.#watch.follow(this.name, this.#log.growing);
       if (cut === null) continue;
-      // Without polling, nothing would report that the file that was just read had been rotated before.
+      // Without polling, nothing else would reveal that the file just read had already been
+      // rotated.
       if (!this.#log.isReadToEnd || !this.#polls) this.#isDirty = true;
       const { count, blocks, missing, text } = cut;
       return { kind: 'records', count, bytes: text.length, blocks, missing };
@@ -148,7 +150,7 @@ export class FollowedSource implements Source {
     return { kind: 'waiting' };
   }
 
-  /** What was given is in the log of the task: the files may change. */
+  /** Nothing to verify: the records are in the task's log, so the files may change. */
   async confirm(): Promise<void> {}
 
   async close(): Promise<void> {
@@ -157,14 +159,14 @@ export class FollowedSource implements Source {
   }
 }
 
-/** The beginning of the file that a log had when its job was accepted; null where it has that one still. */
+/** The start of the file that was live when the job was accepted; null if it still is. */
 async function placeBefore(
   path: string,
   began: SourceSpec['began'],
 ): Promise<FollowedPosition | null> {
   const live = began === undefined ? null : await logFileAt(path);
   if (began === undefined || (live?.inode === began.inode && live.size >= began.size)) return null;
-  // files count that were changed behind this time
+  // The search considers files modified after this time.
   const identity = { ...began, size: 0, modifiedMs: began.modifiedMs - 1 };
   return { identity, offset: 0, crc: 0 };
 }

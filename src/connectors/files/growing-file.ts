@@ -1,20 +1,20 @@
 /**
- * The bytes of a file to which others append. When its content was replaced in place (`cp app.log
- * app.log.1; > app.log`), no byte of the new content is taken for one of the old, however long it is.
+ * The bytes of a file that other processes append to. If its content is replaced in place (`cp
+ * app.log app.log.1; > app.log`), new content is never mistaken for old, however long it is.
  *
- *   G1  After each read the file must still have the bytes in front of it, at its beginning and before the
- *       read: otherwise the read may be of the new content, and is not given out. Its size and time are looked
- *       at in the same way.
+ * G1  After each read, the file must still have the bytes seen earlier at its start and just before
+ *     the read. Otherwise the read may be of new content, and is discarded. The file's size and
+ *     mtime are validated in the same way.
  */
 import { type FileHandle, open } from 'node:fs/promises';
 import { fault, reasonOf } from '../../core/index.ts';
 import type { SourceIdentity, SourceInput } from '../source-input.ts';
 import { isAbsent } from './log-folder.ts';
 
-/** Bytes that are compared, at the beginning and in front of the last read. */
+/** Bytes compared at the start of the file and just before the latest read. */
 const WINDOW_BYTES = 1024;
 
-/** Another content has taken the place of the one that was being read. */
+/** The file's content was replaced while it was being read. */
 export class ContentReplaced extends Error {}
 
 /** A file was renamed, or truncated, between finding it and comparing it with what was read. */
@@ -25,9 +25,9 @@ export class GrowingFile implements SourceInput {
   readonly #handle: FileHandle;
   #head: Uint8Array = new Uint8Array(0);
   #tail: Uint8Array = new Uint8Array(0);
-  /** Behind the last byte that was read. */
+  /** The offset after the last byte read. */
   #end = 0;
-  /** The last read got less than it had room for. */
+  /** The last read did not fill its buffer. */
   #isAtEnd = false;
 
   private constructor(name: string, handle: FileHandle) {
@@ -36,8 +36,8 @@ export class GrowingFile implements SourceInput {
   }
 
   /**
-   * @param inode of the file that was found at `path`; any when it is left out
-   * @throws RotatedMeanwhile, SOURCE_UNREADABLE, and what opening a file throws that is gone
+   * @param inode the inode expected at `path`; any if omitted
+   * @throws RotatedMeanwhile, SOURCE_UNREADABLE, or the system error if the file is missing
    */
   static async open(path: string, inode?: number): Promise<GrowingFile> {
     const handle = await open(path, 'r').catch((error: unknown) => {
@@ -86,7 +86,7 @@ export class GrowingFile implements SourceInput {
     return (await this.#handle.read(into, 0, into.length, offset)).bytesRead;
   }
 
-  /** G1. */
+  /** Verifies that the file still has the head and tail read earlier (G1). */
   async #checkContent(): Promise<void> {
     const tailAt = this.#end - this.#tail.length;
     const isWhole = this.#end <= WINDOW_BYTES; // both windows are the same bytes
@@ -104,7 +104,7 @@ export class GrowingFile implements SourceInput {
     return got === found.length && Buffer.compare(found, expected) === 0;
   }
 
-  /** Takes the windows of a place that was not read up to. */
+  /** Loads the head and tail windows for an offset that was reached by seeking. */
   async #jumpTo(offset: number): Promise<void> {
     const from = Math.max(0, offset - WINDOW_BYTES);
     this.#head = await this.#copyOf(0, Math.min(offset, WINDOW_BYTES));
@@ -117,7 +117,7 @@ export class GrowingFile implements SourceInput {
     return bytes.subarray(0, await this.#readAt(bytes, offset));
   }
 
-  /** What is read a second time, as a decoder does that begins anew, changes nothing. */
+  /** Updates the windows. Bytes that are re-read, as by a restarted decoder, change nothing. */
   #remember(read: Uint8Array, offset: number): void {
     const end = offset + read.length;
     if (read.length === 0 || end <= this.#end) return;

@@ -16,8 +16,8 @@ export async function openLocalInput(path: string): Promise<SourceInput> {
 }
 
 /**
- * A file of at most `most` bytes, read whole: with few calls, since there may be thousands. Null when it has
- * more.
+ * Reads a whole file of at most `most` bytes with few system calls, since there may be thousands of
+ * files. Null if it is larger.
  * @throws SOURCE_MISSING, SOURCE_UNREADABLE
  */
 export async function readSmallFile(path: string, most: number): Promise<SourceInput | null> {
@@ -61,7 +61,7 @@ async function openFile(path: string): Promise<OpenFile> {
   throw fault('SOURCE_UNREADABLE', { source: path, reason: 'it is not a regular file' });
 }
 
-/** What is said of a file is true of the open one, and its path must still lead there. */
+/** The identity of the open file, to which its path must still lead. */
 async function identityOf(path: string, handle: FileHandle): Promise<SourceIdentity> {
   const named = await stat(path).catch((error: unknown) => {
     throw fault('SOURCE_CHANGED', { source: path, how: 'it was deleted' }, error);

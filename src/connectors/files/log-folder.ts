@@ -1,4 +1,4 @@
-/** Finds the files of a log: the one that its path leads to, and the rotated ones beside it. */
+/** Finds the files of a log: the live one at its path, and the rotated ones beside it. */
 import { readdir, realpath, stat } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import {
@@ -19,7 +19,7 @@ export interface LogFile {
 export interface LogFiles {
   /** oldest first */
   readonly rotated: readonly LogFile[];
-  /** what the path leads to; null while there is nothing */
+  /** the file at the path; null while there is none */
   readonly live: LogFile | null;
 }
 
@@ -27,7 +27,7 @@ export interface LogFiles {
 export interface LogNeighbours {
   /** Whether `path` is a log of its own, whatever its name. */
   isOther(path: string): boolean;
-  /** Names in the folder of `log`, with all that may be rotated files of it. */
+  /** Names in the folder of `log`, including all that may be its rotated files. */
   rotatedNames(log: string): Promise<readonly string[]>;
 }
 
@@ -38,7 +38,7 @@ const unknown: LogNeighbours = {
 
 interface Candidate {
   readonly path: string;
-  /** what tells its age: the tag of a rotated name, or a dated name */
+  /** the key that orders it by age: the tag of a rotated name, or a dated name */
   readonly age: string;
 }
 
@@ -54,12 +54,15 @@ export async function logFileAt(path: string): Promise<LogFile | null> {
   }
 }
 
-/** Which files they are, and where: equal as long as none has come, gone or been renamed. */
+/** A fingerprint of inodes and paths; it changes when a file is added, removed or renamed. */
 export function placesOf({ rotated, live }: LogFiles): string {
   return [...rotated, live].map((file) => `${file?.inode} ${file?.path}`).join('\n');
 }
 
-/** The files at one moment: a file that is renamed while its folder is read may show twice, or not at all. */
+/**
+ * A consistent listing of a log's files. It is repeated until stable, because a file renamed during
+ * a listing may appear twice or not at all.
+ */
 export async function findLogFiles(
   path: string,
   neighbours: LogNeighbours = unknown,
@@ -81,7 +84,7 @@ async function lookForFiles(path: string, neighbours: LogNeighbours): Promise<Lo
   const found = new Map<string, LogFile & Candidate>();
   for (const { path: at, age } of candidates) {
     if (neighbours.isOther(at)) continue;
-    if (found.has(age) && isCompressedName(at)) continue; // it is being packed
+    if (found.has(age) && isCompressedName(at)) continue; // it is being compressed
     const file = await logFileAt(at);
     if (file !== null && file.inode !== live?.inode) found.set(age, { ...file, age });
   }
@@ -99,7 +102,7 @@ async function taggedFiles(log: string, neighbours: LogNeighbours): Promise<Cand
   });
 }
 
-/** Files that a link has led to before it led to `target`. */
+/** The dated files that a symlink pointed to before `target`. */
 async function datedFiles(target: string): Promise<Candidate[]> {
   const newest = basename(target);
   const names = await namesIn(dirname(target));
@@ -117,7 +120,7 @@ async function namesIn(folder: string): Promise<string[]> {
   }
 }
 
-/** There is no such file, or no longer the folder that it was in. */
+/** The file does not exist, or its folder no longer does. */
 export function isAbsent(error: unknown): boolean {
   const { code } = error as NodeJS.ErrnoException;
   return code === 'ENOENT' || code === 'ENOTDIR';

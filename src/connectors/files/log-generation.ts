@@ -1,8 +1,8 @@
 /**
- * One file of a followed log: the present one, or one that was rotated away.
+ * One file of a followed log: the live one, or a rotated one.
  *
- *   const file = await LogGeneration.open({ path, place: null, ... });
- *   const cut = await file.take(line, 1000);      // null: no whole record now
+ *   const file = await LogGeneration.open({ path, records, isRotated: false });
+ *   const cut = await file.take(line, 1000);      // null: no complete record yet
  */
 import { crc32 } from '../../core/index.ts';
 import type { SourceSpec } from '../../job/index.ts';
@@ -21,21 +21,23 @@ import { GrowingFile } from './growing-file.ts';
 
 /** How far a file of a log was read. */
 export interface GenerationPlace extends TextPosition {
-  /** another file was looked at when the job was accepted */
+  /** this is not the file that was sampled when the job was accepted */
   readonly isFurther?: boolean;
-  /** how this one is written, once it has told: what it gets later could tell something else */
+  /**
+   * the detected encoding and delimiter, stored because later content could be detected differently
+   */
   readonly written?: Pick<SourceSpec, 'encoding' | 'delimiter'>;
 }
 
 /** What all files of a log have in common. */
 export interface LogRecords {
   readonly source: SourceSpec;
-  /** how the records of a file are cut that is written like this */
+  /** the record format of a file with these settings */
   readonly formatOf: (source: SourceSpec) => RecordFormat;
   readonly sourceIndex: number;
   /** its number, where the source has several logs */
   readonly fileNumber?: number | undefined;
-  /** text that is read at a time, when that is less than usual */
+  /** bytes per read, if fewer than the default */
   readonly readBytes?: number | undefined;
   readonly kernels: KernelPool;
   readonly routes: TupleRoutes;
@@ -43,10 +45,10 @@ export interface LogRecords {
 
 export interface GenerationOptions {
   readonly path: string;
-  /** of the file that was found there */
+  /** the inode expected at `path` */
   readonly inode?: number;
   readonly records: LogRecords;
-  /** the log has gone on in another file */
+  /** the log continues in another file */
   readonly isRotated: boolean;
 }
 
@@ -61,7 +63,7 @@ export class LogGeneration {
   #place: GenerationPlace;
   #reader: Reader | null = null;
   #isFinished = false;
-  /** The file has text, but too little to tell how it is written. */
+  /** The file has content, but too little to detect its format. */
   #isFormatUnknown = false;
 
   private constructor(options: GenerationOptions, file: GrowingFile, place: GenerationPlace) {
@@ -81,8 +83,8 @@ export class LogGeneration {
   }
 
   /**
-   * Opens a file where an earlier attempt was in a file of this log; null when it does not begin with what
-   * was read then.
+   * Opens a file at an earlier attempt's position in this log; null if it does not start with the
+   * bytes that were read then.
    * @throws ContentReplaced, RotatedMeanwhile
    */
   static async openAt(
@@ -111,26 +113,26 @@ export class LogGeneration {
     return Math.max(0, size - (this.#reader?.text.fileOffset(offset) ?? offset));
   }
 
-  /** Text was read that is no whole record yet. */
+  /** An incomplete record has been read. */
   get hasUnfinished(): boolean {
     if (this.#reader === null) return this.#isFormatUnknown;
     return this.#reader.cutter.readTo > this.#place.offset;
   }
 
-  /** Whether the file has nothing behind what was taken. */
+  /** Whether the file has nothing after the records taken. */
   async isAtEnd(): Promise<boolean> {
     this.#reader ??= await this.#openReader();
     const rest = await this.#reader?.text.read(new Uint8Array(1), this.#place.offset);
     return rest === 0;
   }
 
-  /** All that the file had when it was read last was taken. */
+  /** Everything that the file had at the last read has been taken. */
   get isReadToEnd(): boolean {
     const end = this.#reader?.text.fileOffset(this.#place.offset);
     return end !== undefined && this.#file.endedAt(end);
   }
 
-  /** Enough of the text to know a copy by, while nothing was taken. */
+  /** A checksum of the file's start, to recognize a copy before any record has been taken. */
   async beginning(): Promise<GenerationPlace> {
     this.#reader ??= await this.#openReader();
     if (this.#reader === null) return this.#place;
@@ -138,7 +140,7 @@ export class LogGeneration {
     return { ...this.#place, offset, crc };
   }
 
-  /** Nothing will be added: what is left is the last record. */
+  /** The file will not grow, so any remaining text is its last record. */
   finish(): void {
     this.#isFinished = true;
   }
@@ -148,7 +150,7 @@ export class LogGeneration {
   }
 
   /**
-   * Takes down when the file was changed last, so that it is known again without being read.
+   * Records the file's size and mtime, so that it can be recognized later without being read.
    * @throws ContentReplaced
    */
   async look(): Promise<void> {
@@ -190,7 +192,7 @@ export class LogGeneration {
     return length === offset && found === crc;
   }
 
-  /** Null while the file has too little to tell how it is written. */
+  /** Null while the file has too little content to detect its format. */
   async #openReader(): Promise<Reader | null> {
     const { kernels, routes, sourceIndex, fileNumber, readBytes, formatOf } = this.#options.records;
     const source = await this.#sourceSpec();
@@ -217,7 +219,7 @@ export class LogGeneration {
     return { end: null, findEnd };
   }
 
-  /** How this file is written: rotated files may be packed, and tables may have a header or none. */
+  /** This file's format: rotated files may be compressed, and a CSV file may lack a header. */
   async #sourceSpec(): Promise<SourceSpec | null> {
     const { records, isRotated } = this.#options;
     const isArchive = await isCompressed(this.#file);

@@ -1,11 +1,11 @@
 /**
- * Finds the file in which somebody was reading, and those behind it, whatever has become of their names.
+ * Finds the file that a reader was in, and the files after it, however they have been renamed.
  *
- * Seven lines of `app.log` were read when the engine was killed. Meanwhile it was rotated twice:
+ * Seven lines of `app.log` had been read when the engine was killed. Then it was rotated twice:
  *
- *   app.log.2   begins with the seven lines   read from line 8
- *   app.log.1   is newer                      read from its beginning
- *   app.log     is what the path leads to     read from its beginning, and followed
+ *   app.log.2   starts with the seven lines   read from line 8
+ *   app.log.1   is newer                      read from its start
+ *   app.log     is the live file              read from its start, and followed
  */
 import { ContentReplaced, RotatedMeanwhile } from './growing-file.ts';
 import {
@@ -24,25 +24,25 @@ import {
 } from './log-generation.ts';
 import { isCompressedName } from './rotated-names.ts';
 
-/** Two files that begin with so much of the same text are one that was moved or copied. */
+/** Files that share a prefix of this length are treated as one that was moved or copied. */
 const SAME_TEXT_BYTES = 1024;
-/** How often files are looked for again that were rotated in that moment. */
+/** The most searches made when rotations keep interrupting them. */
 const SEARCHES_MAX = 10;
 
 export interface FoundFile {
   readonly at: LogFile;
-  /** open at the place that was looked for */
+  /** open at the requested position */
   readonly file: LogGeneration;
 }
 
-/** The newest place of a reader. */
+/** A reader's newest position. */
 export interface NewestPlace {
   readonly place: GenerationPlace;
-  /** its file is open, whatever it is called by now */
+  /** its file is open, under whatever name it has now */
   readonly isOpen: boolean;
 }
 
-/** What is behind a place: other files, or the rest of the same text in another file. */
+/** What follows a position: later files, or the rest of the same content in another file. */
 export type Behind =
   | { readonly kind: 'files'; readonly files: readonly LogFile[] }
   | { readonly kind: 'moved'; readonly file: LogGeneration };
@@ -51,7 +51,7 @@ export class LogSearch {
   readonly #path: string;
   readonly #records: LogRecords;
   readonly #neighbours: LogNeighbours | undefined;
-  /** what `#findCopy` has found last: it reads whole files */
+  /** caches the last result of `#findCopy`, which reads whole files */
   #copy = { about: '', at: -1 };
 
   constructor(path: string, records: LogRecords, neighbours?: LogNeighbours) {
@@ -60,7 +60,7 @@ export class LogSearch {
     this.#neighbours = neighbours;
   }
 
-  /** Lets `use` look at the files of the log, again when one was rotated in that moment. */
+  /** Calls `use` with the files of the log, and retries if one is rotated meanwhile. */
   async among<T>(use: (files: LogFiles) => Promise<T>): Promise<T> {
     for (let search = 1; ; search++) {
       try {
@@ -72,15 +72,15 @@ export class LogSearch {
     }
   }
 
-  /** How a file of the log is opened. */
+  /** The options for opening one file of the log. */
   optionsOf({ path, inode }: LogFile, { live }: LogFiles): GenerationOptions {
     return { path, inode, records: this.#records, isRotated: path !== live?.path };
   }
 
   /**
-   * Opens the file in which an earlier attempt was; null when there is none that begins with what was read.
-   * Where little was read, several may: the oldest that was changed since is the one, because a log that was
-   * copied and truncated can begin with the same line as its copy.
+   * Opens the file that an earlier attempt was in; null if none starts with the bytes it read. If
+   * it read little, several may match. The oldest one modified since then is chosen, because a log
+   * that was copied and truncated can start with the same line as its copy.
    */
   async find(place: GenerationPlace, files: LogFiles): Promise<FoundFile | null> {
     const found = await this.#findAmong(place, files);
@@ -88,7 +88,7 @@ export class LogSearch {
     return found;
   }
 
-  /** Whether no file has come, gone or been emptied since `files` were looked for. */
+  /** Whether no file has been added, removed or truncated since `files` was listed. */
   async #areStill(files: LogFiles): Promise<boolean> {
     const now = await findLogFiles(this.#path, this.#neighbours);
     return placesOf(now) === placesOf(files) && (now.live?.size ?? 0) >= (files.live?.size ?? 0);
@@ -107,7 +107,7 @@ export class LogSearch {
     return this.#openAt(place, live, files);
   }
 
-  /** Finds a file again that had been rotated away already: nobody copies and truncates it any more. */
+  /** Finds a file that had already been rotated, and so is no longer copied and truncated. */
   async findFormer(place: GenerationPlace, files: LogFiles): Promise<FoundFile | null> {
     const { inode, modifiedMs } = place.identity;
     const at = files.rotated.find((file) => file.inode === inode && file.modifiedMs >= modifiedMs);
@@ -127,7 +127,7 @@ export class LogSearch {
     return null;
   }
 
-  /** @param open inodes of files that are read already */
+  /** @param open inodes of the files that are already being read */
   async behind(
     { place, isOpen }: NewestPlace,
     files: LogFiles,
@@ -139,18 +139,18 @@ export class LogSearch {
     if (moved !== null) return { kind: 'moved', file: moved.file };
     let at = rotated.findIndex((file) => isOpen && file.inode === inode);
     if (at < 0 && isOpen) at = await this.#findCopy(place, files);
-    // the time of a packed file may be that of its packing
+    // The mtime of a compressed file may be the time of its compression.
     const isCompressed = at >= 0 && isCompressedName(rotated[at].path);
     const others = rotated.slice(at + 1).filter((file) => {
       const isNewer =
         at < 0 ? file.modifiedMs > modifiedMs : isCompressed || file.modifiedMs >= modifiedMs;
-      // one that is empty may still get lines, however old it is
+      // An empty file may still get lines, however old it is.
       return (isNewer || file.size === 0) && !open.includes(file.inode);
     });
     return { kind: 'files', files: live === null ? others : [...others, live] };
   }
 
-  /** Where the text of `place` goes on: its file was replaced by a copy, or put back. */
+  /** The file in which `place` continues, if its own was replaced by a copy or renamed back. */
   async #findMoved(place: GenerationPlace, files: LogFiles): Promise<FoundFile | null> {
     const { rotated, live } = files;
     const isRotated = rotated.some(({ inode }) => inode === place.identity.inode);
@@ -159,8 +159,9 @@ export class LogSearch {
   }
 
   /**
-   * The index of the copy of a file that was read to its end and removed then; -1 when there is none. `gzip` gives it the
-   * time of the last change, a handler of Python's `logging` that of the rotation.
+   * The index of the copy of a file that was read to its end and then removed; -1 if there is none.
+   * `gzip` preserves the mtime; a handler of Python's `logging` sets it to the time of the
+   * rotation.
    */
   async #findCopy(place: GenerationPlace, files: LogFiles): Promise<number> {
     const { inode, modifiedMs } = place.identity;

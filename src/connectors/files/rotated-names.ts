@@ -1,18 +1,18 @@
 /**
- * Knows the generations of a rotated log by their names.
+ * Recognizes the generations of a rotated log by their names.
  *
- *   app.log.2.gz, app.log.1, app.log                       numbers count backwards
- *   app.log-20260101.gz, app.log-20260102, app.log         dates forwards
- *   app-20260101.log, app.log                              the tag may stand in front of the extension
- *   app-2026-01-01.log, app-2026-01-02.log                 names that a link leads to in turn
+ *   app.log.2.gz, app.log.1, app.log                       higher numbers are older
+ *   app.log-20260101.gz, app.log-20260102, app.log         later dates are newer
+ *   app-20260101.log, app.log                              the tag may precede the extension
+ *   app-2026-01-01.log, app-2026-01-02.log                 successive targets of a symlink
  */
 
-/** Of numbers that count generations; longer ones are dates. */
+/** The most digits in a generation counter; longer numbers are dates. */
 const COUNTER_DIGITS_MAX = 4;
 const TAG = /^[._-]\d+(?:[._:T-]\d+)*$/;
 const COMPRESSED_SUFFIX = /\.(?:gz|gzip|zst)$/i;
 
-/** Whether a file of this name is packed. */
+/** Whether a file of this name is compressed. */
 export function isCompressedName(name: string): boolean {
   return COMPRESSED_SUFFIX.test(name);
 }
@@ -21,7 +21,9 @@ export function withoutCompressionSuffix(name: string): string {
   return name.replace(COMPRESSED_SUFFIX, '');
 }
 
-/** What a name adds to that of the log: `.1`, `-20260101`; null when it is no generation of it. */
+/**
+ * The tag that `name` adds to `log`, such as `.1` or `-20260101`; null if it is not a generation.
+ */
 export function tagOf(name: string, log: string): string | null {
   const plain = withoutCompressionSuffix(name);
   if (plain === log) return null;
@@ -36,7 +38,7 @@ export function tagOf(name: string, log: string): string | null {
   return TAG.test(inside) ? inside : null;
 }
 
-/** The logs that a file of this name may be a generation of, by where its tag stands. */
+/** The logs that `name` may be a generation of, grouped by the position of its tag. */
 export function logNamesOf(name: string): { readonly behind: string[]; readonly inside: string[] } {
   const plain = withoutCompressionSuffix(name);
   const dot = plain.lastIndexOf('.');
@@ -45,7 +47,7 @@ export function logNamesOf(name: string): { readonly behind: string[]; readonly 
   return { behind: untagged(plain), inside };
 }
 
-/** What `text` is without a tag at its end, for each tag that it may have. */
+/** `text` without its trailing tag, for each possible tag. */
 function untagged(text: string): string[] {
   const found: string[] = [];
   for (let at = text.length - 1; at > 0; at--) {
@@ -54,13 +56,13 @@ function untagged(text: string): string[] {
   return found;
 }
 
-/** Whether `name` differs from `other` in nothing but digits, and in some. */
+/** Whether `name` differs from `other`, and only in its digits. */
 export function isDatedAlike(name: string, other: string): boolean {
   const shape = (text: string): string => withoutCompressionSuffix(text).replaceAll(/\d+/g, '0');
   return name !== other && /\d/.test(name) && shape(name) === shape(other);
 }
 
-/** Compares two tags, or two dated names: below 0 when `a` is the older generation, 0 when that is open. */
+/** Compares two tags or dated names: negative if `a` is older, 0 if the order is unknown. */
 export function compareAge(a: string, b: string): number {
   const [one, other] = [a, b].map((text) => withoutCompressionSuffix(text).match(/\d+/g) ?? []);
   const isCounter = (digits: readonly string[]): boolean =>
