@@ -1,9 +1,9 @@
 /**
- * cli: what people type, and what they read.
+ * cli: the command-line interface.
  *
  *   process.exitCode = await runCommandLine(process.argv.slice(2), processIo(process.exit), version);
  *
- * Results go to stdout, progress and errors to stderr; an error is one sentence.
+ * Results go to stdout, progress and errors to stderr; an error message is one sentence.
  */
 import {
   DATA_FORMAT,

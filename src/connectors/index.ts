@@ -1,13 +1,13 @@
 /**
- * connectors: what jobs read from and write to, a folder for each kind of place.
+ * connectors: the sources and sinks of jobs, with a folder for each kind of system.
  *
  *   const source = await openSource({ plan, index: 0, from: null, ... });
  *   const step = await source.take(0, 1000);
  *   const sink = await openSink({ plan, attempt, fs });
  *   await sink.append({ seq: sink.held.seq + 1, lines, progress });
  *
- * A task knows `Source` and `Sink` and nothing of what is behind them. `text` is what sources of text
- * have in common, wherever their bytes are; `results` is what a job finds at its destination.
+ * A task depends only on the interfaces `Source` and `Sink`. `text` is shared by all text sources,
+ * wherever their bytes are stored; `results` writes to sinks and handles their existing content.
  */
 
 export type { MirrorFacts } from './connector.ts';

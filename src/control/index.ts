@@ -8,9 +8,9 @@
  *   });
  *   if (outcome.ok) start(outcome.epoch);
  *
- * `apply` is the whole of the rules: a pure function from a state and a command to the next state
- * and an outcome. A `ControlLog` makes commands durable and puts them in order: one voter alone
- * (`SingleVoterLog`) or several that agree by raft (`VoterLog`, `raft/`).
+ * All rules are in `apply`, a pure function from a state and a command to the next state and an
+ * outcome. A `ControlLog` orders commands and makes them durable, either with a single voter
+ * (`SingleVoterLog`) or with several that agree through Raft (`VoterLog`, `raft/`).
  */
 export {
   COPIES_MAX,

@@ -1,7 +1,7 @@
 /**
- * job: what people may write in a job file or on a command line, and the plan made of it. Pure.
+ * job: parses and validates job files and command-line options, and plans the job. Pure.
  *
- *   const spec = parseJobFile(text, 'job.yaml');                // throws one sentence per mistake
+ *   const spec = parseJobFile(text, 'job.yaml');                // throws one message per error
  *   const plan = planJob(id, spec);
  *   for (const stage of topologicalOrder(plan)) start(tasksOf(plan, stage));   // sources first
  */

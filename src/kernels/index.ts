@@ -10,9 +10,10 @@
  *   for (const { consumer, count, bytes } of done.blocks) send(consumer, count, bytes);
  *   await pool.close();
  *
- * 1. No kernel keeps anything between calls but scratch memory; results are buffers of their own.
- * 2. Nothing is allocated per tuple: offsets into typed arrays instead of objects and strings.
- * 3. A kernel gives the same bytes inline and in the pool.
+ * 1. Kernels keep only scratch memory between calls; each result has its own buffer.
+ * 2. Nothing is allocated per record: kernels use offsets into typed arrays, not objects or
+ *    strings.
+ * 3. A kernel returns the same bytes inline and in the pool.
  */
 
 export type { RoutedBlock } from './block-writer.ts';

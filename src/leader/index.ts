@@ -7,21 +7,21 @@
  *   for await (const view of leader.watch(job)) show(view);
  *   const { state, reason } = await leader.whenEnded(job);
  *
- * `step` is the whole of the leader: a pure function from what it knows and what happens to what it
- * knows next and what is to be done. Each state of a job is a file in `job-states/`. Nodes are
- * talked to by messages only (`task-start`, `task-routes`, `task-stop`, answered by `task-report`);
- * what a node owes in return:
+ * All of the leader's logic is in `step`, a pure function from a state and an event to the next
+ * state and its effects. Each job state has a file in `job-states/`. The leader controls nodes only
+ * through messages (`task-start`, `task-routes`, `task-stop`, answered by `task-report`). A node
+ * must keep to these rules:
  *
- * 1. `task-start` is answered by a report at once (`starting`), before anything is recovered:
+ * 1. It answers `task-start` with a `starting` report at once, before any recovery, because
  *    producers are started when their consumers have reported.
- * 2. `finished` means that every output is acknowledged, the end of the stream included. The attempt
- *    stays, and goes on acknowledging what its producers send again, until `task-stop now`.
- * 3. `task-stop now` needs no answer; what is heard of that attempt later is not listened to.
- * 4. `task-stop pause` is answered by `drained` when nothing is uncommitted or unacknowledged, or by
- *    `finished`; `task-stop drain` (to sources) leads to `finished`.
- * 5. `failed` carries the fault that ends the job; `fenced` and `stopped` are no faults, the attempt is
- *    replaced.
- * 6. An order for an epoch that the node does not run changes nothing; so does one of an old term.
+ * 2. `finished` means that every output is acknowledged, including the end of the stream. The
+ *    attempt remains, and keeps acknowledging what its producers resend, until `task-stop now`.
+ * 3. `task-stop now` needs no answer; later reports from that attempt are ignored.
+ * 4. `task-stop pause` is answered by `drained` when nothing is uncommitted or unacknowledged, or
+ *    by `finished`; `task-stop drain` (to sources) leads to `finished`.
+ * 5. `failed` carries the fault that ends the job. `fenced` and `stopped` are not faults: the
+ *    attempt is replaced.
+ * 6. It ignores an order for an epoch that it does not run, and any order from a stale term.
  */
 
 export { recordsFiltered, recordsIn, recordsOut, sumCounts } from './counts.ts';

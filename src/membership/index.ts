@@ -1,5 +1,5 @@
 /**
- * membership: which nodes there are, found out by the nodes themselves, without a master.
+ * membership: decentralized discovery of the nodes of a cluster, and failure detection.
  *
  *   const datagrams = await openUdp({ bind: '10.0.0.1:7000', keyed: true, log });
  *   const seeds = ['10.0.0.2:7000'];
@@ -9,10 +9,10 @@
  *   node.switchMode('gossip', true);                 // for the whole cluster
  *   await node.leave();
  *
- * The driver is thin: `MembershipCore` decides everything, without IO, and runs in a simulator too.
- * Two failure detectors (`ping`: SWIM with Lifeguard, `gossip`: heartbeats), each with or without
- * suspicion, exchanged for the whole cluster while it runs. A death reported here is a hint: it may
- * cost time when it is wrong, never correctness.
+ * The driver is thin: `MembershipCore` makes every decision without IO, so it also runs in a
+ * simulator. There are two failure detectors (`ping`: SWIM with Lifeguard, `gossip`: heartbeats),
+ * each with or without suspicion, and a running cluster can switch between them. A reported death
+ * is only a hint: a false positive may cost time, but never correctness.
  */
 export { type Claim, keyOf, nodeIdOf, type Status, supersedes } from './claim.ts';
 export { decodePacket, encodePacket, packetBytes } from './codec.ts';

@@ -1,14 +1,14 @@
 /**
- * node: one machine's share of everything, and what can be asked of it.
+ * node: assembles the components that run on one machine, and exposes them as a service.
  *
  *   const node = await Node.open({ data: '.rainstorm' });
  *   const { job } = await node.service.submit({ spec, overwrite: false });
  *   for await (const view of node.service.watch(job)) show(view);
  *   await node.close();
  *
- * `ClusterNode` is one of several that find each other and agree; `reachCluster` asks one.
- * `reachService` gives the same `Service` to another process: over the owner's socket when the data
- * directory is in use, and from a node opened for the purpose when it is not.
+ * A `ClusterNode` is a member of a cluster; `reachCluster` connects to one. `reachService` gives
+ * another process the same `Service`: over the owner's socket if the data directory is in use,
+ * otherwise from a node opened for the purpose.
  */
 
 export {

@@ -1,5 +1,5 @@
 /**
- * operator: user code in subprocesses, given batches of tuples.
+ * operator: runs user code in subprocesses, on batches of records.
  *
  *   const bundled = bundledOperators(privateDirectory);
  *   const command = await resolveOperator({ run: 'filter.py', args: ['Street'], baseDirs, bundled, hostEnv });
@@ -8,13 +8,13 @@
  *   const { answers, dead } = await operator.submit({ text, count });
  *   const last = await operator.finish();
  *
- * A task knows the interface `Operator`; `command.protocol` chooses its implementation. Batches are
- * submitted without waiting for the answers of earlier ones. A mistake of a user's script becomes a fault
- * with a sentence, or a dead input.
+ * A task depends only on the interface `Operator`; `command.protocol` selects its implementation.
+ * Batches are submitted without waiting for the answers to earlier ones. An error in a user's
+ * script becomes a fault with an error message, or a dead letter.
  *
- * Layout: `command` finds and starts programs; the process pool and its supervisors stand here; `lines` and
- * `text` have a protocol each (`protocol.ts`), and a further protocol is a further folder.
- * `src/manual/operators.md` describes the line protocol.
+ * Layout: `command` finds and starts programs; the process pool and its supervisors are in this
+ * folder; `lines` and `text` each implement a protocol (`protocol.ts`), and a new protocol gets a
+ * new folder. `src/manual/operators.md` describes the line protocol.
  */
 
 export {

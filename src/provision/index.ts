@@ -1,5 +1,5 @@
 /**
- * provision: a cluster on machines that are reached by SSH.
+ * provision: sets up a cluster on machines over SSH.
  *
  *   const { hosts } = parseHostsFile(text, 'hosts.yaml');
  *   const session = { credentials, clock: systemClock, signal };
@@ -8,15 +8,15 @@
  *   const { rows } = await ensureUp({ hosts, program, session, key, ...how, onProgress });
  *   await takeDown({ hosts, clean: false, session, onProgress });
  *
- * On a host everything is below one directory, made by `up` and marked with `.rainstorm-node`:
+ * On a host, everything is under one directory, created by `up` and marked with `.rainstorm-node`:
  *
- *   versions/<SHA-256>/rainstorm    programs; `current` is a link to the version brought last
- *   incoming/                       what is being copied, under the hash of its bytes
- *   cluster.key                     mode 0600
- *   node.pid                        process id, its start time and its version; node.log beside it
- *   data/                           the data directory of the node
+ *   versions/<SHA-256>/rainstorm   executables; `current` links to the version uploaded last
+ *   incoming/                      uploads in progress, named by their hash
+ *   cluster.key                    mode 0600
+ *   node.pid                       process id, its start time and its version; node.log beside it
+ *   data/                          the data directory of the node
  *
- * A host needs `sh`, a SHA-256 tool and, for a copy in a third of the time, zstd or gzip.
+ * A host needs `sh` and a SHA-256 tool. With zstd or gzip, an upload takes a third of the time.
  */
 export type { Credentials, Secrets } from './credentials.ts';
 export { expandHome } from './credentials.ts';

@@ -1,13 +1,13 @@
 /**
- * records: how the content of a source is written. Finds it out from its first bytes, and turns any of
- * it into UTF-8 text. See `src/manual/sources.md` for the formats.
+ * records: detects a source's format from its first bytes, and decodes its content to UTF-8 text.
+ * See `src/manual/sources.md` for the formats.
  *
  *   const encoding = encodingOf(sample);                        // 'windows-1252'
  *   const decoder = new Decoder({ source, encoding, skip: 0, isCrEnough: true });
  *   const { fields, found } = detectCsv(spec, text, isAll);   // delimiter, names of columns, ...
  *
- * 1. What is found out is stored with the job, so that each attempt reads the same.
- * 2. No byte is replaced by another that could stand for something else.
+ * 1. The detected settings are stored with the job, so that every attempt reads the same records.
+ * 2. Decoding never substitutes a character that could be mistaken for other input.
  */
 
 export {

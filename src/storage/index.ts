@@ -2,9 +2,9 @@
  * storage: logs on a disk that may fail.
  *
  * A `SegmentedLog` keeps entries in order in a directory of segments, commits waiting appends in
- * groups, cuts torn tails, tells them from damage, and opens by reading one segment. `Disk` is all
- * it knows of the machine; `lockDataDir` keeps a second process out of a data directory. The bytes
- * on disk are described in README.md beside this file.
+ * groups, truncates torn writes, distinguishes them from corruption, and opens by reading one
+ * segment. It does all IO through `Disk`; `lockDataDir` keeps a second process out of a data
+ * directory. README.md describes the format on disk.
  *
  *   const lock = await lockDataDir('/var/lib/rainstorm', { socket: '/run/rainstorm.sock' });
  *   let sum = 0;

@@ -8,14 +8,16 @@
  *   const client = openRpc(await transport.connect(listener.address));
  *   await client.call('echo', 'hello');
  *
- * Bytes travel beside params, results and items without being copied: `call` takes them last, the
- * method gets them last, and a `Bulk` that it returns or yields is what the asker gets.
+ * Binary payloads travel beside params, results and items without being copied: they are the last
+ * argument of `call` and of the method, and a `Bulk` that the method returns or yields is passed to
+ * the caller.
  *
- * Nodes on several machines give `secure: keyedSockets(() => keys)` with the keys of `readKeyFile`;
- * README.md says what that proves. `Redial` keeps a connection to an address.
+ * Nodes on several machines pass `secure: keyedSockets(() => keys)` with the keys from
+ * `readKeyFile`; README.md describes the guarantees. `Redial` keeps a connection to an address
+ * open.
  *
- * A connection with more than one use routes its messages with `dispatch`. A sender asks
- * `connection.drained()` and waits when it is given a promise.
+ * A shared connection routes its messages with `dispatch`. For backpressure, a sender calls
+ * `connection.drained()` and waits if it returns a promise.
  */
 export { formatAddress, isLoopback, parseAddress, type Target } from './address.ts';
 export { Bulk } from './bulk.ts';

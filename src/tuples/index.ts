@@ -1,5 +1,5 @@
 /**
- * tuples: how tuples are written down, numbered and divided. Pure: bytes and values only.
+ * tuples: how records are encoded, numbered and partitioned. Pure: bytes and values only.
  *
  *   const slots = evenSlots(3, 1);
  *   const block = decodeBlock(bytes);

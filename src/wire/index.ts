@@ -9,8 +9,8 @@
  *     const message = decodeMessage(bytes);        // a fault WIRE_INVALID ends the connection
  *   }
  *
- * One file per message in `messages/`, each with its grammar; `native-proto/` holds the same for
- * other languages, with frames to test against.
+ * One file per message in `messages/`, each with its grammar; `native-proto/` specifies them for
+ * other languages, with test vectors.
  */
 export { decodeCbor, encodeCbor } from './cbor.ts';
 export { decodeMessage, encodeMessage } from './codec.ts';

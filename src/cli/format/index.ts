@@ -1,5 +1,5 @@
 /**
- * cli/format: how output looks. Pure functions that make text, and views that redraw themselves.
+ * cli/format: terminal output. Pure formatting functions, and views that redraw themselves.
  *
  *   const terminal = terminalOf(process.stderr, process.env);
  *   process.stdout.write(`${renderTable([{ title: 'job' }], [['signs']], terminal)}\n`);

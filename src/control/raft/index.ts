@@ -1,5 +1,5 @@
 /**
- * raft: several voters agree on one log, whatever minority of them fails.
+ * raft: several voters agree on one log, and tolerate the failure of any minority.
  *
  *   const store = await RaftStore.open({ disk, dir, sync: 'group', log, random,
  *     begin: (id) => [{ id, address, votes: true }] });
@@ -8,9 +8,9 @@
  *   runner.take({ kind: 'message', message });               // whatever `owner.send` sent elsewhere
  *   runner.take({ kind: 'propose', id: 1, data });           // owner.answer, then owner.apply
  *
- * `step` is the whole of the protocol: a function of a state and an input, which a simulator drives
- * as it is. `RaftStore` makes what must not be forgotten durable, `Runner` carries out what a step
- * asks for in the order it asks. Time, the network and what the log means are the owner's.
+ * The whole protocol is in `step`, a function of a state and an input that the simulator runs
+ * unchanged. `RaftStore` keeps the persistent state, and `Runner` performs the effects of a step in
+ * order. The owner provides time and the network, and interprets the log's entries.
  */
 export { defaultLimits, ENTRY_BYTES_MAX, limitsWith, type RaftLimits } from './limits.ts';
 export {

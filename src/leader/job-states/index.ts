@@ -14,7 +14,7 @@ import { suspended } from './suspended.ts';
 import { suspending } from './suspending.ts';
 import { updating } from './updating.ts';
 
-/** One file per state; the ways between them are `jobEdges` of the control log. */
+/** One file per state; the transitions are `jobEdges` in the control log. */
 export const jobBehaviours: Readonly<Record<JobState, JobBehaviour>> = {
   submitted,
   starting,

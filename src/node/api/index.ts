@@ -1,13 +1,13 @@
 /**
- * node/api: what commands and other nodes may ask of a node.
+ * node/api: the requests that a node serves to commands and to other nodes.
  *
  *   serveRpc(connection, serviceMethods(service));
  *
  *   const service = remoteService(openRpc(connection), () => connection.close());
  *   for (const { name, state } of await service.jobs()) console.log(name, state);
  *
- * To add a request: a method with its words in the interface of its subject, and a row below it. The
- * compiler then asks for the method wherever the service is implemented.
+ * To add a request, declare a documented method in the interface for its subject, and add a row
+ * below it. The compiler then requires the method wherever the service is implemented.
  */
 export {
   type ClusterService,
