@@ -185,7 +185,7 @@ async function fileAt(...paths: readonly string[]): Promise<string | null> {
   return null;
 }
 
-/** R2. */
+/** Uploads the job's files and submits it; a refused job leaves no files (R2). */
 async function submit(
   reached: ReachedNode,
   spec: JobSpec,
@@ -277,7 +277,7 @@ export async function followInCluster(followed: Followed, job: string): Promise<
         );
       }
       if (isOver || !isLoss(error)) throw error;
-      await sleep(io.clock, RETRY_MS); // R3
+      await sleep(io.clock, RETRY_MS); // then try another address (R3)
       // a machine that was asleep has not retried meanwhile
       if (io.clock.now() - now > 2 * RETRY_MS) until = io.clock.now() + PATIENCE_MS;
     }

@@ -177,7 +177,7 @@ export class LocalRun {
     return submitted;
   }
 
-  /** L4. */
+  /** Resumes the job after the process that was running it has exited (L4). */
   async #goOn(service: RunService, job: string): Promise<Submitted> {
     this.#input?.moveTo(service.fs);
     let { state } = await service.job(job);
@@ -265,7 +265,7 @@ export class LocalRun {
     }
   }
 
-  /** L3. */
+  /** Stores stdin while the job runs, until its end or Ctrl-C (L3). */
   async #feed(service: RunService, job: string, signal: AbortSignal): Promise<void> {
     if (this.#input === null) return;
     const source = this.#piped;
@@ -308,7 +308,7 @@ export class LocalRun {
     });
   }
 
-  /** L2. */
+  /** Cancels the job because the reader of stdout has exited (L2). */
   async #giveUp(service: RunService, job: string): Promise<ExitCode> {
     await service.stop(job, 'now').catch((error: unknown) => {
       if (!isFault(error, 'JOB_STATE_REFUSED')) throw error; // it has ended meanwhile

@@ -33,7 +33,7 @@ export interface HydfsState {
   /** How many stores are to hold each point. */
   readonly copies: number;
   readonly points: PointTable;
-  /** H5. */
+  /** The points that no primary has marked as used, and that therefore have no files (H5). */
   readonly fresh: ReadonlySet<number>;
 }
 
@@ -118,7 +118,7 @@ function changeSome<W extends PointRequest>(
     const config = pointConfig(hydfs.points, point);
     if (configs.has(point) || (config?.version ?? 0) !== version) continue;
     const plan = next(config, wish);
-    // H2
+    // a point never loses its last replica (H2)
     if (plan === null || plan.replicas.length === 0) continue;
     configs.set(point, { point, version: version + 1, ...plan });
   }
@@ -141,7 +141,7 @@ function changePoints(
   return { ok: true, hydfs: { ...step.hydfs, fresh } };
 }
 
-/** H5. */
+/** Marks points as used, for good, if the command has their current version (H5). */
 function used(
   hydfs: HydfsState,
   { points }: Extract<HydfsCommand, { kind: 'hydfs-used' }>,
@@ -169,7 +169,7 @@ function decodePlans({
   }));
 }
 
-/** H3. */
+/** Null if the plan adds a replica to a used point: a store must join and catch up first (H3). */
 function planned(
   config: PointConfig | null,
   { replicas, joining }: PointPlan,

@@ -101,7 +101,7 @@ export class PointDriver {
     this.#lookIn(0);
   }
 
-  /** V1. */
+  /** Schedules a placement check when a relevant entry is applied (V1). */
   #applied({ command, outcome }: Applied): void {
     if (!outcome.ok) return;
     if (command.kind === 'hydfs-unfit') this.#failed(command);
@@ -113,7 +113,7 @@ export class PointDriver {
     this.#lookIn(0);
   }
 
-  /** V3. */
+  /** Restarts the wait for membership to stabilize (V3). */
   #ringChanged(): void {
     const now = this.#options.clock.now();
     this.#unrest = { since: this.#unrest?.since ?? now, last: now };
@@ -129,7 +129,7 @@ export class PointDriver {
     return { restIn: left(restMs), calmIn: left(2 * restMs) };
   }
 
-  /** V4. */
+  /** Records a store's failure at a point; repeated failures back off exponentially (V4). */
   #failed({ store, point }: Extract<Command, { kind: 'hydfs-unfit' }>): void {
     const at = this.#options.clock.now();
     for (const [key, failure] of this.#failures) {
@@ -195,7 +195,7 @@ export class PointDriver {
     return kept === null ? changed : changed.filter((point) => kept.includes(point));
   }
 
-  /** V2, V5. */
+  /** Proposes one command at a time (V2); one without effect is not retried at once (V5). */
   async #decide(plans: readonly PointPlan[]): Promise<void> {
     const { control, clock, log } = this.#options;
     const { term } = control;

@@ -67,7 +67,7 @@ interface Place {
   readonly old: PointConfig | null;
 }
 
-/** K1. */
+/** The stores that should hold a point: its first live successors, one per copy (K1). */
 function wanted({ hydfs, resting }: PointsView, { ring, byAddress, point, old }: Place): string[] {
   const stores: string[] = [];
   for (const address of successors(ring, point)) {
@@ -87,22 +87,24 @@ function begin({ rested }: PointsView, wantedStores: () => string[]): Next | nul
 function goOn(view: PointsView, old: PointConfig, wantedStores: () => string[]): Next | null {
   const living = old.replicas.filter((store) => view.stores.has(store));
   const fresh = view.hydfs.fresh.has(old.point);
-  if (fresh && (view.rested || living.length === 0)) return begin(view, wantedStores); // K7
-  if (living.length === 0) return null; // K2
+  // a fresh point has no data, so it needs no fill (K7)
+  if (fresh && (view.rested || living.length === 0)) return begin(view, wantedStores);
+  if (living.length === 0) return null; // wait: only the dead replicas have the data (K2)
   const filling = old.joining.filter((store) => view.stores.has(store));
   if (fresh || !mayMove(view, old, living, filling)) return { replicas: living, joining: filling };
   const stores = wantedStores();
   const missing = stores.filter((store) => !living.includes(store));
-  if (missing.length === 0) return { replicas: stores, joining: [] }; // K6
+  // when stable, the replicas are in successor order (K6)
+  if (missing.length === 0) return { replicas: stores, joining: [] };
   const replicas = withoutSurplus(living, stores);
-  // K4, K5
+  // fill one store, or all missing copies at once (K4); fills in progress come first (K5)
   const room = Math.max(1, stores.length - replicas.length);
   const begun = filling.filter((store) => missing.includes(store));
   const joining = [...new Set([...begun, ...missing])].slice(0, room);
   return { replicas, joining };
 }
 
-/** K3. */
+/** A dead store is replaced at once; other moves wait for membership to stabilize (K3). */
 function mayMove(
   { hydfs, rested, calm }: PointsView,
   { replicas, joining }: PointConfig,

@@ -199,7 +199,7 @@ async function openUncached(path: string, flags: number): Promise<FileHandle | n
   return open(path, flags | constants.O_DIRECT).catch(() => null);
 }
 
-/** U2. */
+/** True when the file system rejects O_DIRECT; the page cache is then used silently (U2). */
 function isRefusal(error: unknown): boolean {
   return error instanceof Error && 'code' in error && error.code === 'EINVAL';
 }

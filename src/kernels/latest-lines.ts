@@ -275,7 +275,7 @@ export class LatestLines {
     }
   }
 
-  /** T2. */
+  /** Compares keys byte by byte, as `LC_ALL=C sort` does (T2). */
   #order(a: number, b: number): number {
     const { head, place, keyLength } = this.#columns;
     if (head[a] !== head[b]) return head[a] - head[b];

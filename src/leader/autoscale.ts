@@ -121,7 +121,7 @@ function byBusyTime(load: StageLoad, memory: ScaleMemory): number {
   return tasks > 1 && (busy * tasks) / (tasks - 1) < BUSY_AFTER ? tasks - 1 : tasks;
 }
 
-/** A5. */
+/** True when the last scale-up gained almost no throughput, and should be undone (A5). */
 function broughtNothing(
   { rate, busy, tasks }: StageLoad,
   { changedBy, rateBefore, tasksBefore }: ScaleMemory,

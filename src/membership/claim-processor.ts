@@ -119,7 +119,8 @@ export class ClaimProcessor {
     this.#context.news.push(claim);
     this.#plan(member);
     if (accusers.length !== CONFIRMED) return;
-    for (const other of this.#context.table.live) if (other !== member) this.#plan(other); // L6
+    // stop waiting for this member to confirm other suspicions (L6)
+    for (const other of this.#context.table.live) if (other !== member) this.#plan(other);
   }
 
   /** Ends the suspicion of `member` when its time is over, by those who confirm it. */
@@ -187,7 +188,7 @@ export class ClaimProcessor {
     if (standing.kind === 'dead' || standing.kind === 'left') standing.forget.cancelled = true;
   }
 
-  /** L6. */
+  /** The suspicion timeout, without waiting for nodes that are themselves suspected (L6). */
   #span(member: Member): ReturnType<typeof suspicionSpan> {
     const { config, count, table } = this.#context;
     const silenced = table.live.filter((other) => other !== member && isConfirmed(other));

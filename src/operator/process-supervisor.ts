@@ -234,7 +234,7 @@ export class ProcessSupervisor {
     );
   }
 
-  /** L8. */
+  /** Handles a script that keeps reading without replying: it replies at the end of input (L8). */
   #onReadsOn(session: Session): void {
     if (this.session !== session) return;
     if (this.#options.rebuild === null) {
@@ -334,7 +334,7 @@ export class ProcessSupervisor {
       return;
     }
     if (session.protocol.wantsRollback === true) {
-      this.#queue.takeBack(true); // L4
+      this.#queue.takeBack(true); // rerun undelivered batches from the start (L4)
       this.#restart({ ...exit, how: 'returned to its last commit to undo a failed call' });
       return session.wake();
     }
@@ -390,7 +390,7 @@ export class ProcessSupervisor {
       this.#bury(head, { index: first - head.base, reason, trace });
     }
     if (this.#phase.kind === 'closed') return;
-    this.#queue.takeBack(this.#options.rebuild !== null); // L4
+    this.#queue.takeBack(this.#options.rebuild !== null); // stateful: discard answers (L4)
     this.#restart(exit);
   }
 

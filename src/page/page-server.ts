@@ -175,7 +175,8 @@ class Exchange {
     const { request, response, guard, html, policy } = this.#options;
     const { method = 'GET', headers, url = '/' } = request;
     const { pathname: path, searchParams } = new URL(url, 'http://page');
-    const refusal = refusalOf({ method, path, headers }, guard); // S1
+    // every request passes the guard first (S1)
+    const refusal = refusalOf({ method, path, headers }, guard);
     if (refusal !== null) return this.#refuse(refusal.status, refusal.problem);
     if (path === '/') {
       if (method !== 'GET' && method !== 'HEAD')

@@ -94,7 +94,7 @@ export class ClusterPlace implements Place {
     this.#target = target;
   }
 
-  /** P1. */
+  /** Reuses the open connection, and tries the next node if it is lost (P1). */
   async ask<T>(body: (node: Answering) => Promise<T>): Promise<T> {
     for (let isAgain = false; ; isAgain = true) {
       const link = this.#link ?? this.#reach();

@@ -48,7 +48,8 @@ export async function rollingUpgrade(options: UpgradeOptions): Promise<Fault | n
   left[0].say('waiting for its turn');
   while (recovery.kind === 'recovered' && left.length > 0) {
     const { status } = recovery;
-    const node = left.find(({ address }) => address !== status.voters.leader) ?? left[0]; // R2
+    // the leader goes last, so leadership changes only once (R2)
+    const node = left.find(({ address }) => address !== status.voters.leader) ?? left[0];
     left = left.filter((other) => other !== node);
     node.say(`upgrading (${done + 1} of ${count})`);
     await node.restart();

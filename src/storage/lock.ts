@@ -190,7 +190,7 @@ function reportMemoryKill(dir: string, before: LockOwner, { bootId }: LockOwner)
   memoryDeaths.publish(death);
 }
 
-/** K7. @throws DATA_FORMAT_NEWER */
+/** Refuses a data directory in a newer format (K7). @throws DATA_FORMAT_NEWER */
 function checkFormat(dir: string, before: LockOwner | null): void {
   const { format = 1, release = '' } = before ?? {};
   if (format <= DATA_FORMAT) return;
@@ -244,7 +244,7 @@ class HeldLock implements DataDirLock {
     return this.#released;
   }
 
-  /** K6. */
+  /** Writes a heartbeat, which also verifies that this process still owns the lock (K6). */
   async #write(): Promise<void> {
     const { dir, path, owner } = this.#holding;
     const before = this.#time();
@@ -275,7 +275,7 @@ class HeldLock implements DataDirLock {
     await this.#holding.socket.close();
   }
 
-  /** K5. */
+  /** Overwrites the lock file in place, so that releasing works on a full disk (K5). */
   async #markReleased(): Promise<void> {
     const { path, owner } = this.#holding;
     const text = textOf({ ...owner, released: true });

@@ -91,7 +91,7 @@ async function recoverNewest(options: RecoverOptions, segments: Segment[]): Prom
   return recoverBefore(options, segments, newest);
 }
 
-/** V6. */
+/** A log that ends before its known durable index is corrupt, and is left unchanged (V6). */
 function refuseTooShort(
   { dir, durableIndex = 0 }: RecoverOptions,
   nextIndex: number,

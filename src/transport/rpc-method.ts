@@ -28,7 +28,7 @@ class ParamsInvalid extends Error {
   override readonly name = 'ParamsInvalid';
 }
 
-/** V2. */
+/** Validates params before the method sees them (V2 of `rpc-server.ts`). */
 function checked<P>(schema: z.ZodType<P>, raw: unknown): P {
   const outcome = schema.safeParse(raw);
   if (outcome.success) return outcome.data;

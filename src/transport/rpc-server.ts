@@ -82,7 +82,7 @@ export class RpcServer implements Receiver {
     }
   }
 
-  /** V3. */
+  /** Finds the method, unless `RUNNING_MAX` are already running for this connection (V3). */
   #admitted(method: string): RpcMethod | Fault {
     if (this.#running.size >= RUNNING_MAX) {
       const peer = this.#connection.peer;
@@ -91,7 +91,7 @@ export class RpcServer implements Receiver {
     return this.#methods.get(method) ?? fault('REQUEST_UNKNOWN', { method });
   }
 
-  /** V1. Never rejects. */
+  /** Answers a request exactly once, unless it is cancelled (V1). Never rejects. */
   async #run(
     request: Request,
     data: readonly Uint8Array[],
@@ -125,7 +125,7 @@ export class RpcServer implements Receiver {
     return null;
   }
 
-  /** V4. */
+  /** Pulls an item only when the peer has granted credit and the send queue is short (V4). */
   async #items(id: number, items: AsyncIterable<unknown>, running: Running): Promise<void> {
     const iterator = items[Symbol.asyncIterator]();
     const { signal } = running.abort;

@@ -118,7 +118,7 @@ export class TaskRules {
     this.counts = batch.counts;
   }
 
-  /** V7. */
+  /** A dead-letter retry reopens the inputs that had ended (V7). */
   #reopen({ number, producers }: NonNullable<Batch['retry']>): void {
     this.#retry = number;
     this.#last = null;
@@ -174,7 +174,7 @@ export class TaskRules {
     return consumed;
   }
 
-  /** V3. */
+  /** Checks that a port's outputs are consecutive and contain the declared records (V3). */
   #outputs(batch: Batch): void {
     const { findings, toFile } = this.#options;
     for (const { port, firstSeq, numbers, tuples } of batch.outputs) {
@@ -201,7 +201,7 @@ export class TaskRules {
     });
   }
 
-  /** V2, V3, V4. */
+  /** Checks the counters against the inputs consumed and the outputs logged (V2, V3, V4). */
   #counted(batch: Batch, consumed: number | null): void {
     const { findings, toFile, copies, isStream } = this.#options;
     if (this.counts === null) return;
@@ -239,7 +239,7 @@ export class TaskRules {
     });
   }
 
-  /** V5. */
+  /** Checks that a checkpoint agrees with the records before it (V5). */
   #checkpoint(batch: Batch, full: NonNullable<RecordState['full']>): void {
     const { findings } = this.#options;
     full.committedSeqs.forEach((seq, producer) => {

@@ -84,7 +84,9 @@ export class FrameParser {
     return true;
   }
 
-  /** F3. */
+  /**
+   * Copies small chunks together: as views they would retain far more memory than they hold (F3).
+   */
   #gather(piece: Uint8Array): void {
     for (let at = 0; at < piece.length; ) {
       const open = this.#pieces.at(-1)?.buffer === this.#gathered.buffer;

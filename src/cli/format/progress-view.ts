@@ -73,7 +73,7 @@ export class ProgressView {
     this.#finished = true;
     this.#timer?.cancel();
     this.#timer = null;
-    if (this.#held) this.#frame.replace('\n'); // V4
+    if (this.#held) this.#frame.replace('\n'); // start below the other output (V4)
     this.#held = false;
     const last = snapshot ?? (this.#fresh ? this.#latest : null);
     if (last !== null) this.#draw(last);

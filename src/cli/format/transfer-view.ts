@@ -77,7 +77,8 @@ export class TransferView {
 
   #draw({ done, total }: Passed, terminal: Terminal): void {
     const elapsedMs = this.#options.clock.now() - this.#startedAt;
-    const totalBytes = total === null || done > total ? null : total; // U3
+    // more bytes than announced: the source is growing (U3)
+    const totalBytes = total === null || done > total ? null : total;
     const reading = { elapsedMs, bytes: done, totalBytes };
     const eta = this.#eta.observe(reading);
     if (terminal.interactive) this.#frame.draw([this.#line(reading, eta, terminal)]);
@@ -104,7 +105,7 @@ export class TransferView {
   }
 
   #amounts({ bytes, totalBytes }: Reading): string[] {
-    if (bytes === 0 && totalBytes === null) return []; // U4
+    if (bytes === 0 && totalBytes === null) return []; // show only the elapsed time (U4)
     const of = totalBytes === null ? '' : ` of ${humanBytes(totalBytes)}`;
     return [`${humanBytes(bytes)}${of}`, `${humanBytes(this.#eta.rate)}/s`];
   }

@@ -26,7 +26,7 @@ export function campaign(t: Turn, transfer = false): void {
   else startPreVote(t);
 }
 
-/** E2. */
+/** Asks whether this voter would win an election, without changing any term (E2). */
 function startPreVote(t: Turn): void {
   const { state } = t;
   forget(t);
@@ -82,7 +82,7 @@ export function onVoteRequest(t: Turn, request: VoteRequest): void {
   t.sendWithHard({ kind: 'vote', to: from, term: said, pre, granted });
 }
 
-/** E3. */
+/** True if this voter leads or recently heard from its leader, and so ignores candidates (E3). */
 function keepsLeader(state: RaftState): boolean {
   if (state.role.kind === 'leader') return true;
   return state.leader !== null && state.rules.keepsLeader(state.silent, state.limits);

@@ -61,7 +61,7 @@ export class RaftLog {
     return this.#entries.at(-1)?.term ?? this.#baseTerm;
   }
 
-  /** G5. */
+  /** The members of the last `members` entry, committed or not (G5). */
   get members(): Members {
     return this.#configuration.members;
   }

@@ -33,7 +33,7 @@ export function propose(t: Turn, id: number, data: Uint8Array): void {
   t.sendWithHard({ kind: 'log-propose', to: leader, term, id, data });
 }
 
-/** C1. */
+/** Handles a forwarded proposal: only a leader appends it, and it is never resent (C1). */
 export function onPropose(t: Turn, message: LogPropose): void {
   const { state } = t;
   const { from: to, id } = message;
@@ -63,7 +63,7 @@ export function onProposeReply(t: Turn, reply: LogProposeReply): void {
   else t.answer({ kind: 'refused', id, why: why ?? 'no-leader' });
 }
 
-/** C2. */
+/** Why a proposal is refused, for example because uncommitted bytes are at their limit (C2). */
 function obstacle(t: Turn, data: Uint8Array): WireRefusal | null {
   const role = leading(t);
   if (role.transfer !== null) return 'no-leader';
@@ -84,7 +84,7 @@ function appendOwn(t: Turn, data: Uint8Array): number {
   return index;
 }
 
-/** C3. */
+/** Changes one vote, once the previous change and an entry of this term are committed (C3). */
 export function change(t: Turn, id: number, wish: Change): void {
   const { state } = t;
   const { log, term } = state;

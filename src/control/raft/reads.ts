@@ -69,7 +69,7 @@ function nextRound(t: Turn): void {
   confirmReads(t);
 }
 
-/** I2. */
+/** Answers the reads for which a quorum has confirmed a round sent after they arrived (I2). */
 export function confirmReads(t: Turn): void {
   const { state } = t;
   const role = leading(t);

@@ -27,7 +27,7 @@ export function onSnapshot(t: Turn, piece: LogSnapshot): void {
   gather(t, piece);
 }
 
-/** S1. */
+/** Assembles the pieces of a snapshot in order (S1). */
 function gather(t: Turn, piece: LogSnapshot): void {
   const { state } = t;
   const { incoming } = state;
@@ -54,7 +54,7 @@ function install(t: Turn, leader: string, snapshot: Snapshot): void {
   acknowledgeCommitted(t, leader);
 }
 
-/** S3. */
+/** Acknowledges the commit index to the leader once the log is durable (S3). */
 function acknowledgeCommitted(t: Turn, to: string): void {
   const { term, log } = t.state;
   const none = { hintIndex: 0, hintTerm: 0, round: 0 };

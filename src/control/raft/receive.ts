@@ -34,7 +34,7 @@ interface Agreed {
   readonly round: number;
 }
 
-/** F2. */
+/** Acknowledges entries only once they are durable (F2). */
 function confirm(t: Turn, agreed: Agreed): void {
   t.sendWithLog(positive(t, agreed));
 }
@@ -49,7 +49,7 @@ function positive(t: Turn, { to, index, round }: Agreed) {
   return { kind: 'log-append-reply', to, term, ok: true, index, ...none, round } as const;
 }
 
-/** F3. */
+/** Rejects with a hint of where the logs diverge, so the leader can skip a whole term (F3). */
 function reject(t: Turn, { from, prevIndex, prevTerm, round }: LogAppend): void {
   const { log, term } = t.state;
   const hint = log.lastBelow(prevIndex, prevTerm);

@@ -120,7 +120,7 @@ export class Runner {
     this.#owner.stepped();
   }
 
-  /** N1. */
+  /** Runs effects in order; a message is held until what it depends on is durable (N1). */
   #carryOut({ send, persist, held, restore, apply, answers }: Effects): void {
     for (const message of send) this.#owner.send(message);
     if (persist !== null) {
@@ -149,7 +149,7 @@ export class Runner {
     for (const { message } of ready) this.#owner.send(message);
   }
 
-  /** N4. */
+  /** Takes a snapshot of the owner's state, only between entries (N4). */
   #compact(): void {
     if (this.#applied - this.state.log.snapshot.index < this.#compactEntries) return;
     const index = this.#applied;
@@ -164,7 +164,7 @@ export class Runner {
     return log.snapshotOf(this.#applied, this.#owner.snapshot());
   }
 
-  /** N3. */
+  /** The first failure is final: nothing more is sent, applied or answered (N3). */
   #fail(error: unknown): void {
     if (this.#ended) return;
     this.#ended = true;

@@ -134,7 +134,7 @@ export class RaftStore {
   }
 }
 
-/** D3. */
+/** A segment's header summarizes all earlier records, so opening reads one segment (D3). */
 function headerOf(view: View): Uint8Array {
   view.rolled = true;
   const newest = view.snapshot();

@@ -68,7 +68,7 @@ export class Turn {
   }
 }
 
-/** T2. */
+/** All changes of one step, as a single `persist` (T2). */
 function toPersist(state: RaftState): Persist | null {
   const { log, term, vote, savedHard } = state;
   const hard = savedHard.term !== term || savedHard.vote !== vote;

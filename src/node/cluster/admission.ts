@@ -93,7 +93,7 @@ export class Admission {
     return this.#options.voter.state;
   }
 
-  /** A1. */
+  /** Asks a live node for its voter id, which survives restarts (A1). */
   #introduce(member: MemberView): void {
     const { cluster } = this.#state;
     if (cluster === null || !isLiving(member)) return;
@@ -120,7 +120,7 @@ export class Admission {
     return this.#known.has(id) || this.#strangers.has(id);
   }
 
-  /** A4. */
+  /** Refuses to admit a node that belongs to another cluster (A4). */
   #avoid({ id, address }: MemberView): void {
     this.#strangers.add(id);
     this.#options.log.error(fault('CLUSTER_OTHER', { address }).message);
@@ -148,7 +148,7 @@ export class Admission {
     }
   }
 
-  /** A2, A3. */
+  /** Admits live nodes and removes dead ones (A2), and unlisted ones after `UNLISTED_MS` (A3). */
   #admit(members: readonly MemberView[]): void {
     const { nodes } = this.#state;
     for (const member of members) {

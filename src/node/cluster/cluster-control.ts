@@ -150,7 +150,7 @@ export class ClusterControl {
       introduce: async (cluster) => {
         if (this.#isBeginning)
           throw fault('CONTROL_UNAVAILABLE', { reason: 'this node is bootstrapping a cluster' });
-        this.#promised ??= cluster; // C3
+        this.#promised ??= cluster; // an empty node joins the first cluster that asks (C3)
         return { ...this.#self, cluster: this.state.cluster ?? this.#promised };
       },
       voter: async () => ({ voter: this.#voter.id }),
@@ -237,7 +237,7 @@ export class ClusterControl {
     this.#admission.act();
   }
 
-  /** C2. */
+  /** Proposes the replication factor given at startup until it is committed (C2). */
   #proposeCopies(copies: number): void {
     const { index, hydfs } = this.state;
     if (index === 0) return; // this node does not know the log yet

@@ -39,7 +39,10 @@ export interface NodeStore {
   readonly files: LocalFileSystem;
 }
 
-/** F1. @throws STORE_ID_INVALID, DISK_FAILED, DISK_FULL */
+/**
+ * Call before announcing the node, which is admitted with its store id (F1).
+ * @throws STORE_ID_INVALID, DISK_FAILED, DISK_FULL
+ */
 export async function openNodeStore(options: NodeStoreOptions): Promise<NodeStore> {
   const { disk, root, sync, clock, random, log } = options;
   const files = await LocalFileSystem.open({ disk, root, clock, random, log, sync });

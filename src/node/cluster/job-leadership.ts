@@ -69,7 +69,7 @@ export class JobLeadership {
     if (role.kind === 'leader') this.#lead();
   }
 
-  /** L1. */
+  /** Starts the job leader, which runs while this node leads the control log (L1). */
   #lead(): void {
     const { control, transport, clock, random, log, noted, firstLetter, sampleInput } =
       this.#options;
@@ -91,7 +91,7 @@ export class JobLeadership {
     log.info('this node now schedules jobs', { term });
   }
 
-  /** L2. */
+  /** Restarts the job leader after a delay, if this node still leads the control log (L2). */
   #ended(leader: Leader): void {
     if (this.#phase.kind !== 'leading' || this.#phase.leader !== leader) return;
     const timer = this.#options.clock.timer(AGAIN_MS, () => {

@@ -49,7 +49,7 @@ export class JobNodes {
     this.#ways.clear();
   }
 
-  /** N1. */
+  /** Keeps exactly one connection to each admitted node (N1). */
   #follow(): void {
     const { nodes } = this.#options.control.state;
     for (const [node, way] of this.#ways) {
@@ -99,7 +99,7 @@ export class JobNodes {
     };
   }
 
-  /** N2. */
+  /** Checks the node's identity, and asks for its version and attempts before any order (N2). */
   async #meet(record: NodeRecord, connection: Connection, rpc: RpcClient): Promise<void> {
     const { leader, term } = this.#options;
     const { node, address, cores } = record;

@@ -75,9 +75,10 @@ export class JobParts {
   constructor(options: JobPartsOptions) {
     const { dir, control, fs, transport, threads, clock, random, log } = options;
     this.#options = options;
-    reapOrphans(dir.groupsFile); // P1
+    reapOrphans(dir.groupsFile); // kill leftover operators before starting any (P1)
     pythonHere().catch((error: unknown) => {
-      log.debug('Python was not found', { reason: reasonOf(error) }); // P3
+      // this lookup only speeds up a later failover (P3)
+      log.debug('Python was not found', { reason: reasonOf(error) });
     });
     this.#kernels = new KernelPool({ threads, log });
     this.#operators = new PackagedOperators({
@@ -222,7 +223,7 @@ export class JobParts {
     return jobs;
   }
 
-  /** P2. */
+  /** Requests to the leader, which are answered only while this node leads the jobs (P2). */
   #leaderMethods(): RpcMethods {
     const led = (): JobService => {
       const jobs = this.#led();

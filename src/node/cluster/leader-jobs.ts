@@ -36,7 +36,9 @@ export class LeaderJobs {
     this.#over = over;
   }
 
-  /** J1. @throws LEADER_MISSING */
+  /**
+   * Retries for `PATIENCE_MS` while the leader is missing or changes (J1). @throws LEADER_MISSING
+   */
   async ask<T>(work: (jobs: JobService) => T | Promise<T>): Promise<T> {
     let until: number | undefined;
     for (;;) {
@@ -49,7 +51,7 @@ export class LeaderJobs {
     }
   }
 
-  /** J3. */
+  /** Watches a job across changes of leader (J3). */
   async *watch(job: string, signal?: AbortSignal): AsyncGenerator<JobView> {
     const { job: id } = await this.ask((jobs) => jobs.job(job));
     let until = this.#deadline();

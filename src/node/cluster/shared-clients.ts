@@ -58,7 +58,7 @@ export class SharedClients {
   }
 }
 
-/** K2. */
+/** An aborted caller stops waiting; the connection is still made for the others (K2). */
 async function unlessAborted<T>(promise: Promise<T>, signal: AbortSignal): Promise<T> {
   const { promise: aborted, reject } = Promise.withResolvers<never>();
   const stop = (): void => reject(signal.reason);

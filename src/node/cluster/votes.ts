@@ -47,10 +47,10 @@ export class Votes {
     if (role.kind === 'leader') return this.#decide(found.id);
     const leader = role.kind === 'follower' ? role.leader : null;
     if (leader === null) throw fault('CONTROL_UNAVAILABLE', { reason: 'no leader is known' });
-    await ask(leader, (peer) => peer.takeVote(address)); // V1
+    await ask(leader, (peer) => peer.takeVote(address)); // the leader decides who votes (V1)
   }
 
-  /** V2. Never rejects. */
+  /** Gives up this node's vote before it leaves, if there is a leader (V2). Never rejects. */
   async giveBack(): Promise<void> {
     const { voter, clock, log, over } = this.#options;
     const until = clock.now() + GIVE_BACK_MS;

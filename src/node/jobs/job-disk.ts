@@ -139,7 +139,8 @@ export class JobDisk {
       const age = clock.wall() - (record.endedAt ?? Number.POSITIVE_INFINITY);
       const plan = age < least ? null : readablePlan(record);
       const isUsual = plan?.spec.retentionMs === WRITTEN.job.retentionMs;
-      if (isUsual && (record.endedAt ?? 0) < beginning) continue; // D5
+      // jobs of the first release keep their logs until the user removes them (D5)
+      if (isUsual && (record.endedAt ?? 0) < beginning) continue;
       if (plan === null || age < plan.spec.retentionMs || (await this.isCleaned(record.job)))
         continue;
       await this.clean(record.job).catch((error: unknown) => {
@@ -148,7 +149,7 @@ export class JobDisk {
     }
   }
 
-  /** D5. */
+  /** The logs of jobs that ended before this time are not removed automatically (D5). */
   async #beginning(): Promise<number> {
     const { fs } = this.#options;
     await createFile(fs, KEPT_UNTIL_FILE);
@@ -200,7 +201,7 @@ function problemOf(record: JobRecord, files: readonly FileInfo[]): Error | null 
   return isComplete ? null : fault('JOB_NOT_EXPORTED', { name, job });
 }
 
-/** D2, D4. */
+/** The files that stay: those that a later run needs (D2), and results stored nowhere else (D4). */
 function neededFiles(plan: JobPlan): ReadonlySet<string> {
   const { id, spec } = plan;
   const names = [

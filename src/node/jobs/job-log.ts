@@ -75,13 +75,13 @@ export class JobLog {
         await this.#append(job, Buffer.from(`${lines.join('\n')}\n`));
         if (dropped > 0) this.#log.warn('lines of a job log were dropped', { job, dropped });
       } catch (error) {
-        if (isFault(error, 'FILE_MISSING')) continue; // O1
+        if (isFault(error, 'FILE_MISSING')) continue; // the job has been forgotten (O1)
         this.#log.warn('cannot write to a job log', { job, reason: reasonOf(error) });
       }
     }
   }
 
-  /** O1. */
+  /** Appends to the job's log, creating it if it is missing and the job is still known (O1). */
   async #append(job: string, lines: Uint8Array): Promise<void> {
     const name = jobLogName(job);
     try {

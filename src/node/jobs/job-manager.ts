@@ -145,7 +145,7 @@ export class JobManager implements JobService {
     });
   }
 
-  /** B1. */
+  /** Serializes submissions, so that their checks stay valid until they finish (B1). */
   #inTurn<T>(work: () => Promise<T>): Promise<T> {
     const done = this.#turn.then(work);
     this.#turn = done.catch(() => undefined); // told to whoever asked for it
@@ -193,7 +193,8 @@ export class JobManager implements JobService {
     const accepted = withPythonApi(resolved.spec);
     await this.#options.leader.submit(accepted, { id, fingerprint: specFingerprint(spec) });
     for (const view of this.#known.named(spec.name)) {
-      if (view.job !== id && !isLive(view.state)) warnings.push(...(await this.#forget(view))); // B4
+      // forget earlier runs only after the submission, so that a crash loses nothing (B4)
+      if (view.job !== id && !isLive(view.state)) warnings.push(...(await this.#forget(view)));
     }
     const notes = [
       ...warnings.map((text) => `warning: ${text}`),

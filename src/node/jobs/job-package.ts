@@ -155,7 +155,8 @@ export async function readManifest(
   code?: string,
 ): Promise<PackageManifest | null> {
   const lines = await manifestLines(fs, job);
-  const line = lines.findLast((each) => [undefined, code].includes(TAG.exec(each)?.[1])); // G7
+  // a tagged manifest applies only to the code with that id (G7)
+  const line = lines.findLast((each) => [undefined, code].includes(TAG.exec(each)?.[1]));
   if (line === undefined) return null;
   const parsed = manifestSchema.safeParse(parsedJson(line.replace(TAG, '')));
   if (parsed.success) return parsed.data;
@@ -200,7 +201,8 @@ export async function packagedBytes(
     fault('PACKAGE_DAMAGED', { job, file: file.path, problem });
   const name = packagedName(job, file.sha256);
   const { length } = await fs.stat(name);
-  if (length !== file.bytes) throw damaged(`it has ${length} bytes instead of ${file.bytes}`); // G4
+  // check the declared size before reading, to bound memory (G4)
+  if (length !== file.bytes) throw damaged(`it has ${length} bytes instead of ${file.bytes}`);
   const bytes = await contents(fs, name, length);
   if (sha256Of(bytes) === file.sha256) return bytes;
   throw damaged(`its ${bytes.length} bytes do not match the submitted SHA-256`);

@@ -86,7 +86,8 @@ export class LetterRetry {
     if (isResting(this.#record(job).state)) return this.#takeAtRest(wish);
     const { letters, open } = await this.#chosen(wish);
     if (letters.length === 0) return { kind: 'nothing', open };
-    const retried = await leader.whileResting(job, () => this.#takeAtRest(wish, true)); // N3
+    // a running job pauses for the retry, which `watch` does not show (N3)
+    const retried = await leader.whileResting(job, () => this.#takeAtRest(wish, true));
     if (retried.kind === 'taken') return { ...retried, atWork: true };
     if (retried.kind === 'nothing') return retried;
     const { name } = this.#record(job);
@@ -155,7 +156,7 @@ export class LetterRetry {
     throw fault('RETRY_REFUSED', { name, job: job.slice(0, 8), reason });
   }
 
-  /** N5. */
+  /** Refuses the retry if the sink was modified after the job ended (N5). */
   async #checkDestination(record: JobRecord, plan: JobPlan): Promise<void> {
     const { fs } = this.#options;
     const reason = hasEnded(record) ? await modifiedOutput(fs, plan) : null;

@@ -47,7 +47,8 @@ export class PackagedOperators implements JobOperators {
 
   constructor(options: PackagedOperatorsOptions) {
     this.#options = options;
-    this.#emptied = rm(options.dir, { recursive: true, force: true }); // O2
+    // earlier processes' downloads are not trusted (O2)
+    this.#emptied = rm(options.dir, { recursive: true, force: true });
     this.#emptied.catch(() => undefined); // told by whoever fetches
   }
 
@@ -84,7 +85,7 @@ export class PackagedOperators implements JobOperators {
     return { ...command, isBrought: true };
   }
 
-  /** O3. */
+  /** Removes the local copies of a job's packages (O3). */
   async forget(job: string): Promise<void> {
     for (const [key, fetched] of this.#fetched) {
       if (!key.startsWith(`${job}-`)) continue;
@@ -94,7 +95,7 @@ export class PackagedOperators implements JobOperators {
     }
   }
 
-  /** O1. */
+  /** Fetches and verifies a package once per process, however many tasks need it (O1). */
   #folder(job: string, manifest: PackageManifest): Promise<string> {
     const key = `${job}-${sha256Of(Buffer.from(JSON.stringify(manifest))).slice(0, 16)}`;
     const known = this.#fetched.get(key);

@@ -63,7 +63,7 @@ export async function noteOnScripts(
   const changed = changedScripts(before, version);
   if (changed.length === 0) return null;
   if (await hasMadeNothing(fs, plan)) {
-    await removeFile(fs, name); // V2
+    await removeFile(fs, name); // scripts without output are not recorded (V2)
     await append(fs, plan.id, { version, number: 1 });
     return null;
   }
@@ -91,7 +91,7 @@ export async function editedScripts(
   return changedScripts(last, await versionOf(brought)).map(normalize);
 }
 
-/** V1. */
+/** Adds a version when the job resumes with scripts that differ from the last version's (V1). */
 export async function recordScripts(fs: FileSystem, job: string, brought: Brought): Promise<void> {
   const before = await readVersions(fs, job);
   const version = await versionOf(brought);
@@ -101,7 +101,8 @@ export async function recordScripts(fs: FileSystem, job: string, brought: Brough
 
 async function readVersions(fs: FileSystem, job: string): Promise<Version[]> {
   const name = scriptsFileName(job);
-  if ((await lengthOf(fs, name)) === null) return []; // V3
+  // jobs of older releases have no such file (V3)
+  if ((await lengthOf(fs, name)) === null) return [];
   const versions: Version[] = [];
   for await (const version of jsonLines<Version>(fs.read(name))) versions.push(version);
   return versions;

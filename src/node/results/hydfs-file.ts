@@ -124,10 +124,10 @@ export class HydfsFile implements OutputFile {
     const { fs, output } = this.#options;
     if (!isComplete) return;
     await storeOutputWarnings(fs, output, warnings);
-    await markExported(fs, output); // U5
+    await markExported(fs, output); // last, because clients wait for the marker (U5)
   }
 
-  /** U1. */
+  /** A new epoch from the sink's lease; it fences former leaders and delayed requests (U1). */
   async #nextEpoch(): Promise<number> {
     const { fs, output, term } = this.#options;
     const lease = await fs.openWriter(leaseFileName(output), 'leader', term, { create: true });
@@ -139,7 +139,8 @@ export class HydfsFile implements OutputFile {
   /** Opens the file after what it has (U2); null if it has to be replaced (U3). */
   async #continue(encoder: ResultEncoder): Promise<Opened | null> {
     const { fs, output } = this.#options;
-    const isShared = this.earlier.kind === 'append' && !this.#hasCopy; // U4
+    // earlier runs' results are never replaced unless the job has a copy of them (U4)
+    const isShared = this.earlier.kind === 'append' && !this.#hasCopy;
     if (!isShared && isSnapshot(output.sink)) return null;
     const options = isShared ? { create: true } : { creation: output.id };
     try {
@@ -163,7 +164,7 @@ export class HydfsFile implements OutputFile {
     return Buffer.concat(pieces).equals(header);
   }
 
-  /** U3. */
+  /** Replaces the whole file, since HyDFS files are append-only (U3). */
   async #replace(): Promise<Opened> {
     const { fs, output } = this.#options;
     const options = { create: true, creation: output.id };

@@ -90,7 +90,8 @@ export class LocalFile implements OutputFile {
   async finish(isComplete: boolean): Promise<void> {
     await this.#handle.sync();
     await this.close();
-    if (isComplete) await markExported(this.#options.fs, this.#options.output); // X3
+    // the marker follows the sync, so a power cut cannot leave it without its file (X3)
+    if (isComplete) await markExported(this.#options.fs, this.#options.output);
   }
 
   close(): Promise<void> {

@@ -256,7 +256,8 @@ class BatchSession implements ProtocolSession {
         this.#readsJson = message.sources.some(({ options }) => options.format.startsWith('json'));
         return;
       case 'alive':
-        if (message.records !== this.#alive) this.progress += 1; // B3
+        // a changed record count is progress (B3)
+        if (message.records !== this.#alive) this.progress += 1;
         this.#alive = message.records;
         return;
       case 'results':
@@ -284,7 +285,7 @@ class BatchSession implements ProtocolSession {
         return;
       }
       case 'rollback':
-        this.#options.open.undo = message.undo; // B5
+        this.#options.open.undo = message.undo; // tells its replacements how to prepare (B5)
         this.wantsRollback = true;
         return;
       case 'refused':

@@ -57,7 +57,7 @@ interface Started {
 }
 
 const waiting = new WeakMap<OperatorCommand, Started>();
-/** D4. */
+/** Processes started before their tasks, once the job is planned (D4). */
 const spares = new WeakMap<OperatorCommand, Started[]>();
 /** D3, by what they were started with. */
 const ahead = new Map<string, Started>();

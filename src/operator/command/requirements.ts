@@ -89,7 +89,8 @@ export class PythonEnvironments {
     const text = await readFile(path, 'utf8').catch((error: unknown) => {
       throw fault('REQUIREMENTS_UNREADABLE', { file: name, reason: reasonOf(error) }, error);
     });
-    const digest = createHash('sha256').update(JSON.stringify([python, text])); // V1
+    // an environment is identified by a digest of everything it is built from (V1)
+    const digest = createHash('sha256').update(JSON.stringify([python, text]));
     if (SPEAKS_OF_FILES.test(text)) digest.update(await beside());
     const key = digest.digest('hex').slice(0, 32);
     const home = await this.#homeOf(key, { python: python.path, needed: requirements, host });
@@ -103,7 +104,7 @@ export class PythonEnvironments {
     };
   }
 
-  /** V3. */
+  /** Installs an environment once; a failed installation is retried for the next task (V3). */
   #homeOf(key: string, from: InstallSource): Promise<string> {
     const known = this.#made.get(key);
     if (known !== undefined) return known;
@@ -135,7 +136,8 @@ export class PythonEnvironments {
 
   async #step({ needed, host, log, cwd }: InstallStep, argv: readonly string[]): Promise<void> {
     const { clock, vm } = this.#options;
-    const env = operatorEnvironment({ ...host, PYTHONHOME: undefined }, forPip(host)); // V4
+    // pip gets the host's proxies and PIP_* settings; operators do not (V4)
+    const env = operatorEnvironment({ ...host, PYTHONHOME: undefined }, forPip(host));
     const reason = await runInstaller(argv, { cwd, env, clock, groups: this.#groups, log });
     if (reason === null) return;
     throw fault('REQUIREMENTS_FAILED', { file: needed.name, reason, vm, log });

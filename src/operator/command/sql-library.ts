@@ -79,7 +79,8 @@ export async function extractLibrary(
       if (folder === null) throw new Error('it is missing, or others can write to it');
       return await extractInto(join(folder, `duckdb-${packed.sha256.slice(0, 16)}`), packed);
     } catch (error) {
-      problems.push(`${folder ?? 'the cache folder'}: ${reasonOf(error)}`); // Q3
+      // skip a folder that is full, read-only or noexec (Q3)
+      problems.push(`${folder ?? 'the cache folder'}: ${reasonOf(error)}`);
     }
   }
   const megabytes = Math.ceil(packed.bytes / 1e6);
@@ -101,7 +102,7 @@ async function extractInto(folder: string, packed: Packed): Promise<string> {
   return path;
 }
 
-/** Q1. */
+/** Verifies and syncs the library before renaming it, so the final file is complete (Q1). */
 async function write(path: string, { compressed, sha256 }: Packed): Promise<void> {
   await mkdir(dirname(path), { recursive: true, mode: 0o700 });
   const partial = join(dirname(path), PARTIAL + randomId(systemRandom));

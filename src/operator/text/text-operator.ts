@@ -112,7 +112,8 @@ export class TextOperator implements Operator {
     this.#places += batch.count;
     this.#queue.push({ ...batch, place, resolve, reject });
     this.#dispatch();
-    const answer = Promise.all([promise, this.#last]).then(([own]) => own); // T4
+    // answers are delivered in `submit` order (T4)
+    const answer = Promise.all([promise, this.#last]).then(([own]) => own);
     this.#last = answer.catch(() => {});
     return answer;
   }
@@ -197,7 +198,8 @@ export class TextOperator implements Operator {
     if (this.#options.command.stage === 'aggregate') {
       const text = Buffer.from(batch.text);
       if (this.#options.rebuild === undefined) this.#kept.push({ text, count: batch.count });
-      return { answers: spreadLines(Buffer.alloc(0), batch.count), dead: [] }; // T2
+      // an aggregate runs only after the end of its input (T2)
+      return { answers: spreadLines(Buffer.alloc(0), batch.count), dead: [] };
     }
     const lines = valuesOf(batch);
     const ended = await this.#run(() => lines);
@@ -262,7 +264,7 @@ export class TextOperator implements Operator {
 
   // --- the end of an aggregate
 
-  /** T2. */
+  /** Runs an aggregate once, after the end of its input, over all accepted inputs (T2). */
   async #conclude(): Promise<Buffer> {
     const { rebuild, command } = this.#options;
     const ended = await this.#run(() => rebuild?.() ?? this.#kept);

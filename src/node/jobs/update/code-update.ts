@@ -60,7 +60,8 @@ export async function updateCode(
   const { job } = record;
   const { id, manifest, dropState = [] } = change;
   const stored = decodeJobSpec(record.spec);
-  if (stored.code?.id === id) return { job, revision: stored.code.revision, notes: [] }; // U3
+  // a retried request changes nothing (U3)
+  if (stored.code?.id === id) return { job, revision: stored.code.revision, notes: [] };
   checkUpdatable(record);
   if (stored.names === 'hydfs') leader.requireFeature(UPDATE_FEATURE, 'update a job');
   const code = nextCode(stored.code, id, dropState);
