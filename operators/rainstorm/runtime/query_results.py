@@ -29,6 +29,11 @@ class Results:
         self._operator, self._plan = operator, plan
         consumers = [consumer for consumer, _ in operator.outputs]
         sinks = [one for one in consumers if isinstance(one, LineSink)]
+        for sink in sinks:
+            if isinstance(sink.key, list) and not sink.key:
+                if plan.key is None:
+                    raise UnsupportedError(f"keep='last' needs a key, and {operator.name} has none; pass key=")
+                sink.key.extend(plan.key)
         self._steps = [(one, side) for one, side in operator.outputs if not isinstance(one, LineSink)]
         self._upserting = [one for one in sinks if not plan.append_only and not isinstance(one.key, str)]
         self._appending = [one for one in sinks if one not in self._upserting]

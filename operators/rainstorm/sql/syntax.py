@@ -104,7 +104,7 @@ class Syntax:
         if '\0' in sql:
             raise at_place('the query contains a NUL character', sql.replace('\0', ' '), sql.encode().index(0))
         parsed = json.loads(self._database.value(f'SELECT json_serialize_sql({literal(sql)})::VARCHAR'))
-        if parsed['error'] and parsed['error_type'] != 'not implemented':
+        if parsed['error'] and parsed['error_type'].replace(' ', '_') != 'not_implemented':
             position = parsed.get('position')
             raise at_place(f'invalid SQL: {parsed["error_message"]}', sql, position and int(position))
         if parsed['error'] or len(parsed['statements']) != 1:

@@ -43,7 +43,7 @@ import { withSharedNames } from './shared-names.ts';
 import { withSourceTypes } from './source-types.ts';
 import { type DescribedJob, describeJob } from './streams/describe-job.ts';
 import { hasQuery } from './streams/limit-tasks.ts';
-import { type InputFacts, planStreams } from './streams/plan-streams.ts';
+import { type InputFacts, type PlannedJob, planStreams } from './streams/plan-streams.ts';
 import { withoutPartitions } from './streams/source-readers.ts';
 
 export interface ResolvedJob {
@@ -112,21 +112,9 @@ export async function resolveJob(
     (await isShort(measured, { fs, clock, host, stdinBytes: job.stdinBytes }));
   const planned = await planStreams(job, { ...job.inherited, sources: listed, anyOrder }, clock);
   checkStorable(planned.spec);
-  // The sinks of a query are checked once its plan has given them their keys.
-  const isQueried = streams.some((stream) => stream !== null && hasQuery(stream));
-  const checked = await withChecks(
-    { id, fs, ...planned },
-    streams,
-    host,
-    isQueried ? 'sources' : undefined,
-  );
-  const partitioned = await withPartitionColumns({ id, spec: checked.spec }, fs);
-  const detected = await withDetectedFormats(
-    { id, fs, host, spec: partitioned, readers: planned.readers },
-    streams,
-  );
-  const { spec } = detected;
-  const readers = detected.readers.map((reader, i) => withoutPartitions(reader, spec.sources[i]));
+  const checked = await checkedInput({ id, fs, host }, planned, job);
+  const { spec } = checked;
+  const readers = checked.readers.map((reader, i) => withoutPartitions(reader, spec.sources[i]));
   const bundled = bundledOf(spec, commands);
   const keys = resolveKeys(spec, bundled);
   const { exactlyOnce, notes: deliveryNotes } = resolveDelivery(spec);
@@ -149,15 +137,7 @@ export async function resolveJob(
   ];
   const found = { exactlyOnce, sources: sources.map(({ source }) => source), stages: keys.stages };
   await refuseCutJson({ ...spec, ...found }, fs);
-  const compiled = await withQueries({ ...spec, ...found }, job, {
-    clock,
-    stored: job.inherited?.queries,
-    sampled: { id, fs, host },
-  });
-  const completed =
-    isQueried && !job.isPreview
-      ? await withChecks({ id, fs, spec: compiled }, streams, host, 'sinks')
-      : { spec: compiled, notes: [] };
+  const completed = await compiledJob({ id, fs, host }, { ...spec, ...found }, job, clock);
   const withSinks = await resolveSinks(completed.spec, streams, (numbers) =>
     readColumns(optionsOf, found.sources, numbers),
   );
@@ -176,9 +156,6 @@ export async function resolveJob(
       ...planned.notes,
       ...checked.notes,
       ...completed.notes,
-      ...(compiled.queries ?? [])
-        .flatMap(({ plan }) => plan?.warnings ?? [])
-        .map((text) => `warning: ${text}`),
       ...notes.filter((note) => note !== null),
       ...keys.notes,
       ...deliveryNotes,
@@ -187,6 +164,45 @@ export async function resolveJob(
       ...notesOnMirrors(resolved),
     ],
   };
+}
+
+type Place = Pick<ResolveSourceOptions, 'id' | 'fs'> & { readonly host: ConnectorHost };
+
+function isQueried({ streams }: OpenedJob): boolean {
+  return streams.some((stream) => stream !== null && hasQuery(stream));
+}
+
+/** Checks the connectors, and finds the partitions and formats of the sources. The sinks of a query wait for its plan. */
+async function checkedInput(
+  place: Place,
+  planned: PlannedJob,
+  job: OpenedJob,
+): Promise<PlannedJob> {
+  const { id, fs, host } = place;
+  const only = isQueried(job) ? 'sources' : undefined;
+  const checked = await withChecks({ id, fs, spec: planned.spec }, job.streams, host, only);
+  const spec = await withPartitionColumns({ id, spec: checked.spec }, fs);
+  const detected = await withDetectedFormats(
+    { ...place, spec, readers: planned.readers },
+    job.streams,
+  );
+  return { ...detected, notes: checked.notes };
+}
+
+/** Compiles the queries of a job whose sources are resolved, and checks its sinks with the keys of their plans. */
+async function compiledJob(
+  sampled: Place,
+  resolved: JobSpec,
+  job: OpenedJob,
+  clock: Clock,
+): Promise<ResolvedJob> {
+  if (!isQueried(job)) return { spec: resolved, notes: [] };
+  const spec = await withQueries(resolved, job, { clock, stored: job.inherited?.queries, sampled });
+  const warnings = (spec.queries ?? []).flatMap(({ plan }) => plan?.warnings ?? []);
+  const checked = job.isPreview
+    ? { spec, notes: [] }
+    : await withChecks({ ...sampled, spec }, job.streams, sampled.host, 'sinks');
+  return { ...checked, notes: [...checked.notes, ...warnings.map((text) => `warning: ${text}`)] };
 }
 
 /** The job after its connectors have checked their systems. Sinks are checked with their final keys. */
