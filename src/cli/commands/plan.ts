@@ -21,11 +21,13 @@ async function plan(line: CommandLine, io: Io): Promise<ExitCode> {
   const written = withSourcePaths(await readSpec(line, io), line.flags.source ?? [], io.cwd);
   const { spec, notes } = await previewJob(written, io.clock);
   const explained = explainPlan(spec, guaranteesOf(spec));
-  const text = visibleLines(
-    [...planLines(explained), ...notes.map((note) => `note: ${note}`)].join('\n'),
-  );
+  const text = visibleLines([...planLines(explained), ...notes.map(noteLine)].join('\n'));
   await printResult(line, io, { text, json: { ...explained, notes } });
   return 0;
+}
+
+function noteLine(note: string): string {
+  return note.startsWith('warning: ') ? note : `note: ${note}`;
 }
 
 function planLines({ name, exactlyOnce, sources, stages, sinks }: ExplainedPlan): string[] {
