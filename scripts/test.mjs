@@ -14,6 +14,7 @@
  *    memory (lib/memory-folder.mjs); a run of some does none of this.
  * 6. Skipped tests are listed with their reasons. With RAINSTORM_TEST_NO_SKIPS=1, which .ci/run sets,
  *    each of them counts as failed.
+ * 7. A run of all tests leaves out the long series (lib/test-series.mjs); `--series` runs only those.
  */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { availableParallelism, tmpdir } from 'node:os';
@@ -26,6 +27,7 @@ import { environment, root, setUp, withComplaints } from './lib/setup.mjs';
 import { selectTests } from './lib/test-files.mjs';
 import { groupsOf } from './lib/test-groups.mjs';
 import { makePython } from './lib/test-python.mjs';
+import { SERIES } from './lib/test-series.mjs';
 import { installTestServers } from './lib/test-servers.mjs';
 
 /** Test files at a time, of which many wait: two more than processors, up to this. */
@@ -41,9 +43,12 @@ const total = { passed: 0, failures: [], skips: [] };
 await withComplaints(async () => {
   await setUp();
   const args = process.argv.slice(2);
-  const selection = selectTests(join(root, 'test'), args);
-  if (!selection.narrowed) {
-    await installTestServers();
+  const isSeries = args.join() === '--series';
+  const selection = isSeries
+    ? { patterns: SERIES, flags: [], narrowed: false }
+    : selectTests(join(root, 'test'), args);
+  if (!selection.narrowed) await installTestServers();
+  if (args.length === 0) {
     await gate('format and lint', 'biome', ['check', '--error-on-warnings', '.']);
     await gate('types', 'tsc', ['-p', '.']);
     await gate('types of the page', 'tsc', ['-p', 'src/page/browser']);
@@ -86,7 +91,8 @@ async function ava({ patterns, flags, narrowed }) {
     if (!narrowed) {
       const { writeSources } = await import('./packaging/test-sources.mjs');
       await writeSources(sources.RAINSTORM_TEST_SOURCES, NODE_MAJOR);
-      writeFileSync(sources.RAINSTORM_TEST_GROUPS, JSON.stringify(groupsOf(join(root, 'test'))));
+      const groups = patterns.length === 0 ? groupsOf(join(root, 'test')) : {};
+      writeFileSync(sources.RAINSTORM_TEST_GROUPS, JSON.stringify(groups));
     }
     const output = avaOutput();
     const ended = await run('ava', avaArguments(patterns, flags), {
@@ -96,6 +102,7 @@ async function ava({ patterns, flags, narrowed }) {
         RAINSTORM_TEST_EVENTS: events,
         RAINSTORM_TEST_PROGRAM: program,
         ...sources,
+        RAINSTORM_TEST_WITHOUT: !narrowed && patterns.length === 0 ? SERIES.join() : '',
         // Each test file is a process that reads the same modules.
         NODE_COMPILE_CACHE: join(folder, 'compiled'),
         ...(process.stdout.isTTY ? { FORCE_COLOR: '1' } : {}),

@@ -25,10 +25,14 @@ const hooks = new URL('source-hooks.mjs', import.meta.url);
 const { RAINSTORM_TEST_SOURCES: sources, RAINSTORM_TEST_GROUPS: groups } = process.env;
 /** Test files that others load. */
 const loaded = groups === undefined ? [] : Object.values(JSON.parse(readFileSync(groups))).flat();
+const leftOut = process.env.RAINSTORM_TEST_WITHOUT?.split(',').filter(Boolean) ?? [];
 
 export default {
   ...ava,
-  files: [...ava.files, ...loaded.map((path) => `!${relative(root, path)}`)],
+  files: [
+    ...ava.files,
+    ...[...loaded.map((path) => relative(root, path)), ...leftOut].map((path) => `!${path}`),
+  ],
   nodeArguments: sources !== undefined ? [`--import=${hooks.href}`] : [],
   sortTestFiles: (a, b) => places.get(a) - places.get(b) || a.localeCompare(b),
   nonSemVerExperiments: { observeRunsFromConfig: true },

@@ -1,0 +1,15 @@
+/**
+ * Test files that repeat real kills, partitions or whole jobs many times. A whole `npm test` leaves
+ * them out to stay short; `npm run soak:series` runs them, and so does CI.
+ */
+const NAMES = {
+  cluster: 'addresses format-1 format-2 format-3 jobs-cut jobs-killed loss nexmark points',
+  crash: `csv-kills daily-kills folder-kills followed-folder own-state-kills random-kills results
+    retry-kills rotation split-kills table-kills`,
+  e2e: 'format-2',
+};
+
+/** Relative to the project. */
+export const SERIES = Object.entries(NAMES).flatMap(([folder, names]) =>
+  names.split(/\s+/).map((name) => `test/${folder}/${name}.test.ts`),
+);
