@@ -57,7 +57,7 @@ def plain_lines(results: Sequence[Any], has_rows: bool) -> bytes | None:
 
 
 def typed_lines_of(
-    results: Sequence[Any], has_rows: bool, failed: Callable[[Exception, Any], None]
+    results: Sequence[Any], has_rows: bool, failed: Callable[[Exception, Any], None], keeps_infinity: bool = False
 ) -> list[tuple[int, bytes, str]]:
     """Like `lines_of`, in runs that also have the JSON text of their field types."""
     if not results:
@@ -67,13 +67,22 @@ def typed_lines_of(
     with kept_bytecode():
         from .formats.value_types import typed_runs
 
-    return [(*lines_of(run, has_rows, failed), types) for run, types in typed_runs(results)]
+    non_finite: set[int] | None = set() if keeps_infinity else None
+    runs = [(*lines_of(run, has_rows, failed, non_finite), types) for run, types in typed_runs(results)]
+    if not non_finite:
+        return runs
+    from .formats.non_finite import with_names
+
+    return typed_lines_of([with_names(one, False) if id(one) in non_finite else one for one in results], has_rows, failed)
 
 
-def lines_of(results: Sequence[Any], has_rows: bool, failed: Callable[[Exception, Any], None]) -> tuple[int, bytes]:
+def lines_of(
+    results: Sequence[Any], has_rows: bool, failed: Callable[[Exception, Any], None], non_finite: set[int] | None = None
+) -> tuple[int, bytes]:
     """How many results there are, and their lines; those without a form in JSON go to `failed`.
 
     `has_rows`: there may be rows inside, which `encode` takes for lists.
+    `non_finite` collects the ids of the results with NaN or an infinity, in place of a warning.
     """
     if not results:
         return 0, b''
@@ -93,7 +102,9 @@ def lines_of(results: Sequence[Any], has_rows: bool, failed: Callable[[Exception
             text = ''
         if writer is not None and writer.has_non_finite:
             writer.has_non_finite = False
-            if text:
+            if text and non_finite is not None:
+                non_finite.add(id(result))
+            elif text:
                 warn('non-finite result', 'a result contains NaN or infinity, which JSON cannot represent, so it was '
                      f'written as null; check the input for missing numbers. First such result: {text[:SHOWN_LENGTH]}')
     return len(lines), b''.join(lines)

@@ -118,8 +118,13 @@ export interface MirrorFacts extends MirroredColumns {
   readonly omitted: readonly string[];
   /** The columns whose old values come with an update or a deletion; null: all. */
   readonly identity: readonly string[] | null;
-  /** The primary key, if two rows may share it in the middle of a transaction. */
-  readonly deferrableKey: readonly string[];
+  /** The columns of its unique indexes. Two rows may share a deferrable key in the middle of a transaction. */
+  readonly uniqueKeys: readonly UniqueKey[];
+}
+
+interface UniqueKey {
+  readonly columns: readonly string[];
+  readonly isDeferrable: boolean;
 }
 
 export interface Download {

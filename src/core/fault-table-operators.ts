@@ -150,7 +150,7 @@ export const operatorFaults = {
   OPERATOR_CRASH_UNTRACED: {
     domain: 'user',
     exit: 1,
-    says: '{operator} repeatedly {reason} while it handled {handling}, which was not skipped because the cause may be a timer, a window or an earlier record; fix the script and run the same command again{trace}',
+    says: '{operator} repeatedly {reason} while it handled {handling}; fix the script and run the same command again{trace}',
   },
   OPERATOR_CRASHES_ALWAYS: {
     domain: 'user',

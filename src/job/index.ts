@@ -261,7 +261,7 @@ export {
 } from './retries.ts';
 export { COLUMNS_MAX } from './schema-fields.ts';
 export { joinShellWords, type ShellWords, splitShellWords } from './shell-words.ts';
-export { type SinkFeed, sinkFeeds, takesControlLines } from './sink-feeds.ts';
+export { notesOnLostTypes, type SinkFeed, sinkFeeds, takesControlLines } from './sink-feeds.ts';
 export {
   PART_MODES,
   type PartInput,

@@ -15,6 +15,8 @@ export interface SinkFeed {
   readonly controls: boolean;
   /** A sink has a use for the types of its fields. */
   readonly typed: boolean;
+  /** Every sink can store an infinite number. */
+  readonly infinite?: true;
   /** Its lines cross a pass-through stage, which may cut and interleave them anywhere. */
   readonly forwarded: boolean;
   /** The fields that identify the record to delete, or the reason why it cannot delete. */
@@ -29,7 +31,8 @@ export function sinkFeeds(spec: JobSpec, stage: number): Record<string, SinkFeed
       const controls = sinks !== null && takesControlLines(sinks[0]);
       const forwarded = sinks?.[0].stage !== stage;
       const typed = controls && (sinks?.some(hasNativeTypes) ?? false);
-      return [name, { controls, typed, forwarded, key: keyOf(spec, sinks, controls) }];
+      const infinite = typed && sinks?.every(hasColumns) ? { infinite: true as const } : {};
+      return [name, { controls, typed, ...infinite, forwarded, key: keyOf(spec, sinks, controls) }];
     });
   return Object.fromEntries(feeds);
 }
@@ -54,8 +57,24 @@ export function takesControlLines({ spec, stage }: Pick<JobSink, 'spec' | 'stage
   return isNeeded;
 }
 
-function hasNativeTypes({ sink }: JobSink): boolean {
-  return sink.format === 'parquet' || namesTable(sink.file) || sink.connector?.kind === 'kafka';
+/** A warning for each sink that would store the types of a Python stream, but cannot receive them. */
+export function notesOnLostTypes(spec: JobSpec): string[] {
+  if (spec.dataFormat === undefined) return [];
+  const fed = new Set(outputsOf(spec).flatMap(({ sinks }) => sinks ?? []));
+  return [...fed]
+    .filter((output) => hasColumns(output) && !takesControlLines(output))
+    .map(
+      ({ sink }) =>
+        `warning: ${sink.file} gets dates, decimals and bytes from Python as plain JSON, because a stage that is no Python stream shares its results; give the stream a sink of its own`,
+    );
+}
+
+function hasColumns({ sink }: JobSink): boolean {
+  return sink.format === 'parquet' || namesTable(sink.file);
+}
+
+function hasNativeTypes(output: JobSink): boolean {
+  return hasColumns(output) || output.sink.connector?.kind === 'kafka';
 }
 
 interface Output {

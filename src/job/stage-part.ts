@@ -20,6 +20,8 @@ export interface PlanRequest {
   readonly splitSources: readonly string[];
   /** Files keep their watermarks through stateful steps. Jobs that were stored without this keep their plan. */
   readonly perFile?: boolean | undefined;
+  /** The sinks that must get the results of a keyed part in the order of a single process. */
+  readonly orderedSinks?: readonly string[] | undefined;
 }
 
 /** What feeds one source of the Python file. */
@@ -80,6 +82,7 @@ export const stagePartSchema = z.strictObject({
     parallel: z.boolean(),
     splitSources: names,
     perFile: z.boolean().optional(),
+    orderedSinks: names.optional(),
   }),
   steps: names,
   details: z

@@ -36,7 +36,7 @@ export interface Protocol {
   skip(text: Buffer, from: number, inputs: number, tags?: BatchTags): number;
   /** Inputs [from, until) of a batch whose inputs have no offsets; null if `skip` finds them. */
   cut?(batch: InputBatch, from: number, until: number): Buffer | null;
-  /** What the process was handling, if no input of the batch that killed it may be blamed; otherwise null. */
+  /** What the process was handling and why it is not skipped, if no input of the batch that killed it may be blamed; otherwise null. */
   objection?(batch: Pick<InputBatch, 'tags' | 'count'>): string | null;
   /** The key of an input, for sentences. */
   keyOf(input: Buffer, tags?: BatchTags): string;

@@ -85,6 +85,27 @@ rainstorm.run()
   },
 );
 
+test.serial('a sink gets its own keys in order from a step with another key', async (t) => {
+  const place = new Place(t);
+  place.write('in.jsonl', moves(0, 5000));
+  place.write(
+    'j.py',
+    `import rainstorm
+moves = rainstorm.jsonl()
+
+@moves.process(key='count')
+def stock(move, seen=0):
+    yield move if move['count'] else rainstorm.Delete(move)
+    return seen + 1
+
+moves.to('out.jsonl', ${KEEP})
+rainstorm.run()
+`,
+  );
+  await place.done(t, ['run', 'j.py', 'in.jsonl', '--tasks', '3']);
+  t.deepEqual(place.lines('out.jsonl').sort(), stockAfter(5000));
+});
+
 test.serial('a deletion fails a job whose sink only appends', async (t) => {
   const place = project(t, 'moves.run()', 10);
   const { code, stderr } = await place.run(['run', 'j.py', 'in.jsonl', '--to', 'out.txt']);

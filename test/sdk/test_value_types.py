@@ -30,6 +30,11 @@ class ValueTypes(unittest.TestCase):
         self.assertEqual(b''.join(data for _, data, _ in runs), lines_of(records, False, reraise)[1])
         return [(count, json.loads(types or '{}')) for count, _, types in runs]
 
+    def test_a_sink_with_columns_gets_infinities_by_name(self) -> None:
+        records = [{'x': 1.5}, {'x': float('-inf'), 'y': [Decimal('Infinity')]}]
+        named = b'{"x": "-Infinity", "y": ["Infinity"]}\n', '{"x":"double","y":"list<decimal>"}'
+        self.assertEqual(typed_lines_of(records, False, reraise, True), [(1, b'{"x": 1.5}\n', ''), (1, *named)])
+
     def test_only_values_that_json_lacks_have_a_type(self) -> None:
         cases: list[tuple[Any, Any]] = [
             ([1, {'a': 'b'}], None),

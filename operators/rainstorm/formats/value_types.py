@@ -104,6 +104,7 @@ def _merged(first: DataType | None, second: DataType | None) -> DataType | None:
 def _scalar_typer(kind: type) -> Callable[[Any], DataType | None] | None:
     typers: list[tuple[bool, Callable[[Any], DataType | None] | None]] = [
         (is_subclass(kind, 'enum', 'Enum'), None),
+        (is_subclass(kind, f'{__package__}.non_finite', 'NamedFloat'), lambda name: name.data_type),
         (is_subclass(kind, 'datetime', 'datetime'), _of_datetime),
         (is_subclass(kind, 'datetime', 'date'), lambda _: ('date',)),
         (is_subclass(kind, 'datetime', 'time'), lambda time: ('time',) if time.utcoffset() is None else None),

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from .._steps import Transform
+from ..formats.exact_json import record
 from .nodes import Map, Node, Source
 
 
@@ -18,4 +20,14 @@ def mirrored_input(stream: Node) -> Node:
         )
     if not node.envelope:
         raise ValueError('apply=True needs the changes of a table; read it with rainstorm.changes()')
-    return node if stream.is_hidden and stream.inputs == [node] else stream
+    has_steps = not (stream.is_hidden and stream.inputs == [node])
+    if has_steps or node.form.typed:
+        _keep_digits(node)
+    return stream if has_steps else node
+
+
+def _keep_digits(source: Source) -> None:
+    source.keeps_digits = True
+    for parser in source.readers:
+        if isinstance(parser, Map) and parser.is_hidden:
+            parser.step = Transform(record)

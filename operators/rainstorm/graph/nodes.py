@@ -136,6 +136,7 @@ class Source(Node):
 
     kind = 'source'
     is_hidden = True
+    keeps_digits = False  # it is parsed by formats/exact_json.py
     function: Callable[..., Any] | None = None  # a generator, which the engine knows as python://NAME
 
     def __init__(

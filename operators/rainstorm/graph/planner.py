@@ -7,6 +7,7 @@ Without parallelism, or with a query, which uses threads instead, the whole grap
 3. A step that needs all records in order runs in a part with one task, together with its input if possible.
 4. A stateless step stays in the part of its input.
 5. A `timed` step that has a watermark for several splits runs in one process with everything before it.
+6. A sink in `ordered_sinks` gets the results of a keyed part through a part with one task, which merges them in order.
 """
 
 from __future__ import annotations
@@ -32,11 +33,17 @@ class Part:
         self.inputs: list[Part] = []
 
 
-def plan(graph: Graph, parallel: bool = False, split_sources: Collection[str] = ()) -> list[Part]:
+def plan(
+    graph: Graph, parallel: bool = False, split_sources: Collection[str] = (), ordered_sinks: Collection[str] = ()
+) -> list[Part]:
     """The parts, with producers before their consumers. `split_sources` have several splits, or clock ticks."""
     is_stateful = any(node.is_stateful or node.is_limited for node in graph.nodes)
     if parallel and is_stateful and all(node.kind != 'sql' for node in graph.nodes):
         placed = place_steps(graph, _place_sources(graph, split_sources))
+        for sink in graph.sinks:
+            if graph.names[sink] in ordered_sinks and placed[sink].mode == 'keyed':
+                reason = 'the sink has a key of its own, and needs the results of each key in order'
+                placed[sink] = Part(f'order-{graph.names[sink]}', 'serial', reason)
     else:
         placed = dict.fromkeys(graph.nodes, Part('main', 'serial' if is_stateful else 'stateless'))
     return connect(graph, placed)

@@ -51,6 +51,7 @@ class LayoutReader:
     def __init__(self, layout: dict[str, Any], source: Source) -> None:
         self.layout = layout
         self._has_rows = source.form.dialect is not None
+        self._keeps_digits = source.keeps_digits
         self._converters: dict[str, Callable[[Any], Any]] = {}
         self._read_csv: Read | None = None
         if 'types' in layout:
@@ -94,8 +95,14 @@ class LayoutReader:
         from .._json_lines import record
         from ..formats.typed_values import MISFITS, misfit
 
+        parse = record
+        if self._keeps_digits:
+            from ..formats import exact_json
+
+            parse = exact_json.record
+
         def typed(line: str) -> Any:
-            fields = record(line)
+            fields = parse(line)
             if not isinstance(fields, dict):
                 return fields if self._has_rows else line
             for name, convert in self._converters.items():

@@ -125,7 +125,7 @@ class Worker:
 
     def on_plan(self, head: Head, _: bytes) -> None:
         self.graph.is_per_file = head.get('perFile', False)
-        parts = plan(self.graph, head['parallel'], head['splitSources'])
+        parts = plan(self.graph, head['parallel'], head['splitSources'], head.get('orderedSinks', ()))
         self.connection.write('planned', parts=describe_parts(self.graph, parts))
 
     def on_open(self, head: Head, _: bytes) -> None:
@@ -372,6 +372,7 @@ class Worker:
         sink.write_array = None if self._arrays is None else write_array
         if feed := self._feeds.get(self.graph.names[node]):
             sink.key, sink.has_controls, sink.is_forwarded = feed['key'], feed['controls'], feed['forwarded']
+            sink.keeps_infinity = feed.get('infinite', False)
             sink.is_typed = feed['typed']
         return sink
 

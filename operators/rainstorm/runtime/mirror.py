@@ -8,11 +8,14 @@
 
 from __future__ import annotations
 
+from functools import cached_property
 from json import JSONDecoder, dumps
 
 from .._changes import BEGIN, END, TRUNCATE, Delete, Moved
+from .._pieces import SourceValueError
 from .._report import Place, cause_of, shown
 from .._results import text_of
+from ..formats.exact_json import record
 from ..formats.values import Digits
 from .chunk import TOGETHER, Chunk
 from .context import UnsupportedError
@@ -29,6 +32,7 @@ if TYPE_CHECKING:
 
 _decoder = JSONDecoder(parse_float=Digits, parse_int=Digits)
 _EXPECTED = "apply=True takes changes, which are dictionaries with 'op', 'before' and 'after'"
+_NOTES = frozenset(('unchanged', 'jsonNulls', 'arrays'))
 _OPERATIONS = ('snapshot', 'insert', 'update', 'delete', 'truncate')
 
 
@@ -60,7 +64,13 @@ class Transactions(Operator):
 
 
 class Mirror(Transactions):
+    @cached_property
+    def _is_typed(self) -> bool:
+        return any(source.form.typed for source in self.context.graph.sources if source in self._upstream)
+
     def check(self, failure: Failure, operators: Sequence[Operator]) -> None:
+        if self._is_typed and isinstance(failure.error, SourceValueError):
+            raise UnsupportedError(f'{failure.error}. A mirror leaves out no change') from None
         failed = failure.retry and failure.retry[0]
         if not self.context.is_retried and any(one.name == failed and one.node in self._upstream for one in operators):
             problem = f'{Place(failure).role} failed on {shown(failure.record)} ({cause_of(failure)})'
@@ -95,31 +105,45 @@ class Mirror(Transactions):
         if not line.strip():
             return []
         change, texts = _members(line)
-        results = self._results(change)
+        results = self._results(change, False)
         if change['op'] not in ('delete', 'truncate'):
             results[-1] = texts['after']
-            if self.terms.get('isTable') and ('unchanged' in change or 'jsonNulls' in change):
-                row = {name: dumps(names) for name, names in self._nulls(change).items()} | _members(texts['after'])[1]
+            if self.terms.get('isTable') and not _NOTES.isdisjoint(change):
+                notes = self._exact(change, False)
+                row = {name: dumps(note) for name, note in notes.items()} | _members(texts['after'])[1]
                 kept = (item for item in row.items() if item[0] not in change.get('unchanged', ()))  # (3)
                 results[-1] = '{' + ','.join(f'{dumps(name)}:{text}' for name, text in kept) + '}'
         return results
 
-    def _results(self, change: Any) -> list[Any]:
+    def _results(self, change: Any, has_steps: bool = True) -> list[Any]:
         if not isinstance(change, dict) or change.get('op') not in _OPERATIONS:
             raise ValueError(f"{_EXPECTED}; change the row in change['after'], and return the change")
         op = change['op']
+        if self._is_typed:
+            from ..formats.non_finite import with_names
+
+            change = with_names(change, True)
         if op == 'truncate':
             return [TRUNCATE]
         if op == 'delete':
             return [Delete(self._key(change, 'before'))]
         key = self._key(change, 'after')
         old = self._key(change, 'before') if op == 'update' and change.get('before') is not None else key
-        row = {**self._nulls(change), **change['after']} if 'jsonNulls' in change else change['after']
+        notes = self._exact(change, has_steps)
+        row = {**notes, **change['after']} if notes else change['after']
         return [row] if old is key or text_of(old) == text_of(key) else [Moved(old), row]
 
-    def _nulls(self, change: Mapping[str, Any]) -> dict[str, Any]:
-        """The member that tells a table which nulls are JSON's; see src/connectors/sql/batch-writer.ts."""
-        return {'$jsonNulls': change['jsonNulls']} if 'jsonNulls' in change and self.terms.get('isTable') else {}
+    def _exact(self, change: Mapping[str, Any], has_steps: bool) -> dict[str, Any]:
+        """The member that tells a table what JSON cannot express; see src/connectors/sql/batch-writer.ts."""
+        if not (self.terms.get('isTable') and ('jsonNulls' in change or 'arrays' in change)):
+            return {}
+        row = change['after']
+        arrays = {
+            name: text
+            for name, as_list, text in change.get('arrays', ())
+            if not has_steps or text_of(row.get(name)) == text_of(record(as_list))  # no step has changed it
+        }
+        return {'$exact': {'jsonNulls': change.get('jsonNulls', []), 'arrays': arrays}}
 
     def _key(self, change: Mapping[str, Any], side: str) -> dict[str, Any]:
         row = change.get(side)

@@ -98,7 +98,7 @@ class Runner:
         self._prepare(-1 if is_retried else index, size)
         self._watch_decimals([source], piece)
         if source.form.kind == 'jsonl' and (piece.is_parsed or self.context.inliner is not None):
-            self.context.parse_json = _parsed if piece.is_parsed else self._json_parser(piece)
+            self.context.parse_json = _parsed if piece.is_parsed else self._json_parser(piece, source)
         self.context.may_hold, rest = True, left - size
         while left > rest:
             size = min(left - rest, self.context.chunk_records or left)
@@ -111,7 +111,9 @@ class Runner:
         for clock in self.built.clocks:
             clock.park()
 
-    def _json_parser(self, piece: Piece) -> Callable[[str], Any] | None:
+    def _json_parser(self, piece: Piece, source: Source) -> Callable[[str], Any] | None:
+        if source.keeps_digits:
+            return None
         if piece is not self._parsed[0]:
             with kept_bytecode():
                 from ..formats.fast_json import parser_for

@@ -50,6 +50,7 @@ class LineSink(Operator):
         self.key: Sequence[str | int] | str = APPENDS_ONLY
         self.has_controls = False
         self.is_typed = False
+        self.keeps_infinity = False
         self.is_forwarded = False
         self.default_types = ''  # of results that declare none
         self.name = f'sink {self.name}'
@@ -83,7 +84,7 @@ class LineSink(Operator):
     def _encode(self, records: Sequence[Any], failed: Failed) -> list[Run]:
         """The lines of records."""
         if self.is_typed:
-            return typed_lines_of(records, self.has_rows, failed)
+            return typed_lines_of(records, self.has_rows, failed, self.keeps_infinity)
         return [(*lines_of(records, self.has_rows, failed), '')]
 
     def _runs(self, records: Sequence[Any], failed: Failed) -> list[Run]:

@@ -6,7 +6,7 @@ import {
   changeJson,
   type EncodedColumn,
   encodedColumns,
-  jsonNullsIn,
+  lostInJson,
   rowJson,
   ValueEncoders,
 } from './json-encoder.ts';
@@ -101,11 +101,10 @@ export class ChangeRecords {
       unchanged.length === 0
         ? { columns, values }
         : await this.#largeValues.complete({ xid, columns, values, keys: this.#uniqueKeys });
-    const after = rowJson(row?.columns ?? columns, row?.values ?? values);
-    const jsonNulls = this.#context.isMirrored ? jsonNullsIn(columns, values) : [];
-    const line = envelope
-      ? changeJson(change.kind, before, after, { unchanged, jsonNulls })
-      : after;
+    const whole = row ?? { columns, values };
+    const after = rowJson(whole.columns, whole.values);
+    const lost = this.#context.isMirrored ? lostInJson(whole.columns, whole.values) : {};
+    const line = envelope ? changeJson(change.kind, before, after, { unchanged, ...lost }) : after;
     return row === null ? this.#incomplete(line, unchanged) : { line };
   }
 

@@ -33,6 +33,7 @@ function columnInput(column: TableColumn, isOwn: boolean): (field: Field) => str
   const created = isOwn ? createdType(column) : null;
   return (field) => {
     if (field.kind === 'null' || (!holdsEmpty && isEmptyCell(field))) return null;
+    if (column.isArray && field.arrayText !== undefined) return field.arrayText;
     if (isOwn && wouldConvert(field, typeName, created)) {
       throw new RowRejected(
         `the field '${name}' does not fit the type ${created === null ? typeName : column.sqlType}, which its column got from the first value; change the column to text or jsonb`,

@@ -29,6 +29,9 @@ const BUILT_IN: ReadonlyMap<number, ValueEncoder> = new Map([
   ...[1114, 1184].map((oid) => [oid, asTimestamp] as const),
 ]);
 
+const JSON_ARRAYS = new WeakSet<ValueEncoder>();
+const OTHER_ARRAYS = new WeakSet<ValueEncoder>();
+
 /** Finds the encoder of each type, looking through domains and arrays. */
 export class ValueEncoders {
   readonly #known = new Map(BUILT_IN);
@@ -52,7 +55,9 @@ export class ValueEncoders {
     if (found === undefined) return asString;
     if (found.base !== '0') return this.of(Number(found.base), connection);
     const element = await this.of(Number(found.element), connection);
-    return (text) => arrayJson(text, found.delimiter, element);
+    const encode: ValueEncoder = (text) => arrayJson(text, found.delimiter, element);
+    (element === asJson ? JSON_ARRAYS : OTHER_ARRAYS).add(encode);
+    return encode;
   }
 }
 
@@ -117,28 +122,45 @@ export function changeJson(
   after: string,
   lists: ColumnLists = {},
 ): string {
-  const { unchanged = [], jsonNulls = [] } = lists;
-  const more = listMember('unchanged', unchanged) + listMember('jsonNulls', jsonNulls);
+  const { unchanged = [], jsonNulls = [], arrays = [] } = lists;
+  const more =
+    listMember('unchanged', unchanged) +
+    listMember('jsonNulls', jsonNulls) +
+    listMember('arrays', arrays);
   return `{"op":"${op}","before":${before},"after":${after}${more}}`;
 }
 
 interface ColumnLists {
   /** The large values that the server left out. */
   readonly unchanged?: readonly string[];
+  /** The columns that hold JSON's null, which a record shows as it shows NULL. */
   readonly jsonNulls?: readonly string[];
+  /** The arrays that a list cannot express, each as its column, that list in JSON, and PostgreSQL's text. */
+  readonly arrays?: readonly (readonly [string, string, string])[];
 }
 
-function listMember(name: string, columns: readonly string[]): string {
-  return columns.length === 0 ? '' : `,"${name}":${JSON.stringify(columns)}`;
+function listMember(name: string, items: readonly unknown[]): string {
+  return items.length === 0 ? '' : `,"${name}":${JSON.stringify(items)}`;
 }
 
-/** The columns that hold JSON's null, which a record shows as it shows NULL. */
-export function jsonNullsIn(
+/** What a mirror needs besides the JSON of a row. */
+export function lostInJson(
   columns: readonly EncodedColumn[],
   values: readonly unknown[],
-): string[] {
-  const isNull = (value: unknown): boolean => typeof value === 'string' && value.trim() === 'null';
-  return columns
-    .filter(({ encode }, i) => encode === asJson && isNull(values[i]))
-    .map(({ name }) => name);
+): Pick<ColumnLists, 'jsonNulls' | 'arrays'> {
+  const jsonNulls: string[] = [];
+  const arrays: [string, string, string][] = [];
+  for (const [i, { name, encode }] of columns.entries()) {
+    const text = values[i];
+    if (typeof text !== 'string') continue;
+    if (encode === asJson && text.trim() === 'null') jsonNulls.push(name);
+    if (isMoreThanList(encode, text)) arrays.push([name, encode(text), text]);
+  }
+  return { jsonNulls, arrays };
+}
+
+/** A list has no bounds, and in one of JSON values, a null or a nested list is ambiguous. */
+function isMoreThanList(encode: ValueEncoder, text: string): boolean {
+  if (JSON_ARRAYS.has(encode)) return /^\[|^\{\{|null/.test(text);
+  return text[0] === '[' && OTHER_ARRAYS.has(encode);
 }

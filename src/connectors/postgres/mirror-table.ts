@@ -16,10 +16,14 @@ export async function mirrorFacts(
 ): Promise<MirrorFacts> {
   const [found] = await connection.query(
     `SELECT relreplident = 'f' AS is_full,
-       ${columnsOfIndex('indisprimary AND NOT indimmediate')} AS deferrable_key,
+       to_json(ARRAY(
+         SELECT json_build_object('columns', ${columnsOfIndex('indexrelid = own.indexrelid')},
+           'isDeferrable', $2 AND NOT indimmediate)
+         FROM pg_index own WHERE indrelid = $1 AND indisunique AND indisvalid AND indpred IS NULL AND indexprs IS NULL
+         ORDER BY indexrelid)) AS unique_keys,
        ${columnsOfIndex("CASE relreplident WHEN 'i' THEN indisreplident ELSE indisprimary END")} AS identity
      FROM pg_class WHERE oid = $1`,
-    [table.oid],
+    [table.oid, String(isFollowed)],
   );
   const omitted = table.columns
     .filter(({ isGenerated }) => isGenerated && isFollowed)
@@ -28,7 +32,7 @@ export async function mirrorFacts(
     columns: (await portableTypes(connection, table)).filter(([name]) => !omitted.includes(name)),
     omitted,
     identity: found.is_full === 't' || !isFollowed ? null : JSON.parse(found.identity),
-    deferrableKey: isFollowed ? JSON.parse(found.deferrable_key) : [],
+    uniqueKeys: JSON.parse(found.unique_keys),
   };
 }
 

@@ -24,7 +24,7 @@ import {
   changeJson,
   type EncodedColumn,
   encodedColumns,
-  jsonNullsIn,
+  lostInJson,
   rowJson,
   ValueEncoders,
 } from './json-encoder.ts';
@@ -155,8 +155,8 @@ async function copyRows(
   for (let batch = await rows.take(); batch !== null; batch = await rows.take()) {
     const lines = batch.map((values) => {
       const row = rowJson(columns, values);
-      const jsonNulls = isMirrored ? jsonNullsIn(columns, values) : [];
-      return `${options.envelope ? changeJson('snapshot', 'null', row, { jsonNulls }) : row}\n`;
+      const lost = isMirrored ? lostInJson(columns, values) : {};
+      return `${options.envelope ? changeJson('snapshot', 'null', row, lost) : row}\n`;
     });
     const bytes = Buffer.from(lines.join(''));
     seq += 1;

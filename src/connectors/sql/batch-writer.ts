@@ -4,16 +4,18 @@
  */
 import type { DeliveryBatch, Rejection } from '../destination.ts';
 import type { ResultOperation } from '../result-block.ts';
-import { type Row, type RowReader, RowRejected } from '../types/row.ts';
+import { type Field, jsonOf, type Row, type RowReader, RowRejected } from '../types/row.ts';
 import { parentsFirst } from './parents-first.ts';
 import type { SelfReference, SqlTable } from './sql-table.ts';
 
-const JSON_NULLS = '$jsonNulls';
+const EXACT = '$exact';
 
 export interface RowRules {
   readonly reader: RowReader;
   readonly keys: readonly string[];
   readonly isMirror: boolean;
+  /** No step has changed the rows of the mirror, so a field has the type of its source column. */
+  readonly keepsRows?: boolean;
   /** A key may be null, as that of a group. Without `keys`, the table has one row. */
   readonly ofQuery?: boolean;
 }
@@ -105,8 +107,9 @@ export class BatchWriter {
     const { reader, keys } = this.#rules;
     const { block } = this.#batch;
     const record = block?.at(index) ?? this.#batch.records[index];
-    const read = reader.read(record, block?.typesAt(index));
-    const row = this.#rules.isMirror ? withJsonNulls(read, record) : read;
+    const fields = reader.read(record, block?.typesAt(index));
+    const read = this.#rules.keepsRows ? withJsonText(fields) : fields;
+    const row = this.#rules.isMirror ? withExactValues(read, record) : read;
     if (this.unseen.size > 0) for (const name of row.keys()) this.unseen.delete(name);
     if (this.#rules.ofQuery && block?.operationAt(index) === 'delete') return row;
     if (row.size === 0) throw new RowRejected('the record has no fields to write');
@@ -184,17 +187,34 @@ export class BatchWriter {
   }
 }
 
-/** The first member of a mirror's row may name the fields whose null is JSON's, and not NULL. */
-function withJsonNulls(row: Row, record: Buffer): Row {
-  const start = `{"${JSON_NULLS}":`;
+/** The first member of a mirror's row may name the fields whose null is JSON's, and give the exact text of arrays. */
+function withExactValues(row: Row, record: Buffer): Row {
+  const start = `{"${EXACT}":`;
   if (record.toString('latin1', 0, start.length) !== start) return row;
-  const names: string[] = JSON.parse(record.toString())[JSON_NULLS];
+  const exact: { jsonNulls: string[]; arrays: Record<string, string> } = JSON.parse(
+    record.toString(),
+  )[EXACT];
   const marked = new Map(row);
-  marked.delete(JSON_NULLS);
-  for (const name of names) {
+  marked.delete(EXACT);
+  for (const name of exact.jsonNulls) {
     if (row.get(name)?.kind === 'null') marked.set(name, { kind: 'nested', text: 'null' });
   }
+  for (const [name, arrayText] of Object.entries(exact.arrays)) {
+    const field = row.get(name);
+    if (field !== undefined) marked.set(name, { ...field, arrayText });
+  }
   return marked;
+}
+
+/** A JSON column keeps its JSON text, so that the string "null" differs from null where it is stored as text. */
+function withJsonText(row: Row): Row {
+  let changed: Map<string, Field> | undefined;
+  for (const [name, field] of row) {
+    if (field.type?.kind !== 'json' || field.kind === 'null' || field.kind === 'nested') continue;
+    changed ??= new Map(row);
+    changed.set(name, { ...field, kind: 'nested', text: jsonOf(field) });
+  }
+  return changed ?? row;
 }
 
 function runsOf(rows: readonly IndexedRow[]): IndexedRow[][] {

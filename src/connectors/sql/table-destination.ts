@@ -100,6 +100,7 @@ class TableDestination implements Destination {
       keys: keyColumns(context),
       ofQuery: context.spec.ofQuery === true,
       isMirror: context.spec.apply === true,
+      keepsRows: context.spec.mirrored !== undefined,
     };
   }
 

@@ -68,6 +68,8 @@ export function sqliteValue(field: Field, column: ValueColumn): SqliteValue {
   if (bytes !== undefined) return new Uint8Array(bytes);
   const text = unicodeOf(field, column.name);
   if (kind === 'nested' || column.affinity === 'text') return text;
+  const isFloat = field.type?.kind === 'double' || field.type?.kind === 'float';
+  if (isFloat && /^-?Infinity$/.test(text)) return Number(text);
   if (kind === 'string' && (column.affinity !== 'numeric' || !JSON_NUMBER.test(text))) return text;
   const number = exactNumber(text);
   if (number !== null || column.affinity !== 'numeric') return number ?? text;

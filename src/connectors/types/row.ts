@@ -25,6 +25,8 @@ export interface Field extends JsonValue {
   readonly type?: DataType;
   /** The type of the source column of this name, which the value does not prove. */
   readonly hint?: DataType;
+  /** For a mirrored array that a list cannot express: PostgreSQL's text for it. */
+  readonly arrayText?: string;
 }
 
 /** Fields by name, in the order of the record. */

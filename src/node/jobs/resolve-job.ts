@@ -11,6 +11,7 @@ import type { FileSystem } from '../../hydfs/index.ts';
 import {
   checkStorable,
   type JobSpec,
+  notesOnLostTypes,
   resolveDelivery,
   resolveKeys,
   type SourceSpec,
@@ -162,6 +163,7 @@ export async function resolveJob(
       ...fieldNotes,
       ...typeNotes,
       ...notesOnMirrors(resolved),
+      ...notesOnLostTypes(resolved),
     ],
   };
 }

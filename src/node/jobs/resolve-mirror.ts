@@ -1,7 +1,7 @@
 /** Completes and checks the sinks that mirror a table (`apply`). */
 import { boundSink, boundSource, type MirrorFacts } from '../../connectors/index.ts';
 import { fault } from '../../core/index.ts';
-import { isPipe, type JobSpec, type SinkSpec, sinksOf } from '../../job/index.ts';
+import { isPipe, type JobSpec, originOf, type SinkSpec, sinksOf } from '../../job/index.ts';
 import { unsupported } from './streams/connect-streams.ts';
 
 export interface MirrorInput {
@@ -43,21 +43,38 @@ export function resolveMirror(spec: JobSpec, sink: SinkSpec, input: MirrorInput)
 
 function keyProblem(
   key: readonly string[],
-  { columns, identity, deferrableKey }: MirrorFacts,
+  { columns, identity, uniqueKeys }: MirrorFacts,
   { keepsRows }: MirrorInput,
 ): string | null {
   if (key.length === 0) {
     return 'the source table has no primary key; add one, or name unique columns with key=';
   }
-  if (key.every((name) => deferrableKey.includes(name))) {
-    return "the source's primary key is deferrable, so two rows can have the same key within a transaction; name other unique columns with key=";
+  const proofs = uniqueWithin(key, uniqueKeys);
+  if (proofs.length > 0 && proofs.every(({ isDeferrable }) => isDeferrable)) {
+    return "the source's key is deferrable, so two rows can have the same key within a transaction; name other unique columns with key=";
   }
   const isColumn = (name: string): boolean => columns.some(([column]) => column === name);
   const unknown = key.find((name) => keepsRows && !isColumn(name));
   if (unknown !== undefined) return `the source has no column '${unknown}' to use as the key`;
   const hidden = key.find((name) => isColumn(name) && identity?.includes(name) === false);
-  if (hidden === undefined) return null;
-  return `the source does not report the old value of the key '${hidden}'; use the primary key, or run ALTER TABLE ... REPLICA IDENTITY FULL`;
+  if (hidden !== undefined) {
+    return `the source does not report the old value of the key '${hidden}'; use the primary key, or run ALTER TABLE ... REPLICA IDENTITY FULL`;
+  }
+  const better = uniqueKeys.find(({ isDeferrable }) => !isDeferrable);
+  if (proofs.length > 0 || !keepsRows || better === undefined) return null;
+  return `${notUnique(key)}; use the key (${better.columns.join(', ')}), or create a unique index`;
+}
+
+/** The unique keys that make `key` unique. */
+function uniqueWithin(
+  key: readonly string[],
+  uniqueKeys: MirrorFacts['uniqueKeys'],
+): MirrorFacts['uniqueKeys'] {
+  return uniqueKeys.filter(({ columns }) => columns.every((name) => key.includes(name)));
+}
+
+function notUnique(key: readonly string[]): string {
+  return `the source has no unique index on (${key.join(', ')}), so rows that share this key would replace each other`;
 }
 
 /**
@@ -75,13 +92,21 @@ export function refuseOccupiedMirrors(spec: JobSpec, delivered: readonly string[
 
 /** What the user should know about the mirrors of a resolved job. */
 export function notesOnMirrors(spec: JobSpec): string[] {
-  if (sinksOf({ id: '', spec }).every(({ sink }) => sink.apply !== true)) return [];
-  return spec.sources.flatMap(({ file, connector }, i) => {
-    const { omitted = [] } =
-      boundSource({ id: '', spec }, i)?.side.mirrorFacts?.(connector?.checked) ?? {};
+  const mirrors = sinksOf({ id: '', spec }).filter(({ sink }) => sink.apply === true);
+  if (mirrors.length === 0) return [];
+  const factsOf = (i: number): MirrorFacts | undefined =>
+    boundSource({ id: '', spec }, i)?.side.mirrorFacts?.(spec.sources[i].connector?.checked);
+  const unproven = mirrors.flatMap((output) => {
+    const [facts, key] = [factsOf(originOf(output).sources[0]), output.sink.keyBy.map(String)];
+    const isProven = facts === undefined || uniqueWithin(key, facts.uniqueKeys).length > 0;
+    return isProven ? [] : `warning: ${output.sink.file}: ${notUnique(key)}`;
+  });
+  const lacking = spec.sources.flatMap(({ file }, i) => {
+    const { omitted = [] } = factsOf(i) ?? {};
     const columns = `the generated ${omitted.length === 1 ? 'column' : 'columns'} ${omitted.join(', ')}`;
     return omitted.length === 0
       ? []
       : `warning: a mirror of ${file} lacks ${columns}, which PostgreSQL does not replicate`;
   });
+  return [...unproven, ...lacking];
 }

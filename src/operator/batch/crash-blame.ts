@@ -5,6 +5,7 @@
  *    new splits. A record from another part has no text for a dead letter.
  * 2. With event time, a record also releases earlier ones from a buffer, and one of those may be the cause. The
  *    watermark cannot pass such a record, so only a few inputs are blamed while the watermark stands still.
+ * 3. A mirror that left out a change would differ from its source from then on.
  */
 import type { Watermark } from '../batch-tags.ts';
 import type { InputBatch } from '../types.ts';
@@ -17,6 +18,7 @@ const BLAMED_MAX = 2;
 export class CrashBlame {
   readonly #opening: PartOpening;
   #hasEventTime = false;
+  #hasMirror = false;
   #watermark = Number.NEGATIVE_INFINITY;
   #blamed = 0;
 
@@ -24,7 +26,8 @@ export class CrashBlame {
     this.#opening = opening;
   }
 
-  described({ steps }: StreamDescription): void {
+  described({ steps, sinks }: StreamDescription): void {
+    this.#hasMirror = sinks.some(({ options }) => options.apply === true);
     this.#hasEventTime = steps.some(({ kind, window }) => kind === 'timed' || window);
   }
 
@@ -34,8 +37,17 @@ export class CrashBlame {
     this.#blamed = 0;
   }
 
-  /** Null if an input of `batch` may be blamed; otherwise what the process was handling. */
-  objection({ tags = {}, count }: Pick<InputBatch, 'tags' | 'count'>): string | null {
+  /** Null if an input of `batch` may be blamed; otherwise what the process was handling, and why not. */
+  objection(batch: Pick<InputBatch, 'tags' | 'count'>): string | null {
+    if (this.#hasMirror) return 'a record, and a mirror leaves out no change'; // (3)
+    const input = this.#untraced(batch);
+    return (
+      input &&
+      `${input}, which was not skipped because the cause may be a timer, a window or an earlier record`
+    );
+  }
+
+  #untraced({ tags = {}, count }: Pick<InputBatch, 'tags' | 'count'>): string | null {
     if (tags.ended === true) return 'the end of one of its inputs';
     if (tags.marker === true) return 'a change of its watermark';
     if (tags.retry === true) return 'a retried dead letter';

@@ -1,4 +1,5 @@
 /** Mirrors through the command line. `npm run soak:mirror` adds kills and Kafka. */
+import { DatabaseSync } from 'node:sqlite';
 import test, { type ExecutionContext } from 'ava';
 import { seededRandom } from '../../../src/core/index.ts';
 import { Place, type Running } from '../../e2e/helpers/place.ts';
@@ -193,6 +194,51 @@ changes.to(url('staff'), apply=True)`;
 
 testUnless(
   postgresMissing,
+  'a mirror keeps the values that JSON or Python would change, or fails',
+  async (t) => {
+    await server.sql(`CREATE TABLE probes (id int PRIMARY KEY, doc jsonb, docs jsonb[], hours int[], gain float8, mass numeric, due date);
+    INSERT INTO probes VALUES
+      (1, '{"pi": 3.14159265358979323846, "cost": 2.50}', '{"null",NULL}', '[0:1]={5,6}', 'NaN', 'NaN', NULL),
+      (2, 'null', '{{1,2},{3,4}}', '{5}', '-0', 1.50, NULL), (3, '"null"', '{"[1]"}', '[2:2]={5}', '-Infinity', 0, NULL);
+    CREATE TABLE stepped (LIKE probes INCLUDING ALL)`);
+    const job = new Job(t, 'probes', { follow: false });
+    const body = (more: string) => `
+typed = rainstorm.changes(url('public.probes'), typed=True)
+changes.to(url('plain_probes'), apply=True).to('sqlite:probes.db/probes', apply=True)
+typed.to(url('typed_probes'), apply=True)
+@changes.transform
+def edit(change):
+    if change['after']['id'] == 3:
+        ${more}
+    return change
+changes.to(url('stepped'), apply=True)`;
+    const edited = body("change['after']['hours'] = [9]");
+    const copied = await job.start(edited).ended;
+    t.is(copied.code, 0, copied.stderr);
+    const rows = await rowsOf('probes');
+    t.deepEqual(await rowsOf('plain_probes'), rows);
+    t.deepEqual(await rowsOf('typed_probes'), rows);
+    t.deepEqual(await rowsOf('stepped'), rows.with(2, rows[2].replace('[2:2]={5}', '{9}')));
+    const copy = new DatabaseSync(job.place.path('probes.db'));
+    t.teardown(() => copy.close());
+    t.like(copy.prepare('SELECT doc, gain FROM probes WHERE id = 3').get(), {
+      doc: '"null"',
+      gain: -Infinity,
+    });
+
+    const crashed = await job.start(body('import os; os._exit(9)')).ended;
+    t.is(crashed.code, 1);
+    t.regex(crashed.stderr, /exited with 9 while it handled a record, and a mirror leaves out no/);
+
+    await server.sql("UPDATE probes SET due = 'infinity' WHERE id = 2");
+    const unconverted = await job.start(edited, '--restart').ended;
+    t.is(unconverted.code, 1);
+    t.regex(unconverted.stderr, /cannot convert 'infinity'.*A mirror leaves out no change/s);
+  },
+);
+
+testUnless(
+  postgresMissing,
   'a mirror deletes rows that it did not write only with consent',
   async (t) => {
     await server.sql(`CREATE TABLE items (id int PRIMARY KEY); INSERT INTO items VALUES (1), (2);
@@ -214,10 +260,13 @@ testUnless(
   async (t) => {
     await server.sql(`CREATE TABLE keyless (n int); ALTER TABLE keyless REPLICA IDENTITY FULL;
     CREATE TABLE deferred (id int PRIMARY KEY DEFERRABLE); ALTER TABLE deferred REPLICA IDENTITY FULL;
+    CREATE TABLE seats (id int PRIMARY KEY, place int UNIQUE DEFERRABLE, guest text); ALTER TABLE seats REPLICA IDENTITY FULL;
     CREATE TABLE users (id int PRIMARY KEY, email text)`);
     for (const [table, options, problem] of [
       ['keyless', '', /has no primary key; add one, or name unique columns with key=/],
-      ['deferred', '', /primary key is deferrable/],
+      ['deferred', '', /key is deferrable/],
+      ['seats', ", key='place'", /key is deferrable/],
+      ['seats', ", key='guest'", /no unique index on \(guest\).*use the key \(id\)/],
       ['users', ", key='email'", /does not report the old value of the key 'email'/],
     ] as const) {
       const { code, stderr } = await new Job(t, table).start(

@@ -11,7 +11,13 @@ import {
 import { type DescribedSource, planStream } from '../../../operator/index.ts';
 import type { DescribedJob } from './describe-job.ts';
 import { expandStreams, type StreamPlan, singlePartPlan } from './expand-streams.ts';
-import { hasMirror, limitTasks, ownStateOf, statelessUpserting } from './limit-tasks.ts';
+import {
+  hasMirror,
+  limitTasks,
+  ownStateOf,
+  sinksOfOtherKeys,
+  statelessUpserting,
+} from './limit-tasks.ts';
 import { isParallel } from './part-settings.ts';
 import {
   checkStageInputs,
@@ -164,7 +170,9 @@ async function planOf(
         ticks || inputs.some((input) => input.source === name && hasSeveralSplits(input, facts)),
     )
     .map(({ name }) => name);
-  const request = { parallel: true, splitSources, ...rule };
+  const orderedSinks = facts.ordersUpserts === false ? [] : sinksOfOtherKeys(spec, stage, stream);
+  const order = orderedSinks.length > 0 ? { orderedSinks } : {};
+  const request = { parallel: true, splitSources, ...rule, ...order };
   return { stream, request, parts: await planStream(commands[i], clock, request) };
 }
 

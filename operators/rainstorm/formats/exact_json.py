@@ -1,0 +1,33 @@
+"""Parses changes on their way to a mirror. Their numbers are floats to a step, and are written with their own digits."""
+
+from __future__ import annotations
+
+from json import JSONDecodeError, JSONDecoder
+
+from .numerals import FloatNumeral
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from typing import Any
+
+
+def _float(text: str) -> float:
+    number = float(text)
+    return number if repr(number) == text else FloatNumeral(text)
+
+
+def _int(text: str) -> float:
+    return FloatNumeral(text) if text == '-0' else int(text)
+
+
+_decoder = JSONDecoder(parse_float=_float, parse_int=_int)
+
+
+def record(line: Any) -> Any:
+    """The value of a line, unless its reader has already parsed it. Blank lines are no records."""
+    if not isinstance(line, str):
+        return line
+    try:
+        return _decoder.decode(line) if line.strip() else None
+    except JSONDecodeError as error:
+        raise ValueError(f'invalid JSON at character {error.pos + 1}: {error.msg}') from None
