@@ -12,6 +12,11 @@ export const sourceFaults = {
     exit: 1,
     says: 'cannot read the Parquet file {source} ({reason}); get a complete copy or export it again, and run the job again',
   },
+  PARQUET_TYPES_DIFFER: {
+    domain: 'user',
+    exit: 1,
+    says: "the column '{column}' is {found} in {source}, but {first} in the source's first file, so its values would be misread; read such files as separate sources with typed=True, or leave the column out with `columns`",
+  },
   PARQUET_NOT_SEEKABLE: {
     domain: 'user',
     exit: 1,

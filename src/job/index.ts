@@ -154,6 +154,7 @@ export {
   type JobSink,
   type LogFormat,
   logFormat,
+  matchesKeysByValue,
   readsNewFiles,
   type SinkRef,
   sinkAt,

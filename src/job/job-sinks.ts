@@ -77,3 +77,9 @@ export function logFormat({ spec, sink }: Pick<JobSink, 'spec' | 'sink'>): LogFo
 export function readsNewFiles(spec: Pick<JobSpec, 'sink' | 'sinks'>): boolean {
   return sinkSpecs(spec).some(({ again }) => again === 'new-files');
 }
+
+/** Whether equal numbers, and equal instants, are one key of a file. An external system compares its keys itself. */
+export function matchesKeysByValue({ spec, sink }: Pick<JobSink, 'spec' | 'sink'>): boolean {
+  const isKeyedFile = isUpsert(sink) && sink.keyBy.length > 0 && sink.connector === undefined;
+  return isKeyedFile && spec.dataFormat !== undefined && !sink.hasTextKeys;
+}

@@ -130,6 +130,8 @@ export interface SourceSpec {
   readonly columns?: readonly string[] | undefined;
   /** The types that it declared at submission: those of a row, also if its records are envelopes around rows. */
   readonly types?: FieldTypes | undefined;
+  /** The columns whose values a sink or a query decodes by `types`, so that none may only look like its type. */
+  readonly boundColumns?: readonly string[] | undefined;
   /** The columns of its table's primary key. */
   readonly key?: readonly string[] | undefined;
   /** Its Python reader wants `datetime`, `Decimal` and the like instead of their JSON forms. */
@@ -257,6 +259,8 @@ export interface SinkSpec {
   readonly header?: SinkHeader | undefined;
   /** The earlier job whose HyDFS file this one continues after a savepoint. */
   readonly createdBy?: string | undefined;
+  /** It continues results whose keys an earlier release stored as they were spelled. */
+  readonly hasTextKeys?: boolean | undefined;
 }
 
 export interface MirroredColumns {

@@ -5,7 +5,7 @@
  * and one of those can merge several outputs. A group uses control lines only if all of its members understand them.
  */
 import { inputsOf } from './job-graph.ts';
-import { isUpsert, type JobSink, logFormat, sinksOf } from './job-sinks.ts';
+import { isUpsert, type JobSink, logFormat, matchesKeysByValue, sinksOf } from './job-sinks.ts';
 import { type FieldRef, type JobSpec, NO_FIELD } from './job-spec.ts';
 import { namesTable } from './output-name.ts';
 
@@ -30,7 +30,7 @@ export function sinkFeeds(spec: JobSpec, stage: number): Record<string, SinkFeed
     .map(({ name, sinks }): [string, SinkFeed] => {
       const controls = sinks !== null && takesControlLines(sinks[0]);
       const forwarded = sinks?.[0].stage !== stage;
-      const typed = controls && (sinks?.some(hasNativeTypes) ?? false);
+      const typed = controls && (sinks?.some(usesTypes) ?? false);
       const infinite = typed && sinks?.every(hasColumns) ? { infinite: true as const } : {};
       return [name, { controls, typed, ...infinite, forwarded, key: keyOf(spec, sinks, controls) }];
     });
@@ -75,6 +75,10 @@ function hasColumns({ sink }: JobSink): boolean {
 
 function hasNativeTypes(output: JobSink): boolean {
   return hasColumns(output) || output.sink.connector?.kind === 'kafka';
+}
+
+function usesTypes(output: JobSink): boolean {
+  return hasNativeTypes(output) || matchesKeysByValue(output);
 }
 
 interface Output {

@@ -45,6 +45,8 @@ export interface FormatSinkArgs extends GivenAnswers, TupleSelection {
   readonly compressesCopy?: boolean;
   /** In a keyed log: the fields of a value that are its key; none: the key of the answer. */
   readonly keyBy?: readonly FieldRef[];
+  /** Equal numbers and equal instants in these fields are one key. */
+  readonly keysByValue?: boolean;
 }
 
 export interface SinkLines {
@@ -95,6 +97,7 @@ const CR = 13;
 const BACKSLASH = 92;
 const OPEN_OBJECT = 123;
 const NO_MEMBER = { name: null, index: -1 };
+const INSTANT = 'timestamptz';
 const NO_TYPES: Buffer = Buffer.alloc(0);
 
 const out = new ByteSink(64 * 1024);
@@ -147,6 +150,7 @@ function formatEach(
     if (code !== PUT && code !== CONTROL.delete && code !== CONTROL.move) continue;
     const [at, end] = [c.valueAt[i], c.valueEnd[i]];
     if (args.log === 'keyed') {
+      if (fields !== null && args.keysByValue) fields.byValue = writer.instantsIn(args.keyBy);
       fields?.take(answers, at, end);
       if (fields === null) appendTsv(out, answers, c.keyAt[i], c.keyEnd[i]);
       else appendTsv(out, fields.from, fields.at, fields.end);
@@ -184,6 +188,7 @@ class LogWriter {
   /** The types that the answers have in force, and those that the log has. */
   #given = NO_TYPES;
   #declared = NO_TYPES;
+  #instants: readonly boolean[] | null = null;
 
   constructor(log: LogFormat) {
     this.#mark = markOf(log);
@@ -216,11 +221,22 @@ class LogWriter {
     return code;
   }
 
+  /** For each of these fields, whether the types in force give it instants. */
+  instantsIn(fields: readonly FieldRef[] = []): readonly boolean[] {
+    if (this.#instants !== null) return this.#instants;
+    const types = this.#declared.includes(INSTANT) ? JSON.parse(this.#declared.toString()) : {};
+    this.#instants = fields.map((field) =>
+      String(types[field] ?? types[String(field).split('.')[0]]).includes(INSTANT),
+    );
+    return this.#instants;
+  }
+
   declare(types: Buffer): void {
     if (types === this.#declared || this.#mark < 0) return;
     const isSame = types.equals(this.#declared);
     this.#declared = types;
     if (isSame) return;
+    this.#instants = null;
     this.#begin(CONTROL.types);
     out.append(bytesOf(types), 0, types.length);
     appendByte(LF);

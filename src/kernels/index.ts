@@ -54,6 +54,7 @@ export {
   OFFLOAD_BYTES,
 } from './kernel-pool.ts';
 export { KeyFields } from './key-fields.ts';
+export { atOffset, offsetOf, UTC_OFFSET } from './key-values.ts';
 export { LatestLines } from './latest-lines.ts';
 export { type MergeArgs, type MergePart, mergeBlocks } from './merge-blocks.ts';
 export type { StageRoutes, TupleRoutes } from './partitioner.ts';

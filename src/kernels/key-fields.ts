@@ -31,12 +31,14 @@ import { appendCompact, FieldPath, hasEscape } from './fields.ts';
 import { ByteSink, type Bytes, bytesOf } from './growable.ts';
 import { member, opensJson } from './json-member.ts';
 import { appendEscaped, appendUnescaped } from './json-text.ts';
+import { atOffset, plainNumber, UTC_OFFSET } from './key-values.ts';
 import { pythonNumber } from './python-number.ts';
 
 const SCRATCH_BYTES_KEPT = 64 * 1024;
 const LF = 10;
 const QUOTE = 34;
 const COMMA = 44;
+const ZERO = 48;
 const comma = { bytes: Buffer.from(','), view: new DataView(new ArrayBuffer(1)) };
 
 /** What gives each value its key. */
@@ -56,6 +58,8 @@ export class KeyFields implements TupleKey {
   end = 0;
   /** for each field, how many values lacked it */
   readonly missing: number[];
+  /** For the key of a sink: equal numbers have one text, and so have equal instants in the fields that are true here. */
+  byValue: readonly boolean[] | null = null;
   readonly #fields: readonly FieldRef[];
   readonly #wanted: readonly FieldPath[];
   readonly #delimiter: number;
@@ -101,8 +105,9 @@ export class KeyFields implements TupleKey {
   /** Finds field `i`; in JSON, `member` says where it is. */
   #find(i: number, isJson: boolean, value: Bytes, at: number, end: number): void {
     if (isJson) {
-      if (member.at >= 0) this.#takeMember(value, member.at, member.end);
-      else this.#lack(i, value);
+      if (member.at < 0) this.#lack(i, value);
+      else if (this.byValue === null) this.#takeMember(value, member.at, member.end);
+      else this.#takeValue(value, member.at, member.end, this.byValue[i] === true);
       return;
     }
     const index = this.#fields[i];
@@ -120,6 +125,16 @@ export class KeyFields implements TupleKey {
       appendUnquoted(this.#text, value.bytes, at, end);
       this.#placeText();
     }
+  }
+
+  #takeValue(value: Bytes, at: number, end: number, isInstant: boolean): void {
+    const { bytes } = value;
+    const isString = bytes[at] === QUOTE;
+    this.#takeMember(value, at, end);
+    if (isString ? !isInstant : opensJson(bytes[at]) || hasOnlyDigits(bytes, at, end)) return;
+    const text = this.from.bytes.toString('latin1', this.at, this.end);
+    const same = isString ? atOffset(text, UTC_OFFSET) : plainNumber(text);
+    if (same !== text) this.#place(bytesOf(Buffer.from(same)), 0, same.length);
   }
 
   #takeMember(value: Bytes, at: number, end: number): void {
@@ -175,4 +190,9 @@ function looksEscaped(bytes: Buffer, length: number): boolean {
 function holds(bytes: Buffer, at: number, end: number, wanted: number): boolean {
   for (let i = at; i < end; i++) if (bytes[i] === wanted) return true;
   return false;
+}
+
+function hasOnlyDigits(bytes: Buffer, at: number, end: number): boolean {
+  for (let i = at; i < end; i++) if (bytes[i] < ZERO || bytes[i] > ZERO + 9) return false;
+  return true;
 }

@@ -185,3 +185,20 @@ test('the copy of many results in the task log is smaller, and reads back the sa
   t.true(record.length < answers.length / 2);
   t.true(answers.equals(decodeRecord(record).outputs[0].block));
 });
+
+test('equal numbers and equal instants are one key, unless keys are text', (t) => {
+  const keysOf = (types: string, values: readonly string[], keysByValue = true): string[] => {
+    const lines = [`\xffT${types}`, ...values.map((value) => `{"k": ${value}}`), '\xffT'];
+    const answers = Buffer.from(`${lines.join('\n')}\n`, 'latin1');
+    const args = { answers, count: 1, skip: 0, form: 'records', format: 'value' } as const;
+    const result = formatSink({ ...args, log: 'keyed', controls: true, keyBy: ['k'], keysByValue });
+    if (result.kind !== 'ok') throw new Error(result.line);
+    return latin1(Buffer.from(result.bytes)).match(/^.*(?=\t)/gm) ?? [];
+  };
+  const numbers = ['20.0', '2e1', '-0.0', '-0.50', '1.5e-3', '9007199254740993.0', '"1.0"', 'null'];
+  t.is(keysOf('', numbers).join(), '20,20,0,-0.5,0.0015,9007199254740993,1.0,null');
+  t.deepEqual(keysOf('', ['20.0'], false), ['20.0']);
+  const local = '2025-03-01T01:00:00.000007+05:30';
+  t.deepEqual(keysOf('{"k":"timestamptz"}', [`"${local}"`]), ['2025-02-28T19:30:00.000007+00:00']);
+  t.deepEqual(keysOf('', [`"${local}"`]), [local]);
+});

@@ -15,6 +15,7 @@ import {
   TEXT_TUPLES,
 } from '../../tuples/index.ts';
 import type { CutRecords, RecordCutterOptions } from '../text/record-cutter.ts';
+import { checkBoundColumns } from './folder-types.ts';
 import { type ParquetFile, ParquetRows } from './read-parquet.ts';
 
 const NO_TEXT = new Uint8Array(0);
@@ -50,9 +51,11 @@ export class ParquetRecords {
     this.readTo = options.offset;
   }
 
-  /** @throws PARQUET_UNREADABLE */
+  /** @throws PARQUET_UNREADABLE, PARQUET_TYPES_DIFFER */
   static async open(options: ParquetRecordsOptions): Promise<ParquetRecords> {
-    return new ParquetRecords(options, await ParquetRows.open(options.input, options.source));
+    const rows = await ParquetRows.open(options.input, options.source);
+    checkBoundColumns(options.source, options.input.name, rows.types);
+    return new ParquetRecords(options, rows);
   }
 
   get end(): number {

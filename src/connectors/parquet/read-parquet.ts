@@ -17,6 +17,7 @@ import { hyparquet } from './hyparquet.ts';
 import { appendAscii } from './json-values.ts';
 import { objectWriter } from './row-writer.ts';
 import { type FieldChoice, type SourceField, sourceFields } from './source-fields.ts';
+import { writerMetadata } from './writer-metadata.ts';
 
 const FOOTER_BYTES_MAX = 256 * 1024 * 1024;
 const ROW_GROUP_BYTES_MAX = 2 * 1024 * 1024 * 1024;
@@ -88,6 +89,12 @@ export class ParquetRows {
     return Object.fromEntries(
       this.#fields.flatMap(({ name, zone }) => (zone ? [[name, zone]] : [])),
     );
+  }
+
+  /** The fields that hold the ordinals of pandas periods. */
+  get periods(): string[] {
+    const { types } = this;
+    return writerMetadata(this.#metadata).periods.filter((name) => types[name] === 'int64');
   }
 
   /** Moves forward to `row`. Row groups before it are not read. */

@@ -20,9 +20,16 @@ export interface WriterMetadata {
   readonly indexes: readonly RangeIndex[];
   /** By field name. fastparquet writes no Arrow schema. */
   readonly zones: ReadonlyMap<string, string>;
+  /** The fields that hold the ordinals of pandas periods. */
+  readonly periods: readonly string[];
 }
 
-export const NO_METADATA: WriterMetadata = { leaves: [], indexes: [], zones: new Map() };
+export const NO_METADATA: WriterMetadata = {
+  leaves: [],
+  indexes: [],
+  zones: new Map(),
+  periods: [],
+};
 
 export function writerMetadata(file: FileMetaData): WriterMetadata {
   const stored = <T>(key: string, parse: (text: string) => T): T | undefined => {
@@ -47,10 +54,12 @@ export function writerMetadata(file: FileMetaData): WriterMetadata {
     return step !== 0n && (stop - start + step + (step > 0 ? -1n : 1n)) / step === file.num_rows;
   });
   const zones = matching(pandas?.columns, zoned);
+  const period = z.object({ name: z.string(), numpy_type: z.string().startsWith('period[') });
   return {
     leaves: leaves.length === columns ? leaves : [],
     indexes,
     zones: new Map(zones.map(({ name, metadata }) => [name, metadata.timezone])),
+    periods: matching(pandas?.columns, period).map(({ name }) => name),
   };
 }
 

@@ -1,6 +1,7 @@
 /** Turns fields into the text that PostgreSQL reads for a column. */
 import type { DataType } from '../../job/index.ts';
 import { NOT_FINITE } from '../types/forms.ts';
+import { asStoredJson } from '../types/nested-bytes.ts';
 import { elementsOf, type Field, JSON_NUMBER, NULL, type Row, RowRejected } from '../types/row.ts';
 import { bytesIn, intervalOf, isEmptyCell, unicodeOf } from '../types/values.ts';
 import type { TableColumn } from './catalog.ts';
@@ -60,7 +61,7 @@ function scalarInput(field: Field, typeName: string, name: string): string | nul
   if (kind === 'null') return null;
   const bytes = typeName === 'bytea' ? bytesIn(field) : undefined;
   if (bytes !== undefined) return `\\x${Buffer.from(bytes).toString('hex')}`;
-  const text = unicodeOf(field, name);
+  const text = unicodeOf(asStoredJson(field), name);
   if (kind === 'string' && text.includes('\0')) {
     throw new RowRejected(`the field '${name}' has a NUL character, which PostgreSQL cannot store`);
   }

@@ -11,6 +11,7 @@ import { describeTable, holds, type TableDefinition } from './catalog.ts';
 import { Connection, serverError } from './connection.ts';
 import { type ConnectionOptions, connectionOptions } from './connection-options.ts';
 import { CrashMarker, isUnlogged, mayKeepMarker } from './crash-marker.ts';
+import { DroppedOffsets } from './dropped-offsets.ts';
 import { createSharedTable, isOwnTable } from './own-table.ts';
 import { PostgresTable } from './postgres-table.ts';
 
@@ -58,7 +59,8 @@ export const postgresSink: SinkConnector<ConnectionOptions, CheckedTarget> = {
     }
     const memory = new SinkMemory(writer);
     const marker = new CrashMarker(context, target, memory);
-    const postgresTable = new PostgresTable({ connection, reconnect }, target, marker);
+    const offsets = new DroppedOffsets(context);
+    const postgresTable = new PostgresTable({ connection, reconnect }, target, marker, offsets);
     return openTableDestination(context, { epoch: writer.epoch, memory }, postgresTable);
   },
 };

@@ -12,6 +12,7 @@ import { copyLine, rowInputs } from './column-input.ts';
 import { type Connection, serverError } from './connection.ts';
 import type { CrashMarker } from './crash-marker.ts';
 import { deleteAll, deleteRows, type KeyedTable, moveRow } from './delete-rows.ts';
+import type { DroppedOffsets } from './dropped-offsets.ts';
 import { createMirror } from './mirror-table.ts';
 import { adaptTable, allowNullKeys, isOwnTable } from './own-table.ts';
 import { blamesRow } from './sqlstate.ts';
@@ -36,11 +37,18 @@ export class PostgresTable implements SqlTable {
   readonly #reconnect: Session['reconnect'];
   readonly #marker: CrashMarker;
   readonly #target: Target;
+  readonly #offsets: DroppedOffsets;
   #definition: TableDefinition | null = null;
   /** Whether `#definition` was read in this transaction, which has not altered the table. */
   #isDescribed = false;
 
-  constructor({ connection, reconnect }: Session, target: Target, marker: CrashMarker) {
+  constructor(
+    { connection, reconnect }: Session,
+    target: Target,
+    marker: CrashMarker,
+    offsets: DroppedOffsets,
+  ) {
+    this.#offsets = offsets;
     this.#connection = connection;
     this.#reconnect = reconnect;
     this.#marker = marker;
@@ -192,6 +200,7 @@ export class PostgresTable implements SqlTable {
         await this.#connection.copyIn(sql, values.map(copyLine).join(''));
       }
     }
+    await this.#offsets.check(writable, rows);
   }
 }
 

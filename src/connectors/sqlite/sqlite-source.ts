@@ -121,8 +121,12 @@ async function readTable(context: Context, limit = ''): Promise<Table> {
     const names = columns.map(({ name }) => String(name));
     if (names.length === 0) throw failed(context, 'the table does not exist; check its name');
     const keys = names.map((name) => JSON.stringify(name));
+    const { types, typed, boundColumns } = context.spec;
+    const isDecoded = (name: string): boolean =>
+      types?.[name] === 'binary(hex)' && (typed === true || boundColumns?.includes(name) === true);
+    const cells = names.map((name) => (isDecoded(name) ? hexAsBlob : String)(nameList([name])));
     const select = async (asBytes: boolean): Promise<string[]> => {
-      const values = names.map((name, i) => `${asJson(nameList([name]), asBytes)} AS c${i}`);
+      const values = cells.map((cell, i) => `${asJson(cell, asBytes)} AS c${i}`);
       const rows = await thread.run(`SELECT ${values.join()} FROM ${nameList([table])} ${limit}`);
       return rows.map(
         (row) => `{${keys.map((key, i) => `${key}:${jsonOf(row[`c${i}`])}`).join()}}`,
@@ -140,6 +144,12 @@ async function readTable(context: Context, limit = ''): Promise<Table> {
   } finally {
     await thread.close();
   }
+}
+
+/** SQL for the values of a column whose reader decodes hex. Text that looks like hex is given as its own bytes. */
+function hexAsBlob(column: string): string {
+  const looksLikeHex = `typeof(${column}) = 'text' AND lower(substr(${column}, 1, 2)) = '\\x'`;
+  return `iif(${looksLikeHex}, CAST(${column} AS BLOB), ${column})`;
 }
 
 /** SQL for the JSON text of a value. JavaScript would round a large integer, and SQLite a real, which stays a number. */

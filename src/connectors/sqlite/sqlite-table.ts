@@ -9,6 +9,7 @@ import { keyColumns, OWN_TABLE_MARK, PROGRESS_TABLE } from '../sql/table-setting
 import { type Field, NULL, type Row, RowReader, RowRejected } from '../types/row.ts';
 import { fileIdentity } from './file-identity.ts';
 import { foreignKeysOf, watchForeignKeys } from './foreign-keys.ts';
+import { InstantKeys } from './instant-keys.ts';
 import { SqliteError, type SqliteRow, SqliteThread } from './sqlite-thread.ts';
 import {
   affinityOf,
@@ -44,6 +45,7 @@ export class SqliteTable implements SqlTable {
   readonly #thread: SqliteThread;
   readonly #name: string;
   readonly #keys: readonly string[];
+  readonly #instants: InstantKeys;
   /** By `folded` name. Empty if the table does not exist. */
   #columns = new Map<string, Column>();
   #isOwn = true;
@@ -56,6 +58,12 @@ export class SqliteTable implements SqlTable {
     this.#name = table;
     this.#keys = keyColumns(context);
     this.#thread = new SqliteThread(path);
+    this.#instants = new InstantKeys({
+      name: table,
+      keys: this.#keys,
+      keyOf: (row) => this.#keyOf(row),
+      run: (sql, runs) => this.#run(sql, runs),
+    });
   }
 
   /** Creates the database and its progress table if they are missing. */
@@ -166,7 +174,7 @@ export class SqliteTable implements SqlTable {
       !hasDefault && (isReplaced || this.#keys.length === 0);
     const columns = this.#writable;
     for (const group of groupRows(
-      rows.map((row) => this.#byColumn(row)),
+      (await this.#instants.respell(rows)).map((row) => this.#byColumn(row)),
       columns,
       isAlwaysSet,
     )) {
@@ -192,7 +200,7 @@ export class SqliteTable implements SqlTable {
     const sql = `DELETE FROM ${quoteName(this.#name)} WHERE ${this.#keyEquals(0, 'IS').join(' AND ')}`;
     await this.#writeRows(
       sql,
-      rows.map((row) => this.#keyOf(row)),
+      (await this.#instants.respell(rows)).map((row) => this.#keyOf(row)),
     );
   }
 

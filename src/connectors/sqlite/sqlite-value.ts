@@ -3,6 +3,7 @@
  * neither can hold is stored as text, and rejected where the column would round it.
  */
 import type { DataType } from '../../job/index.ts';
+import { asStoredJson } from '../types/nested-bytes.ts';
 import { type Field, JSON_NUMBER, RowRejected } from '../types/row.ts';
 import { bytesIn, doubleOf, isEmptyCell, signed, unicodeOf } from '../types/values.ts';
 
@@ -66,7 +67,7 @@ export function sqliteValue(field: Field, column: ValueColumn): SqliteValue {
   const bytes = isBinary && column.affinity !== 'text' ? bytesIn(field) : undefined;
   // A copy, because a view would take its whole buffer to the database thread.
   if (bytes !== undefined) return new Uint8Array(bytes);
-  const text = unicodeOf(field, column.name);
+  const text = unicodeOf(asStoredJson(field), column.name);
   if (kind === 'nested' || column.affinity === 'text') return text;
   const isFloat = field.type?.kind === 'double' || field.type?.kind === 'float';
   if (isFloat && /^-?Infinity$/.test(text)) return Number(text);

@@ -88,6 +88,12 @@ export function unambiguous(type: DataType): DataType {
   });
 }
 
+/** Whether a list, map or struct has bytes that are spelled in base64. */
+export function hasBase64(type: DataType): boolean {
+  const isBase64 = (leaf: DataType) => leaf.kind === 'binary' && leaf.encoding === 'base64';
+  return !isBase64(type) && mapLeaves(type, (leaf) => (isBase64(leaf) ? UNKNOWN : leaf)) !== type;
+}
+
 /** Replaces each type that is no container. Returns the same object if nothing changes. */
 export function mapLeaves(type: DataType, replace: (leaf: DataType) => DataType): DataType {
   if (type.kind === 'list') {

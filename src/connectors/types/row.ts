@@ -19,7 +19,7 @@ import {
   skipSpace,
   textOfBytes,
 } from '../../kernels/index.ts';
-import { hasForm, type JsonValue, refined, unambiguous } from './forms.ts';
+import { hasBase64, hasForm, type JsonValue, refined, unambiguous } from './forms.ts';
 
 export interface Field extends JsonValue {
   readonly type?: DataType;
@@ -27,6 +27,8 @@ export interface Field extends JsonValue {
   readonly hint?: DataType;
   /** For a mirrored array that a list cannot express: PostgreSQL's text for it. */
   readonly arrayText?: string;
+  /** For a value whose type a step has reported: the source's type, if that has nested bytes in base64. */
+  readonly encoded?: DataType;
 }
 
 /** Fields by name, in the order of the record. */
@@ -41,7 +43,7 @@ export const JSON_NUMBER = /^-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?$/;
 export type RowSettings = Pick<SinkSpec, 'columns' | 'sourceTypes' | 'keepsRecords'>;
 
 /** What is known about a value before it is read. */
-export type Typing = Pick<Field, 'type' | 'hint'>;
+export type Typing = Pick<Field, 'type' | 'hint' | 'encoded'>;
 type Types = ReadonlyMap<string, DataType>;
 
 interface Name {
@@ -130,8 +132,10 @@ export class RowReader {
         continue;
       }
       const known = this.#keepsRecords ? ofSource : unambiguous(ofSource);
-      if (ofStep !== undefined) typing.set(name, { type: refined(ofStep, known) });
-      else typing.set(name, { type: known, ...(!this.#keepsRecords && { hint: ofSource }) });
+      if (ofStep !== undefined) {
+        const encoded = hasBase64(ofSource) && { encoded: ofSource };
+        typing.set(name, { type: refined(ofStep, known), ...encoded });
+      } else typing.set(name, { type: known, ...(!this.#keepsRecords && { hint: ofSource }) });
     }
     return typing;
   }
@@ -227,7 +231,8 @@ export function jsonOf({ kind, text }: Field): string {
 export function typed(field: Field, typing: Typing | undefined): Field {
   if (typing?.type === undefined) return field;
   const { kind, text } = field;
-  const { type, hint } = typing;
+  const { type, hint, encoded } = typing;
+  if (encoded && kind === 'nested' && hasForm(field, type)) return { kind, text, type, encoded };
   // A null proves nothing about a column that a step may have replaced.
   if (kind === 'null') return hint === undefined ? { kind, text, type } : { kind, text, hint };
   if (hasForm(field, type))

@@ -4,6 +4,7 @@ import type { FileSystem } from '../../hydfs/index.ts';
 import {
   type JobPlan,
   type JobSpec,
+  matchesKeysByValue,
   type SinkSpec,
   sinkSpecs,
   sinksOf,
@@ -68,7 +69,8 @@ export async function fitSinks(
   const destinations: AcceptedDestination[] = [];
   for (const [i, output] of sinksOf(job).entries()) {
     const { sink, destination } = await fitToEarlierCsv(fs, output, accepted[i]);
-    sinks.push(sink);
+    const hasTextKeys = destination.tableSink?.hasTextKeys && matchesKeysByValue(output);
+    sinks.push(hasTextKeys ? { ...sink, hasTextKeys } : sink);
     destinations.push(destination);
   }
   return { spec: withSinks(job.spec, sinks), destinations };

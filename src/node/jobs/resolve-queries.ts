@@ -42,7 +42,7 @@ export async function withDetectedFormats(
   for (const [i, source] of job.spec.sources.entries()) {
     if (!readingSources(job.spec, streams, i).some(({ options }) => options.detect)) continue;
     const isJson = await SourceSample.with(job, i, async (sample) => {
-      if ((await sample.parquetTypes()) !== null) return true;
+      if ((await sample.parquetFields()) !== null) return true;
       const { text } = await sample.text((await sample.encoding()) ?? 'utf-8');
       return BEGINS_WITH_JSON.test(Buffer.from(text).toString());
     });

@@ -181,8 +181,11 @@ function resolveFromFirstFile(
     // Scripts that are not streams may read lines of any bytes.
     const allowsDocuments = !options.isStream && source.format === 'lines';
     const wantsBytes = allowsDocuments && source.encoding === 'bytes';
-    const types = wantsBytes ? null : await sample.parquetTypes();
-    if (types !== null) return { source: asParquet(source), note: null, types };
+    const parquet = wantsBytes ? null : await sample.parquetFields();
+    if (parquet !== null) {
+      const note = aboutPeriods(source, parquet.periods);
+      return { source: asParquet(source), note, types: parquet.types };
+    }
     if (!wantsBytes) await sample.checkText({ source: nameOf(source), allowsDocuments });
     if (source.format === 'lines') return resolveLines(source, sample, options, index);
     const encoding = await sample.encoding(options.ahead?.[index]);
@@ -196,6 +199,12 @@ function resolveFromFirstFile(
     const note = `${nameOf(source)} is read as ${source.format}: ${parts.join('; ')}`;
     return { source: { ...source, ...fields, encoding }, note: parts.length === 0 ? null : note };
   });
+}
+
+function aboutPeriods(source: SourceSpec, names: readonly string[]): string | null {
+  if (names.length === 0) return null;
+  const listed = names.map((name) => `'${name}'`).join(', ');
+  return `warning: the pandas periods in ${listed} of ${nameOf(source)} are read as integers that count from 1970; convert them with to_timestamp() or astype(str) before you write the file`;
 }
 
 /** What the user is told about the encoding; of a code page, which is a guess, a word to judge it by. */

@@ -20,7 +20,7 @@ import {
 import { processEnvironment, silentLog, systemClock, unsetBytes } from '../../core/index.ts';
 
 import type { FileSystem } from '../../hydfs/index.ts';
-import type { FieldRef, FieldTypes, JobSpec, SourceSpec } from '../../job/index.ts';
+import type { FieldRef, JobSpec, SourceSpec } from '../../job/index.ts';
 import { recordFormatOf, splitRecords } from '../../kernels/index.ts';
 import { beginsWithMark, compressionOf, encodingOf, type TextCheck } from '../../records/index.ts';
 import { evenSlots } from '../../tuples/index.ts';
@@ -97,16 +97,16 @@ export class SourceSample {
   }
 
   /**
-   * The types of the fields that are read from a Parquet file; null for any other file.
+   * The fields that are read from a Parquet file; null for any other file.
    * @throws PARQUET_UNREADABLE, PARQUET_NOT_SEEKABLE
    */
-  async parquetTypes(): Promise<FieldTypes | null> {
+  async parquetFields(): Promise<Pick<ParquetRows, 'types' | 'periods'> | null> {
     const input = this.#input;
     if (!(await isParquetInput(input))) return null;
     const { follow, columns } = this.#source;
     const isLog = follow && (await input.identity()).inode !== HYDFS_INODE;
     const file = parquetFile(input, isLog ? null : this.#end);
-    return (await ParquetRows.open(file, { columns })).types;
+    return ParquetRows.open(file, { columns });
   }
 
   /** Whether the file is text as it is: not packed, and without a byte order mark. */

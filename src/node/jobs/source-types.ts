@@ -19,6 +19,7 @@ import {
 
 /** Columns whose types the stored job may hold. */
 const SOURCE_TYPES_MAX = 2000;
+const HEX = 'binary(hex)';
 const KEEPING_STEPS = ['filter', 'timed', 'union', 'unique'];
 const KEEPING_OPERATORS: readonly unknown[] = ['identity', 'filter'];
 const WIDER: Partial<Record<DataType['kind'], DataType>> = {
@@ -60,7 +61,39 @@ export function withSourceTypes(
     }
     return { ...sink, sourceTypes: formatted(types) };
   });
-  return { spec: withSinks(spec, sinks), notes: [...notes] };
+  return { spec: withBoundColumns(withSinks(spec, sinks)), notes: [...notes] };
+}
+
+/** Only SQLite and a folder can have values of another type than the one that they declare. */
+function withBoundColumns(spec: JobSpec): JobSpec {
+  if (spec.dataFormat === undefined) return spec;
+  const outputs = sinksOf({ id: '', spec });
+  const sources = spec.sources.map((source, i) => {
+    const isSqlite = source.connector?.kind === 'sqlite';
+    if (!isSqlite && source.pattern !== true && source.reload === undefined) return source;
+    const sinks = outputs.filter((output) => originOf(output).sources.includes(i));
+    const boundColumns = Object.entries(source.types ?? {})
+      .slice(0, SOURCE_TYPES_MAX)
+      .filter(
+        ([name, type]) =>
+          (!isSqlite || type === HEX) &&
+          (spec.queries?.length || sinks.some(({ sink }) => decodes(sink, name))),
+      )
+      .map(([name]) => name);
+    return boundColumns.length === 0 ? source : { ...source, boundColumns };
+  });
+  return { ...spec, sources };
+}
+
+/** After a step, base64 and counts of a unit are decoded only for a column that already has such a type. */
+function decodes(sink: SinkSpec, name: string): boolean {
+  const { sourceTypes = {}, types = {}, columns } = sink;
+  const isSelected =
+    columns.length === 0 || columns.some((path) => `${path}.`.startsWith(`${name}.`));
+  if (!isSelected || !Object.hasOwn(sourceTypes, name)) return false;
+  if (sink.keepsRecords || sourceTypes[name] === HEX) return true;
+  const mayHaveColumn = sink.format !== 'parquet' || Object.hasOwn(types, name);
+  return mayHaveColumn && ambiguousColumns({ [name]: sourceTypes[name] }).length > 0;
 }
 
 /** Whether every stage before the sink is declared to pass records on as they are. */

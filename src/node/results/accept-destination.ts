@@ -24,6 +24,7 @@ import {
   isUpsert,
   type JobPlan,
   type JobSink,
+  matchesKeysByValue,
   type SinkAgain,
   type SinkRef,
   type SinkSpec,
@@ -169,12 +170,16 @@ async function tableToContinue(
   const dropped = sinkWithFileOf(question.dropped, output);
   const finished = sinkWithFileOf(question.finished, output);
   if (dropped !== null && isLeft) {
-    return { table: await earlierTable(fs, dropped), tableSink: dropped.sink };
+    return { table: await earlierTable(fs, dropped), tableSink: withKeyForm(dropped) };
   }
   const known =
     finished !== null && isUpsert(finished.sink) && finished.sink.format === output.sink.format;
   if (!known) throw fault('DESTINATION_UNKNOWN', { destination: output.sink.file });
-  return { table: await tableOf(fs, finished), tableSink: finished.sink };
+  return { table: await tableOf(fs, finished), tableSink: withKeyForm(finished) };
+}
+
+function withKeyForm(output: JobSink): SinkSpec {
+  return { ...output.sink, hasTextKeys: !matchesKeysByValue(output) };
 }
 
 /** The sink of `job` that writes to the file of `output`, whatever its name. */

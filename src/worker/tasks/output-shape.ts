@@ -13,4 +13,5 @@ export type OutputShape =
       readonly controls: boolean;
       readonly compressesCopy: boolean;
       readonly keyBy: readonly FieldRef[];
+      readonly keysByValue: boolean;
     };

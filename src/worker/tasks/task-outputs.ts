@@ -12,6 +12,7 @@ import {
   isLastStage,
   isStateful,
   logFormat,
+  matchesKeysByValue,
   replayFileName,
   sinkAt,
   stageOf,
@@ -324,7 +325,8 @@ function sinkShape({ plan, attempt }: TaskContext): OutputShape {
   const controls = takesControlLines(output);
   const { exactlyOnce, dataFormat } = plan.spec;
   const compressesCopy = exactlyOnce && isStateful(plan, attempt.stage) && dataFormat !== undefined;
-  const lines = { kind: 'lines', log: logFormat(output), controls, compressesCopy, keyBy } as const;
+  const keys = { log: logFormat(output), keyBy, keysByValue: matchesKeysByValue(output) };
+  const lines = { kind: 'lines', controls, compressesCopy, ...keys } as const;
   if (header === undefined) return { ...lines, format, columns };
   return { ...lines, format: 'value', columns: [], objectsOnly: true };
 }

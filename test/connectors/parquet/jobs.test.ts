@@ -1,5 +1,5 @@
 /** Parquet as the input and output of whole jobs. */
-import { appendFileSync, copyFileSync } from 'node:fs';
+import { appendFileSync, copyFileSync, mkdirSync } from 'node:fs';
 import test, { type ExecutionContext } from 'ava';
 import { Place, same } from '../../e2e/helpers/place.ts';
 import { until } from '../../helpers/poll.ts';
@@ -130,4 +130,44 @@ testUnless(toolsMissing, 'a copy of a Parquet file keeps every type', async (t) 
   place.write('pass.py', script('filter'));
   const filtered = await place.run(run);
   t.deepEqual([filtered.code, filtered.stderr.includes('base64')], [0, false]);
+});
+
+test('a copy fails instead of taking the text of a later file for bytes', async (t) => {
+  const place = new Place(t);
+  place.write('one.txt', 'word\n');
+  place.write('parts/.keep', '');
+  place.write(
+    'make.py',
+    `import rainstorm
+words = rainstorm.lines('one.txt')
+words.transform(lambda word: {'tag': word})
+words.to('parts/2.parquet')
+words.transform(lambda row: {'tag': row['tag'].encode()})
+words.to('parts/1.parquet')
+rainstorm.run()
+`,
+  );
+  await place.done(t, ['run', 'make.py']);
+  place.write('pass.py', 'import rainstorm\nrainstorm.jsonl().run()\n');
+  const { code, stderr } = await place.run(['run', 'pass.py', 'parts', '--to', 'out.parquet']);
+  t.is(code, 1);
+  t.regex(stderr, /'tag' is string in \S*2.parquet, but binary/);
+});
+
+testUnless(toolsMissing, 'a folder whose units differ is copied only if it is typed', async (t) => {
+  const place = new Place(t);
+  mkdirSync(place.path('waits'));
+  await oracle('mixed', place.path('waits'));
+  const copy = (name: string, options: string) => {
+    const job = `rainstorm.jsonl('waits'${options}).to('${name}.parquet')`;
+    place.write(`${name}.py`, `import rainstorm\n${job}\nrainstorm.run()\n`);
+    return place.run(['run', `${name}.py`]);
+  };
+  const plain = await copy('plain', '');
+  t.is(plain.code, 1);
+  t.regex(plain.stderr, /'wait' is duration\(ms\) in .*2\.parquet, but duration\(s\)/);
+  t.regex(plain.stderr, /pandas periods in 'month'/);
+  t.is((await copy('typed', ", typed=True, columns=['wait']")).code, 0);
+  await place.done(t, place.job({ sources: ['typed.parquet'], stages: [same] }));
+  t.regex(place.text(), /"wait":2000000\}\n.*"wait":3000000\}/);
 });

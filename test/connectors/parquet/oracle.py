@@ -173,6 +173,14 @@ def texts(table: pa.Table) -> list[tuple[str | None, ...]]:
     return list(zip(*map(text, table.columns)))
 
 
+def mixed(folder: str) -> None:
+    """Two files whose durations have different units. The first also has a period, as pandas records it."""
+    pandas = json.dumps({'columns': [{'name': 'month', 'numpy_type': 'period[M]'}]})
+    first = pa.table({'wait': pa.array([2], pa.duration('s')), 'month': [600]}, metadata={'pandas': pandas})
+    pq.write_table(first, f'{folder}/1.parquet')
+    pq.write_table(pa.table({'wait': pa.array([3000], pa.duration('ms'))}), f'{folder}/2.parquet')
+
+
 def read(*paths: str) -> list[dict[str, Any]]:
     duckdb.sql("SET TimeZone = 'UTC'")
     tables = []
@@ -190,5 +198,5 @@ def read(*paths: str) -> list[dict[str, Any]]:
 
 if __name__ == '__main__':
     sys.meta_path.insert(0, NoPandas())
-    commands = {'write': write, 'compare': compare, 'copied': copied, 'orders': orders, 'read': read}
+    commands = {'write': write, 'compare': compare, 'copied': copied, 'orders': orders, 'mixed': mixed, 'read': read}
     print(json.dumps(commands[sys.argv[1]](*sys.argv[2:])))

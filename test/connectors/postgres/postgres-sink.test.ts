@@ -300,3 +300,18 @@ testSink("an existing PostgreSQL column confirms a source's bytes and durations"
   await writer.append('{"hash":"AP8=","wait":-1500,"kept":"AP8=","size":""}');
   t.deepEqual(await db.sql('SELECT * FROM confirmed'), ['\\x00ff|-00:00:01.5|AP8=|NULL']);
 });
+
+testSink('a timestamp column warns once when it drops an offset', async (t, db) => {
+  await db.sql('CREATE TABLE local_times (at timestamp)');
+  const warnings: string[] = [];
+  const warn: Settings['warn'] = async ({ message }) => {
+    warnings.push(message);
+  };
+  const settings = { url: server.url('local_times'), env, warn };
+  const writer = await (await submitSink(t, postgresConnector, settings))();
+  for (const offset of ['+00:00', '-04:00', '+09:00'])
+    await writer.appendTyped({ at: 'timestamptz' }, `{"at": "2025-06-01T08:00:00${offset}"}`);
+  t.is(warnings.length, 1);
+  t.regex(warnings[0], /stores 2025-06-01T08:00:00-04:00 without its offset/);
+  t.deepEqual(await db.sql('SELECT DISTINCT at FROM local_times'), ['2025-06-01 08:00:00']);
+});

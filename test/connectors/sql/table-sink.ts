@@ -12,6 +12,7 @@ export interface Settings {
   readonly url: string;
   readonly options?: object;
   readonly env?: Readonly<Record<string, string>>;
+  readonly warn?: ConnectorContext<object, unknown>['warn'];
 }
 
 /** The context of one source or sink of a new job. Its connections end with the test. */
@@ -21,7 +22,13 @@ export function contextFor<Spec>(t: ExecutionContext, settings: Settings, spec: 
   t.teardown(() => over.abort());
   const context: ConnectorContext<object, Spec> = {
     ...{ url, options, spec, env, id: `${randomBytes(16).toString('hex')}_k0`, jobName: 'My Job' },
-    ...{ baseDir: '/', clock: systemClock, log: silentLog, signal: over.signal },
+    ...{
+      baseDir: '/',
+      clock: systemClock,
+      log: silentLog,
+      signal: over.signal,
+      warn: settings.warn,
+    },
   };
   return { ...context, note: () => undefined };
 }
@@ -116,6 +123,15 @@ const move = (key: object): string => `\\M${put(key)}`;
 const TRUNCATION = '\\X';
 
 const cases: Readonly<Record<string, Case>> = {
+  async 'nested bytes from a typed source are base64 in a JSON column'(t, db) {
+    const sourceTypes = { file: 'struct<data:binary,size:int64>' };
+    const writer = await (await db.submit('files', { sourceTypes }))();
+    const types = { file: 'struct<data:binary(utf8)>' };
+    const record = '{"file": {"data": "\\udcfe\\u0000", "size": 2}}';
+    t.deepEqual(await writer.appendTyped(types, record), []);
+    t.deepEqual(await db.sql('SELECT file FROM files'), ['{"data": "/gA=", "size": 2}']);
+  },
+
   async 'puts, deletions and truncations take effect in their order'(t, db) {
     const writer = await (await db.submit('ordered', { keep: 'last', keyBy: ['a', 'b'] }))();
     const [x, y, z] = [

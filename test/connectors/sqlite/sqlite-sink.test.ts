@@ -183,3 +183,25 @@ test('a SQLite trigger that rolls back the transaction has the batch split', asy
   await writer.append('{"n":1}');
   t.deepEqual(await db.sql('SELECT n FROM strict'), ['1']);
 });
+
+test('one instant is one key in SQLite, whatever its offset', async (t) => {
+  const db = database(t);
+  await db.sql('CREATE TABLE visits (site, at, n, PRIMARY KEY (site, at))');
+  await db.sql("INSERT INTO visits VALUES ('a', '2025-05-01T09:00:00-03:00', 0)");
+  const writer = await (await db.submit('visits', { keep: 'last', keyBy: ['site', 'at'] }))();
+  const visit = (site: string, time: string, n?: number) =>
+    `\t${JSON.stringify({ site, at: `2025-05-01T${time}`, n })}`;
+  const rejections = await writer.apply(
+    '\\T{"at":"timestamptz"}',
+    visit('a', '12:00:00+00:00', 1),
+    visit('b', '13:00:00+01:00', 2),
+    visit('b', '12:00:00+00:00', 3),
+    visit('c', '12:00:00+00:00', 4),
+    `\\D${visit('c', '21:00:00+09:00')}`,
+  );
+  t.deepEqual(rejections, []);
+  t.deepEqual(await db.sql('SELECT * FROM visits ORDER BY site'), [
+    'a|2025-05-01T09:00:00-03:00|1',
+    'b|2025-05-01T13:00:00+01:00|3',
+  ]);
+});

@@ -85,7 +85,7 @@ export function continuedSource(
   const { name, file, rate, declaredBy, splits } = now;
   const connector = now.connector && { ...now.connector, checked: was?.checked };
   const isUnread = records === 0 && !isExhausted && before.pattern !== true;
-  const { columns, types, key, typed, readAs } = now;
+  const { columns, types, boundColumns, key, typed, readAs } = now;
   const source = {
     ...(isUnread ? now : before),
     name,
@@ -96,6 +96,7 @@ export function continuedSource(
     connector,
     columns,
     types,
+    boundColumns,
     key,
     typed,
     readAs,

@@ -17,6 +17,7 @@ import {
   isPipe,
   type JobPlan,
   type JobSpec,
+  matchesKeysByValue,
   planJob,
   readsNewFiles,
   type SourceSpec,
@@ -155,8 +156,12 @@ export class Restore {
       if (problem !== null) throw this.#refused(problem);
     }
     const sinks = sinkSpecs(resolved).map((sink, i) => {
-      const { createdBy } = this.#sinks[i];
-      return createdBy === undefined ? sink : { ...sink, createdBy };
+      const { createdBy, continues } = this.#sinks[i];
+      const hasTextKeys =
+        continues >= 0 &&
+        matchesKeysByValue({ spec: resolved, sink }) &&
+        !matchesKeysByValue(sinksOf(saved)[continues]);
+      return { ...sink, ...(createdBy && { createdBy }), ...(hasTextKeys && { hasTextKeys }) };
     });
     const sources = this.#sources(resolved, (pair) => {
       const change = sourceChange(pair);
