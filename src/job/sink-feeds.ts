@@ -17,6 +17,8 @@ export interface SinkFeed {
   readonly typed: boolean;
   /** Every sink can store an infinite number. */
   readonly infinite?: true;
+  /** Every sink stores JSON columns that no step can have changed, so their numbers must keep their digits. */
+  readonly copiesJson?: true;
   /** Its lines cross a pass-through stage, which may cut and interleave them anywhere. */
   readonly forwarded: boolean;
   /** The fields that identify the record to delete, or the reason why it cannot delete. */
@@ -32,7 +34,9 @@ export function sinkFeeds(spec: JobSpec, stage: number): Record<string, SinkFeed
       const forwarded = sinks?.[0].stage !== stage;
       const typed = controls && (sinks?.some(usesTypes) ?? false);
       const infinite = typed && sinks?.every(hasColumns) ? { infinite: true as const } : {};
-      return [name, { controls, typed, ...infinite, forwarded, key: keyOf(spec, sinks, controls) }];
+      const copies = typed && sinks?.every(copiesJson) ? { copiesJson: true as const } : {};
+      const key = keyOf(spec, sinks, controls);
+      return [name, { controls, typed, ...infinite, ...copies, forwarded, key }];
     });
   return Object.fromEntries(feeds);
 }
@@ -71,6 +75,12 @@ export function notesOnLostTypes(spec: JobSpec): string[] {
 
 function hasColumns({ sink }: JobSink): boolean {
   return sink.format === 'parquet' || namesTable(sink.file);
+}
+
+function copiesJson(output: JobSink): boolean {
+  const { keepsRecords = false, sourceTypes = {} } = output.sink;
+  const hasJson = Object.values(sourceTypes).some((type) => /^(?:list<)?json>?$/.test(type));
+  return hasColumns(output) && keepsRecords && hasJson;
 }
 
 function hasNativeTypes(output: JobSink): boolean {

@@ -1,4 +1,4 @@
-"""Parses changes on their way to a mirror. Their numbers are floats to a step, and are written with their own digits."""
+"""Parses changes on their way to a mirror. Numbers are floats to a step, and are written with their own digits."""
 
 from __future__ import annotations
 

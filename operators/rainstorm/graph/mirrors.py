@@ -22,11 +22,12 @@ def mirrored_input(stream: Node) -> Node:
         raise ValueError('apply=True needs the changes of a table; read it with rainstorm.changes()')
     has_steps = not (stream.is_hidden and stream.inputs == [node])
     if has_steps or node.form.typed:
-        _keep_digits(node)
+        keep_digits(node)
     return stream if has_steps else node
 
 
-def _keep_digits(source: Source) -> None:
+def keep_digits(source: Source) -> None:
+    """Parse the records of `source` so that their numbers are written as they were read."""
     source.keeps_digits = True
     for parser in source.readers:
         if isinstance(parser, Map) and parser.is_hidden:

@@ -45,6 +45,7 @@ def open_part(graph: Graph, head: dict[str, Any], failed: Callable[[Failure], No
     for node in graph.nodes:
         if isinstance(node, Join):
             node.grouping.resume(head.get('pythonApi'), wanted['plan']['parallel'])
+    _keep_copied_digits(graph, head.get('sinks', {}))
     context = Context(
         graph,
         inputs,
@@ -71,6 +72,16 @@ def _reloaded(graph: Graph, name: str, sources: dict[str, Source]) -> Source:
     if obstacle is not None:
         raise IncompatibleJobError(name, f'the job reloads this lookup table, but {obstacle}')
     return sources[name]
+
+
+def _keep_copied_digits(graph: Graph, feeds: dict[str, dict[str, Any]]) -> None:
+    """A source whose JSON columns are only copied is parsed without rounding."""
+    copying = [sink for sink in graph.sinks if feeds.get(graph.names[sink], {}).get('copiesJson')]
+    for source in graph.sources if copying else ():
+        if all(sink in copying for sink in graph.sinks if source in graph.upstream(sink)):
+            from ..graph.mirrors import keep_digits
+
+            keep_digits(source)
 
 
 def _sources_by_name(graph: Graph, head: dict[str, Any]) -> dict[str, Source]:

@@ -200,10 +200,12 @@ testUnless(
     INSERT INTO probes VALUES
       (1, '{"pi": 3.14159265358979323846, "cost": 2.50}', '{"null",NULL}', '[0:1]={5,6}', 'NaN', 'NaN', NULL),
       (2, 'null', '{{1,2},{3,4}}', '{5}', '-0', 1.50, NULL), (3, '"null"', '{"[1]"}', '[2:2]={5}', '-Infinity', 0, NULL);
+    CREATE VIEW probe_docs AS SELECT id, doc FROM probes WHERE id = 1;
     CREATE TABLE stepped (LIKE probes INCLUDING ALL)`);
     const job = new Job(t, 'probes', { follow: false });
     const body = (more: string) => `
 typed = rainstorm.changes(url('public.probes'), typed=True)
+rainstorm.jsonl(url('probe_docs')).to(url('copied_docs', '&keep=last&keyBy=id'))
 changes.to(url('plain_probes'), apply=True).to('sqlite:probes.db/probes', apply=True)
 typed.to(url('typed_probes'), apply=True)
 @changes.transform
@@ -219,6 +221,7 @@ changes.to(url('stepped'), apply=True)`;
     t.deepEqual(await rowsOf('plain_probes'), rows);
     t.deepEqual(await rowsOf('typed_probes'), rows);
     t.deepEqual(await rowsOf('stepped'), rows.with(2, rows[2].replace('[2:2]={5}', '{9}')));
+    t.deepEqual(await rowsOf('copied_docs'), await rowsOf('probe_docs'));
     const copy = new DatabaseSync(job.place.path('probes.db'));
     t.teardown(() => copy.close());
     t.like(copy.prepare('SELECT doc, gain FROM probes WHERE id = 3').get(), {
