@@ -102,8 +102,25 @@ moves.to('out.jsonl', ${KEEP})
 rainstorm.run()
 `,
   );
-  await place.done(t, ['run', 'j.py', 'in.jsonl', '--tasks', '3']);
-  t.deepEqual(place.lines('out.jsonl').sort(), stockAfter(5000));
+  const follow = async (count: number, ...flags: string[]) => {
+    const running = place.start(['run', 'j.py', 'in.jsonl', '--follow', '--quiet', ...flags]);
+    t.teardown(() => running.interrupt());
+    const expected = stockAfter(count).join();
+    const table = (): string => place.lines('out.jsonl').sort().join();
+    await until(() => place.files().includes('out.jsonl') && table() === expected, {
+      what: 'the table',
+    });
+    return running;
+  };
+  const first = await follow(5000, '--tasks', '2');
+  place.write('j.py', place.text('j.py').replace('seen + 1', 'seen + 2'));
+  await place.done(t, ['update', 'j']);
+  await place.done(t, ['savepoint', 'j', 'saved', '--stop']);
+  await first.ended;
+  appendFileSync(place.path('in.jsonl'), moves(5000, 5100));
+  const second = await follow(5100, '--from', 'saved');
+  second.interrupt();
+  await second.ended;
 });
 
 test.serial('a deletion fails a job whose sink only appends', async (t) => {

@@ -161,7 +161,8 @@ class Conversion:
 
     def _first_node(self, origin: Head) -> Node | None:
         """The node that gets the input of the part that `origin` describes."""
-        for part in plan(self._graph, True):
+        sinks = [self._graph.names[sink] for sink in self._graph.sinks]
+        for part in plan(self._graph, True, ordered_sinks=sinks):
             if part.name == origin['part']:
                 return part.nodes[0]
         node = self._named(origin.get('step') or origin['part'])

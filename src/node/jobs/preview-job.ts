@@ -58,7 +58,8 @@ export async function previewJob(spec: JobSpec, clock: Clock): Promise<ResolvedJ
       () => inputFacts(job, fs, clock),
     );
     const unknown = { sources: job.spec.sources, anyOrder: false };
-    const { spec: resolved, notes } = await resolveStages(job, facts ?? unknown, clock);
+    const known = { ...(facts ?? unknown), dataFormat: 4 } as const;
+    const { spec: resolved, notes } = await resolveStages(job, known, clock);
     return { spec: resolved, notes: [...notes, ...notesOnOrder(job, facts)] };
   } finally {
     await operators.forget(ID);

@@ -45,6 +45,8 @@ export interface InputFacts {
   readonly perFile?: boolean;
   /** False for an update of a job that may have been stored with several tasks before an upsert sink. */
   readonly ordersUpserts?: boolean;
+  /** For a job that is only described: the data format that it has, or will get. */
+  readonly dataFormat?: JobSpec['dataFormat'];
   /** Those of the job that this one continues. */
   readonly queries?: JobSpec['queries'];
 }
@@ -170,7 +172,8 @@ async function planOf(
         ticks || inputs.some((input) => input.source === name && hasSeveralSplits(input, facts)),
     )
     .map(({ name }) => name);
-  const orderedSinks = facts.ordersUpserts === false ? [] : sinksOfOtherKeys(spec, stage, stream);
+  const dataFormat = spec.dataFormat ?? facts.dataFormat;
+  const orderedSinks = dataFormat ? sinksOfOtherKeys({ ...spec, dataFormat }, stage, stream) : [];
   const order = orderedSinks.length > 0 ? { orderedSinks } : {};
   const request = { parallel: true, splitSources, ...rule, ...order };
   return { stream, request, parts: await planStream(commands[i], clock, request) };

@@ -52,6 +52,7 @@ export async function replan(
     sources: job.spec.sources.map((each, i) => ({ ...each, pattern: stored.sources[i].pattern })),
     ...storedFacts(stored),
     ordersUpserts: stored.dataFormat !== undefined,
+    dataFormat: stored.dataFormat,
   };
   const written = keepingOneTask(job.written, stored);
   const { spec: planned } = await resolveStages({ ...job, written }, facts, clock);
