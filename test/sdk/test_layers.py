@@ -12,7 +12,7 @@ LAYERS = """
     _bytecode _callables _classes _code_cache _decimals _encoding _errors _function_code _log _pieces _syntax
     _batch _call_frames _hidden_field _inlined _json_lines _json_values _pickled _rows _unfinished _warnings
     _changes formats _quotes _dialect _table _files _results _time sql
-    state _steps _loop _report variables _memory
+    state _slots _steps _loop _report variables _memory
     graph agg runtime old_formats hosts _connection spark api __init__
 """.split()
 

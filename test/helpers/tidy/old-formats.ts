@@ -7,6 +7,7 @@ const OLD_FORMAT = /(?<!SQLite )\bformat[ -]?[23]\b/i;
 
 /** A ratchet: the other files that may still name data format 2 or 3. The list only gets shorter. */
 export const namingOldFormats: readonly string[] = [
+  'operators/rainstorm/_slots.py',
   'operators/rainstorm/hosts/worker.py',
   'operators/rainstorm/runtime/context.py',
   'src/connectors/parquet/parquet-text.ts',

@@ -14,9 +14,11 @@ SERVER = 'needs a Kafka or PostgreSQL server, and gives the graph plain dictiona
 EXEMPT = {
     **{f'{source}({option})': READ for source in ('lines', 'jsonl', 'csv') for option in ('encoding', 'skip')},
     **{f'csv({option})': READ for option in ('delimiter', 'header', 'decimal')},
+    **{f'{source}({option})': READ for source in ('jsonl', 'csv') for option in ('columns', 'typed')},
     **{f'to({option})': WRITE for option in ('format', 'columns', 'keep', 'key', 'types', 'spreadsheet', 'again')},
-    **dict.fromkeys(('changes', 'jsonl(envelope)', 'Message'), SERVER),
+    **dict.fromkeys(('changes', 'jsonl(envelope)', 'Message', 'to(apply)'), SERVER),
     **dict.fromkeys(('Stream.run', 'Stream.test', 'Stream.collect'), 'another way to start the same graph'),
+    'sql': 'has its own random queries, with DuckDB as their model (test_sql_property.py)',
     'run(files)': 'names the files of a source without a path',
     'count(by)': 'counters are not part of the results',
 }

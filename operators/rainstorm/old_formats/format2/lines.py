@@ -23,7 +23,7 @@ from ...runtime.builder import Builder
 from ...runtime.chunk import END, FOREVER, NEVER
 from ...runtime.exchange import Inlet, Outlet, Port
 from ...runtime.received import Decoded, Records
-from .slots import number_of_key
+from ..._slots import number_of_key
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

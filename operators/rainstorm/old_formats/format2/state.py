@@ -18,7 +18,7 @@ from ...state.sessions import flatten, sessions_in
 from ...state.store import IncompatibleJobError
 from ...state.table import TASK
 from .lines import lateness
-from .slots import slot_of_number, slot_of_record
+from ..._slots import slot_of_number, slot_of_record
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

@@ -13,7 +13,7 @@ from json import dumps
 from struct import pack
 from zlib import crc32
 
-from ...state.key_text import text_of_repr
+from .state.key_text import text_of_repr
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
