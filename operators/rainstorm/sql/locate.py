@@ -22,7 +22,8 @@ def find_library(version: str) -> str | None:
     if _EXTRACT_VARIABLE in os.environ:
         engine = json.loads(os.environ[_EXTRACT_VARIABLE])
         return _extract(engine['command'], engine.get('cache'))
-    return _in_checkout() or _from_program(_wheel_program()) or _in_module(version) or _from_program(shutil.which('rainstorm'))
+    found = _in_checkout() or _from_program(_wheel_program()) or _in_module(version)
+    return found or _from_program(shutil.which('rainstorm'))
 
 
 def _in_checkout() -> str | None:
@@ -63,10 +64,12 @@ def _extract(command: list[str], cache: str | None) -> str:
     try:
         done = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, env=environment, check=False)
     except OSError as error:
-        raise LibraryError(f'cannot run {command[0]} to extract DuckDB ({error.strerror}); reinstall RainStorm') from None
+        problem = f'cannot run {command[0]} to extract DuckDB ({error.strerror})'
+        raise LibraryError(f'{problem}; reinstall RainStorm') from None
     if done.returncode == 0:
         return os.fsdecode(done.stdout).removesuffix('\n')
     message = done.stderr.decode(errors='replace').strip().removeprefix('rainstorm: ')
     if done.returncode == 1 and message:
         raise LibraryError(message)
-    raise LibraryError(f'{command[0]} could not extract DuckDB ({message or done.returncode}); install a release that has SQL')
+    problem = f'{command[0]} could not extract DuckDB ({message or done.returncode})'
+    raise LibraryError(f'{problem}; install a release that has SQL')

@@ -31,7 +31,7 @@ async function differences({ target, name }: Scenario, sent: number) {
 /** Proves that this harness and the target's reader notice a lost record, and a duplicated one. */
 async function detectPlants(target: SoakTarget, workshop: Workshop, dir: string): Promise<void> {
   for (const kind of ['lost', 'surplus'] as const) {
-    const to = `destination.append({ from, to, ${PLANTS[kind]} })`;
+    const to = `destination.append({ from: batch.from, to: batch.to, ${PLANTS[kind]} })`;
     const from = 'destination.append(batch)';
     const patch = { file: 'worker/delivery/delivery.ts', from, to };
     const { program } = await workshop.buildAll({ program: [patch] });
