@@ -10,6 +10,7 @@ from __future__ import annotations
 from itertools import count
 
 from ..._pickled import loads
+from ..._slots import slot_of_number, slot_of_record
 from ...runtime.chunk import NEVER
 from ...runtime.clock import NEWEST, WHOLE_STREAM
 from ...state.codec import Codec, pickled
@@ -18,7 +19,6 @@ from ...state.sessions import flatten, sessions_in
 from ...state.store import IncompatibleJobError
 from ...state.table import TASK
 from .lines import lateness
-from ..._slots import slot_of_number, slot_of_record
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
