@@ -1,5 +1,5 @@
 /**
- * DuckDB's library, packed as `src/operator/command/sql-library.ts` reads it. Compressing takes seconds, so the
+ * DuckDB's library, compressed as `src/operator/command/sql-library.ts` reads it. Compressing takes seconds, so the
  * result is kept in `dist` for each version and processor.
  */
 import { createHash } from 'node:crypto';
@@ -28,7 +28,7 @@ export function installedSqlLibrary(processor = process.arch) {
 }
 
 /**
- * The path of the packed library for `processor`.
+ * The path of the compressed library for `processor`.
  * @throws Complaint when it is not installed and cannot be fetched
  */
 export async function packedSqlLibrary(processor) {
@@ -36,16 +36,16 @@ export async function packedSqlLibrary(processor) {
   const manifest = readFileSync(join(root, 'scripts', 'binaries', 'package.json'), 'utf8');
   const version = JSON.parse(manifest).optionalDependencies[name];
   const folder = join(root, 'dist', `duckdb-${version}-${processor}`);
-  const packed = join(folder, 'library.bin');
-  if (existsSync(packed)) return packed;
+  const assetPath = join(folder, 'library.bin');
+  if (existsSync(assetPath)) return assetPath;
   mkdirSync(folder, { recursive: true });
   const installed = installedSqlLibrary(processor);
   const path = existsSync(installed) ? installed : fetchFile(`${name}@${version}`, FILE, folder);
-  const fresh = `${packed}.${process.pid}`;
+  const fresh = `${assetPath}.${process.pid}`;
   writeFileSync(fresh, await pack(readFileSync(path)));
-  renameSync(fresh, packed);
+  renameSync(fresh, assetPath);
   rmSync(join(folder, FILE), { force: true });
-  return packed;
+  return assetPath;
 }
 
 /** A line of JSON with the size and checksum, then Brotli, because Node 20 has no zstd. */

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
     from .received import Columns
 
-# Stored codes. A packed column is a list of values, a string of lines, or a tuple that starts with one of these.
+# Stored codes. An encoded column is a list of values, a string of lines, or a tuple that starts with one of these.
 REPEATED, ROWS, DICTS, TUPLES = range(4)
 # Fewer records are not worth the transposition.
 RECORDS_MIN = 8
@@ -30,16 +30,16 @@ RECORDS_MIN = 8
 def encode(position: int, first: int, picks: Sequence[int], columns: Columns) -> bytes:
     """The numbers of the records are `first` plus each of the ascending `picks`."""
     texts: dict[str, str] = {}
-    packed = [None if column is None else _pack(column, texts) for column in columns]
-    return dumps((position, first + picks[0], _gaps(picks), packed))
+    encoded = [None if column is None else _pack(column, texts) for column in columns]
+    return dumps((position, first + picks[0], _gaps(picks), encoded))
 
 
 def decode(payload: bytes | memoryview, size: int) -> tuple[int, Sequence[int], list[Any]]:
     """The position, the numbers and the columns of `size` records."""
-    position, first, gaps, packed = unpickled(payload)
+    position, first, gaps, encoded = unpickled(payload)
     numbers = range(first, first + size) if gaps is None else list(accumulate(gaps, initial=first))
     texts: dict[int, list[str]] = {}
-    return position, numbers, [None if column is None else _unpack(column, size, texts) for column in packed]
+    return position, numbers, [None if column is None else _unpack(column, size, texts) for column in encoded]
 
 
 def unpickled(data: bytes | memoryview, load: Callable[[Any], Any] = loads) -> Any:
@@ -93,16 +93,16 @@ def _pack_field(values: Sequence[Any], texts: dict[str, str]) -> Any:
     return texts.setdefault(text, text) if text.count('\n') == size - 1 else list(values)
 
 
-def _unpack(packed: Any, size: int, texts: dict[int, list[str]]) -> list[Any]:
-    if type(packed) is list:
-        return packed
-    if type(packed) is str:
-        if id(packed) not in texts:
-            texts[id(packed)] = packed.split('\n')
-        return texts[id(packed)]
-    if packed[0] == REPEATED:
-        return [packed[1]] * size
-    shape, names, fields = packed
+def _unpack(encoded: Any, size: int, texts: dict[int, list[str]]) -> list[Any]:
+    if type(encoded) is list:
+        return encoded
+    if type(encoded) is str:
+        if id(encoded) not in texts:
+            texts[id(encoded)] = encoded.split('\n')
+        return texts[id(encoded)]
+    if encoded[0] == REPEATED:
+        return [encoded[1]] * size
+    shape, names, fields = encoded
     records = zip(*[_unpack(field, size, texts) for field in fields])
     if shape == DICTS:
         return _dict_maker(len(names))(records, *names)

@@ -152,7 +152,7 @@ class QueryOperator(StatefulOperator):
     def _obstacle_to_retry(self, side: int) -> str | None:
         table = self.node.tables[side]
         if self.state.binding.schemas[side].form != ROWS or table.key:
-            return 'a change cannot be retried, because its row may have changed again; write the row anew'
+            return 'a change cannot be retried, because its row may have changed again; write the row again'
         return f'{table.name} has been read to its end; run the job again' if side in self._task('ended') else None
 
     def _absorb(self, side: int, data: bytes, layout: Any) -> list[tuple[int, Exception]]:

@@ -24,7 +24,7 @@ const FILE = 'libduckdb.so';
 const PARTIAL = 'partial-';
 const CHUNK_BYTES = 1024 * 1024;
 
-interface Packed {
+interface LibraryAsset {
   readonly bytes: number;
   readonly sha256: string;
   readonly compressed: Uint8Array;
@@ -70,28 +70,28 @@ export async function extractLibrary(
 ): Promise<string> {
   const end = asset.indexOf('\n');
   const head = JSON.parse(asset.toString('utf8', 0, end));
-  const packed: Packed = { ...head, compressed: asset.subarray(end + 1) };
+  const library: LibraryAsset = { ...head, compressed: asset.subarray(end + 1) };
   const problems: string[] = [];
   for (const place of fallback === undefined ? [null] : [null, fallback]) {
     let folder = place;
     try {
       folder ??= privateCache(host);
       if (folder === null) throw new Error('it is missing, or others can write to it');
-      return await extractInto(join(folder, `duckdb-${packed.sha256.slice(0, 16)}`), packed);
+      return await extractInto(join(folder, `duckdb-${library.sha256.slice(0, 16)}`), library);
     } catch (error) {
       // skip a folder that is full, read-only or noexec (Q3)
       problems.push(`${folder ?? 'the cache folder'}: ${reasonOf(error)}`);
     }
   }
-  const megabytes = Math.ceil(packed.bytes / 1e6);
+  const megabytes = Math.ceil(library.bytes / 1e6);
   throw fault('SQL_LIBRARY_UNAVAILABLE', { problems: problems.join('; '), megabytes });
 }
 
-async function extractInto(folder: string, packed: Packed): Promise<string> {
+async function extractInto(folder: string, library: LibraryAsset): Promise<string> {
   const path = join(folder, FILE);
-  const isThere = (): boolean => statSync(path, { throwIfNoEntry: false })?.size === packed.bytes;
+  const isThere = (): boolean => statSync(path, { throwIfNoEntry: false })?.size === library.bytes;
   if (!isThere()) {
-    await write(path, packed).catch((error: unknown) => {
+    await write(path, library).catch((error: unknown) => {
       if (!isThere()) throw error; // otherwise another process was faster (Q2)
     });
   }
@@ -103,7 +103,7 @@ async function extractInto(folder: string, packed: Packed): Promise<string> {
 }
 
 /** Verifies and syncs the library before renaming it, so the final file is complete (Q1). */
-async function write(path: string, { compressed, sha256 }: Packed): Promise<void> {
+async function write(path: string, { compressed, sha256 }: LibraryAsset): Promise<void> {
   await mkdir(dirname(path), { recursive: true, mode: 0o700 });
   const partial = join(dirname(path), PARTIAL + randomId(systemRandom));
   const file = await open(partial, 'wx', 0o700);
