@@ -4,9 +4,9 @@
  */
 const NAMES = {
   cluster: 'addresses format-1 format-2 format-3 jobs-cut jobs-killed loss nexmark points',
-  crash: `csv-kills daily-kills folder-kills followed-folder own-state-kills random-kills results
-    retry-kills rotation split-kills table-kills`,
-  e2e: 'format-2',
+  crash: `csv-kills daily-kills folder-kills followed-folder own-state-kills planted random-kills
+    results retry-kills rotation split-kills stream-kills table-kills`,
+  e2e: 'format-2 format-3 random-graphs',
 };
 
 /** Relative to the project. */

@@ -231,10 +231,10 @@ export const plants: readonly Plant[] = [
     patches: [
       patch(
         'worker/tasks/task-outputs.ts',
-        'routes: slots.routes };',
+        'routes: own.slots.routes };',
         `routes: {
-        ...slots.routes,
-        slots: slots.routes.slots.map((task, _, all) => (task + attempt.epoch) % (1 + Math.max(...all))),
+        ...own.slots.routes,
+        slots: own.slots.routes.slots.map((task, _, all) => (task + context.attempt.epoch) % (1 + Math.max(...all))),
       } };`,
       ),
     ],

@@ -31,12 +31,16 @@ async function output(name: string, path: string): Promise<unknown[]> {
   return rows.map(({ user, total }) => ({ user, total: Number(total) }));
 }
 
-for (const [name, { hasSavepoint }] of Object.entries(JOBS)) {
+for (const [name, { hasSavepoint, sink }] of Object.entries(JOBS)) {
   test.serial(`the stored job ${name} of format 3 continues to its exact result`, async (t) => {
     const dir = join(ARCHIVES.local.folder, name);
     const place = new Place(t, dir);
     const ask = async (...args: string[]): Promise<string> => {
-      const { code, stdout, stderr } = await place.soon(place.start(args));
+      // A leaping clock would expire the time limit for opening a database.
+      const running = place.start(args);
+      const { code, stdout, stderr } = await (sink?.startsWith('sqlite')
+        ? running.ended
+        : place.soon(running));
       t.is(code, 0, `${args.join(' ')}: ${stderr}${stdout}`);
       return stdout;
     };

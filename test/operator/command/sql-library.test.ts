@@ -14,7 +14,10 @@ import { extractLibrary } from '../../../src/operator/command/sql-library.ts';
 import { tmpDir } from '../../helpers/tmp-dir.ts';
 
 const library = Buffer.concat([randomBytes(1000), Buffer.alloc(3_000_000)]);
-const asset = await pack(library);
+let asset: Buffer;
+test.before(async () => {
+  asset = await pack(library);
+});
 
 test('concurrent extracting leaves one complete library, which is then reused', async (t) => {
   const host = { XDG_CACHE_HOME: tmpDir(t) };
