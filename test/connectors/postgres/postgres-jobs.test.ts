@@ -274,16 +274,19 @@ testUnless(
   postgresMissing ?? toolsMissing,
   'typed rows are those of psycopg, in a snapshot and in changes with a new column',
   async (t) => {
+    const own = new PostgresServer();
+    t.teardown(() => own.remove());
+    await own.start();
     const oracle = join(import.meta.dirname, 'typed_oracle.py');
-    const database = `host=127.0.0.1 port=${server.port} user=test password=${PASSWORD} dbname=postgres`;
+    const database = `host=127.0.0.1 port=${own.port} user=test password=${PASSWORD} dbname=postgres`;
     const insert = (seed: number) => runTool<string[]>(oracle, database, String(seed));
     const place = new Place(t);
     place.write('typed.py', TYPED);
     const snapshot = await insert(1);
-    const url = `${server.directUrl('samples')}?password.file=${place.write('password', PASSWORD)}`;
+    const url = `${own.directUrl('samples')}?password.file=${place.write('password', PASSWORD)}`;
     const running = place.start(['run', 'typed.py', url, '--follow', '--to', 'out.txt']);
     await place.untilLines(snapshot.length);
-    await server.sql(`INSERT INTO samples (id, span) VALUES (0, '1 month');
+    await own.sql(`INSERT INTO samples (id, span) VALUES (0, '1 month');
       ALTER TABLE samples ADD due date; ALTER TABLE samples ALTER due SET DEFAULT '2026-05-04'`);
     const changes = await insert(2);
     await place.untilLines(snapshot.length + changes.length);

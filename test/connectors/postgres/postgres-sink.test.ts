@@ -80,7 +80,7 @@ testSink('a successor does not wait for the open transaction of a zombie', async
   const commit = await server.begin('LOCK TABLE blocked');
   const stuck = t.throwsAsync(zombie.append('{"n":1}'), {
     code: 'CONNECTOR_UNAVAILABLE',
-    message: /terminat/i,
+    message: /terminat|server conn crashed/i, // the latter from PgBouncer
   });
   const waiting = "SELECT FROM pg_locks WHERE relation = 'blocked'::regclass AND NOT granted";
   await until(async () => (await db.sql(`SELECT EXISTS (${waiting})`))[0] === 't', {
