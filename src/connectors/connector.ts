@@ -167,7 +167,7 @@ export interface SourceConnector<Options = unknown, Checked = unknown>
   ): Promise<number | null>;
   /** True for a database table. Its rows have no order, so they never keep the input from being short. */
   readonly isTable?: boolean;
-  /** For a source of changes: what its check has found out for mirrors. */
+  /** For a source of changes: the facts about its table that mirrors need. */
   mirrorFacts?(checked: Checked): MirrorFacts | undefined;
   /** True for a source that never ends by itself; it is followed without being told to. */
   isEndless?(options: Options): boolean;
