@@ -413,7 +413,11 @@ export const STORED = {
     skip: 0,
   },
   stage: {
-    ...{ keyBy: [], from: [], tasksMax: 0, logsState: false, movesState: false },
+    keyBy: [],
+    from: [],
+    tasksMax: 0,
+    logsState: false,
+    movesState: false,
     times: 'own',
     anyOrder: false,
   },

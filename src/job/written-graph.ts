@@ -90,9 +90,19 @@ function withSourceNumbers(
 export function passThrough(name: string, from: readonly string[]): StageSpec {
   return {
     ...STORED.stage,
-    ...{ name, from, type: 'filter', protocol: 'none', run: '(pass-through)', args: [] },
-    ...{ tasks: 1, tasksMax: 1, processes: 1, deadlineMs: DEADLINE_MS_DEFAULT },
-    ...{ shim: false, env: {}, files: [] },
+    name,
+    from,
+    type: 'filter',
+    protocol: 'none',
+    run: '(pass-through)',
+    args: [],
+    tasks: 1,
+    tasksMax: 1,
+    processes: 1,
+    deadlineMs: DEADLINE_MS_DEFAULT,
+    shim: false,
+    env: {},
+    files: [],
   };
 }
 

@@ -86,14 +86,12 @@ export function autoscale(
   return {
     tasks: target,
     memory: {
-      ...{
-        wish: 0,
-        since: at,
-        changedAt: at,
-        changedBy: wish,
-        rateBefore: rate,
-        tasksBefore: tasks,
-      },
+      wish: 0,
+      since: at,
+      changedAt: at,
+      changedBy: wish,
+      rateBefore: rate,
+      tasksBefore: tasks,
       patienceMs: undoes ? Math.min(memory.patienceMs * 2, HOLD_MS_MAX) : memory.patienceMs,
       uselessUntil: isUseless ? at + USELESS_MS : memory.uselessUntil,
     },

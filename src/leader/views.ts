@@ -213,7 +213,15 @@ function viewStages(state: LeaderState, record: JobRecord, run: JobRun): StageVi
     const measured = gauges.flatMap(({ time }) => time ?? []);
     const time = meanShares(measured, shares.sharing ?? measured.length);
     return {
-      ...{ stage, name, kind, tasks, done, counts, rate, ...load, ...shares },
+      stage,
+      name,
+      kind,
+      tasks,
+      done,
+      counts,
+      rate,
+      ...load,
+      ...shares,
       ...(time === null ? {} : { time, ...viewSpeed(gauges) }),
       ...(stage === 0 ? viewWanted(run, counts) : viewInputs(state, record, run, stage)),
       ...viewPart(run, stage, views),

@@ -7,8 +7,13 @@ const LF = 10;
 const FORWARD = Buffer.from('forward\n');
 
 export const PASS_THROUGH: OperatorCommand = {
-  ...{ protocol: 'none', name: 'pass-through', argv: ['(pass-through)'] },
-  ...{ kind: 'exec', shim: false, cwd: '', env: {} },
+  protocol: 'none',
+  name: 'pass-through',
+  argv: ['(pass-through)'],
+  kind: 'exec',
+  shim: false,
+  cwd: '',
+  env: {},
 };
 
 export class PassThrough implements Operator {

@@ -71,7 +71,12 @@ function resolved(
   const files = config.identityFiles.map(path);
   const isDefault = (file: string): boolean => DEFAULT_KEY.test(file);
   return {
-    ...{ name, host, port, user, fingerprint, proxy },
+    name,
+    host,
+    port,
+    user,
+    fingerprint,
+    proxy,
     identities:
       identity === null ? files.filter((file) => !isDefault(file)) : [expandHome(identity, home)],
     defaultKeys: identity === null ? files.filter(isDefault) : [],
@@ -94,8 +99,12 @@ async function proxyOf(
   for (const hop of proxyJump) {
     const place = parseHostPlace(hop.replace(/^ssh:\/\//, '').replace(/\/$/, ''));
     const entry = {
-      ...{ name: place.host, host: place.host, identity: null, fingerprint: null },
-      ...{ port: place.port ?? null, user: place.user ?? null },
+      name: place.host,
+      host: place.host,
+      identity: null,
+      fingerprint: null,
+      port: place.port ?? null,
+      user: place.user ?? null,
     };
     if (through === null) through = await destinationOf(entry, credentials);
     else {

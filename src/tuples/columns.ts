@@ -12,8 +12,15 @@ import { skipLines } from './skip-lines.ts';
 
 /** The bytes of a value; 0 for a line. */
 export const COLUMN_WIDTHS = {
-  ...{ boolean: 1, int32: 4, uint32: 4, int64: 8, uint64: 8, float: 4, double: 8 },
-  ...{ text: 0, json: 0 },
+  boolean: 1,
+  int32: 4,
+  uint32: 4,
+  int64: 8,
+  uint64: 8,
+  float: 4,
+  double: 8,
+  text: 0,
+  json: 0,
 } as const;
 
 export type ColumnKind = keyof typeof COLUMN_WIDTHS;

@@ -87,7 +87,13 @@ class RecordCounter {
     const { routes } = this.#routes;
     const arrived = (): void => undefined; // what comes later is not counted
     const source = await reopenSource({
-      ...{ plan, index, fs, routes, from, until, arrived },
+      plan,
+      index,
+      fs,
+      routes,
+      from,
+      until,
+      arrived,
       kernels: this.#kernels,
       clock: systemClock,
       log: silentLog,

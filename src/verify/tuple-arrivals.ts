@@ -111,8 +111,15 @@ async function readAgain({ plan, fs, wanted, state }: Again): Promise<readonly A
   const placed = consumers.map(() => 0);
   try {
     const source = await reopenSource({
-      ...{ plan, index: wanted.source, fs, kernels, clock: systemClock, log: silentLog },
-      ...{ routes: routes.routes, arrived: () => undefined, until: null },
+      plan,
+      index: wanted.source,
+      fs,
+      kernels,
+      clock: systemClock,
+      log: silentLog,
+      routes: routes.routes,
+      arrived: () => undefined,
+      until: null,
       from: { identity: state.identity, offset: 0, crc: 0 },
     });
     try {

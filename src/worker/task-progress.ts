@@ -44,8 +44,13 @@ export interface StageTaskProgress {
 }
 
 const UNSTARTED: StageTaskProgress = {
-  ...{ committedSeqs: [], ended: [], placed: [], moved: null },
-  ...{ isWritten: true, isFinished: false, hasOwnState: false },
+  committedSeqs: [],
+  ended: [],
+  placed: [],
+  moved: null,
+  isWritten: true,
+  isFinished: false,
+  hasOwnState: false,
 };
 
 /** @throws FILE_TRIMMED if the task has trimmed its log meanwhile */
@@ -88,8 +93,13 @@ export async function stageProgress(
   const { committedSeqs, ended, placed, moved } = log;
   const isWritten = !isLast || placed[0] === ((await sinkPosition(fs, plan, attempt))?.seq ?? 0);
   return {
-    ...{ committedSeqs, ended, placed: isLast ? [] : placed, isWritten, moved },
-    ...{ isFinished: log.hasLast, hasOwnState: (log.counts.logged ?? 0) > 0 },
+    committedSeqs,
+    ended,
+    placed: isLast ? [] : placed,
+    isWritten,
+    moved,
+    isFinished: log.hasLast,
+    hasOwnState: (log.counts.logged ?? 0) > 0,
   };
 }
 

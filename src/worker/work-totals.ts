@@ -99,7 +99,14 @@ function recordCount(
 
 function zeros(): Totals {
   return {
-    ...{ in: 0, out: 0, filtered: 0, dead: 0, restarts: 0 },
-    ...{ working: 0, heldBack: 0, waiting: 0, syncing: 0 },
+    in: 0,
+    out: 0,
+    filtered: 0,
+    dead: 0,
+    restarts: 0,
+    working: 0,
+    heldBack: 0,
+    waiting: 0,
+    syncing: 0,
   };
 }

@@ -144,7 +144,9 @@ function bind<Side extends SourceConnector | SinkConnector, Spec extends SourceS
   const jobName = owner?.jobName ?? name;
   const endpoint = { url: spec.file, options: side.options.parse(options), spec };
   return {
-    ...{ side, endpoint, id },
+    side,
+    endpoint,
+    id,
     context: ({ env, clock, log, waitsFor, warn, startScript }, signal) => {
       const isOnCluster = names === 'hydfs';
       const host = {

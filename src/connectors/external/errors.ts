@@ -52,7 +52,9 @@ export function asRetryable(error: unknown): Retryable | null {
   const { kind, url, reason, pauseMs = 0 } = error.parameters;
   return {
     kind: kind === 'temporary' || kind === 'timeout' ? kind : 'unavailable',
-    ...{ url: String(url), reason: String(reason), pauseMs: Number(pauseMs) },
+    url: String(url),
+    reason: String(reason),
+    pauseMs: Number(pauseMs),
   };
 }
 

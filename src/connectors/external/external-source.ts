@@ -186,8 +186,11 @@ export class ExternalSource implements Source {
     const { rejected: letters = [] } = step;
     const { offset, rejected } = this.position;
     this.#moveTo({
-      ...{ at: source.position, offset: offset + step.bytes, hasEnded: false },
-      ...{ rejected: rejected + letters.length, letters },
+      at: source.position,
+      offset: offset + step.bytes,
+      hasEnded: false,
+      rejected: rejected + letters.length,
+      letters,
     });
     return step;
   }

@@ -120,8 +120,13 @@ export class HttpTransport {
     const { timeoutMs, ca } = this.#options;
     const authority = `${target.hostname}:${addressOf(target).port}`;
     const request = moduleOf(proxy.url).request(proxy.url, {
-      ...{ method: 'CONNECT', path: authority, headers: { host: authority, ...proxy.headers } },
-      ...{ agent: false, signal: this.#closed.signal, timeout: timeoutMs, ca },
+      method: 'CONNECT',
+      path: authority,
+      headers: { host: authority, ...proxy.headers },
+      agent: false,
+      signal: this.#closed.signal,
+      timeout: timeoutMs,
+      ca,
       ...serverNameOf(proxy.url),
     });
     return new Promise((opened, reject) => {

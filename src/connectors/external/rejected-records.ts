@@ -39,8 +39,14 @@ export class RejectedRecords {
     const writer = this.#writer;
     const appends = records.map(({ id, value, reason, types }, i) => {
       const letter: DeadLetterLine = {
-        ...{ id, stage, task: 0, reason: truncate(reason, REASON_CHARS_MAX) },
-        ...{ key: id, value, trace: '', at: Math.floor(clock.wall()) },
+        id,
+        stage,
+        task: 0,
+        reason: truncate(reason, REASON_CHARS_MAX),
+        key: id,
+        value,
+        trace: '',
+        at: Math.floor(clock.wall()),
         ...(types !== undefined && { resend: { input: 0, types } }),
       };
       const parts = [Buffer.from(`${JSON.stringify(letter)}\n`)];

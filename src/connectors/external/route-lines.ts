@@ -62,9 +62,14 @@ export async function routeText(
   let [count, at] = [0, 0];
   do {
     const result = await kernels.run('source', {
-      ...{ format, chunk: text.subarray(at), final: true, sourceIndex: index },
-      ...{ keyPrefix: Buffer.from(`${file}:`), firstLine: first + count },
-      ...{ maxTuples: Math.max(1, lines - count), ...routes },
+      format,
+      chunk: text.subarray(at),
+      final: true,
+      sourceIndex: index,
+      keyPrefix: Buffer.from(`${file}:`),
+      firstLine: first + count,
+      maxTuples: Math.max(1, lines - count),
+      ...routes,
     });
     if (result.overlong !== null) {
       throw fault('SOURCE_LINE_TOO_LONG', { tuple: `${file}:${result.overlong}` });

@@ -131,7 +131,10 @@ export class Listener implements Source {
     const repeat = keyed === null ? null : this.#answerToRepeat(keyed, records);
     if (repeat !== null) return repeat;
     const pending: Pending = {
-      ...{ records, keyed, bytes: body.length, answer: Promise.withResolvers() },
+      records,
+      keyed,
+      bytes: body.length,
+      answer: Promise.withResolvers(),
       impatience: this.#task.clock.timer(WAIT_MS, () => this.#answer(pending, BUSY)), // L4
     };
     this.#waiting.add(pending);

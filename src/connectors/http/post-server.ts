@@ -108,7 +108,9 @@ export class PostServer {
       const { status, body, headers } = answer;
       const isLast = !request.complete || !this.#server.listening;
       response.writeHead(status, {
-        ...{ 'content-type': 'application/json', ...HEADERS_BY_STATUS[status], ...headers },
+        'content-type': 'application/json',
+        ...HEADERS_BY_STATUS[status],
+        ...headers,
         ...(isLast && { connection: 'close' }),
       });
       response.end(`${JSON.stringify(body)}\n`);

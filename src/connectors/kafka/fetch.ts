@@ -119,7 +119,9 @@ export async function fetchPartition(
 export async function checkRead(cluster: Cluster, topic: Topic, endOffset: number): Promise<void> {
   const { partitions } = await send(cluster, {
     partitions: [{ topic, index: 0, offset: endOffset }],
-    ...{ partitionBytes: 1, waitMs: 0, isolation: 'committed' },
+    partitionBytes: 1,
+    waitMs: 0,
+    isolation: 'committed',
   });
   // Submission cannot wait for a quota, so an empty response passes.
   if (partitions[0]?.error) throw partitions[0].error;

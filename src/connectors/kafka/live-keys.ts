@@ -21,8 +21,12 @@ export class LiveKeys {
       for (let offset = starts[index]; offset < end; ) {
         const { batches, endOffset } = committedBatches(
           await fetchPartition(cluster, {
-            ...{ topic, index, offset },
-            ...{ partitionBytes: FETCH_BYTES, waitMs: 1000, isolation: 'committed' },
+            topic,
+            index,
+            offset,
+            partitionBytes: FETCH_BYTES,
+            waitMs: 1000,
+            isolation: 'committed',
           }),
         );
         if (endOffset === null) {

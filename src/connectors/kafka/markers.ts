@@ -125,8 +125,12 @@ export class Markers {
       for (;;) {
         const offset = this.#searched.get(index) ?? from;
         const fetched = await fetchPartition(this.#cluster, {
-          ...{ topic: this.#topic, index, offset },
-          ...{ partitionBytes: FETCH_BYTES, waitMs: 0, isolation: 'uncommitted' },
+          topic: this.#topic,
+          index,
+          offset,
+          partitionBytes: FETCH_BYTES,
+          waitMs: 0,
+          isolation: 'uncommitted',
         });
         const batches = splitBatches(fetched.records);
         const marker = batches.find((b) => b.isControl && b.producerId === this.#producerId);

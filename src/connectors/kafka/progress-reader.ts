@@ -91,8 +91,12 @@ export class ProgressReader {
     while (this.#offset < until) {
       const offset: number = this.#offset;
       const fetched = await fetchPartition(cluster, {
-        ...{ topic, index: 0, offset },
-        ...{ partitionBytes: FETCH_BYTES, waitMs: 1000, isolation: 'uncommitted' },
+        topic,
+        index: 0,
+        offset,
+        partitionBytes: FETCH_BYTES,
+        waitMs: 1000,
+        isolation: 'uncommitted',
       });
       for (const batch of splitBatches(fetched.records)) this.#apply(batch);
       if (this.#offset === offset) {
@@ -118,8 +122,13 @@ export class ProgressReader {
         this.#pending.set(producerId, number);
         const manifest = JSON.parse(new Map(headers).get('batch')?.toString() ?? 'null');
         this.last = {
-          ...{ to: number, manifest, producerId, offset },
-          ...{ marker: 'open', newestMarker: 'open', isRecovered: false },
+          to: number,
+          manifest,
+          producerId,
+          offset,
+          marker: 'open',
+          newestMarker: 'open',
+          isRecovered: false,
         };
       }
     }

@@ -121,7 +121,9 @@ export class SchemaRegistry {
     const context = this.#context;
     const { user, password, ca } = present(context.options.registry, 'the options name a registry');
     const options = {
-      ...{ agent: false, signal: context.signal, timeout: TIMEOUT_MS },
+      agent: false,
+      signal: context.signal,
+      timeout: TIMEOUT_MS,
       headers: { accept: 'application/vnd.schemaregistry.v1+json, application/json' },
       ...(password && { auth: `${user}:${await readSecret(context, password)}` }),
       ...(ca && { ca: await readCertificate(context, ca) }),

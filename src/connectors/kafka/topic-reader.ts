@@ -97,7 +97,8 @@ export class TopicReader {
   /** The position of each queue, with the leader epoch in which it is read. */
   get offsets(): TopicOffsets[] {
     return [...this.#topics.values()].map(({ topic, queues }) => ({
-      ...{ name: topic.name, id: topic.id },
+      name: topic.name,
+      id: topic.id,
       offsets: queues.map(({ position }) => position),
       epochs: leaderEpochs(topic),
     }));

@@ -28,9 +28,20 @@ const INTEGERS: Readonly<Record<number, ScalarKind>> = {
 };
 /** By logical or physical type. */
 const KINDS: Readonly<Record<string, ScalarKind | undefined>> = {
-  ...{ STRING: 'string', ENUM: 'string', JSON: 'json', DATE: 'date', UUID: 'uuid', NULL: 'null' },
-  ...{ FLOAT16: 'float', INTERVAL: 'interval', BOOLEAN: 'boolean', INT32: 'int32', INT64: 'int64' },
-  ...{ INT96: 'timestamp_ns', FLOAT: 'float', DOUBLE: 'double' },
+  STRING: 'string',
+  ENUM: 'string',
+  JSON: 'json',
+  DATE: 'date',
+  UUID: 'uuid',
+  NULL: 'null',
+  FLOAT16: 'float',
+  INTERVAL: 'interval',
+  BOOLEAN: 'boolean',
+  INT32: 'int32',
+  INT64: 'int64',
+  INT96: 'timestamp_ns',
+  FLOAT: 'float',
+  DOUBLE: 'double',
 };
 
 export function appendAscii(out: ByteSink, text: string): void {

@@ -67,7 +67,10 @@ export async function loginsFor(
   const timeoutMs = 1000 * (Number(options.connect_timeout) || CONNECT_TIMEOUT_S);
   return choices.map((tls) => {
     const config = {
-      ...{ host, port: server.port, database, options: options.options },
+      host,
+      port: server.port,
+      database,
+      options: options.options,
       user: user || env.PGUSER || env.USER || 'postgres',
       ssl: tls && hasName ? { ...tls, servername: server.host } : tls,
       sslnegotiation: (tls && options.sslnegotiation) || 'postgres',

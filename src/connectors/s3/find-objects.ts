@@ -126,7 +126,11 @@ async function uncommittedKeys(
 ): Promise<ReadonlySet<string>> {
   if (selection.kind === 'object') return new Set();
   return uncommittedFiles({
-    ...{ source: url, root: rootOf(selection), files: keys, isFollowed, ...finding },
+    source: url,
+    root: rootOf(selection),
+    files: keys,
+    isFollowed,
+    ...finding,
     isPattern: selection.kind === 'pattern',
     openLog: (prefix) => openLog(bucket, prefix),
   });

@@ -137,7 +137,9 @@ function numberOf(value: unknown): number {
 function logicalOf({ logicalType, type, precision, scale, size }: Members): Annotated {
   if (typeof logicalType !== 'string') return {};
   const annotation = {
-    ...{ logicalType, type, precision: numberOf(precision) },
+    logicalType,
+    type,
+    precision: numberOf(precision),
     scale: scale === undefined ? 0 : numberOf(scale),
     ...(type === 'fixed' && { size: numberOf(size) }),
   };

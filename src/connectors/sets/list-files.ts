@@ -84,7 +84,10 @@ export async function tableFiles(
   const { pathOf, ...storage } =
     locate(job, file).kind === 'hydfs' ? storedFolders(fs) : localFolders(job);
   const skipped = await uncommittedFiles({
-    ...{ source: file, isPattern: !isFolder, isFollowed: follow, ...storage },
+    source: file,
+    isPattern: !isFolder,
+    isFollowed: follow,
+    ...storage,
     root: pathOf(fixed).replace(/(?<=[^/])$/, '/'),
     files: files.map(pathOf),
   });

@@ -121,7 +121,11 @@ export class JobParts {
         const cleaner = new JobFileCleaner({ control: control.log, fs, clock, log });
         cleaner.begin();
         const publisher = new ResultPublisher({
-          ...{ control: control.log, fs, clock, log, previous: this.#publisher },
+          control: control.log,
+          fs,
+          clock,
+          log,
+          previous: this.#publisher,
           isUpgraded: () => this.#isUpgraded(),
         });
         this.#publisher = publisher;

@@ -127,7 +127,9 @@ export class LetterRetry {
       return taken(0);
     }
     const entry = makeRetry({
-      ...{ plan, letters, of },
+      plan,
+      letters,
+      of,
       epochOf: ({ stage, index }) => record.tasks.get(`${stage}/${index}`)?.epoch ?? 0,
     });
     await this.#append(job, record.retries + 1, entry);
@@ -141,7 +143,8 @@ export class LetterRetry {
     const rescaled = [...record.slots.values()].filter(({ version }) => version > 1);
     return reasonToRerun(this.#options.fs, plan, {
       letters: letters.filter(({ letter }) => !isRejected(letter)),
-      ...{ stages, isOver: hasEnded(record) },
+      stages,
+      isOver: hasEnded(record),
       rescaled: new Set(rescaled.map(({ stage }) => stage)),
     });
   }
@@ -233,7 +236,13 @@ export class LetterRetry {
     await resendRejected(fs, plan, { entries, term });
     const count = letters.reduce((sum, [first, last]) => sum + last - first + 1, 0);
     const outcome = await control.propose({
-      ...{ kind: 'job-reopen', term, job, retry, letters: count, stages, at: 0 },
+      kind: 'job-reopen',
+      term,
+      job,
+      retry,
+      letters: count,
+      stages,
+      at: 0,
     });
     failpoint('retry.decided');
     if (outcome.ok) return;

@@ -55,7 +55,12 @@ export async function hasLostSource(
       );
       try {
         const source = await openSource({
-          ...{ plan, index, fs, kernels, clock: systemClock, log: silentLog },
+          plan,
+          index,
+          fs,
+          kernels,
+          clock: systemClock,
+          log: silentLog,
           routes: new SourceRoutes(plan, index, slots).routes,
           from: logged?.progress.position ?? null,
           until: null,

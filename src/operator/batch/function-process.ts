@@ -36,9 +36,14 @@ export class FunctionProcess {
     const frames = new FrameReader();
     const ignore = (): void => undefined;
     this.#process = new OperatorProcess({
-      ...{ command, clock, log, groups: new GroupsFile(groupsFile) },
+      command,
+      clock,
+      log,
+      groups: new GroupsFile(groupsFile),
       owner: {
-        ...{ began: ignore, drained: ignore, closedStdout: ignore },
+        began: ignore,
+        drained: ignore,
+        closedStdout: ignore,
         output: (chunk) => {
           for (const frame of frames.push(chunk)) {
             if (this.#hasLoaded) this.#answer.resolve(frame);

@@ -91,11 +91,17 @@ export class Plot {
       ticks: { show: false },
     };
     const time: uPlot.Axis = {
-      ...{ ...shared, size: 22, space: 90, grid: { show: false } },
+      ...shared,
+      size: 22,
+      space: 90,
+      grid: { show: false },
       values: (_, ticks, __, ___, step) => ticks.map((at) => clockTime(at, step < 60_000)),
     };
     const value: uPlot.Axis = {
-      ...{ ...shared, size: 58, space: 24, incrs: [...steps] },
+      ...shared,
+      size: 58,
+      space: 24,
+      incrs: [...steps],
       grid: { stroke: () => this.#color('--rule'), width: 1 },
       values: (_, ticks) => ticks.map(format),
     };

@@ -25,8 +25,13 @@ export interface DeliveryState {
 }
 
 const START: DeliveryState = {
-  ...{ delivered: 0, results: 0, pending: null, remembered: null },
-  ...{ skipped: [], rejected: 0, letters: [] },
+  delivered: 0,
+  results: 0,
+  pending: null,
+  remembered: null,
+  skipped: [],
+  rejected: 0,
+  letters: [],
 };
 
 export async function readDelivery(

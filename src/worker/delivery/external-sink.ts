@@ -124,12 +124,14 @@ export class ExternalSink {
       this.warnings += 1;
     };
     this.#delivery = new Delivery({
-      ...{ output: this.#output, bound, limits: this.#limits, epoch, deliveryLog: this.#log },
-      ...{
-        fs,
-        host: { env, clock, log, waitsFor, warn, startScript: scriptStarter(this.#context) },
-        signal: this.#stop.signal,
-      },
+      output: this.#output,
+      bound,
+      limits: this.#limits,
+      epoch,
+      deliveryLog: this.#log,
+      fs,
+      host: { env, clock, log, waitsFor, warn, startScript: scriptStarter(this.#context) },
+      signal: this.#stop.signal,
     });
     this.#delivered = this.#delivery.run();
     this.#own(this.#delivered);

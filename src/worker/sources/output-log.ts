@@ -132,8 +132,11 @@ export class OutputLog implements SourceLog {
   #append(outputs: readonly WalOutput[]): Promise<void> {
     this.#seq += 1;
     const state: SourceLogState = {
-      ...{ progress: this.current, stopAt: this.#stopAt, reach: 0 },
-      ...{ slots: this.#slots, isOver: this.isOver },
+      progress: this.current,
+      stopAt: this.#stopAt,
+      reach: 0,
+      slots: this.#slots,
+      isOver: this.isOver,
     };
     const record = frameRecord({
       kind: 'source',

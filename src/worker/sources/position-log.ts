@@ -179,8 +179,11 @@ export class PositionLog implements SourceLog {
       dead: [],
       keep: [],
       state: encodeSourceState({
-        ...{ progress, stopAt: this.#stopAt, reach: this.#reach },
-        ...{ slots: this.#slots, isOver: this.isOver },
+        progress,
+        stopAt: this.#stopAt,
+        reach: this.#reach,
+        slots: this.#slots,
+        isOver: this.isOver,
       }),
     });
     const offset = this.#length;

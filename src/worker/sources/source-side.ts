@@ -107,9 +107,20 @@ function openSourceAt(
   const from = known?.progress.position ?? null;
   const until = known?.stopAt?.position ?? null;
   return openSource({
-    ...{ plan, index: attempt.index, fs, kernels, clock, log },
-    ...{ routes: routes.routes, from, until, arrived, epoch: attempt.epoch },
-    ...{ signal, waitsFor, env: services.environmentOf?.(plan.id) },
+    plan,
+    index: attempt.index,
+    fs,
+    kernels,
+    clock,
+    log,
+    routes: routes.routes,
+    from,
+    until,
+    arrived,
+    epoch: attempt.epoch,
+    signal,
+    waitsFor,
+    env: services.environmentOf?.(plan.id),
     startScript: scriptStarter(context),
     warn: (warning) => storeWarnings(fs, plan.id, [warning]),
   });

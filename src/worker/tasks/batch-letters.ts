@@ -131,8 +131,12 @@ export class BatchLetters {
     const id = isKnown ? await names.idOf(blockOfRecord(origin.input, origin.line), 0) : ownId;
     const canResend = origin !== undefined || retry !== undefined;
     return {
-      ...{ id, key: isKnown ? Buffer.from(id) : NO_KEY, value: Buffer.from(value) },
-      ...{ reason, trace, at: clock.wall() },
+      id,
+      key: isKnown ? Buffer.from(id) : NO_KEY,
+      value: Buffer.from(value),
+      reason,
+      trace,
+      at: clock.wall(),
       ...(!isKnown && step !== undefined && { step }),
       ...(canResend && { resend: resendOf(origin?.input ?? input, retry, origin?.layout) }),
     };

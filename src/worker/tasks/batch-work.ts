@@ -130,8 +130,13 @@ export class BatchWork {
     const generation = plan.spec.tableGeneration;
     this.#tagger = new BatchTagger({ stage, outputs: partOutputs, sources, generation });
     this.#letters = new BatchLetters({
-      ...{ clock: services.clock, names: this.#names, opening: partOpening(plan, attempt.stage) },
-      ...{ stageName, stage: attempt.stage, index: attempt.index, sources },
+      clock: services.clock,
+      names: this.#names,
+      opening: partOpening(plan, attempt.stage),
+      stageName,
+      stage: attempt.stage,
+      index: attempt.index,
+      sources,
     });
   }
 

@@ -36,8 +36,19 @@ function makeOperator(context: TaskContext, { command, memory }: StageOperatorOp
     (from) => from > 0 && stageSpecOf(plan, from).protocol === 'batch',
   );
   return (services.openOperator ?? openOperator)({
-    ...{ command, opening, ...records, ...formerOpening(stage), processes, deadlineMs, anyOrder },
-    ...{ followsStreams, log: diagnostics, groupsFile, clock, random, logger: log },
+    command,
+    opening,
+    ...records,
+    ...formerOpening(stage),
+    processes,
+    deadlineMs,
+    anyOrder,
+    followsStreams,
+    log: diagnostics,
+    groupsFile,
+    clock,
+    random,
+    logger: log,
     onEvent: (event) => {
       diagnostics.operator(event);
       changed();

@@ -374,7 +374,13 @@ export class StageTask implements Task {
     return {
       inbox,
       slots: new StageSlots({
-        ...{ announced: this.#announced, slots, strategy, ports, drain, moves, changed },
+        announced: this.#announced,
+        slots,
+        strategy,
+        ports,
+        drain,
+        moves,
+        changed,
         moved: () => this.#resume(),
         broken: (error) => this.#fail(error),
       }),

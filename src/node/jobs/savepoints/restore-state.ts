@@ -75,7 +75,9 @@ export class StateRestore {
     const process = await StateProcess.start(this.#options, { plan, stage: stages[0] }, refused);
     this.#file = { name, process };
     const parts = stages.map((stage) => ({
-      ...{ stage, opening: openingOf(plan, stage), tasks: stageOf(plan, stage).tasks },
+      stage,
+      opening: openingOf(plan, stage),
+      tasks: stageOf(plan, stage).tasks,
       table: [...firstSlots(plan, stage)],
     }));
     // A source that is one split is named after its file.

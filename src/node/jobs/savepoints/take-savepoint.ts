@@ -179,7 +179,10 @@ class Taking {
     // The environment of a stage may hold secrets, and the restored job has its own.
     const stages = plan.spec.stages.map((stage) => ({ ...stage, env: {} }));
     const header: SavepointHeader = {
-      ...{ kind: 'job', id: this.#id, job: plan.id, isFinal: this.#isFinal },
+      kind: 'job',
+      id: this.#id,
+      job: plan.id,
+      isFinal: this.#isFinal,
       takenAt: new Date(clock.wall()).toISOString(),
       spec: storedSpec({ ...plan.spec, stages }),
       sources: cut.sources.map(({ records }, i) => ({

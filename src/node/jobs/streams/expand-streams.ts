@@ -186,7 +186,12 @@ class Expansion {
     return parts.map((planned) => {
       const { name, mode, steps, reason } = planned;
       const part: StagePart = {
-        ...{ of: written.name, name, mode, plan: request, steps, reason },
+        of: written.name,
+        name,
+        mode,
+        plan: request,
+        steps,
+        reason,
         details: stream.steps.filter((step) => steps.includes(step.name)).map(detailsOf),
         inputs: inputs.filter(({ source }) => planned.sources.includes(source)),
         outputs: planned.outputs.map((output) => this.#outputOf(i, plan, output)),

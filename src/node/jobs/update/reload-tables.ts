@@ -97,8 +97,14 @@ async function currentDigest(
       return null;
     }
     const { digest } = await readTable({
-      ...{ ...host, plan, index, kernels, fs: options.fs, signal: new AbortController().signal },
-      ...{ routes: new SourceRoutes(plan, index, []).routes, first: 0 },
+      ...host,
+      plan,
+      index,
+      kernels,
+      fs: options.fs,
+      signal: new AbortController().signal,
+      routes: new SourceRoutes(plan, index, []).routes,
+      first: 0,
       hasRows: (sent?.rows ?? 0) > 0,
     });
     return digest;

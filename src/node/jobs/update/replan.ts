@@ -166,7 +166,11 @@ function edgesOf({ stages }: JobSpec, index: number): unknown {
 
 function changedSink(stored: SinkSpec, planned: SinkSpec): string | null {
   const settingsOf = ({ keep, keyBy, columns, types, spreadsheet, header }: SinkSpec): unknown => ({
-    ...{ keep, key: keyBy.join(', '), columns: columns.join(', '), types, spreadsheet },
+    keep,
+    key: keyBy.join(', '),
+    columns: columns.join(', '),
+    types,
+    spreadsheet,
     header: stored.header?.newFields === 'fail' ? header?.columns.join(', ') : undefined,
   });
   if (stored.apply !== planned.apply) return `the sink ${stored.file} would change (apply)`;
