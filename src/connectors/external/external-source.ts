@@ -151,7 +151,7 @@ export class ExternalSource implements Source {
     if (position === this.position) this.#durable.resolve();
   }
 
-  /** X3. */
+  /** Releases the connector once the end of its stream is durable (X3). */
   async confirm(): Promise<void> {
     await this.#whenDurable();
     await this.#writeLetters();
@@ -212,7 +212,7 @@ export class ExternalSource implements Source {
     this.#signal.throwIfAborted();
   }
 
-  /** X2. */
+  /** Stores the position's rejected records as dead letters before the next step is read (X2). */
   async #writeLetters(): Promise<void> {
     const { letters, rejected } = this.position;
     if (letters.length === 0) return;
@@ -228,7 +228,7 @@ export class ExternalSource implements Source {
     const reopen = async (): Promise<void> => {
       await this.#connection?.close();
       await this.#outage.wait(error);
-      await this.#whenDurable(); // X1
+      await this.#whenDurable(); // a connector opens only at a durable position (X1)
       await this.#connect();
       this.#reopening = null;
     };

@@ -105,7 +105,7 @@ export class Listener implements Source {
     return routed;
   }
 
-  /** L1. */
+  /** Answers the requests whose records are now durable (L1). */
   committed(position: SourcePosition): void {
     const { requests } = position as ListenerPosition;
     for (const pending of this.#taken.splice(0, requests - this.#committed)) {
@@ -135,7 +135,7 @@ export class Listener implements Source {
       keyed,
       bytes: body.length,
       answer: Promise.withResolvers(),
-      impatience: this.#task.clock.timer(WAIT_MS, () => this.#answer(pending, BUSY)), // L4
+      impatience: this.#task.clock.timer(WAIT_MS, () => this.#answer(pending, BUSY)), // 429 after a wait (L4)
     };
     this.#waiting.add(pending);
     if (keyed !== null) this.#unanswered.set(keyed[0], pending);

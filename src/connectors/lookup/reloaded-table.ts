@@ -64,7 +64,7 @@ export class ReloadedTable implements Source {
     this.#phase = isDue ? { kind: 'due' } : { kind: 'idle', timer: null };
   }
 
-  /** T2. */
+  /** The source does not end before it has sent the version that the join waits for (T2). */
   get canEnd(): boolean {
     return !this.#isAwaited;
   }
@@ -126,10 +126,11 @@ export class ReloadedTable implements Source {
       return this.#rest();
     if (content.rows === 0 && (sent?.rows ?? 0) > 0)
       await this.#warn(`the lookup table ${this.name} has no rows any more, so nothing matches`);
-    this.#enter({ kind: 'sending', ...content, steps: [...content.steps], count: count + 1 }); // T1
+    // Each version gets a count that no logged row has (T1).
+    this.#enter({ kind: 'sending', ...content, steps: [...content.steps], count: count + 1 });
   }
 
-  /** T2. */
+  /** Reads the version that the join waits for. An error other than an outage fails the job (T2). */
   async #readAwaited(first: number): Promise<TableContent> {
     const { clock, log, waitsFor, env = processEnvironment() } = this.#options;
     const { signal } = this.#stop;
@@ -145,7 +146,7 @@ export class ReloadedTable implements Source {
     }
   }
 
-  /** T3. */
+  /** Reads a later version. If that fails, warns and keeps the last one in use (T3). */
   async #readLater(first: number): Promise<TableContent | null> {
     const { waitsFor, log } = this.#options;
     try {

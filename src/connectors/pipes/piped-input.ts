@@ -178,7 +178,7 @@ export class PipedInput {
     yield numbered(last);
   }
 
-  /** I5. */
+  /** Waits until the stored input is at most `LEAD_BYTES` ahead of the job (I5). */
   async #whenRead(bytes: number, reader: PipeReader, signal: AbortSignal): Promise<void> {
     if (bytes <= 0) return;
     while (!signal.aborted && (await reader.bytesRead()) < bytes) {

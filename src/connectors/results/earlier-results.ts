@@ -4,10 +4,10 @@
  * Invariants
  *   E1  It is stored before the job is submitted, so that every process that writes for the job does the
  *       same: an append always begins at the same byte.
- *   E2  Results that are to be replaced stay until the job has something to put in their place, or has
- *       ended. Just before, a file says that the destination is this job's. So a run that begins anew
- *       can tell the work of an unfinished run from the results of a finished one.
- *   E3  Results of a finished run go only when the command or the job file says so.
+ *   E2  Results that are to be replaced stay until the job has new results, or has ended. Just before
+ *       the replacement, a file marks the destination as this job's. A restarted run can therefore
+ *       distinguish the output of an unfinished run from the results of a finished one.
+ *   E3  The results of a finished run are removed only if the command or the job file asks for it.
  */
 import { isFault, present } from '../../core/index.ts';
 import type { WritableFiles } from '../../hydfs/index.ts';
@@ -85,7 +85,7 @@ export async function readEarlier(fs: WritableFiles, sink: SinkRef): Promise<Ear
   return JSON.parse(present(line, `${earlierFileName(sink)} has a line`)) as EarlierResults;
 }
 
-/** E2. */
+/** Records that the destination belongs to this job, just before its results are replaced (E2). */
 export async function claimDestination(fs: WritableFiles, sink: SinkRef): Promise<void> {
   await fs.create(replacedFileName(sink), sink.id);
 }

@@ -161,7 +161,7 @@ export class LogList {
     for (const line of lines) this.#apply(line);
   }
 
-  /** L2. */
+  /** Restores the newest place of each log, and undoes lines that the position does not cover (L2). */
   async #restore(lines: readonly LogLine[], from: LogSetPosition | null): Promise<void> {
     const { listed = 0, open = [] } = from ?? {};
     const unknown = new Set<string>();

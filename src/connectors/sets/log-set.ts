@@ -146,7 +146,7 @@ export class LogSet implements Source {
     return steps.length > 0 ? joinRecords(steps) : null;
   }
 
-  /** S3. */
+  /** Reads the next chunk of the log that `Splits` chooses by event time (S3). */
   async #takePiece(splits: Splits, most: number): Promise<SourceRecords | null> {
     for (let piece = splits.next(); piece !== null; piece = splits.next()) {
       const { split, bytes } = piece;
@@ -236,7 +236,7 @@ export class LogSet implements Source {
     return { number, source, records: log.records };
   }
 
-  /** S1. */
+  /** Closes the logs that have been idle longest, and records their places in the list (S1). */
   async #closeResting(used: number): Promise<void> {
     const resting = [...this.#open.values()]
       .filter(({ number, source }) => {
@@ -269,7 +269,7 @@ export class LogSet implements Source {
     return { records, place };
   }
 
-  /** S2. */
+  /** Checks the closed logs, and reopens those whose files have changed (S2). */
   async #look(): Promise<void> {
     this.#isLookDue = false;
     const started = this.#clock.now();
@@ -312,7 +312,7 @@ export class LogSet implements Source {
     this.splits?.open(this.#list.logs[number].name);
   }
 
-  /** S3. */
+  /** Keeps one split for each log, which ends when the log has been missing for `DELETED_MS` (S3). */
   async #updateSplit(
     splits: Splits,
     { number, name }: ListedLog,

@@ -148,7 +148,7 @@ export class MergedSet implements Source {
     });
   }
 
-  /** M2. */
+  /** Counts the bytes read, to decide when a position must list every file again (M2). */
   #gave({ bytes }: SourceRecords): void {
     this.#isLogged = true;
     const since = this.#sinceWhole;

@@ -1,11 +1,11 @@
 /**
- * A source whose bytes stay: a local file, a HyDFS file, or what was stored of a pipe.
+ * A replayable source: a local file, a HyDFS file, or the stored copy of a pipe.
  *
  * Invariants
- *   F1  What is read again is what was read before: a source that has changed is an error, never a
- *       guess (`text-identity.ts`).
- *   F2  A job reads what was there when it began. When a log was being written in that moment, its last
- *       line is only half there: the stream ends in front of it.
+ *   F1  A replay reads the same bytes as the first read. A source that has changed is an error
+ *       (`text-identity.ts`).
+ *   F2  A job reads what existed when it began. If a log was being written at that moment, its last
+ *       line is incomplete, and the stream ends before it.
  */
 import { crc32, fault, isFault, type Timer, unsetBytes } from '../../core/index.ts';
 import { type FileLocation, type SourceSpec, sourceReaders } from '../../job/index.ts';
@@ -356,7 +356,7 @@ export class TextSource implements Source {
     return this.take(first, most); // the last record may have no line end
   }
 
-  /** F2. */
+  /** A last line that was still being written when the job began is left out (F2). */
   async #isBeingWritten(): Promise<boolean> {
     const { identity, offset } = this.#position;
     const isWhole = this.#records.readTo === offset;
