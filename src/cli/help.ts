@@ -1,7 +1,14 @@
 /** Help pages, made from the commands themselves. */
 import { fault } from '../core/index.ts';
 import { suggest } from '../job/index.ts';
-import { isTopic, readPage, renderPage, type Topic, topicList, topics } from '../manual/index.ts';
+import {
+  type HelpName,
+  helpNames,
+  isHelpName,
+  readPage,
+  renderPage,
+  topicList,
+} from '../manual/index.ts';
 import type { Command } from './command.ts';
 import { options } from './options.ts';
 
@@ -24,15 +31,15 @@ export function helpText(commands: Commands, words: readonly string[] = []): str
   if (begun.length > 0 && second === undefined) {
     return `Usage: rainstorm ${first} <command>\n\n${rows(begun.map(([, command]) => command))}`;
   }
-  if (isTopic(first)) return topicText(first);
+  if (isHelpName(first)) return topicText(first);
   const name = words.join(' ');
-  const near = suggest(name, [...Object.keys(commands), ...Object.keys(topics)]);
+  const near = suggest(name, [...Object.keys(commands), ...helpNames]);
   const hint = near === null ? '' : ` (did you mean ${near}?)`;
   const unknown = `there is no command or help topic ${name}${hint}`;
   throw fault('USAGE', { problem: JOB_FILE.test(name) ? noCommand(name, commands) : unknown });
 }
 
-export function topicText(topic: Topic): string {
+export function topicText(topic: HelpName): string {
   return renderPage(readPage(topic), PAGE_COLUMNS).trimEnd();
 }
 

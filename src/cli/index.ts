@@ -13,7 +13,7 @@ import {
   lacksOpenFiles,
   releaseCommit,
 } from '../core/index.ts';
-import { isTopic } from '../manual/index.ts';
+import { isHelpName } from '../manual/index.ts';
 import type { Command, ExitCode } from './command.ts';
 import { type CommandLine, kebabCase, readCommandLine } from './command-line.ts';
 import { commands } from './commands.ts';
@@ -69,7 +69,7 @@ async function dispatch(line: CommandLine, io: Io, version: string): Promise<Exi
   if (first === undefined || first === 'help' || line.flags.help) {
     const about = first === 'help' ? line.words.slice(1) : line.words;
     const text =
-      first === 'help' && isTopic(second) ? topicText(second) : helpText(commands, about);
+      first === 'help' && isHelpName(second) ? topicText(second) : helpText(commands, about);
     await write(io.stdout, `${text}\n`);
     return 0;
   }

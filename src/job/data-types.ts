@@ -1,6 +1,6 @@
 /**
  * The types that sources declare, Python steps report and sinks create. A value always travels as JSON, and its type
- * says how to read that JSON; `manual/types.md` has the table. Every type is nullable.
+ * says how to read that JSON; `manual/formats.md` has the table. Every type is nullable.
  *
  *     type   = scalar | "decimal" ["(" (precision | "*") "," scale ")"] | "duration" ["(" unit ")"]
  *            | "binary" ["(" encoding ")"] | "list<" type ">" | "map<" type "," type ">"

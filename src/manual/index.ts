@@ -9,4 +9,12 @@
  */
 export { type Block, parseBlocks } from './markdown.ts';
 export { renderPage } from './render.ts';
-export { isTopic, readPage, type Topic, topicList, topics } from './topics.ts';
+export {
+  groups,
+  type HelpName,
+  helpNames,
+  isHelpName,
+  readPage,
+  topicList,
+  topics,
+} from './topics.ts';

@@ -1,63 +1,105 @@
 /** The topics of the manual and where their pages are stored. */
 import { readFileSync } from 'node:fs';
-import { embedded } from '../core/index.ts';
+import { assert, embedded } from '../core/index.ts';
 
 /** The packager embeds all pages as one JSON object under this name, which only `help TOPIC` reads. */
 const MANUAL = 'manual.json';
 
 /** Topics in reading order. If a command has the same name, `help` prints the topic and `--help` the command. */
-export const topics = {
-  tutorial: 'a first job, a bad record, a window and a crash, in ten minutes',
-  concepts: 'jobs, stages, keys, state, event time and backpressure; glossary',
-  python: 'the Python API: steps, aggregates, windows, state and parallelism',
-  sql: 'queries whose results stay correct as the data changes',
-  cookbook: 'ten short recipes',
-  aggregations: 'built-in aggregations; calendar and count windows; early results',
-  'python-io': 'async calls, DataFrames, and sources and sinks written in Python',
-  graphs: 'Python jobs with several sources and sinks, branches and unions',
-  'event-time': 'watermarks, late records and idle sources',
-  joins: 'lookup, interval, window and as-of joins',
-  'keyed-state': 'keyed state, timers, expiry and deduplication',
-  'job-files': 'every key of a YAML job file',
-  sources: 'CSV, JSON, encodings, compression, folders, followed logs and stdin',
-  sinks: 'output formats, repeated and incremental runs, stdout',
-  types: 'dates, decimals, bytes and lists in Parquet, tables and Avro',
-  connectors: 'external systems: URLs, secrets, outages and repeated runs',
-  postgres: 'PostgreSQL tables as sinks, and as sources of rows and changes',
-  sqlite: 'SQLite tables as sinks',
-  kafka: 'reading and writing topics; keys, headers, Avro, Protobuf, TLS and SASL',
-  http: 'downloads, a listener for POST requests, and webhooks',
-  s3: 'S3 objects as sources, and rolling output files',
-  parquet: 'reading and writing Parquet; column types',
-  operators: 'operators in any language, Unix filters and bundled operators',
-  clusters: 'deployment, fault tolerance, security, HyDFS and upgrades',
-  spark: 'running the same Python file on Apache Spark, and when that pays',
-  operations: 'job lifecycle, logs, dead-letter queue, scaling and disk space',
-  'code-changes': 'updating a running job; renaming, upgrading and dropping state',
-  monitoring: 'the web UI, Prometheus metrics, alerts and the Grafana dashboard',
-  savepoints: 'moving a job with its state; inspecting state',
-  guarantees: 'what exactly-once covers and how to verify it',
-  commands: 'all commands, options, environment variables and exit codes',
-  troubleshooting: 'symptoms, causes and remedies',
-  positional: 'the positional command line of the original system',
+export const groups = {
+  Start: {
+    tutorial: 'a first job, a bad record, a window and a crash, in ten minutes',
+    concepts: 'jobs, state and guarantees; terms for people who know Flink',
+    cookbook: 'ten short recipes',
+  },
+  Guides: {
+    python: 'steps, aggregates, graphs, async calls and DataFrames',
+    'event-time': 'watermarks, late records and windows',
+    'keyed-state': 'keyed state, timers, deduplication and joins',
+    sql: 'queries whose results stay correct as the data changes',
+    projects: 'project layout, dependencies, arguments and variables',
+    notebooks: 'tests, notebooks and starting jobs from Python',
+  },
+  Connectors: {
+    files: 'files, folders, logs, stdin, stdout and Parquet',
+    connectors: 'URLs, secrets and outages; SQLite, S3 and HTTP',
+    kafka: 'topics, schema registries, TLS and SASL',
+    postgres: 'tables as sinks and sources; change data capture',
+  },
+  Operations: {
+    operations: 'job lifecycle, dead-letter queue, scaling and disk space',
+    'code-changes': 'updating a running job; savepoints',
+    clusters: 'deployment, fault tolerance, security and upgrades; Spark',
+    monitoring: 'the web UI, Prometheus metrics and alerts',
+    debugging: 'finding bugs, crash tests, verification and troubleshooting',
+  },
+  Reference: {
+    api: 'every public name of the Python package',
+    commands: 'commands, options, environment variables and exit codes',
+    'job-files': 'YAML job files, and operators in any language',
+    formats: 'format detection, time formats and column types',
+    semantics: 'state detection, retries, mixed versions and other corner cases',
+  },
 } as const;
 
-export type Topic = keyof typeof topics;
+type Group = keyof typeof groups;
+type Topic = { [G in Group]: keyof (typeof groups)[G] }[Group];
+
+export const topics = Object.values(groups).flatMap((group) => Object.keys(group) as Topic[]);
+
+/** Further names that `help` accepts, each for a section of a page. Earlier releases had them as pages. */
+const aliases = {
+  aggregations: ['python', 'Built-in aggregations'],
+  graphs: ['python', 'Graphs'],
+  guarantees: ['concepts', 'Guarantees'],
+  http: ['connectors', 'HTTP'],
+  joins: ['keyed-state', 'Joins'],
+  operators: ['job-files', 'Operators'],
+  parquet: ['files', 'Parquet'],
+  positional: ['commands', 'Positional command line'],
+  'python-io': ['python', 'Calling other systems'],
+  s3: ['connectors', 'S3'],
+  savepoints: ['code-changes', 'Savepoints'],
+  sinks: ['files', 'Sinks'],
+  sources: ['files', 'Sources'],
+  spark: ['clusters', 'Apache Spark'],
+  sqlite: ['connectors', 'SQLite'],
+  troubleshooting: ['debugging', 'Troubleshooting'],
+  types: ['formats', 'Types'],
+} as const satisfies Record<string, readonly [page: Topic, section: string]>;
+
+export type HelpName = Topic | keyof typeof aliases;
+
+export const helpNames = [...topics, ...Object.keys(aliases)] as HelpName[];
 
 export function isTopic(word: string): word is Topic {
-  return Object.hasOwn(topics, word);
+  return topics.includes(word as Topic);
 }
 
-/** The Markdown source of a page. */
-export function readPage(topic: Topic): string {
-  if (embedded === null) return readFileSync(new URL(`${topic}.md`, import.meta.url), 'utf8');
+export function isHelpName(word: string): word is HelpName {
+  return helpNames.includes(word as HelpName);
+}
+
+/** The Markdown source of a page, or of the section that an alias stands for. */
+export function readPage(name: HelpName): string {
+  if (!isTopic(name)) {
+    const [topic, title] = aliases[name];
+    const sections = readPage(topic).split(/^(?=## )/m);
+    const section = sections.find((text) => text.startsWith(`## ${title}\n`));
+    assert(section !== undefined, `the page ${topic} has the section ${title}`);
+    return `${section}\nThis is a section of a [longer page](${topic}.md).\n`;
+  }
+  if (embedded === null) return readFileSync(new URL(`${name}.md`, import.meta.url), 'utf8');
   const pages: Record<Topic, string> = JSON.parse(embedded[MANUAL]);
-  return pages[topic];
+  return pages[name];
 }
 
 /** The section of `rainstorm help` that lists the topics. */
 export function topicList(): string {
-  const width = Math.max(...Object.keys(topics).map((topic) => topic.length));
-  const rows = Object.entries(topics).map(([topic, about]) => `  ${topic.padEnd(width)}  ${about}`);
-  return `Manual (\`rainstorm help TOPIC\` prints a page):\n\n${rows.join('\n')}`;
+  const width = Math.max(...topics.map((topic) => topic.length));
+  const lists = Object.entries(groups).map(([title, group]) => {
+    const rows = Object.entries(group).map(([name, about]) => `  ${name.padEnd(width)}  ${about}`);
+    return [title, ...rows].join('\n');
+  });
+  return ['Manual (`rainstorm help TOPIC` prints a page):', ...lists].join('\n\n');
 }

@@ -14,7 +14,7 @@
  *
  * Layout: `command` finds and starts programs; the process pool and its supervisors are in this
  * folder; `lines` and `text` each implement a protocol (`protocol.ts`), and a new protocol gets a
- * new folder. `src/manual/operators.md` describes the line protocol.
+ * new folder. `src/manual/job-files.md` describes the line protocol.
  */
 
 export {

@@ -1,6 +1,6 @@
 /**
  * records: detects a source's format from its first bytes, and decodes its content to UTF-8 text.
- * See `src/manual/sources.md` for the formats.
+ * See `src/manual/formats.md` for the formats.
  *
  *   const encoding = encodingOf(sample);                        // 'windows-1252'
  *   const decoder = new Decoder({ source, encoding, skip: 0, isCrEnough: true });

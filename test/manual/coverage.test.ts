@@ -6,11 +6,18 @@ import { kebabCase, readCommandLine } from '../../src/cli/command-line.ts';
 import { commands } from '../../src/cli/commands.ts';
 import { options } from '../../src/cli/options.ts';
 import { jobSpecJsonSchema } from '../../src/job/index.ts';
-import { isTopic, parseBlocks, readPage, type Topic } from '../../src/manual/index.ts';
+import {
+  groups,
+  type HelpName,
+  isHelpName,
+  parseBlocks,
+  readPage,
+  topics,
+} from '../../src/manual/index.ts';
 import { checkIds } from '../../src/verify/index.ts';
 import { projectRoot, startProcess } from '../helpers/processes.ts';
 import { projectFiles, readSource } from '../helpers/tidy/source.ts';
-import { pages, readme, topicNames } from './pages.ts';
+import { pages, readme } from './pages.ts';
 
 const commandNames = [...Object.keys(commands), 'help', 'version'];
 
@@ -20,7 +27,7 @@ function codeSpans(markdown: string): string[] {
 }
 
 /** The code spans in the first column of a page's tables. */
-function rowNames(topic: Topic): string[] {
+function rowNames(topic: HelpName): string[] {
   const tables = parseBlocks(readPage(topic)).filter((block) => block.kind === 'table');
   return tables.flatMap(({ rows }) => rows.flatMap(([first]) => codeSpans(first)));
 }
@@ -38,10 +45,14 @@ function keysOf(schema: unknown, path: readonly string[] = []): string[] {
   );
 }
 
-test('every page is a topic, and the README links to it', (t) => {
+test('every page is a topic, and the README lists it in its group', (t) => {
   const files = readdirSync(join(projectRoot, 'src', 'manual')).filter((f) => f.endsWith('.md'));
-  t.deepEqual(files.sort(), topicNames.map((topic) => `${topic}.md`).sort());
-  for (const { path } of pages) t.true(readme.text.includes(`](${path})`), path);
+  t.deepEqual(files.sort(), topics.map((topic) => `${topic}.md`).sort());
+  for (const [title, group] of Object.entries(groups)) {
+    const row = readme.text.split('\n').find((line) => line.startsWith(`| ${title} |`)) ?? '';
+    const linked = [...row.matchAll(/\(src\/manual\/([\w-]+)\.md\)/g)].map(([, topic]) => topic);
+    t.deepEqual(linked, Object.keys(group));
+  }
 });
 
 test('every command has a row in the command reference', (t) => {
@@ -76,7 +87,7 @@ test('every key of a job file is described on the page of its section', (t) => {
   t.deepEqual(missing, []);
 });
 
-test('every function and keyword argument of the Python API is described', async (t) => {
+test('every function and keyword argument of the Python API is described outside the generated page', async (t) => {
   const script = `import inspect, rainstorm
 from rainstorm.graph.aggregate import Aggregate
 steps = [getattr(rainstorm.Stream, name) for name in dir(rainstorm.Stream) if name[0] != '_']
@@ -87,18 +98,7 @@ for fn in rainstorm.lines, rainstorm.csv, rainstorm.jsonl, Aggregate, *steps:
   const { stdout, stderr } = await startProcess(t, ['python3', '-B', '-c', script], { cwd }).ended;
   const names = stdout.trim().split(/\s+/);
   t.true(names.includes('gap') && names.includes('jsonl'), stderr);
-  const api = (
-    [
-      'python',
-      'graphs',
-      'event-time',
-      'joins',
-      'keyed-state',
-      'aggregations',
-      'python-io',
-      'sql',
-    ] as const
-  ).map(readPage);
+  const api = topics.filter((topic) => topic !== 'api').map(readPage);
   const described = new Set(api.flatMap(codeSpans).join(' ').split(/\W+/));
   t.deepEqual(
     names.filter((name) => !described.has(name)),
@@ -106,8 +106,20 @@ for fn in rainstorm.lines, rainstorm.csv, rainstorm.jsonl, Aggregate, *steps:
   );
 });
 
+test('the API reference is current; `npm run docs:api` generates it', async (t) => {
+  const script = join(projectRoot, 'scripts', 'python', 'api_reference.py');
+  const env = { PYTHONPATH: join(projectRoot, 'operators') };
+  const { stdout, stderr } = await startProcess(t, ['python3', '-B', script], { env }).ended;
+  t.is(readPage('api'), stdout, stderr);
+});
+
 test('every check of verify is described', (t) => {
-  t.deepEqual(rowNames('guarantees'), [...checkIds]);
+  t.deepEqual(
+    rowNames('debugging')
+      .filter((name) => /^[a-z]+$/.test(name))
+      .slice(0, checkIds.length),
+    [...checkIds],
+  );
 });
 
 test('the commands that the tests cannot run have valid names and options', (t) => {
@@ -133,7 +145,7 @@ test('messages and templates refer only to help pages that exist', (t) => {
   t.true(references.length > 0);
   const isCommand = (word: string) => commandNames.some((name) => name.split(' ')[0] === word);
   t.deepEqual(
-    references.filter(({ word }) => !isTopic(word) && !isCommand(word)),
+    references.filter(({ word }) => !isHelpName(word) && !isCommand(word)),
     [],
   );
 });

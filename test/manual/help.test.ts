@@ -1,20 +1,32 @@
 /** `rainstorm help` prints the manual. */
 import test from 'ava';
-import { parseBlocks, readPage, renderPage } from '../../src/manual/index.ts';
+import { parseBlocks, readPage, renderPage, topics } from '../../src/manual/index.ts';
 import { command } from '../cli/helpers.ts';
 import { rainstorm } from '../helpers/processes.ts';
 import { tmpDir } from '../helpers/tmp-dir.ts';
-import { topicNames } from './pages.ts';
 
 test('help lists the topics as well as the commands', async (t) => {
   const { stdout } = await command(tmpDir(t), ['help']);
-  for (const word of [...topicNames, 'verify JOB']) t.true(stdout.includes(`\n  ${word} `), word);
+  for (const word of [...topics, 'verify JOB']) t.true(stdout.includes(`\n  ${word} `), word);
 });
 
 test('the built program prints an embedded page', async (t) => {
   const { code, stdout } = await rainstorm(t, ['help', 'python'], { cwd: tmpDir(t) });
   t.is(code, 0);
   t.is(stdout, renderPage(readPage('python'), 80));
+});
+
+test('every topic of the last release still prints a page or a section', async (t) => {
+  const released = `tutorial concepts python cookbook aggregations python-io graphs event-time joins
+    keyed-state job-files sources sinks connectors postgres sqlite kafka http s3 parquet operators
+    clusters spark operations code-changes monitoring savepoints guarantees commands troubleshooting
+    positional`;
+  const dir = tmpDir(t);
+  for (const name of released.split(/\s+/))
+    t.regex((await command(dir, ['help', name])).stdout, /^.+\n[=-]+\n\n./, name);
+  const { stdout } = await command(dir, ['help', 's3']);
+  t.regex(stdout, /^S3\n[\s\S]*`rainstorm help connectors`\)\.\n$/);
+  t.notRegex(stdout, /Idempotency-Key/);
 });
 
 test('help sql prints the page, and sql --help the options of the command', async (t) => {
@@ -32,7 +44,7 @@ test('a misspelled topic gets a suggestion', async (t) => {
 });
 
 test('every page fits 80 columns outside its code, which is printed unchanged', (t) => {
-  for (const topic of topicNames) {
+  for (const topic of topics) {
     const printed = renderPage(readPage(topic), 80);
     const prose = printed.replace(/^```[\s\S]*?^```/gm, '').split('\n');
     t.deepEqual(

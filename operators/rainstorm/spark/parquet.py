@@ -37,7 +37,7 @@ def json_line(schema: Any, zone: timezone | None, record: Any, indexes: Mapping[
 
 
 def _plain(value: Any, kind: Any, zone: timezone | None) -> Any:
-    """A Parquet value as the engine reads it (src/manual/parquet.md)."""
+    """A Parquet value as the engine reads it (src/manual/formats.md)."""
     if value is None or type(value) in (str, int, float, bool):
         return value
     name = kind.typeName()

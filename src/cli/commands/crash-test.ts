@@ -7,7 +7,7 @@ export const crashTestCommand: Command = {
   help: `Runs a Python or SQL file with 1, 2 and 4 tasks, each time undisturbed and with SIGKILL for its Python
 processes and for the engine, and compares the results. If they differ, it names the first step that
 differs and the likely cause, and exits with 1. All sinks are replaced by temporary files, but side
-effects inside steps are repeated. See \`rainstorm help guarantees\`.
+effects inside steps are repeated. See \`rainstorm help debugging\`.
 
   rainstorm crash-test revenue.py orders.csv`,
   flags: ['tasks', 'source', 'types', 'key', 'changes', 'json'],

@@ -72,7 +72,7 @@ function notesOnOrder({ streams }: DescribedJob, facts: InputFacts | null): stri
   if (!streams.some((stream) => stream?.sources.some(({ splits }) => splits === 'unless-short')))
     return [];
   const rule =
-    'windows without late= stay open to the end, and accept records in any order, only if the input is short (see `rainstorm help event-time`)';
+    'windows without late= stay open to the end, and accept records in any order, only if the input is short (see `rainstorm help semantics`)';
   if (facts === null) return [`${rule}; this is decided when the job starts`];
   return [
     facts.anyOrder

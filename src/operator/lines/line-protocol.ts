@@ -1,5 +1,5 @@
 /**
- * The line protocol (`src/manual/operators.md`): tuples as `key: K` and `value: V`, answered one by one.
+ * The line protocol (`src/manual/job-files.md`): tuples as `key: K` and `value: V`, answered one by one.
  */
 import { present } from '../../core/index.ts';
 import { AnswerScanner, type ScannedAnswers } from '../../tuples/index.ts';
