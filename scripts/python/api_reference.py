@@ -38,12 +38,13 @@ def entry(name: str, value: Any) -> str:
 
 
 def members(owner: Any) -> list[str]:
-    """The entries of a module's public names, or of the methods and properties that a class defines."""
+    """The entries of a module's public names, or of a class's methods and properties other than dict's."""
     if inspect.ismodule(owner):
         return [entry(name, getattr(owner, name)) for name in owner.__all__]
     if not inspect.isclass(owner):
         return []
-    found = [(name, inspect.getattr_static(owner, name)) for name in dir(owner) if not name.startswith('_')]
+    names = [name for name in dir(owner) if not name.startswith('_') and not hasattr(dict, name)]
+    found = [(name, inspect.getattr_static(owner, name)) for name in names]
     return [entry(name, value) for name, value in found if inspect.isfunction(value) or isinstance(value, property)]
 
 

@@ -110,7 +110,8 @@ test('the API reference is current; `npm run docs:api` generates it', async (t) 
   const script = join(projectRoot, 'scripts', 'python', 'api_reference.py');
   const env = { PYTHONPATH: join(projectRoot, 'operators') };
   const { stdout, stderr } = await startProcess(t, ['python3', '-B', script], { env }).ended;
-  t.is(readPage('api'), stdout, stderr);
+  t.regex(stdout, /^- `timed\(time, late=None, .*\)`: Give the stream event time/m, stderr);
+  t.is(readPage('api'), stdout);
 });
 
 test('every check of verify is described', (t) => {

@@ -511,7 +511,7 @@ class Stream(MappingSteps):
         return collect(self._graph(sys._getframe(1).f_locals), files)
 
     def test(self, *records: Any, until: Any = None, **sources: Iterable[Any]) -> list[Any]:
-        """Run the steps that lead to this stream on some records, and write to no destination.
+        """Run the steps that lead to this stream on some records, and write to no sink.
 
         Records are input lines (for CSV, starting with the header) or dictionaries. The first exception in a step is
         raised.
