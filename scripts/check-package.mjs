@@ -33,7 +33,7 @@ import { probeKafka } from './lib/kafka-probe.mjs';
 import { probeLibraries } from './lib/library-probes.mjs';
 import { Complaint, root, withComplaints } from './lib/setup.mjs';
 import { makeSigns } from './make-signs.mjs';
-import { checkWheel } from './packaging/check-wheel.mjs';
+import { checkPureWheel, checkWheel } from './packaging/check-wheel.mjs';
 import { runnerFor } from './packaging/node-bases.mjs';
 
 /** For a busy machine, on which also an end takes its time. */
@@ -93,6 +93,7 @@ await withComplaints(async () => {
     await check('comes in a wheel that gives both the package and the command', () =>
       checkWheel(place),
     );
+    await check('has a pure-Python wheel for other systems', () => checkPureWheel(place));
     await check('embeds the manual', manualIsInside);
     await check('reaps orphans and exits on SIGTERM as PID 1 of a container', containerEnds);
     await check('runs the demo job on emulated ARM with exact results', emulatedRuns);

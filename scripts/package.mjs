@@ -1,7 +1,8 @@
 /**
  * `npm run package`: makes `bin/rainstorm`, one executable file that needs nothing beside it, and the same
  * for machines with an ARM processor as `bin/rainstorm-arm64`. Beside each it puts a wheel for pip, with
- * the executable and the Python package. `npm run package -- --no-arm64` skips the second executable.
+ * the executable and the Python package. A pure-Python wheel serves macOS and Windows.
+ * `npm run package -- --no-arm64` skips the second executable.
  *
  * 1. What the program reads from the tree in development travels inside as text (`embeddedTexts`).
  * 2. A file in `bin` is replaced only by one that has already run, where this machine can run it.
@@ -33,6 +34,7 @@ await withComplaints(async () => {
   const texts = embeddedTexts();
   const program = await bundleProgram(texts);
   await makeFor(process.arch, 'rainstorm', program, texts.version);
+  makeWheel('other systems', []);
   if (process.argv.includes('--no-arm64')) return 0;
   try {
     await makeFor('arm64', 'rainstorm-arm64', program, texts.version);
@@ -62,16 +64,17 @@ async function makeFor(processor, name, program, version) {
   const tried = runner === null ? ', untested because no emulator is installed' : '';
   const node = `includes Node ${process.versions.node} for ${processor}`;
   console.log(`bin/${name} ${version}, ${megabytes} MB, ${node}${tried}`);
-  makeWheel(output, processor);
+  makeWheel(processor, [output, processor]);
 }
 
-function makeWheel(executable, processor) {
-  const script = join(root, 'operators', 'wheel', 'with_executable.py');
-  const words = ['-B', script, executable, processor, join(root, 'bin')];
+/** `executable` is a path and its processor, or empty for the pure-Python wheel. */
+function makeWheel(target, executable) {
+  const script = join(root, 'operators', 'wheel', 'make_wheel.py');
+  const words = ['-B', script, join(root, 'bin'), ...executable];
   const { error, status, stdout, stderr } = spawnSync('python3', words, { encoding: 'utf8' });
   if (error?.code === 'ENOENT') console.log('skipped the wheel: python3 is not installed');
   else if (status === 0) console.log(`bin/${stdout.trim()}, for pip`);
-  else throw new Complaint(`cannot build the wheel for ${processor}: ${error?.message ?? stderr}`);
+  else throw new Complaint(`cannot build the wheel for ${target}: ${error?.message ?? stderr}`);
 }
 
 function againOnNode24() {

@@ -23,10 +23,16 @@ def folder(kind):
     return f"{setting('name')}-{setting('version')}{kind}"
 
 
+def sql_library_version():
+    source = (HERE / 'rainstorm/sql/library.py').read_text(encoding='utf-8')
+    return re.search("^LIBRARY_VERSION = '(.*)'$", source, re.MULTILINE).group(1)
+
+
 def metadata():
     return (f"Metadata-Version: 2.1\nName: {setting('name')}\nVersion: {setting('version')}\n"
             f"Summary: {setting('description')}\nRequires-Python: {setting('requires-python')}\n"
-            'License: Apache-2.0\n')
+            'License: Apache-2.0\nRequires-Dist: tzdata; sys_platform == "win32"\n'
+            f'Provides-Extra: sql\nRequires-Dist: duckdb=={sql_library_version()}; extra == "sql"\n')
 
 
 def write_wheel(directory, contents, platform='any'):
@@ -49,7 +55,7 @@ def write_wheel(directory, contents, platform='any'):
 
 
 def build_wheel(wheel_directory, config_settings=None, metadata_directory=None):
-    return write_wheel(wheel_directory, {str(path.relative_to(HERE)): path.read_bytes() for path in FILES})
+    return write_wheel(wheel_directory, {path.relative_to(HERE).as_posix(): path.read_bytes() for path in FILES})
 
 
 def build_editable(wheel_directory, config_settings=None, metadata_directory=None):

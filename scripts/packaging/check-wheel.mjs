@@ -7,11 +7,11 @@ function insist(condition, problem) {
   if (!condition) throw new Complaint(`the wheel in bin: ${problem}`);
 }
 
-/** The wheel in a fresh environment that is not activated, with no Node and no other Python on the PATH. */
-export function checkWheel(place) {
-  const wheel = readdirSync(join(root, 'bin')).find((name) => name.endsWith('_x86_64.whl'));
+/** Installs the wheel whose name ends with `suffix` into a fresh environment in `dir`. */
+function install(suffix, dir) {
+  const wheel = readdirSync(join(root, 'bin')).find((name) => name.endsWith(suffix));
   insist(wheel !== undefined, 'it is missing; build it with `npm run package`');
-  const [dir, bin] = [join(place, 'wheel'), join(place, 'wheel', 'env', 'bin')];
+  const bin = join(dir, 'env', 'bin');
   mkdirSync(dir);
   const run = (command, words, env = { HOME: dir }) => {
     const ran = spawnSync(command, words, { cwd: dir, env, encoding: 'utf8' });
@@ -20,6 +20,23 @@ export function checkWheel(place) {
   };
   run('python3', ['-m', 'venv', 'env'], process.env);
   run(join(bin, 'pip'), ['install', '-q', '--no-index', join(root, 'bin', wheel)], process.env);
+  return { wheel, bin, run };
+}
+
+/** The wheel for macOS and Windows, in a Python without the modules and functions that they lack. */
+export function checkPureWheel(place) {
+  const { wheel, bin, run } = install('-any.whl', join(place, 'pure-wheel'));
+  insist(!readdirSync(bin).includes('rainstorm'), 'the pure-Python wheel holds an executable');
+  const library = join(root, 'node_modules/@duckdb/node-bindings-linux-x64/libduckdb.so');
+  const tests = join(root, 'test', 'sdk', 'test_other_systems.py');
+  run(join(bin, 'python3'), ['-B', tests], { RAINSTORM_DUCKDB: library });
+  return wheel;
+}
+
+/** The wheel in a fresh environment that is not activated, with no Node and no other Python on the PATH. */
+export function checkWheel(place) {
+  const dir = join(place, 'wheel');
+  const { wheel, bin, run } = install('_x86_64.whl', dir);
   const job = ['import rainstorm', "sums = {'total': rainstorm.agg.sum('price')}"];
   writeFileSync(join(dir, 'job.py'), [...job, 'rainstorm.csv().aggregate(sums).run()'].join('\n'));
   writeFileSync(join(dir, 'in.csv'), 'item,price\ntea,0.1\njam,0.2\n');

@@ -139,7 +139,8 @@ class _ReopenedFile(io.RawIOBase):
 
     def readinto(self, buffer: Any) -> int:
         with open(self._path, 'rb', buffering=0) as file:
-            data = os.pread(file.fileno(), min(len(buffer), SMALL_READ_BYTES), self._offset)
+            file.seek(self._offset)
+            data = file.read(min(len(buffer), SMALL_READ_BYTES))
         buffer[: len(data)] = data
         self._offset += len(data)
         return len(data)

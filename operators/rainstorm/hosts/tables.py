@@ -65,14 +65,14 @@ def with_partitions(found: Iterable[tuple[str, Sequence[str]]]) -> list[str]:
 
 def pattern_files(pattern: str) -> list[str]:
     """The matching files. Wildcards match bookkeeping only in a part that starts with an underscore."""
-    parts = pattern.split('/')
+    parts = _slashed(pattern).split('/')
     explicit = [part for part in parts if part.startswith('_') or not _has_wildcards(part)]
 
     def is_data(name: str) -> bool:
         return not BOOKKEEPING.fullmatch(name) or any(fnmatchcase(name, part) for part in explicit)
 
     matches = filter(os.path.isfile, glob(pattern, recursive=True))
-    files = [file for file in matches if all(map(is_data, file.split('/')))]
+    files = [file for file in matches if all(map(is_data, _slashed(file).split('/')))]
     fixed = next(place for place, part in enumerate(parts) if _has_wildcards(part))
     root = '/'.join([*parts[:fixed], ''])
     files = _current(pattern, root, files, is_pattern=True)
@@ -141,8 +141,8 @@ def _walk(folder: str, below: tuple[str, ...]) -> Iterator[tuple[str, tuple[str,
 
 
 def _current(source: str, root: str, files: list[str], is_pattern: bool) -> list[str]:
-    paths = [os.path.abspath(file) for file in files]
-    skipped = uncommitted_files(source, os.path.abspath(root), paths, is_pattern, LocalFolders())
+    paths = [_slashed(os.path.abspath(file)) for file in files]
+    skipped = uncommitted_files(source, _slashed(os.path.abspath(root)), paths, is_pattern, LocalFolders())
     return [file for file, path in zip(files, paths) if path not in skipped]
 
 
@@ -152,6 +152,11 @@ def _marker_of_empty_table(folder: str) -> list[str]:
     if not os.path.isfile(marker) or os.path.getsize(marker):
         return []
     return [marker] if all(name[0] == '.' or BOOKKEEPING.fullmatch(name) for name in os.listdir(folder or '.')) else []
+
+
+def _slashed(path: str) -> str:
+    """On Windows, both kinds of slash separate folders."""
+    return path.replace(os.sep, '/')
 
 
 def _has_wildcards(part: str) -> bool:

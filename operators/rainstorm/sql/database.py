@@ -23,12 +23,15 @@ class MemoryFile:
     """A nameless file through which bytes enter and leave DuckDB."""
 
     def __init__(self) -> None:
+        self._folder: tempfile.TemporaryDirectory[str] | None = None
         if hasattr(os, 'memfd_create'):
             self._file: Any = open(os.memfd_create('sql'), 'r+b', buffering=0)
             self.path = f'/proc/self/fd/{self._file.fileno()}'
         else:
-            self._file = tempfile.NamedTemporaryFile(buffering=0)
-            self.path = self._file.name
+            # On Windows, DuckDB could not open a NamedTemporaryFile.
+            self._folder = tempfile.TemporaryDirectory(prefix='rainstorm-sql-')
+            self.path = os.path.join(self._folder.name, 'batch')
+            self._file = open(self.path, 'w+b', buffering=0)
 
     def write(self, data: bytes | memoryview) -> None:
         self._file.seek(0)
@@ -44,6 +47,8 @@ class MemoryFile:
 
     def close(self) -> None:
         self._file.close()
+        if self._folder is not None:
+            self._folder.cleanup()
 
 
 class Database:

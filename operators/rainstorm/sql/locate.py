@@ -7,6 +7,7 @@ import json
 import os
 import shutil
 import subprocess
+import sys
 
 from .errors import LibraryError
 
@@ -27,6 +28,8 @@ def find_library(version: str) -> str | None:
 
 
 def _in_checkout() -> str | None:
+    if sys.platform != 'linux':
+        return None
     processor = 'arm64' if os.uname().machine in ('aarch64', 'arm64') else 'x64'
     here = os.path.dirname(os.path.realpath(__file__))
     path = os.path.normpath(f'{here}/../../../node_modules/@duckdb/node-bindings-linux-{processor}/libduckdb.so')

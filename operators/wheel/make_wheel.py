@@ -1,4 +1,4 @@
-"""Builds a wheel that holds the package and the executable: `with_executable.py EXECUTABLE PROCESSOR FOLDER`."""
+"""Builds a wheel of the package, with or without the executable: `make_wheel.py FOLDER [EXECUTABLE PROCESSOR]`."""
 
 from __future__ import annotations
 
@@ -10,13 +10,13 @@ from pathlib import Path
 PLATFORMS = {'x64': 'manylinux_2_28_x86_64', 'arm64': 'manylinux_2_28_aarch64'}
 
 
-def build(executable: Path, processor: str, folder: str) -> str:
+def with_executable(folder: str, executable: str, processor: str) -> str:
     backend = import_module('backend')
     contents = {str(path.relative_to(backend.HERE)): path.read_bytes() for path in backend.FILES}
-    contents[f'{backend.folder(".data")}/scripts/rainstorm'] = executable.read_bytes()
+    contents[f'{backend.folder(".data")}/scripts/rainstorm'] = Path(executable).read_bytes()
     name: str = backend.write_wheel(folder, contents, PLATFORMS[processor])
     return name
 
 
 if __name__ == '__main__':
-    print(build(Path(sys.argv[1]), sys.argv[2], sys.argv[3]))
+    print(with_executable(*sys.argv[1:]) if sys.argv[2:] else import_module('backend').build_wheel(sys.argv[1]))
