@@ -2,9 +2,10 @@
  * What happened in the last twelve hours: the events of the jobs and of the nodes, and how much each job did.
  *
  * Many events of one kind within a minute are one line: a node that dies takes all of its tasks along.
+ * Changes of a job's state are never merged, and the newest one agrees with the state that the job has now.
  */
 import { humanCount, isFault } from '../core/index.ts';
-import type { JobEvent } from '../leader/index.ts';
+import { isResting, type JobEvent, type JobView } from '../leader/index.ts';
 import {
   type ClusterService,
   type MinuteLine,
@@ -43,7 +44,9 @@ export async function nightOf(
     cluster === null ? [] : nodesNight(cluster, { from, to }),
   ]);
   const { jobs, events } = described ?? { jobs: [], events: [] };
-  const newest = [...events, ...nodes].sort((a, b) => b.at - a.at).slice(0, EVENTS_MAX);
+  // Of two events in one millisecond, the later one in the log comes first.
+  const all = [...nodes, ...events].sort((a, b) => a.at - b.at);
+  const newest = all.reverse().slice(0, EVENTS_MAX);
   return { from, to, jobs, events: newest, isPart: described === null };
 }
 
@@ -56,8 +59,9 @@ async function jobsNight(service: Service, { from, to }: Span): Promise<JobsNigh
   for (const view of shown) {
     const minutes = await minutesOf(service, view.job, { from, to });
     jobs.push({ job: view.job, name: view.name, rates: ratesOf(minutes, from) });
-    const logged = (await eventsOf(service, view.job)).filter(({ at }) => at >= from);
-    events.push(...describeEvents(logged, view.name), ...turnsOf(view.name, minutes));
+    const logged = await eventsOf(service, view.job);
+    const all = [...describeEvents(logged, view.name), ...stateChanges(logged, view, to)];
+    events.push(...turnsOf(view.name, minutes), ...all.filter(({ at }) => at >= from));
   }
   return { jobs, events };
 }
@@ -146,13 +150,7 @@ type Descriptions = Readonly<
 
 /** What is said of events of a kind that came within a minute. Other kinds are left out. */
 const described: Descriptions = {
-  'job-submitted': (_, name) => ({ text: `${name} was submitted`, isBad: false }),
-  'job-suspended': (_, name) => ({ text: `${name} was suspended`, isBad: false }),
   'job-updated': (_, name) => ({ text: `${name} was updated`, isBad: false }),
-  'job-ended': ([{ text }], name) => {
-    const how = text.replace(/^job \S+ \(\w+\) /, '').split('\n', 1)[0];
-    return { text: `${name} ${how}`, isBad: how.startsWith('failed') };
-  },
   'stage-scaled': ([{ text }]) => ({ text: factsLeftOut(text), isBad: false }),
   'task-lost': (events, name) => ({
     text: `${countOf(events, 'task')} of ${name} ${events.length === 1 ? 'was' : 'were'} rescheduled after a node was lost`,
@@ -185,6 +183,36 @@ export function describeEvents(events: readonly JobEvent[], name: string): Night
     at: group[0].at,
     ...described[group[0].kind](group, name),
   }));
+}
+
+/** When the job was submitted, stopped running or ran again. The log trails the state, so `view` has the last word. */
+export function stateChanges(
+  events: readonly JobEvent[],
+  view: Pick<JobView, 'name' | 'state' | 'reason' | 'endedAt'>,
+  now: number,
+): NightEvent[] {
+  const changes: NightEvent[] = [];
+  let [last, isLive] = ['', true];
+  const add = (at: number, how: string, becomesLive: boolean): void => {
+    [last, isLive] = [how.split('\n', 1)[0], becomesLive];
+    changes.push({ at, text: `${view.name} ${last}`, isBad: how.startsWith('failed') });
+  };
+  for (const { at, kind, text } of events) {
+    const how = text.replace(/^job \S+ \(\w+\) /, '');
+    if (kind === 'job-ended') add(at, how, false);
+    else if (kind === 'job-suspended') add(at, 'was suspended', false);
+    else if (kind === 'job-submitted' || kind === 'job-started') {
+      if (!isLive) add(at, how.startsWith('is retrying') ? how : 'was resumed', true);
+      else if (kind === 'job-submitted') add(at, how, true);
+    }
+  }
+  const { state, reason, endedAt } = view;
+  const at = Math.max(endedAt ?? now, changes.at(-1)?.at ?? 0);
+  const how = state === 'finished' || state === 'failed' ? state : `was ${state}`;
+  if (!isResting(state)) {
+    if (!isLive) add(at, 'was resumed', true);
+  } else if (!last.startsWith(how)) add(at, reason === null ? how : `${how}: ${reason}`, false);
+  return changes;
 }
 
 const happened: Readonly<Record<NodeEvent['kind'], string>> = {

@@ -42,7 +42,8 @@ export class Viewer {
   #last: { readonly at: number; readonly view: Promise<PageView> } | null = null;
   /** What the last view was made of. */
   #facts: Facts | null = null;
-  #night: { readonly at: number; readonly night: Promise<Night> } | null = null;
+  #night: { readonly at: number; readonly states: string; readonly night: Promise<Night> } | null =
+    null;
   readonly #jobs: ShownJobs;
   readonly #jobsPart: ViewPart<JobsFacts>;
   readonly #jobsNight: ViewPart<JobsNight>;
@@ -76,17 +77,19 @@ export class Viewer {
     return isLast ? { ...view, isLast } : view;
   }
 
+  /** Read again as soon as a view has shown a job in another state. */
   night(): Promise<Night> {
     const { place, clock } = this.#options;
     const now = clock.now();
-    if (this.#night !== null && now - this.#night.at < NIGHT_MS) return this.#night.night;
+    const states = this.#facts?.jobs.map(({ view }) => `${view.job} ${view.state}`).join() ?? '';
+    if (this.#night?.states === states && now - this.#night.at < NIGHT_MS) return this.#night.night;
     const night = place.ask((node) =>
       nightOf(node, clock.wall(), async (ask) => {
         if (node.cluster === null) return ask();
         return (await this.#jobsNight.get(ask))?.value ?? null;
       }),
     );
-    const made = { at: now, night };
+    const made = { at: now, states, night };
     this.#night = made;
     night.catch(() => {
       if (this.#night === made) this.#night = null; // the next one asks again

@@ -46,6 +46,12 @@ testUnless(
     t.deepEqual(await page.locator('figcaption b').allTextContents(), [
       ...['Throughput', 'Lag', 'Watermark lag', 'State size', 'Stored state'],
     ]);
+    const drawings = () => Promise.all(['.steps', '.flow'].map((one) => page.locator(one).count()));
+    t.deepEqual(await drawings(), [1, 0]);
+    await page.getByRole('button', { name: 'Show stages' }).click();
+    await page.getByRole('button', { name: 'Show steps' }).waitFor();
+    t.deepEqual(await drawings(), [0, 1]);
+    await page.getByRole('button', { name: 'Show steps' }).click();
     const marks = { light: [0xb4, 0x43, 0x0a], dark: [0xff, 0x9d, 0x63] };
     for (const colorScheme of ['light', 'dark'] as const) {
       await page.emulateMedia({ colorScheme });

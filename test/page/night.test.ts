@@ -1,6 +1,6 @@
 /** What the page tells of a night, from made-up lines. */
 import test from 'ava';
-import { describeEvents, ratesOf, turnsOf } from '../../src/page/night.ts';
+import { describeEvents, ratesOf, stateChanges, turnsOf } from '../../src/page/night.ts';
 
 const MINUTE = 60_000;
 const HOUR = 60 * MINUTE;
@@ -53,10 +53,59 @@ test('what happened to many tasks within a minute is one line', (t) => {
   t.deepEqual(
     describeEvents(events, 'parking').map(({ text, isBad }) => `${isBad ? '! ' : ''}${text}`),
     [
-      'parking was submitted',
       '3 tasks of parking were rescheduled after a node was lost',
       'One task of parking was rescheduled after a node was lost',
-      '! parking failed: no space',
     ],
   );
+});
+
+const LOG = [
+  { at: 1, kind: 'job-submitted', text: 'job parking (a1) was submitted' },
+  { at: 2, kind: 'job-started', text: 'job parking (a1) starts' },
+  { at: 3, kind: 'job-ended', text: 'job parking (a1) failed: no space\nand more' },
+  { at: 4, kind: 'job-started', text: 'job parking (a1) starts' },
+  { at: 5, kind: 'job-suspended', text: 'job parking (a1) is suspended' },
+  { at: 6, kind: 'job-submitted', text: 'job parking (a1) was submitted' },
+  { at: 7, kind: 'job-started', text: 'job parking (a1) starts' },
+  { at: 8, kind: 'job-ended', text: 'job parking (a1) finished' },
+  { at: 9, kind: 'job-started', text: 'job parking (a1) is retrying 2 dead letters' },
+] as const;
+
+test('every change of state within a minute is an event of its own', (t) => {
+  const view = { name: 'parking', state: 'running', reason: null, endedAt: null } as const;
+  t.deepEqual(
+    stateChanges(LOG, view, 10).map(({ at, text, isBad }) => `${at}${isBad ? '!' : ''} ${text}`),
+    [
+      '1 parking was submitted',
+      '3! parking failed: no space',
+      '4 parking was resumed',
+      '5 parking was suspended',
+      '6 parking was resumed',
+      '8 parking finished',
+      '9 parking is retrying 2 dead letters',
+    ],
+  );
+});
+
+test('the newest event matches the state of the job, however far the log trails', (t) => {
+  const expected = {
+    running: /submitted|resumed|retrying/,
+    suspended: /was suspended/,
+    stopped: /was stopped/,
+    finished: /finished/,
+    failed: /failed/,
+  } as const;
+  for (let logged = 1; logged <= LOG.length; logged += 1) {
+    for (const [state, pattern] of Object.entries(expected)) {
+      const view = {
+        name: 'parking',
+        state: state as keyof typeof expected,
+        reason: null,
+        endedAt: null,
+      };
+      const texts = stateChanges(LOG.slice(0, logged), view, 10).map(({ text }) => text);
+      t.regex(texts.at(-1) ?? '', pattern);
+      t.not(texts.at(-1), texts.at(-2));
+    }
+  }
 });

@@ -71,7 +71,7 @@ export function App(): ComponentChild {
         'aside',
         {},
         view.nodes === null ? null : h(Nodes, { nodes: view.nodes }),
-        h(NightPart, { api }),
+        h(NightPart, { api, jobs: view.jobs }),
       ),
     ),
   );

@@ -1,4 +1,5 @@
 import { type ComponentChild, h } from 'preact';
+import { useState } from 'preact/hooks';
 import type { FlowPart, JobCard } from '../view.ts';
 import type { Show } from './link.ts';
 import { Steps } from './steps.ts';
@@ -8,9 +9,12 @@ interface JobProps {
   readonly show: Show;
 }
 
-/** A job as rows of sources, stages and sinks; a chain has one row. */
+/** A job and one drawing of it: its Python steps, or rows of sources, stages and sinks. A chain has one row. */
 export function JobSection({ card, show }: JobProps): ComponentChild {
   const { job, name, state, warning, says, flow, branches = [], steps, isLive } = card;
+  const [showsStages, setShowsStages] = useState(false);
+  const rows = flow.length === 0 ? [] : [flow, ...branches];
+  const stages = rows.flat().filter((part) => part.kind === 'stage');
   return h(
     'section',
     { class: isLive ? 'job' : 'job ended' },
@@ -25,15 +29,29 @@ export function JobSection({ card, show }: JobProps): ComponentChild {
         warning === '' ? null : h('b', { class: 'warn' }, warning, ' '),
         says,
       ),
+      steps === undefined
+        ? null
+        : h(
+            'button',
+            { class: 'act drawing', onClick: () => setShowsStages(!showsStages) },
+            showsStages ? 'Show steps' : 'Show stages',
+          ),
     ),
-    (flow.length === 0 ? [] : [flow, ...branches]).map((row, number) =>
-      h(
-        'ol',
-        { key: number, class: 'flow' },
-        row.map((part, i) => h('li', { key: i, class: part.kind }, h(Part, { part, card, show }))),
-      ),
-    ),
-    steps === undefined ? null : h(Steps, { steps, isOpen: isLive }),
+    steps === undefined || showsStages
+      ? rows.map((row, number) => h(Row, { key: number, row, card, show }))
+      : h(Steps, { steps, stages }),
+  );
+}
+
+function Row({
+  row,
+  card,
+  show,
+}: JobProps & { readonly row: readonly FlowPart[] }): ComponentChild {
+  return h(
+    'ol',
+    { class: 'flow' },
+    row.map((part, i) => h('li', { key: i, class: part.kind }, h(Part, { part, card, show }))),
   );
 }
 

@@ -1,5 +1,5 @@
 import { type ComponentChild, h } from 'preact';
-import type { Night } from '../view.ts';
+import type { JobCard, Night } from '../view.ts';
 import type { Api } from './api.ts';
 import { useRepeated } from './repeated.ts';
 
@@ -8,10 +8,19 @@ const WIDTH = 372;
 const ROW = 44;
 const HOUR_MS = 3_600_000;
 
+interface NightProps {
+  readonly api: Api;
+  /** The events are read again when one of these changes its state. */
+  readonly jobs: readonly JobCard[];
+}
+
 /** The last twelve hours: the throughput of each job, and events. */
-export function NightPart({ api }: { readonly api: Api }): ComponentChild {
+export function NightPart({ api, jobs: cards }: NightProps): ComponentChild {
+  const states = cards
+    .map(({ job, state, isLive }) => `${job} ${isLive || state.split(' ', 1)}`)
+    .join();
   // The header reports a server that does not respond.
-  const { value: night } = useRepeated(() => api.get<Night>('/api/night'), ASK_MS);
+  const { value: night } = useRepeated(() => api.get<Night>('/api/night'), ASK_MS, states);
   if (night === null) return null;
   const { events, isPart } = night;
   const jobs = night.jobs.filter(({ rates }) => rates.some((rate) => rate !== null));

@@ -9,9 +9,13 @@ export interface Repeated<T> {
 
 /**
  * Calls `request` again `pauseMs` after each answer, while the component is mounted and the browser tab is visible.
- * A null `pauseMs` stops the requests and keeps the latest answer.
+ * A null `pauseMs` stops the requests and keeps the latest answer. A change of `cause` repeats the request at once.
  */
-export function useRepeated<T>(request: () => Promise<T>, pauseMs: number | null): Repeated<T> {
+export function useRepeated<T>(
+  request: () => Promise<T>,
+  pauseMs: number | null,
+  cause = '',
+): Repeated<T> {
   const [latest, setLatest] = useState<Repeated<T>>({ value: null, problem: '' });
   useEffect(() => {
     if (pauseMs === null) return undefined;
@@ -36,6 +40,6 @@ export function useRepeated<T>(request: () => Promise<T>, pauseMs: number | null
       clearTimeout(timer);
       document.removeEventListener('visibilitychange', ask);
     };
-  }, [pauseMs]);
+  }, [pauseMs, cause]);
   return latest;
 }

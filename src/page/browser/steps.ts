@@ -1,7 +1,9 @@
 import { Graph, layout } from '@dagrejs/dagre';
 import { type ComponentChild, h } from 'preact';
 import { useMemo } from 'preact/hooks';
-import type { StepBox, StepGraph } from '../view.ts';
+import type { FlowPart, StepBox, StepGraph } from '../view.ts';
+
+type Stage = Extract<FlowPart, { kind: 'stage' }>;
 
 /** In pixels. */
 const BOX = { width: 148, height: 66 };
@@ -27,10 +29,10 @@ interface Layout extends Size {
 /** One box for each source, step and sink, grouped by the stage that runs it. */
 export function Steps({
   steps,
-  isOpen,
+  stages,
 }: {
   readonly steps: StepGraph;
-  readonly isOpen: boolean;
+  readonly stages: readonly Stage[];
 }): ComponentChild {
   // Counts change every second; the shape does not.
   const { width, height, boxes, groups, edges } = useMemo(
@@ -41,32 +43,53 @@ export function Steps({
   const inputsOf = (id: string): string[] =>
     steps.edges.flatMap(([from, to]) => (to === id ? (names.get(from) ?? []) : []));
   return h(
-    'details',
-    { class: 'steps', open: isOpen },
-    h('summary', { class: 'soft' }, 'Steps'),
+    'div',
+    { class: 'steps scroll', tabIndex: 0, role: 'group', 'aria-label': 'Graph of the steps' },
     h(
       'div',
-      { class: 'scroll', tabIndex: 0, role: 'group', 'aria-label': 'Graph of the steps' },
+      { class: 'canvas', style: { width: `${width}px`, height: `${height}px` } },
+      steps.groups.map(({ id, label }) =>
+        h(Group, {
+          key: id,
+          label,
+          stage: stages.find(({ name }) => name === id),
+          place: groups.get(id),
+        }),
+      ),
       h(
-        'div',
-        { class: 'canvas', style: { width: `${width}px`, height: `${height}px` } },
-        steps.groups.map(({ id, label }) =>
-          h(
-            'div',
-            { key: id, class: 'group soft', style: placed(groups.get(id)), title: label },
-            label,
-          ),
-        ),
-        h(
-          'svg',
-          { width, height, 'aria-hidden': 'true' },
-          edges.map((points, i) => h('path', { key: i, d: arrow(points) })),
-        ),
-        steps.boxes.map((box) =>
-          h(Box, { key: box.id, box, inputs: inputsOf(box.id), place: boxes.get(box.id) }),
-        ),
+        'svg',
+        { width, height, 'aria-hidden': 'true' },
+        edges.map((points, i) => h('path', { key: i, d: arrow(points) })),
+      ),
+      steps.boxes.map((box) =>
+        h(Box, { key: box.id, box, inputs: inputsOf(box.id), place: boxes.get(box.id) }),
       ),
     ),
+  );
+}
+
+interface GroupProps {
+  readonly label: string;
+  readonly stage: Stage | undefined;
+  readonly place: (Point & Size) | undefined;
+}
+
+/** The frame of a stage, with its name above the steps and its load below them. */
+function Group({ label, stage, place }: GroupProps): ComponentChild {
+  const { says = '', dead = 0, isLimit = false } = stage ?? {};
+  const failed = dead > 0 ? `${dead.toLocaleString('en')} failed` : '';
+  const row = (text: string, warning: string): ComponentChild =>
+    h(
+      'span',
+      { class: 'row' },
+      h('span', { class: 'name' }, text),
+      h('span', { class: 'warn' }, warning),
+    );
+  return h(
+    'div',
+    { class: isLimit ? 'group soft limit' : 'group soft', style: placed(place), title: label },
+    row(label, isLimit ? 'slowest' : ''),
+    row(says, failed),
   );
 }
 
