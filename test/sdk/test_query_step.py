@@ -31,6 +31,17 @@ class Bounded(unittest.TestCase):
         days = datetime.date(2026, 3, 1), datetime.date(2026, 3, 2)
         self.assertEqual(found, [('south', Decimal('0.25'), days[0]), ('east', Decimal('0.30'), days[1])])
 
+    def test_steps_with_keys_or_times_get_records(self):
+        def hours():
+            query = """SELECT date_trunc('hour', seen) AS hour, count(*) AS n FROM t GROUP BY 1 ORDER BY 1"""
+            return rainstorm.sql(query, t=rainstorm.jsonl())
+
+        visits = [{'seen': f'2026-03-01T{hour}:30:00Z'} for hour in (10, 10, 11, 12)]
+        windows = hours().timed('hour')
+        windows.aggregate({'n': rainstorm.agg.sum('n')}, every='2h')
+        self.assertEqual([one['n'] for one in windows.test(*visits)], [3, 1])
+        self.assertEqual([one['hour'].hour for one in hours().unique('n').test(*visits)], [10, 11])
+
     def test_a_value_is_never_rounded(self):
         counts = rainstorm.sql('FROM t', types={'n': 'INTEGER'}, t=rainstorm.csv())
         with self.assertRaisesRegex(ValueError, '1.5.* does not fit'):
@@ -60,17 +71,6 @@ class Bounded(unittest.TestCase):
 
 
 class Changing(unittest.TestCase):
-    def test_a_tombstone_deletes_its_key(self):
-        topic = rainstorm.jsonl('kafka://broker/stock', envelope=True)
-        stock = rainstorm.sql('FROM stock ORDER BY id', keys={'stock': 'id'}, stock=topic)
-        values = [('1', {'id': 1, 'n': 5}), ('2', {'id': 2, 'n': 6}), ('1', None), ('2', {'id': 2, 'n': 7})]
-        self.assertEqual(stock.test(*({'key': key, 'value': value} for key, value in values)), [{'id': 2, 'n': 7}])
-
-    def test_debezium_changes_may_be_wrapped(self):
-        stock = rainstorm.sql('FROM t', keys={'t': 'id'}, changes=['t'], t=rainstorm.jsonl())
-        changes = change('r', None, {'id': 1}), change('c', None, {'id': 2}), change('d', {'id': 1})
-        self.assertEqual(stock.test(*({'schema': {}, 'payload': one} for one in changes)), [{'id': 2}])
-
     def test_a_query_reads_the_changes_of_another(self):
         visits = rainstorm.jsonl(follow=True)
         counts = rainstorm.sql('SELECT page, count(*) AS n FROM visits GROUP BY 1', visits=visits)

@@ -72,7 +72,8 @@ def _schema(graph: Graph, table: TableInput, sources: Mapping[str, Head], sample
         schema.key = facts.get('key', []) if facts.get('connector') == 'postgres' and facts['isSole'] else []
     elif 'sample' in facts:
         records = _records(facts, samples[slice(*facts['sample'])])
-        schema.sample(rows_of(records, table, schema.form, table.key, schema.is_csv).data)
+        rows = rows_of(records, table, schema.form, schema.is_csv)
+        schema.sample(rows.data, rows.types)
         if schema.columns is None and schema.is_csv and not facts['follow']:
             schema.columns = dict.fromkeys(facts['csv']['names'], 'string')
     if schema.columns is not None:

@@ -132,11 +132,11 @@ class QueryOperator(StatefulOperator):
             self._take_upstream_plans()
         if schema.columns is None and records:
             schema.is_csv = isinstance(records[0], Row) and not getattr(getattr(table.origin, 'form', 0), 'typed', 0)
-        rows = rows_of(records, table, schema.form, table.key, schema.is_csv)
+        rows = rows_of(records, table, schema.form, schema.is_csv)
         if self.context.is_retried and (reason := self._obstacle_to_retry(side)):
             rows.data, rows.failed = b'', [(index, RowError(reason), one) for index, one in enumerate(records)]
         if rows.data and self.state.binding.plan is None:
-            self._held.put(len(self._held.data), (side, rows.data, schema.is_csv))
+            self._held.put(len(self._held.data), (side, rows.data, schema.is_csv, rows.types))
             self._bind()
         elif rows.data:
             rejected = self._absorb(side, rows.data, JSON_LINES if schema.form == ROWS else CHANGES)
@@ -160,6 +160,11 @@ class QueryOperator(StatefulOperator):
         is_ordered = self.context.graph.names[table.origin] not in self._task('snapshot')
         with _refusing():
             absorbed = self.state.view.absorb(table.name, data, layout, is_ordered=is_ordered)
+        if absorbed.is_truncating and self.state.binding.schemas[side].is_partitioned:
+            raise UnsupportedError(
+                f'{table.name} has a truncate event, which has no order among the changes in its other partitions; '
+                'add start=TIME to the URL, with the time of the truncation, and run the job with --restart'
+            )
         if absorbed.late:
             self.context.late[self.node] += absorbed.late
         return [(index, RowError(message)) for index, message in absorbed.rejected]
@@ -201,7 +206,7 @@ class QueryOperator(StatefulOperator):
         """Compile the query once each table has a sample. With `is_due`, a followed one takes what has come."""
         binding, ended = self.state.binding, self._task('ended')
         self._take_upstream_plans()
-        samples: dict[int, list[tuple[int, bytes, bool]]] = {}
+        samples: dict[int, list[tuple[int, bytes, bool, dict[str, str]]]] = {}
         for side, schema in enumerate(binding.schemas):
             if schema.columns is None:
                 samples[side] = held = [one for one in self._held.data.values() if one[0] == side]
@@ -211,14 +216,15 @@ class QueryOperator(StatefulOperator):
         with _refusing():
             for side, held in samples.items():
                 data = b''.join(one[1] for one in held)
+                declared = {name: kind for one in held for name, kind in one[3].items()}
                 binding.schemas[side].is_csv = any(one[2] for one in held)
-                binding.schemas[side].sample(data[: data.find(b'\n', SAMPLE_BYTES) + 1 or None])
+                binding.schemas[side].sample(data[: data.find(b'\n', SAMPLE_BYTES) + 1 or None], declared)
                 if binding.schemas[side].columns is None and side not in ended:
                     return
             binding.plan = compile_final(self.node, binding.schemas)
         for number, message in enumerate(binding.plan.warnings):
             warn(f'{self.name} {number}', message)
-        for _, (side, data, _) in sorted(self._held.clear().items()):
+        for _, (side, data, *_) in sorted(self._held.clear().items()):
             for index, error in self._absorb(side, data, JSON_LINES if binding.schemas[side].form == ROWS else CHANGES):
                 self._reject_held(side, error, data.split(b'\n', index + 1)[index].decode())
         for side in ended:

@@ -17,7 +17,7 @@ from .query_rows import current_rows
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Mapping, Sequence
     from typing import Any
 
     from ..graph.query import Query, TableInput
@@ -38,13 +38,15 @@ class Schema:
     key: list[str] = field(default_factory=list)
     is_inferred: bool = False
     is_csv: bool = False  # an empty field is null
+    is_partitioned: bool = False  # only the records of one key are in order
 
-    def sample(self, data: bytes) -> None:
-        """Infer the columns from what `rows_of` has made of some records."""
+    def sample(self, data: bytes, declared: Mapping[str, str]) -> None:
+        """Infer the columns that are not declared from what `rows_of` has made of some records."""
         data = data if self.form == ROWS else current_rows(data)
-        if not data:
+        if not data and not declared:
             return
-        self.columns = infer_columns(data, CSV_OBJECTS if self.is_csv else JSON_LINES)
+        inferred = infer_columns(data, CSV_OBJECTS if self.is_csv else JSON_LINES) if data else {}
+        self.columns = {**inferred, **declared}
         self.is_inferred = True
 
     def follow(self, plan: Plan, name: str) -> None:

@@ -11,7 +11,7 @@ from ..formats.typed_values import MISFITS, converters
 from ..formats.values import Digits, JsonWriter
 from .chunk import CHUNK_RECORDS, Chunk
 from .context import UnsupportedError
-from .operator import Operator
+from .operator import Operator, StatefulOperator
 from .sinks import LineSink
 
 TYPE_CHECKING = False
@@ -107,7 +107,7 @@ class Results:
         for start in range(0, len(texts), CHUNK_RECORDS):
             some = texts[start : start + CHUNK_RECORDS]
             for step, side in self._steps:
-                step.push(side, Chunk(some if step.node.kind == 'sql' else list(map(self._record, some))))
+                step.push(side, Chunk(some if _is_query(step) else list(map(self._record, some))))
 
     def _record(self, line: str) -> Any:
         fields = json.loads(line)
@@ -132,12 +132,17 @@ def _lines_in(blocks: Iterable[bytes]) -> Iterator[str]:
     return (line for data in blocks for line in data.decode().split('\n')[:-1])
 
 
+def _is_query(operator: Operator) -> bool:
+    """The operator that computes keys or times from a query's results has the query's node too."""
+    return isinstance(operator, StatefulOperator) and operator.node.kind == 'sql'
+
+
 def _sinks_after(operator: Operator) -> list[LineSink]:
     """Those that take transactions, unless another query on the way marks its own."""
     found: dict[LineSink, None] = {}
     for consumer, _ in operator.outputs:
         if isinstance(consumer, LineSink) and consumer.has_controls:
             found[consumer] = None
-        elif consumer.node.kind != 'sql':
+        elif not _is_query(consumer):
             found.update(dict.fromkeys(_sinks_after(consumer)))
     return list(found)

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import csv
-import json
 import re
+from contextlib import suppress
 
 from .._results import lines_of
 from .._rows import Row
-from ..formats.values import Digits
+from ..formats.connect import Envelopes, decode_exactly, is_placeholder, may_have_placeholder
 from ..graph.query import CHANGES, MESSAGES
 
 TYPE_CHECKING = False
@@ -18,9 +18,8 @@ if TYPE_CHECKING:
 
     from ..graph.query import TableInput
 
-# Numbers keep their digits.
-_decode = json.JSONDecoder(parse_float=Digits, parse_int=Digits).decode
-_OPERATIONS = frozenset(('snapshot', 'insert', 'update', 'delete', 'truncate', 'c', 'u', 'r', 'd', 't'))
+# Control characters, and bytes that are not UTF-8.
+_BINARY = re.compile('[\x00-\x08\udc80-\udcff]')
 _BLANK_LINE = re.compile(rb'\n[ \t\r]*\n')
 
 
@@ -33,8 +32,9 @@ def is_utf8(data: bytes) -> bool:
 
 def is_plain_json(data: bytes, form: str) -> bool:
     """Whether each line of a batch can go to DuckDB as it is."""
-    is_wrapped = form == MESSAGES or (form == CHANGES and b'"payload"' in data)
-    return not is_wrapped and data[:1] == b'{' and not _BLANK_LINE.search(data) and is_utf8(data)
+    if form == CHANGES and (b'"payload"' in data or b'\nnull' in data or may_have_placeholder(data)):
+        return False
+    return form != MESSAGES and data[:1] == b'{' and not _BLANK_LINE.search(data) and is_utf8(data)
 
 
 def is_plain_csv(data: bytes, count: int, layout: Mapping[str, Any]) -> bool:
@@ -54,29 +54,34 @@ def is_plain_csv(data: bytes, count: int, layout: Mapping[str, Any]) -> bool:
 
 
 class Rows:
-    """JSON Lines for some records. `picks` has the index of each line's record."""
+    """JSON Lines for some records. `picks` has the index of each line's record, and `types` what they declare."""
 
     def __init__(self) -> None:
         self.data = b''
+        self.types: dict[str, str] = {}
         self.picks: list[int] = []
         self.failed: list[tuple[int, Exception, Any]] = []
 
 
-def rows_of(records: Sequence[Any], table: TableInput, form: str, key: Sequence[str], is_csv: bool) -> Rows:
+def rows_of(records: Sequence[Any], table: TableInput, form: str, is_csv: bool) -> Rows:
     """A text record is a line of JSON, unless it comes from `lines()`; then it is the column `line`."""
-    rows, objects = Rows(), []
+    rows, objects, envelopes = Rows(), [], Envelopes()
     is_text = getattr(getattr(table.origin, 'form', None), 'kind', '') == 'lines'
     for index, record in enumerate(records):
         try:
-            fields = {'line': record} if is_text else _fields_of(record, is_csv)
-            if fields is not None and form in (CHANGES, MESSAGES):
-                fields = _change_of(fields) if form == CHANGES else _message_change(fields, key)
+            if form == CHANGES:
+                fields = _change_of(record, envelopes)
+            else:
+                fields = {'line': record} if is_text else _fields_of(record, is_csv)
+            if fields is not None and form == MESSAGES:
+                fields = _message_change(fields, table, envelopes)
         except ValueError as error:
             rows.failed.append((index, error, record))
             continue
         if fields is not None:
             objects.append(fields)
             rows.picks.append(index)
+    rows.types = envelopes.columns(is_change=form == CHANGES)
     errors: dict[int, Exception] = {}
     _, rows.data = lines_of(objects, True, lambda error, one: errors.update({id(one): error}))
     if errors:
@@ -93,36 +98,51 @@ def _fields_of(record: Any, is_csv: bool) -> Any:
     if isinstance(record, str):
         if not record.strip():
             return None
-        record = _decode(record)
+        record = decode_exactly(record)
     if isinstance(record, dict) or hasattr(record, '_fields') or hasattr(record, '__dataclass_fields__'):
         return record
     raise ValueError('a row of a table must be a dictionary or a JSON object')
 
 
-def _change_of(fields: Any) -> Any:
-    """Debezium's JSON converter wraps a change in `payload`, beside its schema."""
-    change = fields.get('payload') if isinstance(fields, dict) and 'op' not in fields else fields
-    if not isinstance(change, dict) or change.get('op') not in _OPERATIONS:
+def _change_of(record: Any, envelopes: Envelopes) -> Any:
+    """None for a blank line, and for the tombstone that Debezium sends after a deletion."""
+    if isinstance(record, str):
+        record = decode_exactly(record) if record.strip() else None
+    change = envelopes.open(record)
+    if change is None:
+        return None
+    if not isinstance(change, dict) or 'op' not in change:
         raise ValueError("a change must be a dictionary with 'op', 'before' and 'after'")
-    return change
+    return _without_placeholders(change) if change['op'] in ('u', 'c') else change
 
 
-def _message_change(message: Mapping[str, Any], key: Sequence[str]) -> dict[str, Any]:
-    value = message['value']
+def _without_placeholders(change: dict[str, Any]) -> dict[str, Any]:
+    row = change.get('after')
+    if not isinstance(row, dict):
+        return change
+    unchanged = [name for name, value in row.items() if is_placeholder(value)]
+    return {**change, 'after': {**row, **dict.fromkeys(unchanged)}, 'unchanged': unchanged} if unchanged else change
+
+
+def _message_change(message: Mapping[str, Any], table: TableInput, envelopes: Envelopes) -> dict[str, Any]:
+    value = envelopes.open(message['value'])
     if value is None:
-        return {'op': 'delete', 'before': _key_fields(message['key'], key), 'after': None}
+        return {'op': 'delete', 'before': _key_fields(message['key'], table), 'after': None}
     if not isinstance(value, dict):
         raise ValueError('the value of a message must be a JSON object')
-    if not value.keys() >= set(key):
-        value = {**_key_fields(message['key'], key), **value}
-    return {'op': 'update', 'before': None, 'after': value}
+    if not value.keys() >= set(table.key):
+        value = {**_key_fields(message['key'], table), **value}
+    return _without_placeholders({'op': 'update', 'before': None, 'after': value})
 
 
-def _key_fields(text: Any, key: Sequence[str]) -> dict[str, Any]:
+def _key_fields(fields: Any, table: TableInput) -> dict[str, Any]:
     """A message's key is an object with the key's columns, their only value, or their values as a row of CSV."""
-    if text is None:
+    key = table.key
+    if isinstance(fields, str) and 'keyFormat=' not in (getattr(table.origin, 'path', None) or ''):
+        fields = _detected_key(fields, is_single=len(key) == 1)
+    fields = Envelopes().open(fields)
+    if fields is None:
         raise ValueError(f'the message has no key, so its {", ".join(key)} is unknown')
-    fields = _decode(text) if isinstance(text, str) and text.startswith('{') else text
     if isinstance(fields, dict):
         return fields
     values = next(csv.reader([fields])) if len(key) > 1 and isinstance(fields, str) else [fields]
@@ -131,9 +151,18 @@ def _key_fields(text: Any, key: Sequence[str]) -> dict[str, Any]:
     return dict(zip(key, values))
 
 
+def _detected_key(text: str, is_single: bool) -> Any:
+    if _BINARY.search(text):
+        raise ValueError("the message's key is not text; name its format in the URL, as in keyFormat=avro")
+    if text.startswith('{') or (is_single and text.startswith('"')):
+        with suppress(ValueError):  # it only begins like JSON
+            return decode_exactly(text)
+    return text
+
+
 def current_rows(data: bytes) -> bytes:
     """The rows in lines of changes, as a sample."""
-    changes = [_decode(line) for line in data.decode().split('\n')[:-1]]
+    changes = [decode_exactly(line) for line in data.decode().split('\n')[:-1]]
     rows = [one['after'] for one in changes if isinstance(one.get('after'), dict)]
     return lines_of(rows, False, _ignore)[1]
 

@@ -11,6 +11,7 @@ from .plan import Input
 from .text import columns, commas, identifier, literal
 from .types import to_duck
 
+_PUTS = "('c', 'u', 'r', 'insert', 'update', 'snapshot')"
 _DELETES = "('d', 'delete')"
 _TRUNCATIONS = "('t', 'truncate')"
 
@@ -104,6 +105,7 @@ class Batch:
             first.append(self._misfit(names[n], f'old{n}', f'k{n}'))
         lacks_key = ' OR '.join(f'coalesce(k{n}, c{n}) IS NULL' for n in key)
         first.append(f"WHEN op IN {_DELETES} THEN CASE WHEN {lacks_key} THEN 'the delete has no key' END")
+        first.append(f"WHEN op IS NULL OR op NOT IN {_PUTS} THEN 'the change has no known op, such as c, u, r or d'")
         problems[:0] = first
         kept += ['op', 'unchanged', *(f'coalesce(k{n}, c{n}) AS k{n}' for n in key)]
 

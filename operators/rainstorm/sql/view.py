@@ -35,12 +35,14 @@ class Absorbed:
         late: The number of rows that were dropped for being below the watermark.
         rejected: The position in the batch and the problem of each row that was left out. Blank lines count.
         max_time: The highest event time, in microseconds since 1970.
+        is_truncating: It has emptied the table.
     """
 
     rows: int
     late: int
     rejected: list[tuple[int, str]]
     max_time: int | None
+    is_truncating: bool = False
 
 
 class View:
@@ -112,7 +114,7 @@ class View:
             if spec.late is not None and split is None and is_ordered and highest is not None:
                 self.advance(table, progress.highest[''] - spec.late)
             self._state.compact()
-        return Absorbed(batch.total, late, batch.rejected(), highest)
+        return Absorbed(batch.total, late, batch.rejected(), highest, batch.is_truncating)
 
     def _added(self, store: str, count: int) -> None:
         self._state.added(store, count)

@@ -1,0 +1,104 @@
+"""Tables of `rainstorm.sql` that are upserts from Kafka or changes from Debezium."""
+
+import json
+import unittest
+from base64 import b64encode
+from datetime import date, datetime, time, timedelta
+from decimal import Decimal
+
+import rainstorm
+from rainstorm.formats.connect import is_placeholder
+from rainstorm.runtime.query_rows import is_plain_json
+
+UNAVAILABLE = '__debezium_unavailable_value'
+DECIMAL = {'type': 'bytes', 'name': 'org.apache.kafka.connect.data.Decimal', 'parameters': {'scale': '2'}}
+
+
+def named(kind, name):
+    return {'type': kind, 'name': f'io.debezium.{name}'}
+
+
+def struct(**fields):
+    return {'type': 'struct', 'fields': [{'field': name, **schema} for name, schema in fields.items()]}
+
+
+def changes(query, *records):
+    return rainstorm.sql(query, keys={'t': 'id'}, changes=['t'], t=rainstorm.jsonl()).test(*records)
+
+
+def upserts(*messages, options=''):
+    topic = rainstorm.jsonl(f'kafka://broker/stock{options}', envelope=True)
+    stock = rainstorm.sql('FROM t ORDER BY id', keys={'t': 'id'}, t=topic)
+    return stock.test(*({'key': key, 'value': value} for key, value in messages))
+
+
+class Debezium(unittest.TestCase):
+    def test_the_schema_decodes_decimals_and_times(self):
+        columns = {
+            'id': ({'type': 'int32'}, 1, 1),
+            'price': (DECIMAL, 'B8Y=', Decimal('19.90')),
+            'refunds': ({'type': 'array', 'items': DECIMAL}, ['+w==', None], [Decimal('-0.05'), None]),
+            'rate': (named('struct', 'data.VariableScaleDecimal'), {'scale': 3, 'value': 'fQ=='}, Decimal('0.125')),
+            'born': (named('int32', 'time.Date'), -1, date(1969, 12, 31)),
+            'opens': (named('int64', 'time.MicroTime'), 3_600_000_001, time(1, 0, 0, 1)),
+            'paid': (named('int64', 'time.MicroTimestamp'), 1529507596945104, datetime(2018, 6, 20, 15, 13, 16, 945104)),
+            'sent': (named('int64', 'time.Timestamp'), 1500, datetime(1970, 1, 1, 0, 0, 1, 500000)),
+            'took': (named('int64', 'time.MicroDuration'), 2_000_000, timedelta(seconds=2)),
+            'tags': (named('string', 'data.Json'), '{"a": [1]}', {'a': [1]}),
+            'code': ({'type': 'string'}, '2026-03-01', '2026-03-01'),
+        }
+        schemas, sent, expected = ({name: one[n] for name, one in columns.items()} for n in range(3))
+        schema = struct(before=struct(**schemas), after=struct(**schemas))
+        payloads = [{'op': 'r', 'after': sent}, {'op': 'c', 'after': {'id': 2}}, {'op': 'd', 'before': {'id': 2}}]
+        records = [*({'schema': schema, 'payload': one} for one in payloads), 'null', {'schema': None, 'payload': None}]
+        self.assertEqual(changes('FROM t', *records), [expected])
+
+    def test_each_change_has_the_scale_of_its_own_schema(self):
+        def created(key, scale):
+            row = struct(id={'type': 'int32'}, fee={**DECIMAL, 'parameters': {'scale': scale}})
+            return {'schema': struct(after=row), 'payload': {'op': 'c', 'after': {'id': key, 'fee': 'ZA=='}}}
+
+        found = changes('SELECT sum(fee) AS fee FROM t', created(1, '1'), created(2, '2'))
+        self.assertEqual(found, [{'fee': Decimal(11)}])
+
+    def test_a_placeholder_keeps_the_large_value(self):
+        row = {'id': 1, 'n': 1, 'body': 'long', 'words': ['a'], 'codes': [7]}
+        update = {'id': 1, 'n': 2, 'body': UNAVAILABLE, 'words': [UNAVAILABLE], 'codes': list(UNAVAILABLE.encode())}
+        found = changes('FROM t', {'op': 'c', 'after': row}, {'op': 'u', 'after': update})
+        self.assertEqual(found, [{**row, 'n': 2}])
+
+    def test_no_placeholder_bypasses_the_decoder(self):
+        codes = list(UNAVAILABLE.encode())
+        forms = UNAVAILABLE, b64encode(bytes(codes)).decode(), codes, [*map(float, codes)], {UNAVAILABLE: UNAVAILABLE}
+        for value in forms:
+            self.assertTrue(is_placeholder(value), value)
+            line = json.dumps({'op': 'u', 'after': {'body': value}}, separators=(',', ':'))
+            self.assertFalse(is_plain_json(line.encode(), 'changes'), value)
+
+    def test_an_unknown_operation_is_no_upsert(self):
+        with self.assertRaisesRegex(ValueError, 'no known op'):
+            changes('FROM t', {'op': 'c', 'after': {'id': 1}}, {'op': 'remove', 'after': {'id': 1}})
+
+
+class Upserts(unittest.TestCase):
+    def test_a_tombstone_deletes_its_key_in_each_spelling(self):
+        wrapped = json.dumps({'schema': struct(id={'type': 'string'}), 'payload': {'id': 'tea'}})
+        for key in ('tea', '"tea"', '{"id": "tea"}', wrapped):
+            rows = ('rum', {'id': 'rum', 'n': 6}), (key, {'n': 5}), (key, None), ('rum', {'id': 'rum', 'n': 7})
+            self.assertEqual(upserts(*rows), [{'id': 'rum', 'n': 7}], key)
+
+    def test_a_declared_text_key_keeps_its_quotes(self):
+        found = upserts(('a', {'id': 'a'}), ('"a"', {'id': '"a"'}), ('"a"', None), options='?keyFormat=text')
+        self.assertEqual(found, [{'id': 'a'}])
+
+    def test_a_binary_key_is_not_taken_for_text(self):
+        with self.assertRaisesRegex(ValueError, 'keyFormat=avro'):
+            upserts(('tea', {'id': 'tea'}), ('\0\0\0\0\x01\x06tea', None))
+
+    def test_a_value_may_have_a_schema(self):
+        value = {'schema': struct(id={'type': 'int32'}, fee=DECIMAL), 'payload': {'id': 1, 'fee': 'ZA=='}}
+        self.assertEqual(upserts(('1', value)), [{'id': 1, 'fee': Decimal(1)}])
+
+
+if __name__ == '__main__':
+    unittest.main()
