@@ -41,7 +41,7 @@ class Debezium(unittest.TestCase):
             'rate': (named('struct', 'data.VariableScaleDecimal'), {'scale': 3, 'value': 'fQ=='}, Decimal('0.125')),
             'born': (named('int32', 'time.Date'), -1, date(1969, 12, 31)),
             'opens': (named('int64', 'time.MicroTime'), 3_600_000_001, time(1, 0, 0, 1)),
-            'paid': (named('int64', 'time.MicroTimestamp'), 1529507596945104, datetime(2018, 6, 20, 15, 13, 16, 945104)),
+            'paid': (named('int64', 'time.MicroTimestamp'), 1772359500000007, datetime(2026, 3, 1, 10, 5, 0, 7)),
             'sent': (named('int64', 'time.Timestamp'), 1500, datetime(1970, 1, 1, 0, 0, 1, 500000)),
             'took': (named('int64', 'time.MicroDuration'), 2_000_000, timedelta(seconds=2)),
             'tags': (named('string', 'data.Json'), '{"a": [1]}', {'a': [1]}),

@@ -94,7 +94,8 @@ def _read(schema: dict[str, Any]) -> tuple[DataType, Decoder | None]:
     if name in _LOGICAL:
         return _LOGICAL[name]
     if name == _CONNECT + 'Decimal':
-        scale, digits = int(schema['parameters']['scale']), int(schema['parameters'].get('connect.decimal.precision', 0))
+        parameters = schema['parameters']
+        scale, digits = int(parameters['scale']), int(parameters.get('connect.decimal.precision', 0))
         shape = (digits, scale) if 0 <= scale <= digits and digits else (None, max(scale, 0))
         return ('decimal', *shape), lambda value: _decimal(value, scale) if isinstance(value, str) else value
     if kind == 'struct':

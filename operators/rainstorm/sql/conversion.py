@@ -66,10 +66,12 @@ def _is_exact(raw: str, value: str, data_type: DataType, is_inferred: bool) -> s
     if kind.startswith('time'):
         lost = [f'\\.\\d{{{9 if kind.endswith("_ns") else 6}}}\\d*[1-9]']
         if 'tz' not in kind:
-            lost.append(r':\d\d(\.\d*)? ?([+-][0:]*[1-9]|[A-Za-z]+/)')
+            # DuckDB skips a word after the time, such as EST, PM or BC.
+            lost.append(r':\d\d(\.\d*)? ?([+-][0:]*[1-9]|[A-Za-z]{2})')
+            raw = f"replace(replace({raw}, ' UTC', ''), ' GMT', '')"
         if not kind.startswith('timestamp'):
             return f'NOT regexp_matches({raw}, {literal("|".join([*lost, "^[0-9]+-"]))})'
-        return f'CASE WHEN length({raw}) < 19 THEN true ELSE NOT regexp_matches({raw}, {literal("|".join(lost))}) END'
+        return f'CASE WHEN length({raw}) < 17 THEN true ELSE NOT regexp_matches({raw}, {literal("|".join(lost))}) END'
     return None
 
 

@@ -52,11 +52,24 @@ def json_text(value: str, duck: DuckType, depth: int = 0) -> str:
         if 'ZONE' in kind or 'TZ' in kind:
             text = f"replace({text}, '+00', 'Z')"
         return f"""'"' || replace({text}, ' ', 'T') || '"'"""
+    if kind == 'INTERVAL':
+        return _iso_interval(value)
     if kind == 'BLOB':
         return f"""'"' || to_base64({value}) || '"'"""
     if kind in ('JSON', 'VARIANT', 'TUPLE', 'UNION'):
         return f'json(to_json({value}))::VARCHAR'
     return f'to_json({value}::VARCHAR)::VARCHAR'
+
+
+def _iso_interval(value: str) -> str:
+    """As PostgreSQL writes it: each part has its own sign."""
+
+    def parts(*units: str) -> str:
+        return commas(f"nullif({unit}({value}), 0) || '{unit[0].upper()}'" for unit in units)
+
+    seconds = f"rtrim(rtrim((nullif(microsecond({value}), 0) * 0.000001)::VARCHAR, '0'), '.') || 'S'"
+    text = f"rtrim(concat({parts('year', 'month', 'day')}, 'T', {parts('hour', 'minute')}, {seconds}), 'T')"
+    return f"""CASE WHEN {value} IS NOT NULL THEN '"P' || coalesce(nullif({text}, ''), 'T0S') || '"' END"""
 
 
 def _or_null(value: str, duck: DuckType, depth: int) -> str:
