@@ -27,6 +27,8 @@ export const compiledQuery = z.strictObject({
   digest: z.string(),
   /** The columns of its tables and its statements, which only the package reads. */
   binding: z.string(),
+  /** By the name of each source upstream, the declared columns that it reads directly, with their types. */
+  reads: z.record(z.string(), z.record(z.string(), z.string())),
   /** Null if the columns of a table are known only from its first records. */
   plan: queryPlan.nullable(),
 });

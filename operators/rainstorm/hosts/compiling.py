@@ -45,11 +45,22 @@ def compile_queries(graph: Graph, head: Head, samples: bytes) -> Head:
                 'step': graph.names[node],
                 'digest': node.digest,
                 'binding': binding.encode(),
+                'reads': _reads(graph, node, binding),
                 'plan': binding.plan and summary_of(binding.plan),
             }
             for node, binding in bindings.items()
         ]
     }
+
+
+def _reads(graph: Graph, node: Query, binding: Binding) -> dict[str, dict[str, str]]:
+    """Without a plan, any column may be read."""
+    reads: dict[str, dict[str, str]] = {graph.names[one]: {} for one in graph.upstream(node) if isinstance(one, Source)}
+    for table, schema in zip(node.tables, binding.schemas):
+        if isinstance(table.origin, Source) and schema.columns and not schema.is_inferred:
+            used = binding.plan.used[table.name] if binding.plan else schema.columns
+            reads[graph.names[table.origin]].update(item for item in schema.columns.items() if item[0] in used)
+    return reads
 
 
 def _schema(graph: Graph, table: TableInput, sources: Mapping[str, Head], samples: bytes) -> Schema:

@@ -1,5 +1,6 @@
 /** What the job does with the records of a source, as far as its graph declares it. */
 import {
+  type FieldTypes,
   isUpsert,
   type JobPlan,
   type JobSpec,
@@ -22,6 +23,8 @@ export interface Downstream {
   readonly mirrors: 'none' | 'some' | 'all';
   /** A stage with a query reads them, so the snapshot is one transaction. */
   readonly isQueried: boolean;
+  /** Those that queries read, with the types that they were compiled for; null if no query depends on the source. */
+  readonly queriedColumns: FieldTypes | null;
 }
 
 export function downstreamOf(job: Pick<JobPlan, 'id' | 'spec'>, source: number): Downstream {
@@ -39,7 +42,18 @@ export function downstreamOf(job: Pick<JobPlan, 'id' | 'spec'>, source: number):
   const isQueried = sourceReaders(job.spec.stages, source).some(
     (stage) => queriesOf(job.spec, job.spec.stages[stage - 1]).length > 0,
   );
-  return { statefulStep, onlyUpserts, mirrors, isQueried };
+  const queriedColumns = columnsOfQueries(job.spec, source);
+  return { statefulStep, onlyUpserts, mirrors, isQueried, queriedColumns };
+}
+
+function columnsOfQueries(spec: JobSpec, source: number): FieldTypes | null {
+  const read = spec.stages.flatMap(({ part }) => {
+    const inputs = part?.inputs.filter(({ numbers }) => numbers.includes(source)) ?? [];
+    return queriesOf(spec, { part }).flatMap(({ reads }) =>
+      inputs.map((input) => reads[input.source]).filter((columns) => columns !== undefined),
+    );
+  });
+  return read.length === 0 ? null : Object.assign({}, ...read);
 }
 
 /** Whether only queries read the changes of a source, so that they hold its current rows. */
@@ -52,7 +66,7 @@ function isTableOfQuery({ stages, sources }: JobSpec, source: number): boolean {
     return (
       readers.length > 0 &&
       readers.every(({ kind }) => kind === 'sql') &&
-      part?.outputs.length === 1
+      part?.outputs.every(({ after }) => after !== name)
     );
   });
 }

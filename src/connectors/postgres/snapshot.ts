@@ -28,6 +28,7 @@ import {
   rowJson,
   ValueEncoders,
 } from './json-encoder.ts';
+import { checkQueriedColumns } from './queried-columns.ts';
 import { prepareSlot, publicationName, START_OVER, slotName } from './replication-slot.ts';
 import type { CheckedSource, SnapshotPosition } from './source-options.ts';
 import { readingSettings, type Sessions } from './source-sessions.ts';
@@ -136,6 +137,11 @@ async function copiedColumns(
   if (table === null || (spec.follow && table.oid !== checked.oid)) throw tableGone(context);
   // Logical replication does not send generated columns.
   const selected = table.columns.filter(({ isGenerated }) => !(isGenerated && spec.follow));
+  if (context.queriedColumns) {
+    const { types } = await declaredFields(connection, table.oid);
+    const omitted = table.columns.flatMap((each) => (selected.includes(each) ? [] : each.name));
+    checkQueriedColumns(context, types, omitted);
+  }
   return encodedColumns(selected, new ValueEncoders(options.decimals), connection);
 }
 

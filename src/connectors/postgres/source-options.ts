@@ -24,6 +24,8 @@ export type SourceContext = ConnectorContext<PostgresSourceOptions, SourceSpec>;
 export type CheckedSource = CheckedContext<PostgresSourceOptions, SourceSpec, FoundTable> & {
   /** Set by the task if a sink applies the changes. */
   readonly isMirrored?: boolean;
+  /** Set by the task: the columns that queries read. */
+  readonly queriedColumns?: FieldTypes | null;
 };
 
 /** The unread part of the stored snapshot, as byte offsets in its file. */

@@ -39,7 +39,7 @@ export function changedColumns({ fields }: TableMarks, now: TableState): JobWarn
   const fills = now.fields.slice(fields.count).some((each) => each.fills);
   const message =
     'a column has been added, and PostgreSQL does not report its default in existing rows';
-  return fills ? { topic: 'columns', message } : null;
+  return fills ? { topic: 'default', message } : null;
 }
 
 /** How the publication has left out changes since it was `before`; null if it has not. */

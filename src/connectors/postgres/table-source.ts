@@ -25,6 +25,7 @@ import { Connection } from './connection.ts';
 import { type Downstream, downstreamOf } from './downstream.ts';
 import { changeJson } from './json-encoder.ts';
 import { parseLsn } from './pgoutput.ts';
+import { checkQueriedColumns } from './queried-columns.ts';
 import { START_OVER } from './replication-slot.ts';
 import { SnapshotReader, storeFollowedSnapshot, storeSnapshot } from './snapshot.ts';
 import type {
@@ -87,7 +88,8 @@ export class TableSource implements Source {
   private constructor(context: CheckedSource, task: SourceOptions) {
     this.#downstream = downstreamOf(task.plan, task.index);
     const signal = AbortSignal.any([context.signal, this.#closed.signal]);
-    this.#context = { ...context, signal, isMirrored: this.#downstream.mirrors !== 'none' };
+    const { mirrors, queriedColumns } = this.#downstream;
+    this.#context = { ...context, signal, isMirrored: mirrors !== 'none', queriedColumns };
     this.#task = task;
     this.#file = `jobs/${task.plan.id}/snapshot-${task.index}`;
     this.name = context.url;
@@ -120,6 +122,7 @@ export class TableSource implements Source {
         ? await this.#takeChanges(phase.stream, most)
         : await this.#takeRows(phase, most);
     if (taken === null) return this.#phase === phase ? { kind: 'waiting' } : this.take(first, most);
+    if (taken.types !== undefined) checkQueriedColumns(this.#context, taken.types);
     const id = `${this.#context.checked.table}@${first}`;
     const types = taken.types && recordTypes({ ...this.#context.spec, types: taken.types });
     const records = await routeOrReject({ ...this.#task, types }, first, {

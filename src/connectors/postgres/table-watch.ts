@@ -4,7 +4,7 @@
  * 1. If the stream has a gap or has gone silent, the job fails. It keeps its slot, so it resumes if
  *    the cause can be undone.
  * 2. If rows have changed in a way that PostgreSQL never reports, the job warns and continues. If all its sinks are
- *    mirrors, it copies the table again instead.
+ *    mirrors, it copies the table again instead. So it does if only queries read the table; one that shares it fails.
  * 3. If the job's own publication keeps making the application's writes fail, it is dropped. Only then
  *    is the slot dropped too, since it cannot be read without the publication. If they were
  *    failing before the job resumed, it keeps both and names the remedy, which loses nothing.
@@ -36,6 +36,8 @@ import {
 
 /** How many checks in a row must find writes broken (3). A migration may replace a key in two steps. */
 const BROKEN_CHECKS_MAX = 3;
+/** The topics of the unreported changes that are certain to leave a query with wrong rows. */
+const CERTAIN = ['columns', 'rewrite', 'partitions'];
 const ACTIONS = ['insert', 'update', 'delete', 'truncate'];
 
 export type Warn = (warning: JobWarning) => Promise<void>;
@@ -88,6 +90,10 @@ export class TableWatch {
     const change = unreportedChange(before, state) ?? changedColumns(before, state) ?? setAgain;
     const stale = before.stale ?? change?.message;
     if (stale !== undefined && this.#mirrors === 'all') return { ...marks, stale };
+    if (change !== null && this.#context.queriedColumns && CERTAIN.includes(change.topic)) {
+      const problem = `${change.message}, so a query would keep outdated rows`;
+      throw failed(this.#context, `${problem}; ${START_OVER}`);
+    }
     if (change !== null) {
       const message = `${change.message}; if the results depend on those rows, ${START_OVER}`;
       if (setAgain && this.#isStrict)

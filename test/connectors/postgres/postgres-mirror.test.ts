@@ -297,3 +297,34 @@ changes.to(url('rates_copy'), apply=True)`).ended;
     t.deepEqual(await rowsOf('rates_copy'), ['1|1.50|null', '2|NULL|NULL']);
   },
 );
+
+testUnless(postgresMissing, 'a query fails if a column that it reads is altered', async (t) => {
+  const query = "rainstorm.sql('SELECT sum(n) AS n FROM t', t=changes).to('out.txt')";
+  const failsAfter = async (table: string, body: string, ...migrations: string[]) => {
+    await server.sql(`CREATE TABLE ${table} (id int PRIMARY KEY, n int, note text);
+      INSERT INTO ${table} VALUES (1, 5)`);
+    const job = new Job(t, table);
+    const running = job.start(body);
+    for (const [i, migration] of migrations.entries()) {
+      await job.place.untilLines(i + 1);
+      await server.sql(`ALTER TABLE ${table} ${migration}`);
+    }
+    const { code, stderr } = await running.ended;
+    t.is(code, 1);
+    const sums = job.place.lines().map((line) => JSON.parse(line).after.n);
+    return `${sums} ${stderr}`;
+  };
+  const [renamed, retyped, shared] = await Promise.all([
+    failsAfter(
+      'renamed',
+      query,
+      'DROP note; UPDATE renamed SET n = 6',
+      'RENAME n TO m; UPDATE renamed SET m = 7',
+    ),
+    failsAfter('retyped', query, 'ALTER n TYPE text'),
+    failsAfter('shared', `${query}\nchanges.to('log.jsonl')`, 'DROP n'),
+  ]);
+  t.regex(renamed, /^5,6 .*reads the column n, which has been dropped or renamed/s);
+  t.regex(retyped, /^5 .*column n, which has changed its type from int32 to string/s);
+  t.regex(shared, /^5 .*a column has been dropped.*a query would keep outdated rows/s);
+});
