@@ -194,6 +194,27 @@ class Windows(unittest.TestCase):
 
 
 @opens_many_workers
+class IdleSource(unittest.TestCase):
+    """The results of two tasks are merged, and no input follows the retry."""
+
+    RUNNING = "@s.process(key='key')\ndef running(r, n=0):\n    yield {'sum': n + price(r)}\n    return n + price(r)\n"
+    MERGED = RUNNING + "@s.process(**TTL)\ndef merged(record, state=0):\n    yield record\n    return 0\n"
+
+    def test_a_retried_record_passes_a_merge_after_the_earlier_results_of_its_key(self):
+        timed = "s.timed('at')\nTTL = {'ttl': '1d'}\n"
+        for before in 'TTL = {}\n', timed, timed + 's.filter(price)\n':
+            with self.subTest(before):
+                job = Job(before + self.MERGED, True).feed((1, '1'), (2, '$100'), (3, '5')).retry()
+                self.assertEqual(job.sums(), [1, 6, 106])
+                self.assertEqual(job.feed((4, '1')).end().sums(), [1, 6, 106, 107])
+
+    def test_a_retried_record_passes_a_union(self):
+        other = "s.timed('at')\no = s.branch()\no.filter(lambda r: False)\n"
+        job = Job(other + self.RUNNING + 's = rainstorm.union(o, s)\n', False)
+        self.assertEqual(job.feed((1, '1'), (2, '$100'), (3, '5')).retry().sums(), [1, 6, 106])
+
+
+@opens_many_workers
 class OtherSteps(unittest.TestCase):
     def test_a_join_by_time_returns_a_record_whose_matches_have_expired(self):
         steps = TIMED + 'o = s.branch()\n' + PARSE + "s.join(o, key='key', before='5s')(lambda a, b: a['price'])"

@@ -7,7 +7,9 @@ also serves as the time of an untimed stream. A keyed part derives the rank of e
 After `--drop-state`, the edge into that step ends in `#` and the job's revision. Records from before may have been
 routed by another key. They cannot reach their task any more, so they are discarded with the state.
 
-The edge of retried records ends in `RETRIED`, so that the next part also treats them as such.
+The edge of retried records ends in `RETRIED`, so that the next part also treats them as such. No watermark follows
+them on an idle source, so a merge releases them once it has reached their time. They stay behind what their producer
+has sent before, because that may have the same key.
 """
 
 from __future__ import annotations
@@ -42,6 +44,8 @@ MESSAGE_BYTES = 64 * 1024
 # With more keys than this, hashing them again is faster than remembering their slots.
 CACHED_KEYS = 20_000
 RETRIED = ' retried'
+# The order of waiting records with the same time: before, among and after retried ones.
+_USUAL, _RETRIED, _LATER = range(3)
 INLET_SIGNATURE = 'records from another stage'
 
 
@@ -214,15 +218,22 @@ class Inlet(Merge):
         self.has_keys = False
         self.key: Key | None = None
         self.dropped_in = 0
+        self._newest = [NEVER] * len(producers)  # the time of each producer's last record
+        self._retried_times: set[int] = set()
+
+    def rebuild(self) -> None:
+        super().rebuild()
+        self._newest = list(self.state.task.data.get('newest', self._newest))
+        self._retried_times = {one[0] for one in self.state.table('waiting').data.values() if one[1] == _RETRIED}
 
     def receive(self, producer: int, found: Records | int, is_outdated: bool = False) -> None:
         side = self.producers.index(producer)
         if isinstance(found, int):
             self.advance(side, found)
         elif len(self.producers) > 1:
-            keys, events = found.keys or repeat(None), found.events or repeat(None)
+            keys, (times, orders, events) = found.keys or repeat(None), self._places(side, found)
             origins = repeat(RETRIED if self.context.is_retried else None)
-            entries = list(zip(found.times(), repeat(0), found.ranks(), keys, found.values, origins, events))
+            entries = list(zip(times, orders, found.ranks(), keys, found.values, origins, events or repeat(None)))
             self.release(list(compress(entries, self._have_keys(keys, found.values))) if is_outdated else entries)
         else:
             times, ranks = found.times() if self.keeps_times else None, found.ranks() if self.is_ranked else None
@@ -232,6 +243,23 @@ class Inlet(Merge):
             if is_outdated:
                 chunk = chunk.select(list(compress(count(), self._have_keys(found.keys or (), found.values))))
             self.consume(chunk, ())
+
+    def _places(self, side: int, found: Records) -> tuple[Any, Iterable[int], Sequence[int] | None]:
+        """The time and order with which each record waits, and its own time."""
+        times, events, newest, merged = found.times(), found.events, self._newest[side], self.merged()
+        orders: Iterable[int] = repeat(_USUAL)
+        if self.context.is_retried:
+            if newest >= merged and newest > min(times):
+                times, events = [max(time, newest) for time in times], events or times
+            orders = repeat(_RETRIED)
+            self._retried_times.update(time for time in times if time >= merged)
+        elif self._retried_times:
+            self._retried_times = {time for time in self._retried_times if time >= merged}
+            orders = [_LATER if time in self._retried_times else _USUAL for time in times]
+        if times[-1] > newest:
+            self._newest[side] = times[-1]
+            self.state.task.put('newest', tuple(self._newest))
+        return times, orders, events
 
     def discard_waiting(self) -> None:
         """Remove the restored records that were routed by another key."""
@@ -252,7 +280,8 @@ class Inlet(Merge):
             Operator.forward(self, watermark)
 
     def bound(self) -> tuple[Any, ...]:
-        return (self.merged(),)
+        merged = self.merged()
+        return (merged, _LATER + 1) if merged in self._retried_times else (merged,)
 
     def consume(self, chunk: Chunk, sides: Sequence[int]) -> None:
         if not self.has_keys:

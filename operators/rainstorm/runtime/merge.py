@@ -89,6 +89,10 @@ class Merge(StatefulOperator):
 
 
 class TimedUnion(Merge):
+    def bound(self) -> tuple[Any, ...]:
+        """A retried record has the watermark's time, and no later watermark may follow it."""
+        return (self.merged() + 1,) if self.context.is_retried else super().bound()
+
     def consume(self, chunk: Chunk, sides: Sequence[int]) -> None:
         self.count(self.node, 0, len(chunk.values))
         chunk.keys = None
