@@ -12,11 +12,13 @@ printf '%s\\n' "$NODE_OPTIONS" "$@"
 cat "$1"
 `;
 
-test('a script and its Node.js travel as one file, which unpacks itself once', async (t) => {
+test('a script, its libraries and its Node.js travel as one file, which unpacks itself once', async (t) => {
   const dir = tmpDir(t);
   const [script, node] = ['script', 'node'].map((name) => join(dir, name));
   writeFileSync(script, 'the program, ünd no line end');
   writeFileSync(node, NODE);
+  const libraries = ['library-kafka.cjs', `sql-library-${process.arch}.bin`];
+  for (const name of [...libraries, 'sql-library-other.bin']) writeFileSync(join(dir, name), name);
   const there = join(dir, 'of a host');
   mkdirSync(there);
   const program = join(there, 'rainstorm');
@@ -28,7 +30,11 @@ test('a script and its Node.js travel as one file, which unpacks itself once', a
     });
   const said = `\n${there}/rainstorm.cjs\nnode\n--data\na b\nthe program, ünd no line end`;
   t.is(run(), said);
-  t.deepEqual(readdirSync(there).sort(), ['node', 'rainstorm', 'rainstorm.cjs']);
+  t.deepEqual(
+    readdirSync(there).sort(),
+    [...libraries, 'node', 'rainstorm', 'rainstorm.cjs'].sort(),
+  );
+  for (const name of libraries) t.is(readFileSync(join(there, name), 'utf8'), name);
   t.is(readFileSync(join(there, 'node'), 'utf8'), NODE);
   writeFileSync(join(there, 'rainstorm.cjs'), 'not again');
   t.regex(run(), /not again$/);
