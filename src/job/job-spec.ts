@@ -243,7 +243,7 @@ export interface SinkSpec {
   readonly mirrored?: MirroredColumns | undefined;
   /** It has `keep: last` and takes the results of a query, whose key may be null or have no columns. */
   readonly ofQuery?: boolean | undefined;
-  /** With `ofQuery`: a table that holds only those results, so the job begins by emptying it. */
+  /** With `ofQuery`: a table or topic that holds only those results, so the job begins by emptying it. */
   readonly isMaintained?: boolean | undefined;
   /** With `csv`: cells that a spreadsheet would run as formulas are written as text. */
   readonly spreadsheet?: boolean | undefined;

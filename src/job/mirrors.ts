@@ -14,7 +14,9 @@ export function transactionalOutputs(job: Job, stage: number): ReadonlyMap<strin
   const { stages, dataFormat, sources } = job.spec;
   const isPlain = sources.every(({ connector }) => connector === undefined);
   if (isPlain && job.spec.queries === undefined) return new Map();
-  const sinks = sinksOf(job).filter(({ sink }) => sink.apply === true || namesTable(sink.file));
+  const sinks = sinksOf(job).filter(
+    ({ sink }) => sink.apply || sink.isMaintained || namesTable(sink.file),
+  );
   const outputs = dataFormat === undefined ? [] : (stages[stage - 1].part?.outputs ?? []);
   return new Map(
     outputs.flatMap(({ kind, name, stages: readers }) => {

@@ -128,7 +128,7 @@ async function checkSink(
   ];
   for (const warning of warnings) if (warning !== null) context.note(`warning: ${warning}`);
   const checked = { cluster: cluster.known, schemaIds };
-  if (!context.spec.apply) return checked;
+  if (!(context.spec.apply || context.spec.isMaintained)) return checked;
   // A truncation reads the topic. Reading all of it here could take too long, so any message counts as a key.
   const starts = await listOffsets(cluster, topic, EARLIEST);
   const ends = await listOffsets(cluster, topic, LATEST, 'uncommitted');

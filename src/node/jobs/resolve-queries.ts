@@ -155,7 +155,7 @@ export function sinkOfQuery(spec: JobSpec, sink: SinkSpec, plan: QueryPlan): Sin
     throw unsupported(spec, problem);
   }
   const isSingle = plan.key?.length === 0 && sink.keyBy.every((name) => name === NO_FIELD);
-  const isMaintained = namesTable(sink.file) && (!plan.appendOnly || isSingle);
+  const isMaintained = (namesTable(sink.file) || isTopic) && (!plan.appendOnly || isSingle);
   const kept: SinkSpec = {
     ...sink,
     keep: 'last',

@@ -181,3 +181,27 @@ kafkaTest(
     t.deepEqual(counts('idle.txt'), [3, 1, 1, 1]);
   },
 );
+
+kafkaTest(
+  'a query deletes the keys of its earlier run, and those of others only with consent',
+  async (t, { client, url, place }) => {
+    await client.create('stock', 1);
+    const query = "SELECT shelf, count(*) AS n FROM 'moves.jsonl' GROUP BY 1";
+    const words = ['sql', query, '--follow', '--to', url('stock'), '--restart'];
+    for (const [shelf, messages] of [
+      [7, 1],
+      [8, 3],
+    ]) {
+      place.write('moves.jsonl', `{"shelf":${shelf}}\n`);
+      const running = follow(t, place, words);
+      await untilRead(() => client.consume('stock'), messages);
+      await running.suspend();
+    }
+    t.deepEqual(
+      (await client.consume('stock')).map(({ key, value }) => `${key} ${value}`),
+      ['7 {"shelf":7,"n":1}', '7 null', '8 {"shelf":8,"n":1}'],
+    );
+    const other = await place.run([...words, '--name', 'other']);
+    t.regex(other.stderr, /stock is not empty.*--overwrite/);
+  },
+);
