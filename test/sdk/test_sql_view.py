@@ -9,6 +9,7 @@ from rainstorm.sql.api import JSON_LINES, Csv, SqlError, Table, View, compile_qu
 from rainstorm.sql.database import Database
 from rainstorm.sql.errors import DuckError
 
+LONG = '0.12345678901234567891'
 # A type, a value that fits it, that value as a result, and a value that does not fit.
 VALUES = [
     ('int64', '1e3', '1000', '1.5'),
@@ -28,6 +29,10 @@ VALUES = [
     ('list<int32>', '[1,null]', '[1,null]', '[1.5]'),
     ('struct<a:integer,b:list<string>>', '{"a":1,"b":[]}', '{"a":1,"b":[]}', '{"a":0.5}'),
     ('map<string,int8>', '{"a":1}', '{"a":1}', '{"a":300}'),
+    ('list<decimal(30,20)>', f'[{LONG}, 1]', f'[{LONG},1.{"0" * 20}]', f'[{LONG}1]'),
+    ('map<string,decimal(30,20)>', f'{{"a":{LONG}}}', f'{{"a":{LONG}}}', f'{{"a":{LONG}1}}'),
+    ('struct<a:json,b:string>', f'{{"a":[{LONG}],"b":{LONG}}}', f'{{"a":[{LONG}],"b":"{LONG}"}}', '1'),
+    ('int32', '1.0000000000000000000', '1', '1.0000000000000000001'),
 ]
 TRIPS = {'trips': Table({'id': 'int64', 'km': 'double', 'ts': 'timestamp'}, followed=True)}
 
@@ -51,6 +56,27 @@ class Views(unittest.TestCase):
             self.assertEqual([n for n, _ in absorbed.rejected], list(range(len(VALUES))), absorbed)
             restored.restore(view.checkpoint())
             self.assertEqual(output(restored), f'{{{",".join(shown)}}}\n')
+
+    def test_long_numbers_keep_their_digits_in_json_and_in_csv(self):
+        columns = {'j': 'json', 's': 'string', 'd': 'list<decimal(30,20)>'}
+        view = self.view('FROM t', {'t': Table(columns, followed=True)})
+        line = f'{{"j":{{"a b":[{LONG},"\\\\","\\",{LONG},"]}},"s":"[{LONG}]","d":[{LONG}]}}\n'
+        view.absorb('t', line.encode(), JSON_LINES)
+        self.assertEqual(output(view), line)
+        view.absorb('t', f'"[ {LONG},\n1]",x,"[{LONG},""{LONG}""]"\n'.encode(), Csv(tuple(columns)))
+        self.assertEqual(output(view), f'{{"j":[{LONG},1],"s":"x","d":[{LONG},{LONG}]}}\n')
+
+    def test_a_collation_may_filter_followed_input_and_group_bounded_input(self):
+        for sql, is_followed in (
+            ("SELECT count(*) AS n FROM t WHERE s COLLATE nocase = 'a'", True),
+            ('SELECT count(*) AS n FROM t GROUP BY s COLLATE nocase', False),
+        ):
+            plan = compile_query(sql, {'t': Table({'s': 'string'}, is_followed)})
+            self.assertRegex(''.join(plan.warnings), 'the whole query is recomputed .* a collation')
+            with closing(View(plan)) as view:
+                view.absorb('t', b'a\nA\n', Csv(('s',)))
+                view.end('t')
+                self.assertIn('{"n":2}', output(view, 'changes'))
 
     def test_malformed_and_failing_rows_are_rejected_with_their_position(self):
         view = self.view('SELECT code::INT AS n FROM t', {'t': Table({'id': 'int64', 'code': 'string'})})
@@ -91,6 +117,7 @@ class Views(unittest.TestCase):
     def test_refusals(self):
         for sql, message in [
             ('SELECT now() FROM trips', r'now\(\) cannot be used on followed input'),
+            ('SELECT id::TEXT COLLATE nocase FROM trips GROUP BY 1', 'COLLATE cannot be used in a key'),
             ('DROP TABLE trips', 'must be a single query'),
             ("FROM read_csv('trips.csv')", r'read_csv\(\) is not available'),
             ('SELECT miles FROM trips', r'SELECT miles FROM trips\n {15}\^\nColumns of trips: id, km, ts'),

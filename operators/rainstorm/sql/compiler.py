@@ -119,10 +119,16 @@ class _Compiler:
                 'processed. Use a column of the input or a constant.',
                 volatile[1],
             )
+        if self.is_followed and (collation := self.query.collated_key()):
+            raise self.query.error(
+                'COLLATE cannot be used in a key or a result on followed input, because keys are compared exactly. '
+                'Use lower(...) or strip_accents(...) instead.',
+                collation,
+            )
+        reason = None
         try:
-            if volatile:
-                raise UnreadablePlan(volatile[0])
-            return self._by_rules()
+            if not volatile:
+                return self._by_rules()
         except (UnreadablePlan, DuckError) as error:
             reason = error.summary if isinstance(error, DuckError) else str(error)
         try:
@@ -173,8 +179,8 @@ class _Compiler:
                 warnings.append('ORDER BY without LIMIT has no effect on followed input')
         return self._plan(builder, rows, static, warnings, is_whole=False)
 
-    def _as_a_whole(self, reason: str) -> Plan:
-        """The whole query as one operator without a key."""
+    def _as_a_whole(self, reason: str | None) -> Plan:
+        """The whole query as one operator without a key. `reason` is what no rule covers."""
         tables = list(self.tables.values())
         static = [not table.followed for table in tables]
         builder, sources = self._sources([set(range(len(table.columns))) for table in tables], static)
@@ -194,10 +200,9 @@ class _Compiler:
             return f'{"WITH " if ctes else ""}{ctes} SELECT {commas(selected)} FROM ({self.text}) AS q({commas(names)})'
 
         relation = builder.recompute(Recomputation('whole query', body, names), *(one for one, _ in sources))
-        warning = (
-            f'the whole query is recomputed after each change, which is slow on large input: no rule covers {reason}'
-        )
-        return self._plan(builder, Sorted(relation), static, [warning] * self.is_followed, is_whole=True)
+        when = 'after each change' if self.is_followed else 'from all its stored input at the end'
+        warning = f'the whole query is recomputed {when}, which is slow on large input: no rule covers {reason}'
+        return self._plan(builder, Sorted(relation), static, [warning] if reason and tables else [], is_whole=True)
 
     def _plan(self, builder: Builder, rows: Sorted, static: list[bool], warnings: list[str], is_whole: bool) -> Plan:
         names = distinct_names(name for name, _ in self.described)

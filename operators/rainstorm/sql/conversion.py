@@ -6,6 +6,7 @@ conversion has a condition that checks the text.
 
 from __future__ import annotations
 
+from .long_numbers import has_exact_numbers, marked_json, unmarked, unmarked_json
 from .text import commas, identifier, literal
 from .types import INTEGERS, DataType, decimal_shape, to_duck
 
@@ -118,13 +119,17 @@ def _interval(raw: str) -> str:
 def _nested(raw: str, data_type: DataType, is_inferred: bool, depth: int) -> str:
     kind, item = data_type[0], f'item{depth}'
     if to_duck(data_type) == 'JSON':
-        return f'TRY_CAST({raw} AS JSON)'
+        return f'TRY_CAST({unmarked_json(raw)} AS JSON)'
+    if depth == 0 and has_exact_numbers(data_type):
+        # The lambda names the marked text, so that the expression for it is not repeated.
+        value = _nested('whole', data_type, is_inferred, 1)
+        return f'list_transform([{marked_json(raw)}], lambda whole: {value})[1]'
 
     def member(json: str, member_type: DataType) -> tuple[str, str]:
         """A member's value, and whether it fits."""
         text = f"({json}->>'$')"
         value = converted(
-            f'CASE WHEN {text} IS NOT NULL THEN {json} END' if is_nested(member_type) else text,
+            f'CASE WHEN {text} IS NOT NULL THEN {json} END' if is_nested(member_type) else unmarked(text),
             member_type,
             is_inferred,
             depth + 1,

@@ -8,13 +8,13 @@ from __future__ import annotations
 import csv
 import io
 import json
-import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Union
 
 from .conversion import is_nested
 from .database import Database
+from .long_numbers import mark_lines, unmarked
 from .results import json_text
 from .text import commas, identifier, literal
 from .types import DataType, parse_duck, to_duck
@@ -87,7 +87,7 @@ class JsonLines:
     def _read(
         self, database: Database, data: bytes, wanted: Columns, fields: Mapping[str, str], prefix: str
     ) -> tuple[str, list[str]]:
-        database.file.write(_with_exact_decimals(data, wanted))
+        database.file.write(mark_lines(data, wanted))
         listed = commas(f'{literal(name)}: {literal(kind)}' for name, kind in (fields or {'_': 'JSON'}).items())
         table = (
             f"read_json({literal(database.file.path)}, columns = {{{listed}}}, format = 'newline_delimited', "
@@ -103,6 +103,7 @@ class JsonLines:
                 if self.is_empty_null
                 else field
             )
+        field = unmarked(field)
         return f"nullif({field}, '')" if self.is_empty_null or data_type[0] not in ('string', 'binary') else field
 
     def repair(self, data: bytes) -> Iterator[Repaired]:
@@ -175,15 +176,3 @@ def _without_duplicates(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
     if len(fields) < len(pairs):
         raise ValueError('it has a field twice')
     return fields
-
-
-def _with_exact_decimals(data: bytes, wanted: Columns) -> bytes:
-    """Quotes the long numbers of decimal fields, which DuckDB's JSON parser would round to doubles."""
-    for name, data_type in wanted.items():
-        if data_type[0] == 'struct':
-            data = _with_exact_decimals(data, data_type[1])
-        elif data_type[0] == 'decimal':
-            for spelling in {json.dumps(name), json.dumps(name, ensure_ascii=False)}:
-                pattern = rb'(%b\s*:\s*)(-?[\d.]{17,}(?:[eE][+-]?\d+)?)' % re.escape(spelling.encode())
-                data = re.sub(pattern, rb'\1"\2"', data)
-    return data

@@ -12,6 +12,7 @@ from .functions import CLOCK_KEYWORDS, TABLE_FUNCTIONS, VOLATILE
 from .syntax import Syntax, Tree, arguments, columns_in, function_name, walk
 
 _QUERY_NODES = ('SELECT_NODE', 'SET_OPERATION_NODE', 'RECURSIVE_CTE_NODE', 'CTE_NODE')
+_WITHOUT_KEYS = ('where_clause', 'having', 'orders')
 _TIMED_USAGE = "write timed('orders.csv', 'time_column', late := '10s')"
 
 
@@ -53,6 +54,12 @@ class Query:
             if node.get('sample'):
                 return 'sampling', node
         return None
+
+    def collated_key(self) -> Tree | None:
+        """The first COLLATE outside of filters and sort orders. Even in a select list it may reach a key."""
+        clauses = (one.get(name) for one in walk(self.node) for name in _WITHOUT_KEYS)
+        harmless = {id(one) for clause in clauses for one in walk(clause)}
+        return next((one for one in walk(self.node) if one.get('class') == 'COLLATE' and id(one) not in harmless), None)
 
     def _rewritten(self, tree: Any, ctes: frozenset[str]) -> Any:
         if isinstance(tree, list):

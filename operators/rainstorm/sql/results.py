@@ -8,6 +8,7 @@ from dataclasses import dataclass
 
 from .database import Database
 from .errors import SqlError
+from .long_numbers import has_long_number, minified
 from .plan import Plan
 from .text import commas, consolidated, expanded, literal
 from .types import INTEGERS, DuckType, parse_duck
@@ -56,7 +57,9 @@ def json_text(value: str, duck: DuckType, depth: int = 0) -> str:
         return _iso_interval(value)
     if kind == 'BLOB':
         return f"""'"' || to_base64({value}) || '"'"""
-    if kind in ('JSON', 'VARIANT', 'TUPLE', 'UNION'):
+    if kind == 'JSON':  # minifying would round
+        return f'CASE WHEN {has_long_number(value)} THEN {minified(value)} ELSE json({value})::VARCHAR END'
+    if kind in ('VARIANT', 'TUPLE', 'UNION'):
         return f'json(to_json({value}))::VARCHAR'
     return f'to_json({value}::VARCHAR)::VARCHAR'
 
