@@ -10,6 +10,7 @@ import sys
 
 import rainstorm
 from rainstorm.graph.nodes import GraphError
+from rainstorm.graph.query import OPTIONS
 from rainstorm.sql.api import LibraryError, SqlError
 
 # The engine shows the message of these exit codes as it is (src/operator/command/query.ts).
@@ -35,6 +36,7 @@ def _stream(words: list[str]) -> rainstorm.Stream:
 
 
 if __name__ == '__main__':
+    OPTIONS.update(follow='--follow', types='--types', keys='--key', changes='--changes')
     try:
         stream = _stream(sys.argv[1:])
     except (SqlError, GraphError) as error:

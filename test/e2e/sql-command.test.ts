@@ -31,6 +31,15 @@ test('an error shows its place and the columns, and no generated code', async (t
   t.notRegex(unknown.stderr + syntax.stderr, /\.py|Traceback/);
 });
 
+test('plan samples stdin, and messages name the options of the command', async (t) => {
+  const place = new Place(t);
+  place.write('cities.sql', "SELECT city, count(*) AS n FROM '-' GROUP BY 1");
+  const { stdout } = await place.run(['plan', 'cities.sql'], VISITS);
+  t.regex(stdout, /source: stdin\n[\s\S]*aggregate .* city .*\n[\s\S]*note: stdin is read as csv/);
+  const { stderr } = await place.run(['sql', "FROM '-'", '--key', 'visits=city'], VISITS);
+  t.regex(stderr, /cannot run the query.*--key names 'visits'/);
+});
+
 test('update accepts a reformatted query and refuses one with other state', async (t) => {
   const place = new Place(t);
   const input = place.write('visits.csv', VISITS);

@@ -58,7 +58,7 @@ class Bounded(unittest.TestCase):
     def test_mistakes_are_named(self):
         with self.assertRaisesRegex(GraphError, 'there is no table orders'):
             rainstorm.sql('FROM orders')
-        with self.assertRaisesRegex(GraphError, "keys= of sql.. names 'b.csv'"):
+        with self.assertRaisesRegex(GraphError, "keys= names 'b.csv'"):
             rainstorm.sql("FROM 'a.csv'", keys={'b.csv': 'id'})
         with self.assertRaisesRegex(UnsupportedError, 'a type is declared for pirce'):
             rainstorm.sql('FROM t', types={'pirce': 'DOUBLE'}, t=rainstorm.jsonl()).test({'price': 1})

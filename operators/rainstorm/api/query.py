@@ -8,7 +8,7 @@ from .._bytecode import IS_STARTED
 from .._files import Format
 from .._table import Dialect
 from ..graph.nodes import GraphError, Node, Source
-from ..graph.query import CHANGES, MESSAGES, ROWS, Query, TableInput
+from ..graph.query import CHANGES, MESSAGES, OPTIONS, ROWS, Query, TableInput
 from ..graph.time import Timed
 from ..sql.api import SqlError, find_tables, parse_sql_type
 from .functions import source
@@ -66,10 +66,10 @@ def sql(
         raise GraphError(str(error)) from None
     followed = [one.name for one in references if one.is_quoted] if follow is True else _names(follow or ())
     keys, changes = keys or {}, _names(changes)
-    _check_names('follow=', followed, [one.name for one in references if one.is_quoted])
-    for option, given in (('types=', own_types), ('keys=', keys), ('changes=', changes)):
-        _check_names(option, list(given), [one.name for one in references])
-    _check_names('an argument', [table.lower() for table in tables], [one.name.lower() for one in references])
+    _check_names(OPTIONS['follow'], followed, [one.name for one in references if one.is_quoted])
+    for option, given in (('types', own_types), ('keys', keys), ('changes', changes)):
+        _check_names(OPTIONS[option], list(given), [one.name for one in references])
+    _check_names('an argument of sql()', [table.lower() for table in tables], [one.name.lower() for one in references])
     inputs = []
     for reference in references:
         table = reference.name
@@ -102,14 +102,16 @@ def _check_names(option: str, given: Sequence[str], known: Sequence[str]) -> Non
     for name in given:
         if name not in known:
             choice = f'choose from: {", ".join(known)}' if known else 'remove it'
-            raise GraphError(f'{option} of sql() names {name!r}, which is no such table of the query; {choice}')
+            raise GraphError(f'{option} names {name!r}, which is not a table of the query; {choice}')
 
 
 def _stream_node(table: str, streams: Mapping[str, Stream]) -> Node:
     """A JSON source that no step has changed gives the query its text."""
     stream = next((one for name, one in streams.items() if name.lower() == table.lower()), None)
     if stream is None:
-        remedy = f"name a source in quotes, as in FROM '{table}.csv', or pass a stream, as in sql(..., {table}=stream)"
+        remedy = f"name a source in quotes, as in FROM '{table}.csv'"
+        if not OPTIONS['keys'].startswith('--'):
+            remedy += f', or pass a stream, as in sql(..., {table}=stream)'
         raise GraphError(f'there is no table {table}; {remedy}')
     node = node_of(stream, f'the table {table}')
     return node.inputs[0] if node.is_hidden and node.kind == 'transform' else node

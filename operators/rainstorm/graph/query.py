@@ -14,6 +14,9 @@ ROWS = 'rows'  # rows that are added; with a key, each replaces the row with its
 CHANGES = 'changes'  # `op`, `before` and `after`
 MESSAGES = 'messages'  # Kafka envelopes, in which a null value deletes its key
 
+# How messages spell the options of a query. `rainstorm_sql.py` replaces them with those of the command line.
+OPTIONS = {'follow': 'follow=', 'types': 'types=', 'keys': 'keys=', 'changes': 'changes='}
+
 
 class TableInput:
     """What the user has declared about one table. `types` are in the type model."""

@@ -11,7 +11,7 @@ import zlib
 from base64 import b64decode, b64encode
 from dataclasses import dataclass, field
 
-from ..graph.query import CHANGES, ROWS
+from ..graph.query import CHANGES, OPTIONS, ROWS
 from ..sql.api import CSV_OBJECTS, JSON_LINES, Plan, SqlError, Table, compile_query, infer_columns
 from .query_rows import current_rows
 
@@ -119,7 +119,8 @@ def _table(node: Query, table: TableInput, schema: Schema, extra: dict[str, str]
     columns = {**_columns(node, table, schema), **(extra if schema.columns is None else {})}
     key, changing = table.key or tuple(schema.key), schema.form != ROWS or bool(table.key)
     if changing and not key:
-        raise SqlError(f'{table.name} changes, but has no primary key. Add one, or name unique columns with keys=.')
+        remedy = f'Add one, or name unique columns with {OPTIONS["keys"]}.'
+        raise SqlError(f'{table.name} changes, but has no primary key. {remedy}')
     inferred = tuple(name for name in columns if name not in node.types and name not in table.types)
     return Table(
         columns,

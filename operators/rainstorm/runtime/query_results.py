@@ -9,6 +9,7 @@ from .._changes import BEGIN, END, TRUNCATE
 from ..formats.record import Record
 from ..formats.typed_values import MISFITS, converters
 from ..formats.values import Digits, JsonWriter
+from ..graph.query import OPTIONS
 from .chunk import CHUNK_RECORDS, Chunk
 from .context import UnsupportedError
 from .operator import Operator, StatefulOperator
@@ -32,7 +33,7 @@ class Results:
         for sink in sinks:
             if isinstance(sink.key, list) and not sink.key:
                 if plan.key is None:
-                    raise UnsupportedError(f"keep='last' needs a key, and {operator.name} has none; pass key=")
+                    raise UnsupportedError('a sink needs a key, but no columns of the query identify its rows')
                 sink.key.extend(plan.key)
         self._steps = [(one, side) for one, side in operator.outputs if not isinstance(one, LineSink)]
         self._upserting = [one for one in sinks if not plan.append_only and not isinstance(one.key, str)]
@@ -45,7 +46,7 @@ class Results:
             if self._terms(sink).get('isTable'):
                 raise UnsupportedError(
                     f'the results of {operator.name} change, and their key was unknown when the job started; declare '
-                    "the columns that the query reads with types=, or give the table keep='last' and a key"
+                    f'the columns that the query reads with {OPTIONS["types"]}, or give the table a key'
                 )
         is_keyed = plan.key is not None and all(set(one.key) == set(plan.key) for one in self._upserting)
         is_upserted = is_keyed and len(self._upserting) == len(consumers)

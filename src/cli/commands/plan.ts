@@ -19,7 +19,9 @@ import { printResult } from './print.ts';
 
 async function plan(line: CommandLine, io: Io): Promise<ExitCode> {
   const written = withSourcePaths(await readSpec(line, io), line.flags.source ?? [], io.cwd);
-  const { spec, notes } = await previewJob(written, io.clock);
+  const { spec, notes } = await previewJob(written, io.clock, () =>
+    io.stdin.isTTY ? null : io.stdin,
+  );
   const explained = explainPlan(spec, guaranteesOf(spec));
   const text = visibleLines([...planLines(explained), ...notes.map(noteLine)].join('\n'));
   await printResult(line, io, { text, json: { ...explained, notes } });
@@ -106,8 +108,8 @@ they can describe their steps. A Python file takes the same arguments as with \`
 
   rainstorm plan revenue.py orders.csv --to revenue.jsonl
 
-For SQL, it reads the column types or a sample of each source, and shows each operator's rule, key
-and state.`,
+For SQL, it reads the column types or a sample of each source, including stdin, and shows each
+operator's rule, key and state.`,
   flags: [
     'to',
     'format',

@@ -1,5 +1,5 @@
 /** Resolves the stages of a job without a data directory, for `rainstorm plan`. */
-import { mkdtemp, rm } from 'node:fs/promises';
+import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { listFiles, locate, resolveInputLists } from '../../connectors/index.ts';
@@ -19,8 +19,18 @@ import type { InputFacts } from './streams/plan-streams.ts';
 
 const ID = 'preview';
 
-/** Python streams are imported to describe themselves; no sink is opened, and only the sources of a query are read. */
-export async function previewJob(spec: JobSpec, clock: Clock): Promise<ResolvedJob> {
+/** More than the sample from which the columns of a table are inferred. */
+const STDIN_BYTES = 1024 * 1024;
+
+/**
+ * Python streams are imported to describe themselves; no sink is opened, and only the sources of a query are read.
+ * @param stdin gives null if it is a terminal
+ */
+export async function previewJob(
+  spec: JobSpec,
+  clock: Clock,
+  stdin: () => AsyncIterable<Uint8Array> | null = () => null,
+): Promise<ResolvedJob> {
   const dir = dataDir(await mkdtemp(join(tmpdir(), 'rainstorm-plan-')));
   const environments = pythonEnvironments({ dir, clock, log: silentLog, vm: 'this machine' });
   const operators = new OperatorCommands(bundledOperators(dir.operators), environments, clock);
@@ -39,17 +49,21 @@ export async function previewJob(spec: JobSpec, clock: Clock): Promise<ResolvedJ
       log: silentLog,
       sync: 'os',
     });
-    if (isQueried && !job.spec.sources.some(({ file }) => isPipe(file))) {
+    const piped = job.spec.sources.findIndex(({ file }) => isPipe(file));
+    const sample = isQueried && piped !== -1 ? await beginningOf(stdin()) : null;
+    if (isQueried && (piped === -1 || sample !== null)) {
+      const file = join(dir.root, 'stdin');
+      if (sample !== null) await writeFile(file, sample);
+      const sampled = withFile(job.spec, piped, file);
       return await closingAfter(
         () => fs.close(),
         async () => {
-          await checkSources(job.spec, fs);
-          const { spec: listed } = await resolveInputLists(fs, ID, job.spec, null);
-          return resolveJob(ID, { ...job, ahead: [], isPreview: true }, listed.sources, {
-            operators,
-            fs,
-            clock,
-          });
+          await checkSources(sampled, fs);
+          const { spec: listed } = await resolveInputLists(fs, ID, sampled, null);
+          const preview = { ...job, spec: sampled, ahead: [], isPreview: true };
+          const resolved = await resolveJob(ID, preview, listed.sources, { operators, fs, clock });
+          const notes = resolved.notes.map((note) => note.replaceAll(file, 'stdin'));
+          return { ...resolved, spec: withFile(resolved.spec, piped, '-'), notes };
         },
       );
     }
@@ -65,6 +79,25 @@ export async function previewJob(spec: JobSpec, clock: Clock): Promise<ResolvedJ
     await operators.forget(ID);
     await rm(dir.root, { recursive: true, force: true });
   }
+}
+
+function withFile(spec: JobSpec, index: number, file: string): JobSpec {
+  return {
+    ...spec,
+    sources: spec.sources.map((each, i) => (i === index ? { ...each, file } : each)),
+  };
+}
+
+/** Null if there is no input. */
+async function beginningOf(input: AsyncIterable<Uint8Array> | null): Promise<Buffer | null> {
+  const chunks: Uint8Array[] = [];
+  let bytes = 0;
+  for await (const chunk of input ?? []) {
+    chunks.push(chunk);
+    bytes += chunk.length;
+    if (bytes >= STDIN_BYTES) break;
+  }
+  return bytes === 0 ? null : Buffer.concat(chunks);
 }
 
 /** The size of the input decides how some windows work, which the file itself does not show. */

@@ -29,6 +29,5 @@ export function queryFault(
   if (protocol !== 'batch' || !isQuery(name)) return null;
   const problem = stderr.trimEnd();
   if (code === UNAVAILABLE) return fault('QUERY_UNAVAILABLE', { problem });
-  const query = name === INLINE_QUERY ? 'the query' : name;
-  return code === INVALID ? fault('QUERY_UNREADABLE', { query, problem }) : null;
+  return code === INVALID ? fault('QUERY_UNREADABLE', { query: name, problem }) : null;
 }
