@@ -32,7 +32,7 @@ import { LocalFileSystem } from '../hydfs/index.ts';
 import type { JobSpec } from '../job/index.ts';
 import { KernelPool } from '../kernels/index.ts';
 import { Leader, type NodeFacts } from '../leader/index.ts';
-import { cachedOperators, reapOrphans } from '../operator/index.ts';
+import { cachedOperators, reapOrphans, removeSpillFolders } from '../operator/index.ts';
 import { fencedDisk, keepReserve, lockDataDir, nodeDisk, type SyncMode } from '../storage/index.ts';
 import {
   type Connection,
@@ -153,6 +153,7 @@ async function openParts(
   await mkdir(dir.logs, { recursive: true, mode: 0o700 });
   const log = fileLog(dir.nodeLog);
   await reapOrphans(dir.groupsFile);
+  removeSpillFolders(dir.root);
   const environments = pythonEnvironments({ dir, clock, log, vm: 'this machine' });
   const bundled = cachedOperators(dir.operators, {
     texts: embedded,

@@ -23,6 +23,8 @@ export interface BatchTags {
   readonly marker?: true;
   /** With `marker`: the producer has ended. */
   readonly ended?: true;
+  /** With `marker`: it is from no producer, and only lets a restored process emit what it has postponed. */
+  readonly restored?: true;
   readonly slots?: PartSlots;
   /** The records are retry payloads of dead letters. */
   readonly retry?: true;

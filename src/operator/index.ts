@@ -77,6 +77,7 @@ export { type NamedEntry, namedEntries } from './command/surroundings.ts';
 export { checkSyntax } from './command/syntax.ts';
 export { openOperator } from './open-operator.ts';
 export { reapOrphans, signalGroup } from './process-groups.ts';
+export { removeSpillFolders } from './spill-folders.ts';
 export { TaskLog } from './task-log.ts';
 export { noteOnParts, noteOnRecords } from './text/programs.ts';
 export type {

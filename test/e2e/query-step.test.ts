@@ -1,5 +1,5 @@
 /** `rainstorm.sql` as a step of a job: its sinks, its state and its updates. */
-import { appendFileSync } from 'node:fs';
+import { appendFileSync, mkdirSync, readdirSync } from 'node:fs';
 import { DatabaseSync } from 'node:sqlite';
 import test from 'ava';
 import { until } from '../helpers/poll.ts';
@@ -57,6 +57,46 @@ test.serial('a query keeps its sinks current across a resume and a savepoint', a
   appendFileSync(place.path('moves.jsonl'), drop(2) + put(1, null, 5));
   await reach(['{"shelf":null,"n":15}'], '--from', 'saved', '--restart');
 });
+
+/** Its first process postpones every flush, and each one spills. */
+const POSTPONING = `import os, rainstorm
+from rainstorm.runtime import query, query_state
+def spilling(plan, threads, memory, folder, view=query_state.View):
+    os.mkdir(folder)
+    return view(plan, threads, memory, folder)
+query_state.View = spilling
+if not os.path.exists('postponed'):
+    query.QueryOperator.flush = lambda self: open('postponed', 'w').close()
+rainstorm.sql("SELECT sum(n) AS n FROM 'in.jsonl'", follow=True).run()
+`;
+
+test.serial(
+  'a postponed flush is emitted after a savepoint, and no spill folder stays',
+  async (t) => {
+    const place = new Place(t);
+    const spilled = (): string[] =>
+      readdirSync(place.path('.rainstorm')).filter((name) => name.startsWith('sql-spill'));
+    place.write('j.py', POSTPONING);
+    place.write('in.jsonl', '{"n":5}\n');
+    const first = place.start(['run', 'j.py', '--to', 'out.txt']);
+    t.teardown(() => first.interrupt());
+    await until(() => place.files().includes('postponed'), { what: 'the postponed flush' });
+    t.is(spilled().length, 1);
+    first.interrupt();
+    await first.ended;
+    t.deepEqual(spilled(), []);
+
+    mkdirSync(place.path('.rainstorm/sql-spill-1-of-a-killed-node'));
+    await place.done(t, ['savepoint', 'j', 'saved']);
+    const second = place.start(['run', 'j.py', '--to', 'new.txt', '--from', 'saved', '--restart']);
+    t.teardown(() => second.interrupt());
+    await place.untilLines(1, 'new.txt');
+    await place.done(t, ['stop', 'j']);
+    await second.ended;
+    t.deepEqual(place.lines('new.txt'), ['{"op":"insert","before":null,"after":{"n":5}}']);
+    t.deepEqual(spilled(), []);
+  },
+);
 
 test.serial('a value that does not fit its column is a dead letter', async (t) => {
   const place = new Place(t);

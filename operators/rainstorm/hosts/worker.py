@@ -246,7 +246,7 @@ class Worker:
         if head.get('retry'):
             self._retry(head, data)
         elif head.get('marker'):
-            self._marks += not head.get('ended')  # the end of a producer is not counted as an input
+            self._marks += not (head.get('ended') or head.get('restored'))  # these are not counted as inputs
         else:
             self._take(index, head, data)
         if notice is not None:

@@ -48,7 +48,8 @@ class ViewState(StepState):
         if self._view is None:
             assert self.binding.plan is not None
             memory = self.store.memory and max(self.store.memory, MEMORY_BYTES_MIN)
-            folder = os.path.join(self.store.folder, f'duckdb-{os.urandom(8).hex()}')
+            # The engine removes it after a kill (src/operator/spill-folders.ts).
+            folder = os.path.join(self.store.folder, f'sql-spill-{os.getpgrp()}-{os.urandom(8).hex()}')
             self._view = View(self.binding.plan, self._threads, memory, folder)
             self._close_view = weakref.finalize(self, self._view.close)
         return self._view

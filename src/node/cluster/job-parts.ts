@@ -13,7 +13,7 @@ import { fault, isFault, reasonOf } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
 import { KernelPool } from '../../kernels/index.ts';
 import type { JobView, Leader } from '../../leader/index.ts';
-import { bundledOperators, reapOrphans } from '../../operator/index.ts';
+import { bundledOperators, reapOrphans, removeSpillFolders } from '../../operator/index.ts';
 import type { RpcMethods, Transport } from '../../transport/index.ts';
 import { Worker, type WorkerLoad } from '../../worker/index.ts';
 import {
@@ -76,6 +76,7 @@ export class JobParts {
     const { dir, control, fs, transport, threads, clock, random, log } = options;
     this.#options = options;
     reapOrphans(dir.groupsFile); // kill leftover operators before starting any (P1)
+    removeSpillFolders(dir.root);
     pythonHere().catch((error: unknown) => {
       // this lookup only speeds up a later failover (P3)
       log.debug('Python was not found', { reason: reasonOf(error) });

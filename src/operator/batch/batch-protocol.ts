@@ -15,7 +15,7 @@
 import { assert, reasonOf, spareBytes } from '../../core/index.ts';
 import { columnsAsJson, cutColumns, decodeColumns, Messages } from '../../tuples/index.ts';
 import { type BatchTags, type InputFeedback, mergeFeedback } from '../batch-tags.ts';
-import type { Exit } from '../operator-process.ts';
+import type { Exit, ProcessOwner } from '../operator-process.ts';
 import type {
   AnswerBreach,
   ProcessInput,
@@ -24,6 +24,7 @@ import type {
   Refusal,
   TakenAnswers,
 } from '../protocol.ts';
+import { removeSpillFolders } from '../spill-folders.ts';
 import type {
   DeadInput,
   DetachedFailure,
@@ -71,12 +72,19 @@ export function batchProtocol(options: OperatorPoolOptions): Protocol {
     arrays: (opening !== undefined && !isSectioned) || undefined,
   };
   const shown = (record: Buffer, tags: BatchTags = {}): string | null =>
-    opening && (isOpaque(opening, tags) || tags.ended)
+    opening && (isOpaque(opening, tags) || tags.ended || tags.restored)
       ? null
       : (tags.columnar ? columnsAsJson(decodeColumns(record), 1) : record)
           .toString('utf8')
           .trimEnd()
           .slice(0, SHOWN_MAX);
+  const tidying = (owner: ProcessOwner): ProcessOwner => ({
+    ...owner,
+    exited(exit) {
+      if (options.spill && opening?.queries) removeSpillFolders(options.spill.folder, exit.pid);
+      owner.exited(exit);
+    },
+  });
   return {
     command,
     form: 'records',
@@ -99,7 +107,7 @@ export function batchProtocol(options: OperatorPoolOptions): Protocol {
       return text === null ? OPAQUE_INPUT : `the record ${JSON.stringify(text)}`;
     },
     answersIn: () => null,
-    start: (process) => startStream(command, process),
+    start: (process) => startStream(command, { ...process, owner: tidying(process.owner) }),
     open: (process) => new BatchSession(process, { open, isSectioned, blame, refusesOwnState }),
   };
 }

@@ -49,6 +49,7 @@ export class CrashBlame {
 
   #untraced({ tags = {}, count }: Pick<InputBatch, 'tags' | 'count'>): string | null {
     if (tags.ended === true) return 'the end of one of its inputs';
+    if (tags.restored === true) return 'its postponed results';
     if (tags.marker === true) return 'a change of its watermark';
     if (tags.retry === true) return 'a retried dead letter';
     if (isOpaque(this.#opening, tags)) return 'a record or watermark from an earlier step';

@@ -42,6 +42,15 @@ export interface InboxBatch {
   readonly retried?: RetriedFrom | undefined;
 }
 
+/** The end marker of no producer. A query may have postponed its results for a batch that will never come again. */
+export const RESTORED: InboxBatch = {
+  blocks: [],
+  inputs: [],
+  tuples: 0,
+  bytes: 0,
+  isEndMarker: true,
+};
+
 export interface QueuedBlock {
   readonly kind: 'block';
   readonly producer: number;

@@ -206,7 +206,7 @@ export class BatchWork {
     spareBytes.give(answers);
     await this.#storeWarnings(counted);
     // An end marker is no input: it has no sequence number.
-    const isEnd = tags?.ended === true;
+    const isEnd = tags?.ended === true || tags?.restored === true;
     return {
       inputs,
       outputs: shaped.outputs,

@@ -19,12 +19,13 @@
  *     for `HANDOVER_MS`, so that no record is processed twice.
  * T8  Where state moves with the keys, a batch waits for the state it needs, and the end waits for
  *     pending handovers and imports (`state-moves.ts`).
+ * T9  Each process that restores a query gets a batch, even if no input follows.
  */
 import { type Fault, failpoint, fault } from '../../core/index.ts';
-import { stageSpecOf, type TaskRetries, taskName } from '../../job/index.ts';
+import { queriesOf, stageSpecOf, type TaskRetries, taskName } from '../../job/index.ts';
 import type { InputFeedback, Operator, OperatorCommand, Watermark } from '../../operator/index.ts';
 import { Inbox } from '../channels/inbox.ts';
-import type { InboxBatch } from '../channels/input-queue.ts';
+import { type InboxBatch, RESTORED } from '../channels/input-queue.ts';
 import { feedsElastic, type SlotChange } from '../channels/output-slots.ts';
 import { QueuePace, sentTo } from '../channels/queue-pace.ts';
 import { SlotDrain } from '../channels/slot-drain.ts';
@@ -89,6 +90,8 @@ export class StageTask implements Task {
   /** The producers from which the operator wants nothing for now. */
   #paused: readonly number[] = [];
   #external: ExternalSink | null = null;
+  /** The operator's restarts when its process last had nothing postponed (T9); null without a query. */
+  #flushedAt: number | null = null;
   operator = '';
   /** The newest watermark that the operator has reported in this attempt. */
   watermark: Watermark | null = null;
@@ -295,6 +298,8 @@ export class StageTask implements Task {
     this.#life.own(() => operator.kill());
     await operator.start();
     moves?.use(operator);
+    if (queriesOf(plan.spec, stageSpecOf(plan, attempt.stage)).length > 0)
+      this.#flushedAt = recovered.isFresh && plan.spec.savepoint === undefined ? 0 : -1;
     const { inbox: opened, slots } = this.#receive(outputs);
     inbox = opened;
     const hasSteps = stageSpecOf(plan, attempt.stage).part !== undefined;
@@ -397,6 +402,7 @@ export class StageTask implements Task {
     if (phase.kind === 'running' && pipeline !== null) slots.takeNewest(pipeline);
     inbox.pause(slots.isTurning || this.#life.isHeld ? [] : this.#paused);
     const takes = this.#pause === 'none' || this.#pause === 'draining';
+    if (takes && phase.kind === 'running') this.#flushRestored(phase.live);
     while (takes && pipeline !== null && !pipeline.full && !this.#isBackpressured(outputs)) {
       if (pipeline.isSupplied && !inbox.hasLargeBatch) break;
       const batch = inbox.take(pipeline.tuplesMax);
@@ -416,6 +422,13 @@ export class StageTask implements Task {
     } else if (this.#pause !== 'none' && worked && outputs.isFlushed) {
       if (this.#external?.pause() !== false) this.#life.drained();
     }
+  }
+
+  #flushRestored({ operator, pipeline }: Live): void {
+    if (this.#flushedAt === null || operator === null || operator.restarts === this.#flushedAt)
+      return;
+    this.#flushedAt = operator.restarts;
+    pipeline?.run(RESTORED);
   }
 
   #doing({ inbox, outputs, pipeline }: Live): Doing {

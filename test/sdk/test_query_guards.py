@@ -1,0 +1,146 @@
+"""Each exactly-once guard of the query step has a scenario, and a planted bug that this scenario detects."""
+
+from __future__ import annotations
+
+import json
+import unittest
+from contextlib import redirect_stderr
+from functools import cache
+from io import StringIO
+from typing import Any
+from unittest import mock
+
+from channel import data_of
+from harness import opens_many_workers
+from local_process import LocalProcess
+from rainstorm.api import query as api
+from rainstorm.runtime import query, query_binding
+from rainstorm.runtime.query import QueryOperator
+from rainstorm.runtime.query_state import ViewState
+from rainstorm.sql.api import SqlError, View
+from rainstorm.sql.state import State
+from rainstorm.sql.stores import StoredRows
+
+SCRIPT = """import rainstorm
+moves = rainstorm.jsonl('in', follow=True)
+types = {'n': 'INTEGER'} if DECLARED else {}
+rainstorm.sql('SELECT sum(n) AS n FROM moves', types=types, moves=moves).to('out')
+"""
+PLAN = {'parallel': False, 'splitSources': []}
+PLANS: dict[str, Any] = {}
+
+
+class Task:
+    """Stands for the engine. `sums` has every committed result."""
+
+    def __init__(self, is_declared: bool = True) -> None:
+        self.script = f'DECLARED = {is_declared}\n{SCRIPT}'
+        self.sums: list[Any] = []
+        self.log: list[bytes] = []
+        self.position = 0
+        self.restart()
+
+    def restart(self, snapshot: tuple[bytes, ...] = ()) -> Task:
+        self.process = LocalProcess(self.script)
+        [part] = self.process.ask({'kind': 'plan', **PLAN})[0][0]['parts']
+        [name] = part['sources']
+        source = {'source': name, 'name': 'in', 'records': {'format': 'lines'}, 'bounded': False, 'splits': False}
+        wanted = {'name': part['name'], 'plan': PLAN, 'outputs': part['outputs']}
+        head = {'state': True, 'part': wanted, 'inputs': [source], 'followed': [name], 'dataFormat': 4}
+        self.process.ask({'kind': 'open', **head})
+        for changes in (*snapshot, *self.log):
+            self.process.ask({'kind': 'restore'}, changes)
+        self.process.ask({'kind': 'confirm', 'last': True})
+        return self
+
+    def send(self, *numbers: int, is_busy: bool = False, **tags: Any) -> Task:
+        """Without numbers, the batch is a marker. With `is_busy`, another batch is waiting."""
+        self.process.has_batch = lambda seconds: is_busy
+        head = {'kind': 'batch', 'records': len(numbers) or 1, 'position': self.position, 'marker': not numbers, **tags}
+        self.position += len(numbers)
+        for answer, data in self.process.ask(head, data_of([b'{"n":%d}' % n for n in numbers])):
+            split = len(data) - answer.get('state', 0)
+            self.sums += [json.loads(line)['after']['n'] for line in data[:split].splitlines()]
+            self.log += [data[split:]] if data[split:] else []
+        return self
+
+    def snapshot(self) -> tuple[bytes, ...]:
+        return tuple(iter(lambda: self.process.ask({'kind': 'snapshot'})[0][1], b''))
+
+
+def replay_after_a_snapshot() -> list[Any]:
+    task = Task().send(1).send(2)
+    snapshot, task.log = task.snapshot(), task.log[1:]
+    return task.restart(snapshot).send(4).sums
+
+
+def kill_inside_a_transaction() -> list[Any]:
+    task = Task().send(1).send(10, notice={'transaction': 'open'}).restart().send(restored=True)
+    return task.send(-8, notice={'transaction': 'open'}).send(notice={'transaction': 'end'}).send(4).sums
+
+
+def postponed_flush() -> list[Any]:
+    task = Task().send(1).send(2, is_busy=True)
+    assert task.sums == [1], 'the flush was postponed'
+    return task.restart().send(restored=True).restart().send(restored=True).send(4).sums
+
+
+def kill_before_the_columns_are_known() -> list[Any]:
+    return Task(False).send(1, is_busy=True).restart().send(restored=True).restart().send(2).send(4).sums
+
+
+def unlogged_causes(self: State, *given: Any, apply: Any = State._apply) -> None:
+    apply(self, *given)
+    self.progress.causes = []
+
+
+def unlogged_transaction(self: QueryOperator, rebuild: Any = QueryOperator.rebuild) -> None:
+    rebuild(self)
+    self.state.task.data.pop('open', None)
+
+
+def unlogged_samples(self: ViewState, changes: Any = ViewState.changes) -> Any:
+    return {name: change for name, change in changes(self).items() if name != 'held'}
+
+
+def always_busy(self: QueryOperator, _: Any, settle: Any = QueryOperator.settle) -> None:
+    settle(self, lambda seconds: True)
+
+
+BUGS = [
+    ('an entry that the snapshot has is applied', replay_after_a_snapshot, State, '_is_next', lambda *_: True),
+    ('a snapshot lacks the view', replay_after_a_snapshot, View, 'snapshot', lambda _: iter(())),
+    ('a transaction is flushed in parts', kill_inside_a_transaction, QueryOperator, 'notify', lambda *_: None),
+    ('an open transaction is forgotten', kill_inside_a_transaction, QueryOperator, 'rebuild', unlogged_transaction),
+    ('a postponed flush is forgotten', postponed_flush, State, '_apply', unlogged_causes),
+    ('a flush is postponed without a waiting batch', postponed_flush, QueryOperator, 'settle', always_busy),
+    ('an entry lacks its rows', postponed_flush, StoredRows, 'export', lambda *_: b''),
+    ('the sampled records are not logged', kill_before_the_columns_are_known, ViewState, 'changes', unlogged_samples),
+]
+
+
+def compiled_once(text: str, tables: Any, compile_query: Any = query_binding.compile_query) -> Any:
+    if repr(tables) not in PLANS:
+        PLANS[repr(tables)] = compile_query(text, tables)
+    return PLANS[repr(tables)]
+
+
+@opens_many_workers
+@mock.patch.multiple(api, find_tables=cache(api.find_tables), parse_sql_type=cache(api.parse_sql_type))
+@mock.patch.object(query_binding, 'compile_query', compiled_once)
+@mock.patch.object(query, 'monotonic', lambda: 1.0)
+class Guards(unittest.TestCase):
+    def test_each_scenario_commits_every_sum_once(self) -> None:
+        for scenario in dict.fromkeys(bug[1] for bug in BUGS):
+            with self.subTest(scenario.__name__):
+                self.assertEqual(scenario(), [1, 3, 7])
+
+    def test_planted_bugs_are_detected(self) -> None:
+        for title, scenario, *bug in BUGS:
+            with self.subTest(title), mock.patch.object(*bug), redirect_stderr(StringIO()):
+                with self.assertRaises((AssertionError, SqlError)):
+                    self.assertEqual(scenario(), [1, 3, 7])
+
+
+if __name__ == '__main__':
+    unittest.main()
