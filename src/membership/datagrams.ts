@@ -1,8 +1,10 @@
 /** How datagrams travel. The driver knows nothing else of the network. */
 import { createSocket, type RemoteInfo, type Socket } from 'node:dgram';
+import { lookup } from 'node:dns/promises';
 import { isIP } from 'node:net';
 import { fault, isFault, type Logger, reasonOf } from '../core/index.ts';
 import { formatAddress, isLoopback, parseAddress, type Target } from '../transport/index.ts';
+import { HostNames } from './host-names.ts';
 import { DATAGRAM_BYTES_MAX } from './limits.ts';
 
 /** Called with the address that a datagram came from; `bytes` are the receiver's to keep. */
@@ -49,12 +51,14 @@ export async function openUdp({ bind, keyed, log }: UdpOptions): Promise<Datagra
 class UdpDatagrams implements Datagrams {
   readonly address: string;
   readonly #socket: Socket;
+  readonly #names: HostNames;
   #receiver: DatagramReceiver | null = null;
   #closed: Promise<void> | null = null;
 
   constructor(socket: Socket, log: Logger) {
     this.#socket = socket;
     const { address, port } = socket.address();
+    this.#names = new HostNames(async (host) => (await lookup(host, isIP(address))).address);
     this.address = formatAddress(address, port);
     socket.on('message', (bytes: Buffer, from: RemoteInfo) => {
       if (bytes.length <= DATAGRAM_BYTES_MAX)
@@ -70,8 +74,13 @@ class UdpDatagrams implements Datagrams {
     if (this.#closed !== null) return;
     const target = reachable(to);
     if (target === null) return;
-    // Unreachable, unresolvable, no buffer: as good as lost on the way.
-    this.#socket.send(bytes, target.port, target.host, () => undefined);
+    const sendTo = (host: string | null): void => {
+      // An unknown name, an unreachable host and a full buffer all count as packet loss.
+      if (host !== null && this.#closed === null)
+        this.#socket.send(bytes, target.port, host, () => undefined);
+    };
+    if (isIP(target.host) === 0) void this.#names.resolve(target.host).then(sendTo);
+    else sendTo(target.host);
   }
 
   receive(receiver: DatagramReceiver): void {
