@@ -4,8 +4,6 @@
  * L1  Only results are printed on stdout; everything else goes to stderr.
  * L2  When the reader of stdout has exited, the job is cancelled and the run ends as after SIGPIPE.
  * L3  The stream on stdin is stored while the job runs; after Ctrl-C no more of it is read.
- * L4  The job may run in the process of another run, which owns the data directory. When that one exits, this
- *     run goes on: in its own process, or in that of the next owner.
  */
 
 import { fstatSync } from 'node:fs';
@@ -68,8 +66,6 @@ export class LocalRun {
   readonly #interrupted = new AbortController();
   readonly #printer: Printer;
   #input: PipedInput | null = null;
-  /** Known once it was submitted. */
-  #job: string | null = null;
   #wasUnfinished = false;
   #isFinished = false;
 
@@ -85,13 +81,10 @@ export class LocalRun {
     this.#piped = retry === null ? spec.sources.findIndex(({ file }) => isPipe(file)) : -1;
   }
 
-  /** Runs the job at `service` to its end, or goes on with it there after another service was lost (L4). */
+  /** Runs the job at `service` to its end. */
   async follow(service: RunService): Promise<ExitCode> {
-    if (this.#interrupted.signal.aborted) return this.#rest();
-    const submitted =
-      this.#job === null ? await this.#begin(service) : await this.#goOn(service, this.#job);
+    const submitted = await this.#begin(service);
     const { job } = submitted;
-    this.#job = job;
     if (submitted.kind === 'unchanged') return 0;
     if (submitted.kind === 'retried' && submitted.atWork) return 0;
     // The stored job also has the sources and sinks of its Python files, and the columns that were detected.
@@ -121,13 +114,6 @@ export class LocalRun {
   get leavesNewFiles(): boolean {
     const isCompleted = this.#wasUnfinished && this.#isFinished;
     return isCompleted && this.#piped === -1 && readsNewFiles(this.#spec);
-  }
-
-  /** True when the job can go on elsewhere after `error`, because the process that ran it has exited. */
-  survives(error: unknown): boolean {
-    const losses = ['PEER_LOST', 'PEER_CLOSED', 'PEER_SILENT', 'PEER_UNREACHABLE'] as const;
-    const isStored = this.#job !== null || this.#piped === -1;
-    return isStored && losses.some((code) => isFault(error, code));
   }
 
   /** Closes stdin, so that the program in front of the pipe gets SIGPIPE. */
@@ -173,19 +159,6 @@ export class LocalRun {
     const input = this.#piped === -1 ? null : await this.#openInput(service);
     const submitted = await this.#submit(service, input);
     this.#wasUnfinished = submitted.kind !== 'new';
-    await this.#announce(submitted);
-    return submitted;
-  }
-
-  /** Resumes the job after the process that was running it has exited (L4). */
-  async #goOn(service: RunService, job: string): Promise<Submitted> {
-    this.#input?.moveTo(service.fs);
-    let { state } = await service.job(job);
-    for await (const view of service.watch(job)) state = view.state; // until it rests
-    if (state !== 'suspended') return { kind: 'ended', job };
-    const retry = this.#retry === null ? {} : { retry: { job, letters: [] } };
-    const request = { spec: this.#spec, overwrite: false, restart: false, ...retry };
-    const submitted = await service.submit(request);
     await this.#announce(submitted);
     return submitted;
   }

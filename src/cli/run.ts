@@ -4,7 +4,7 @@ import { existsSync, readdirSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { basename, dirname, join, resolve } from 'node:path';
 import { tagConnectors } from '../connectors/index.ts';
-import { closingAfter, fault, isFault, reasonOf, sleep } from '../core/index.ts';
+import { closingAfter, fault, isFault, reasonOf } from '../core/index.ts';
 import {
   foreignFormat,
   isQuery,
@@ -16,20 +16,12 @@ import {
   suggest,
   withName,
 } from '../job/index.ts';
-import {
-  isFreeSoon,
-  isLocal,
-  Node,
-  type NodeAddresses,
-  ownerOf,
-  type RunService,
-  reachRun,
-} from '../node/index.ts';
+import { type NodeOptions, openRun, ownerOf } from '../node/index.ts';
 import { isStream } from '../operator/index.ts';
 import { type ClusterRun, runInCluster } from './cluster-run.ts';
 import type { ExitCode } from './command.ts';
 import type { CommandLine } from './command-line.ts';
-import { PATIENCE_MS, RETRY_MS, targetOf } from './commands/reach.ts';
+import { targetOf } from './commands/reach.ts';
 import { type Io, write } from './io.ts';
 import { LocalRun } from './local-run.ts';
 import type { Flags } from './options.ts';
@@ -103,51 +95,27 @@ export async function retry(
   return runLocally(run, target.dir, new LocalRun(spec, io, line.flags, wanted));
 }
 
-/** Runs the job in this process or in that of a run that owns `dir`; when that one ends, elsewhere. */
+/** Runs the job in this process, unless a cluster node owns `dir`. */
 async function runLocally(
   run: Omit<ClusterRun, 'target'>,
   dir: string,
   local: LocalRun,
 ): Promise<ExitCode> {
+  const { spec, io, flags } = run;
   try {
-    for (;;) {
-      const place = await findPlace(run, dir);
-      if ('addresses' in place) return await runInCluster({ ...run, target: place });
-      try {
-        return await closingAfter(
-          () => place.close(),
-          () => local.follow(place),
-        );
-      } catch (error) {
-        if (isLocal(place) || !local.survives(error)) throw error;
-      }
-    }
+    const place = await openRun({
+      ...nodeOptions(flags),
+      data: dir,
+      clock: io.clock,
+      expected: spec,
+    });
+    if ('addresses' in place) return await runInCluster({ ...run, target: place });
+    return await closingAfter(
+      () => place.close(),
+      () => local.follow(place),
+    );
   } finally {
     local.end();
-  }
-}
-
-/**
- * Opens a node for the run. If the directory has an owner it is that one: a node of a cluster, or another
- * run. A command such as `jobs` owns the directory only for a moment, so this waits for it.
- */
-async function findPlace(
-  { spec, io, flags }: Omit<ClusterRun, 'target'>,
-  dir: string,
-): Promise<RunService | NodeAddresses> {
-  const options = { ...nodeOptions(flags, io), expected: spec };
-  const deadline = io.clock.now() + PATIENCE_MS;
-  for (;;) {
-    try {
-      return (await Node.open(options)).service;
-    } catch (error) {
-      if (!isFault(error, 'DATA_DIR_LOCKED')) throw error;
-      const found = (await isFreeSoon(dir)) ? null : await ownerOf(dir);
-      const place = found ?? ((await isFreeSoon(dir)) ? null : await reachRun(dir, spec));
-      if (place !== null) return place;
-      if (io.clock.now() >= deadline) throw error;
-      await sleep(io.clock, RETRY_MS);
-    }
   }
 }
 
@@ -249,7 +217,7 @@ function noFile(path: string, cwd: string): string {
   return `there is no file ${path}${near === null ? '' : ` (did you mean ${join(folder, near)}?)`}`;
 }
 
-function nodeOptions(flags: Flags, io: Io): Parameters<typeof Node.open>[0] {
+function nodeOptions(flags: Flags): Pick<NodeOptions, 'transport' | 'sync' | 'threads'> {
   const { transport, sync, threads } = flags;
   if (transport !== 'in-process' && transport !== 'tcp') {
     throw fault('USAGE', { problem: `--transport must be in-process or tcp, not ${transport}` });
@@ -257,5 +225,5 @@ function nodeOptions(flags: Flags, io: Io): Parameters<typeof Node.open>[0] {
   if (sync !== 'always' && sync !== 'group' && sync !== 'os') {
     throw fault('USAGE', { problem: `--sync must be always, group or os, not ${sync}` });
   }
-  return { data: resolve(io.cwd, flags.data), transport, sync, threads, clock: io.clock };
+  return { transport, sync, threads };
 }

@@ -50,6 +50,7 @@ export type {
   WriterOptions,
   WriterPosition,
 } from './file-system.ts';
+export { givenPieces } from './file-system.ts';
 export { lengthOf } from './length-of.ts';
 export { LocalFileSystem, type LocalFileSystemOptions } from './local-file-system.ts';
 export {

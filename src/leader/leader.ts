@@ -56,6 +56,8 @@ export interface LeaderOptions {
   readonly random: Random;
   /** True: jobs that are found live are suspended, and go on when `resume` names them. */
   readonly hold?: boolean;
+  /** See `LeaderState.homes`. A job that has a home is not held. */
+  readonly homes?: ReadonlyMap<string, string>;
   /** How long a silent node is hoped for; null where others decide which nodes are dead. */
   readonly absentMs?: number | null;
   /** Hears each line of the job logs. */
@@ -103,8 +105,8 @@ export class Leader {
    */
   static async open(options: LeaderOptions): Promise<Leader> {
     const leader = new Leader(options);
-    const waiting = options.hold ? leader.jobs().map(({ job }) => leader.whenEnded(job)) : [];
-    await Promise.all(waiting);
+    const held = options.hold ? leader.jobs().filter(({ name }) => !options.homes?.has(name)) : [];
+    await Promise.all(held.map(({ job }) => leader.whenEnded(job)));
     return leader;
   }
 
@@ -122,7 +124,7 @@ export class Leader {
     this.#ended = options.ended ?? (() => undefined);
     this.#firstLetter = options.firstLetter ?? (async () => null);
     this.#sampleInput = options.sampleInput ?? (async () => null);
-    this.#state = initialState(control.term, control.state);
+    this.#state = initialState(control.term, control.state, options.homes);
     this.#watchers = new Watchers(clock, {
       view: (job) => viewJob(this.#state, job),
       state: (job) => this.#state.control.jobs.get(job)?.state ?? null,
@@ -165,6 +167,11 @@ export class Leader {
     this.#found(node);
     this.#links.delete(node);
     this.#feed({ kind: 'node-dead', node });
+  }
+
+  /** From now on, jobs called `name` run only on `node`; null: on any node that is not a home. */
+  setHome(name: string, node: string | null): void {
+    this.#feed({ kind: 'home', name, node });
   }
 
   /** What `node` says about an attempt. */
@@ -229,15 +236,6 @@ export class Leader {
         if (this.#control.state.jobs.get(job)?.state === 'suspended') await this.resume(job);
       }
     });
-  }
-
-  /**
-   * Suspends a job that another process will resume once this leader has closed. `watch` shows it
-   * at work until then.
-   */
-  handOver(job: string): Promise<JobView> {
-    this.#watchers.hide(job);
-    return this.#requests.suspend(job);
   }
 
   /**

@@ -38,6 +38,13 @@ export function unlink(turn: Turn, node: string): void {
   turn.state = { ...turn.state, links };
 }
 
+export function recordHome(turn: Turn, name: string, node: string | null): void {
+  const homes = new Map(turn.state.homes);
+  if (node === null) homes.delete(name);
+  else homes.set(name, node);
+  turn.state = { ...turn.state, homes };
+}
+
 /** Proposes that `node` is not of the cluster any more. */
 export function removeNode(turn: Turn, node: string): void {
   const { control, term } = turn.state;

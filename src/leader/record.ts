@@ -10,7 +10,7 @@ import { reasonOf, unreachable } from '../core/index.ts';
 import { type DeadLetterLine, decodeJobSpec, planJob } from '../job/index.ts';
 import { noteMove, noteRetry, noteUpdate } from './job-notes.ts';
 import { type JobTurn, jobTurn } from './job-turn.ts';
-import { dropLost, recordConnected, removeNode, unlink } from './record-nodes.ts';
+import { dropLost, recordConnected, recordHome, removeNode, unlink } from './record-nodes.ts';
 import { recordReport } from './record-report.ts';
 import { watchStages } from './stage-watch.ts';
 import { freshAttempt, type Input } from './state.ts';
@@ -40,6 +40,9 @@ export function record(turn: Turn, input: Input): void {
     case 'node-dead':
       unlink(turn, input.node);
       removeNode(turn, input.node);
+      break;
+    case 'home':
+      recordHome(turn, input.name, input.node);
       break;
     case 'report':
       recordReport(turn, input.node, input.report);
@@ -71,7 +74,7 @@ function recordSample(turn: Turn, id: string, found: string | null): void {
 }
 
 function openRun(turn: Turn, record: JobRecord, hold: boolean): void {
-  const held = hold && isLive(record.state);
+  const held = hold && isLive(record.state) && !turn.state.homes.has(record.name);
   const blank = {
     held,
     attempts: new Map(),

@@ -120,6 +120,8 @@ export interface LeaderState {
   readonly term: number;
   readonly control: ControlState;
   readonly links: ReadonlyMap<string, NodeFacts>;
+  /** By job name, the one node that runs such a job, and no other job. */
+  readonly homes: ReadonlyMap<string, string>;
   readonly runs: ReadonlyMap<string, JobRun>;
   /** Commands proposed and not applied yet, by what they decide. */
   readonly pending: ReadonlyMap<string, Command>;
@@ -160,6 +162,7 @@ export type Input = { readonly at: number } & (
     }
   | { readonly kind: 'node-disconnected'; readonly node: string }
   | { readonly kind: 'node-dead'; readonly node: string }
+  | { readonly kind: 'home'; readonly name: string; readonly node: string | null }
   | { readonly kind: 'report'; readonly node: string; readonly report: TaskReport }
   /** Answers `read-letter`; null when there is none or it cannot be read. */
   | {
@@ -185,6 +188,10 @@ export type Effect =
   | { readonly kind: 'read-sample'; readonly job: string; readonly stage: number };
 
 /** The state of a leader that has just been made one; step it with `began` first. */
-export function initialState(term: number, control: ControlState): LeaderState {
-  return { term, control, links: new Map(), runs: new Map(), pending: new Map() };
+export function initialState(
+  term: number,
+  control: ControlState,
+  homes: LeaderState['homes'] = new Map(),
+): LeaderState {
+  return { term, control, homes, links: new Map(), runs: new Map(), pending: new Map() };
 }

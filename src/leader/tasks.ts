@@ -124,11 +124,15 @@ function needsAttempt(turn: JobTurn, task: TaskPlace): boolean {
   return !control.nodes.has(record.node) || links.has(record.node);
 }
 
-/** The cores of each healthy node that supports the job. */
+/** The cores of each healthy node that supports the job and may run it. */
 export function coresOf({ turn, plan }: JobTurn): Map<string, number> {
-  const { links, control } = turn.state;
+  const { links, control, homes } = turn.state;
+  const home = homes.get(plan.spec.name);
+  const reserved = new Set(homes.values());
+  const mayRun = (node: string): boolean =>
+    home === undefined ? !reserved.has(node) : node === home;
   const healthy = [...links.values()].filter(({ node }) => control.nodes.has(node));
-  const capable = healthy.filter((node) => canRun(node, plan.spec));
+  const capable = healthy.filter((facts) => mayRun(facts.node) && canRun(facts, plan.spec));
   return new Map(capable.map(({ node, cores }) => [node, cores]));
 }
 

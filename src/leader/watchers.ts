@@ -33,7 +33,6 @@ export class Watchers {
   readonly #waiters = new Set<Waiter>();
   /** Jobs whose rest is not shown (5), until when. */
   readonly #hidden = new Map<string, Promise<void>>();
-  readonly #over = Promise.withResolvers<void>();
   #ended: { readonly reason: unknown } | null = null;
 
   constructor(clock: Clock, sight: Sight) {
@@ -58,7 +57,6 @@ export class Watchers {
     for (const waiter of this.#waiters) waiter.reject(reason);
     this.#waiters.clear();
     this.#hidden.clear();
-    this.#over.resolve();
   }
 
   /** @throws Fault JOB_UNKNOWN */
@@ -80,11 +78,6 @@ export class Watchers {
       resolve();
       this.changed(job);
     }
-  }
-
-  /** As `hiding`, until the leader ends. */
-  hide(job: string): void {
-    this.#hidden.set(job, this.#over.promise);
   }
 
   /** Resolves when `job` is in the state that `watch` shows; requests for another state wait for that. */

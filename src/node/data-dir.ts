@@ -12,6 +12,7 @@
  *   nodes.jsonl    nodes of the cluster that came, went and led
  *   page.key       secret of the links to the page, where there is no cluster key
  *   groups.json    live operator process groups, for cleaning up after a crash
+ *   run-ID/        the same for a guest, with its spilled state; r-ID.sock shows that it lives
  */
 import { createHash } from 'node:crypto';
 import { tmpdir, userInfo } from 'node:os';

@@ -49,6 +49,7 @@ export { appendTrouble } from './append-file.ts';
 export { ClusterNode, type ClusterNodeOptions } from './cluster/cluster-node.ts';
 export { checkLeaderRelease, submitToCluster } from './cluster/submit-to-cluster.ts';
 export { type DataDir, dataDir } from './data-dir.ts';
+export { openRun } from './guests/open-run.ts';
 export { describeClient } from './jobs/client-versions.ts';
 export { type DeadLetterReader, firstDeadLetter } from './jobs/first-dead-letter.ts';
 export {
@@ -74,7 +75,6 @@ export {
   type ReachedNode,
   reachCluster,
   reachNode,
-  reachRun,
   reachService,
 } from './reach.ts';
 export { FileDestination, type OutputFile, type ResultWriter } from './results/file-destination.ts';

@@ -6,7 +6,7 @@
  *   N2  Leader and worker meet only through the transport, also when both are here.
  *   N3  What was opened is closed in the opposite order, and only once.
  *   N4  A local node starts no job by itself: jobs that a crash interrupted rest until the same
- *       command comes again.
+ *       command comes again. A job whose run is still alive continues (`guests/README.md`).
  */
 import { existsSync } from 'node:fs';
 import { chmod, mkdir, unlink } from 'node:fs/promises';
@@ -16,12 +16,10 @@ import {
   type Clock,
   type Closer,
   closeAll,
-  embedded,
   fault,
   fileLog,
   isFault,
   type Logger,
-  processEnvironment,
   type Random,
   randomId,
   reasonOf,
@@ -32,8 +30,13 @@ import { LocalFileSystem } from '../hydfs/index.ts';
 import type { JobSpec } from '../job/index.ts';
 import { KernelPool } from '../kernels/index.ts';
 import { Leader, type NodeFacts } from '../leader/index.ts';
-import { cachedOperators, reapOrphans, removeSpillFolders } from '../operator/index.ts';
-import { fencedDisk, keepReserve, lockDataDir, nodeDisk, type SyncMode } from '../storage/index.ts';
+
+  removeSpillFolders(dir.root);
+
+import { reapOrphans } from '../operator/index.ts';
+
+
+import { fencedDisk, lockDataDir, nodeDisk, type SyncMode } from '../storage/index.ts';
 import {
   type Connection,
   dispatch,
@@ -41,14 +44,13 @@ import {
   InProcessHub,
   InProcessTransport,
   type Receiver,
-  type RpcMethods,
   RpcServer,
   TcpTransport,
   type Transport,
 } from '../transport/index.ts';
 import { Worker } from '../worker/index.ts';
 import {
-  type GuestHost,
+  guestFileRequests,
   guestRequests,
   type LogSearch,
   methodsOf,
@@ -56,18 +58,21 @@ import {
   versionMethods,
 } from './api/index.ts';
 import { type DataDir, dataDir } from './data-dir.ts';
+import { AllTasks } from './guests/all-tasks.ts';
+import { serveFiles } from './guests/file-wire.ts';
+import { findSurvivors, GuestHosts } from './guests/guest-hosts.ts';
+import { guestNode } from './guests/presence.ts';
 import { forAnyRelease } from './jobs/client-versions.ts';
 import { firstDeadLetter } from './jobs/first-dead-letter.ts';
 import { onForgotten } from './jobs/forgotten-jobs.ts';
-import { guestHosts } from './jobs/guest-host.ts';
 import { JobFileCleaner, type JobFileCleanerOptions } from './jobs/job-file-cleaner.ts';
 import { JobHistory } from './jobs/job-history.ts';
 import { JobLog } from './jobs/job-log.ts';
 import { JobManager } from './jobs/job-manager.ts';
-import { NodeTasks } from './jobs/node-tasks.ts';
-import { OperatorCommands, pythonEnvironments } from './jobs/operators.ts';
+import type { NodeTasks } from './jobs/node-tasks.ts';
 import { sampleInput } from './jobs/sample-input.ts';
 import { LocalCopies } from './local-copies.ts';
+import { localOperators } from './local-operators.ts';
 import { type LocalService, localService } from './local-service.ts';
 import { searchFolder } from './log-search.ts';
 import { OpenConnections } from './open-connections.ts';
@@ -153,6 +158,7 @@ async function openParts(
   await mkdir(dir.logs, { recursive: true, mode: 0o700 });
   const log = fileLog(dir.nodeLog);
   await reapOrphans(dir.groupsFile);
+<<<<<<< HEAD
   removeSpillFolders(dir.root);
   const environments = pythonEnvironments({ dir, clock, log, vm: 'this machine' });
   const bundled = cachedOperators(dir.operators, {
@@ -167,6 +173,9 @@ async function openParts(
   if (options.expected !== undefined) {
     operators.startAhead(options.expected, clock, dir.groupsFile);
   }
+=======
+  const operators = localOperators({ dir, clock, log, expected: options.expected }, closers);
+>>>>>>> c41c9535 (Run the tasks of each local job in its own process)
   await keepReserve(dir.root, random);
   log.debug('the data directory is open'); // which opens the log, while Python starts
 
@@ -188,9 +197,7 @@ async function openParts(
   const bootId = randomId(random);
   const identity: Identity = { node: `${LOCAL}#${bootId}`, role: 'node', term: () => control.term };
   const transport = makeTransport(options.transport ?? 'in-process', identity, clock, log);
-  let isHandingOver = false;
   const worker = new Worker({
-    isHandingOver: () => isHandingOver,
     fs,
     kernels,
     transport,
@@ -207,12 +214,23 @@ async function openParts(
   closers.push(() => worker.close());
   const jobLog = new JobLog({ fs, log, isKnown: (job) => control.state.jobs.has(job) });
   closers.push(() => jobLog.whenIdle());
+  const survivors = await findSurvivors(dir, control);
+  closers.push(
+    ...survivors.map(
+      ({ presence }) =>
+        () =>
+          void presence.destroy(),
+    ),
+  );
+  const homes = new Map(survivors.map((guest) => [guest.name, guestNode(guest).node]));
   const leader = await Leader.open({
     control,
     clock,
     log,
     random,
     hold: true,
+    homes,
+    absentMs: null,
     noted: (job, event) => jobLog.note(job, event),
     firstLetter: (job, stage) => firstDeadLetter(fs, job, stage),
     sampleInput: (job, stage) => sampleInput({ fs, control }, job, stage),
@@ -222,14 +240,25 @@ async function openParts(
     const history = new JobHistory({ jobs: () => leader.jobs(), fs, clock, log });
     closers.push(() => history.close());
   }
-  if (!options.idle) for (const gone of control.state.nodes.keys()) leader.nodeLost(gone);
-  const here = new NodeTasks({ worker, kernels, dir, vm: LOCAL });
-  closers.push(...cleaners({ control, fs, clock, log }, here, options.idle === true));
+  const alive = new Set(homes.values());
+  const gone = [...control.state.nodes.keys()].filter((node) => !alive.has(node));
+  if (!options.idle) for (const node of gone) leader.nodeLost(node);
+  const cores = availableParallelism();
+  const guests = new GuestHosts({ dir, leader, control, operators, cores, log }, survivors);
+  const here = new AllTasks({
+    worker,
+    kernels,
+    dir,
+    vm: LOCAL,
+    guests: () => guests.tasks(),
+    clock,
+  });
+  closers.push(...cleaners({ control, fs, clock, log }, here, options.idle ? null : guests));
   const jobs = new JobManager({
     leader,
     control,
     fs,
-    operators,
+    operators: guests.operators(),
     clock,
     random,
     here,
@@ -254,41 +283,46 @@ async function openParts(
   // Tasks meet where any user of the machine may connect; commands are answered on the socket only.
   const acceptTasks = (connection: Connection): void =>
     dispatch(connection, [worker.receiverFor(connection)]);
-  const guests = guestHosts({ jobs, fs, operators, random, clock });
-  const methodsForGuest = (): RpcMethods => {
-    const host = guests.host();
-    return methodsOf<GuestHost>(guestRequests, () => host);
+  const acceptCommands = (connection: Connection): Receiver[] => {
+    const { host, receivers } = guests.serve(connection, jobs);
+    const files = serveFiles(fs);
+    const methods = {
+      ...serviceMethods(forAnyRelease(service)),
+      ...versionMethods(),
+      ...methodsOf(guestRequests, () => host),
+      ...methodsOf(guestFileRequests, () => files),
+    };
+    return [new RpcServer(connection, methods, log), ...receivers];
   };
-  const acceptCommands = (connection: Connection): Receiver =>
-    new RpcServer(
-      connection,
-      { ...serviceMethods(forAnyRelease(service)), ...versionMethods(), ...methodsForGuest() },
-      log,
-    );
   const address = options.transport === 'tcp' ? '127.0.0.1:0' : 'local:1';
   const tasks = await transport.listen(address, acceptTasks);
   closers.push(() => tasks.close());
   closers.push(await listenForCommands(dir, identity, clock, log, acceptCommands));
+  closers.push(() => guests.close());
   if (options.idle) return service;
-  const me = { node: identity.node, address: tasks.address, cores: availableParallelism() };
-  closers.push(await joinLeader(leader, transport, me, log), () => {
-    isHandingOver = true;
-    return guests.handOver(leader);
-  });
+  const me = { node: identity.node, address: tasks.address, cores };
+  closers.push(await joinLeader(leader, transport, me, log));
   return service;
 }
 
-/** Gives back the disk that jobs have used: the files of ended ones, and the logs of forgotten ones. */
-function cleaners(options: JobFileCleanerOptions, here: NodeTasks, idle: boolean): Closer[] {
+/**
+ * Gives back the disk that jobs have used: the files of ended ones, and the logs of forgotten ones.
+ * @param guests null for an idle node, which leaves the files alone
+ */
+function cleaners(
+  options: JobFileCleanerOptions,
+  here: NodeTasks,
+  guests: GuestHosts | null,
+): Closer[] {
   const { control, log } = options;
   const forget = onForgotten(control, (job) => {
     here.forget(job).catch((error: unknown) => {
       log.warn('cannot delete the logs of a removed job', { job, reason: reasonOf(error) });
     });
   });
-  if (idle) return [forget];
+  if (guests === null) return [forget];
   const cleaner = new JobFileCleaner(options);
-  return [forget, () => cleaner.finish()];
+  return [forget, () => cleaner.finish(guests.hasHomes)];
 }
 
 /** Where a log is damaged, without what to do about other logs. */
@@ -313,7 +347,7 @@ async function listenForCommands(
   identity: Identity,
   clock: Clock,
   log: Logger,
-  accept: (connection: Connection) => Receiver,
+  accept: (connection: Connection) => readonly Receiver[],
 ): Promise<Closer> {
   await makeSocketFolder(dir);
   await unlink(dir.socket).catch((error: NodeJS.ErrnoException) => {
@@ -322,7 +356,7 @@ async function listenForCommands(
   const transport = new TcpTransport({ identity, clock, log });
   const openConnections = new OpenConnections();
   const listener = await transport.listen(`unix:${dir.socket}`, (connection) =>
-    dispatch(connection, [openConnections.receiver(connection), accept(connection)]),
+    dispatch(connection, [openConnections.receiver(connection), ...accept(connection)]),
   );
   await chmod(dir.socket, 0o600);
   return async () => {

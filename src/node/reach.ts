@@ -10,15 +10,11 @@ import {
   systemClock,
   systemRandom,
 } from '../core/index.ts';
-import {
-  type JobSpec,
-  missingFeatures,
-  type NodeVersion,
-  supportedFeatures,
-} from '../job/index.ts';
+import { missingFeatures, type NodeVersion, supportedFeatures } from '../job/index.ts';
 import { highestNumber, type LockOwner, lendReserve, readLock } from '../storage/index.ts';
 import {
   type ClusterKeys,
+  type Connection,
   keyedSockets,
   openRpc,
   type RpcClient,
@@ -29,15 +25,11 @@ import {
   askVersion,
   type ClusterService,
   clusterRequests,
-  type GuestHost,
-  guestRequests,
   remote,
   remoteService,
   type Service,
 } from './api/index.ts';
 import { dataDir } from './data-dir.ts';
-import { guestService } from './guest-service.ts';
-import type { RunService } from './local-service.ts';
 import { Node } from './node.ts';
 
 /**
@@ -99,30 +91,26 @@ export async function ownerOf(data: string): Promise<NodeAddresses | null> {
 }
 
 /**
- * The run that owns the data directory `data`, for a job beside its own; null when it has just ended, or has
- * not begun to answer.
+ * A connection to the run that owns the data directory `data`; null when that has just ended, or does not
+ * answer yet.
  * @throws DATA_DIR_LOCKED when it cannot be reached from this machine, or is of an earlier release
  */
-export async function reachRun(data: string, spec: JobSpec): Promise<RunService | null> {
+export async function reachOwner(data: string): Promise<Connection | null> {
   const dir = dataDir(data);
   const owner = await livingOwner(dir.root);
   if (owner === null) return null;
-  const locked = (cause?: unknown): Fault =>
-    fault('DATA_DIR_LOCKED', { dir: dir.root, pid: owner.pid }, cause);
-  if (owner.host !== undefined && owner.host !== hostname()) throw locked();
+  const locked = fault('DATA_DIR_LOCKED', { dir: dir.root, pid: owner.pid });
+  if (owner.host !== undefined && owner.host !== hostname()) throw locked;
+  const address = `unix:${owner.info.socket ?? dir.socket}`;
   try {
-    const { rpc, close } = await connect(`unix:${owner.info.socket ?? dir.socket}`);
-    const { release, features } = await askVersion(rpc);
+    const { rpc, close } = await connect(address);
+    const { release, features } = await askVersion(rpc).finally(close);
     if (missingFeatures(supportedFeatures(), features).length > 0) {
-      close();
-      const releases = ` (that process runs ${release}, which is too old to run this job for you)`;
-      throw new Fault('DATA_DIR_LOCKED', { ...locked().parameters, releases });
+      const releases = ` (that process runs ${release}, which is too old to share the directory)`;
+      throw new Fault('DATA_DIR_LOCKED', { ...locked.parameters, releases });
     }
-    const host = remote<GuestHost>(guestRequests, rpc);
-    await host.unfinished(spec);
-    return guestService(remoteService(rpc, close), host);
+    return await connectTo(address);
   } catch (error) {
-    if (isFault(error, 'REQUEST_UNKNOWN')) throw locked(error);
     if (isFault(error, 'PEER_UNREACHABLE') || isFault(error, 'PEER_LOST')) return null;
     if (isFault(error, 'PEER_CLOSED')) return null;
     throw error;
@@ -194,6 +182,12 @@ async function connect(
   address: string,
   keys: ClusterKeys | null = null,
 ): Promise<{ rpc: RpcClient; close(): void }> {
+  const connection = await connectTo(address, keys);
+  return { rpc: openRpc(connection), close: () => connection.close() };
+}
+
+/** A connection that nothing serves yet. */
+export function connectTo(address: string, keys: ClusterKeys | null = null): Promise<Connection> {
   const node = `command#${randomId(systemRandom)}`;
   const transport = new TcpTransport({
     identity: { node, role: 'client', term: () => 0 },
@@ -201,8 +195,7 @@ async function connect(
     log: silentLog,
     ...(keys === null ? {} : { secure: keyedSockets(() => keys) }),
   });
-  const connection = await transport.connect(address);
-  return { rpc: openRpc(connection), close: () => connection.close() };
+  return transport.connect(address);
 }
 
 /** On a full disk, whoever runs no job may use the reserve: files can be looked at, and removed. */

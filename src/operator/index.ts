@@ -18,11 +18,15 @@
  */
 
 export {
+  commandKey,
   compileQueries,
   describeAhead,
   describeStream,
   endAhead,
   endWaiting,
+  type Inspector,
+  inspectElsewhere,
+  inspectStream,
   isShortInput,
   planStream,
   startAhead,

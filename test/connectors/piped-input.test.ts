@@ -1,7 +1,7 @@
 import { Readable } from 'node:stream';
 import test, { type ExecutionContext } from 'ava';
 import { PipedInput, type PipeReader } from '../../src/connectors/pipes/piped-input.ts';
-import type { FileSystem, WriterEntry } from '../../src/hydfs/index.ts';
+import type { FileSystem } from '../../src/hydfs/index.ts';
 import { pipedEndFileName, pipedInputFileName } from '../../src/job/index.ts';
 import { until } from '../helpers/poll.ts';
 import { openFiles, simDisk } from '../hydfs/helpers.ts';
@@ -91,35 +91,6 @@ test('a stream that breaks off by an interrupt ends with a whole line, and its e
   t.is(await again.goOn(job, 0), null);
   await again.store(reader, going);
   t.is(await stored(fs), text, 'the same stream goes on behind what is stored');
-  t.true(await isWhole(fs));
-});
-
-test('a stream is whole when the owner of its file goes in the middle', async (t) => {
-  const fs = await open(t);
-  let appends = 0;
-  const failing: FileSystem = Object.assign(Object.create(fs), {
-    async openWriter(...args: Parameters<FileSystem['openWriter']>) {
-      const writer = await fs.openWriter(...args);
-      const append = async (entry: WriterEntry): Promise<void> => {
-        appends += 1;
-        if (appends > 9) throw new Error('it has gone');
-        await writer.append(entry);
-        if (appends > 6) throw new Error('its answer was lost');
-      };
-      return { ...writer, position: writer.position, append };
-    },
-  });
-  for (const method of ['create', 'stat', 'list'] as const) {
-    Object.assign(failing, { [method]: fs[method].bind(fs) });
-  }
-  const input = inputOf(failing, stream(`${text}no newline`, 777));
-  const lost = new AbortController();
-  await t.throwsAsync(input.store(reader, lost.signal));
-  lost.abort();
-  t.true((await stored(fs)).length < text.length);
-  input.moveTo(fs);
-  await input.store(reader, going);
-  t.is(await stored(fs), `${text}no newline`);
   t.true(await isWhole(fs));
 });
 

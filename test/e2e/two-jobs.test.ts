@@ -2,8 +2,16 @@
 import { appendFileSync, existsSync, writeFileSync } from 'node:fs';
 import { isDeepStrictEqual } from 'node:util';
 import test from 'ava';
+import { readLock } from '../../src/storage/index.ts';
 import { until } from '../helpers/poll.ts';
-import { rainstorm, rainstormCommand, startProcess, startRainstorm } from '../helpers/processes.ts';
+import { signal } from '../helpers/process-tree.ts';
+import {
+  type Running,
+  rainstorm,
+  rainstormCommand,
+  startProcess,
+  startRainstorm,
+} from '../helpers/processes.ts';
 import { Place, same } from './helpers/place.ts';
 
 const numbers = (from: number, to: number): string =>
@@ -92,6 +100,57 @@ test.serial(
     t.is(`${sorted.join('\n')}\n`, numbers(0, 10_000));
   },
 );
+
+/** Logs each time it is loaded, and writes a file that a restart would empty. */
+const counter = `import os, rainstorm
+print(os.getppid(), file=open('loads.log', 'a'), flush=True)
+seen = open('seen.txt', 'w', buffering=1)
+lines = rainstorm.lines()
+@lines.transform
+def note(line):
+    seen.write(line + '\\n')
+    return line
+lines.run()
+`;
+
+test.serial('the end, Ctrl-C and kill -9 of other runs do not restart a script', async (t) => {
+  t.timeout(600_000);
+  const place = new Place(t);
+  const start = async (name: string) => {
+    place.write(`${name}.in`, '1\n');
+    const run = startRainstorm(t, place.job(following(name), `${name}.yaml`), { cwd: place.dir });
+    await hasLines(place, `${name}.out`, 1);
+    return run;
+  };
+  const others = { a: await start('a'), b: await start('b'), c: await start('c') };
+  place.write('counter.py', counter);
+  place.write('in.txt', numbers(0, 10));
+  const words = ['run', 'counter.py', 'in.txt', '--follow', '--to', 'out.txt'];
+  const run = startRainstorm(t, words, { cwd: place.dir });
+  await hasLines(place, 'out.txt', 10);
+
+  let count = 10;
+  /** The paused runs cannot take over the directory, so `next` does. */
+  const passTo = async (next: Running, paused: Running[], end: () => Promise<unknown>) => {
+    for (const { pid } of paused) signal(pid, 'SIGSTOP');
+    await end();
+    const isOwner = async () => (await readLock(place.path('.rainstorm')))?.pid === next.pid;
+    await until(isOwner, { what: 'the next owner' });
+    for (const { pid } of paused) signal(pid, 'SIGCONT');
+    appendFileSync(place.path('in.txt'), numbers(count, count + 10));
+    count += 10;
+    await hasLines(place, 'out.txt', count);
+  };
+  await passTo(others.b, [others.c, run], () => others.a.kill('SIGKILL'));
+  await passTo(others.c, [run], () => place.done(t, ['stop', 'b']));
+  await passTo(run, [], () => others.c.kill('SIGINT'));
+  await haveStates(place, { a: 'suspended', b: 'stopped', c: 'suspended', counter: 'running' });
+  await place.done(t, ['stop', 'counter']);
+  t.is((await run.ended).code, 0);
+  t.is(place.text('seen.txt'), numbers(0, count));
+  t.is(place.text('loads.log'), `${run.pid}\n`, 'it is loaded once, by its own run');
+  t.is((await place.run(['verify', 'counter'])).code, 0);
+});
 
 test.serial('operators of a guest see its environment, and its failure is its own', async (t) => {
   const place = new Place(t);

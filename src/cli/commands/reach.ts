@@ -23,8 +23,8 @@ import type { FlagName } from '../options.ts';
  * How often, and for how long, a data directory is retried that another command owns. Such a command takes a quarter of
  * a second, and many seconds on a machine that has too much to do.
  */
-export const RETRY_MS = 50;
-export const PATIENCE_MS = 30_000;
+const RETRY_MS = 50;
+const PATIENCE_MS = 30_000;
 /** The same for a node of a cluster, whose address may be wrong. */
 const NODE_PATIENCE_MS = 5000;
 /** After this long without an answer, the user is told why. */

@@ -11,8 +11,6 @@
  *   I4  The beginning is stored before the job is submitted: how it is read is found out from that.
  *   I5  What is stored is at most `LEAD_BYTES` ahead of what was read; then the pipe is left alone, and
  *       whoever writes to it waits.
- *   I6  The files may belong to another process. When that has exited, the stream is stored on through the next
- *       owner (`moveTo`): what was on its way is kept until it is known to be stored.
  */
 import { type Clock, fault, isFault, mapConcurrent, sleep } from '../../core/index.ts';
 import { lengthOf, type WritableFiles } from '../../hydfs/index.ts';
@@ -55,25 +53,16 @@ interface NumberedPiece {
 
 export class PipedInput {
   readonly #options: PipedInputOptions;
-  #fs: WritableFiles;
   /** Taken from the stream and not looked at. */
   #rest: Uint8Array = NOTHING;
   /** The beginning of a line whose end has not come; the stream goes on with `#rest`. */
   #line: Uint8Array = NOTHING;
-  /** Sent to the file, and perhaps not stored (I6). */
-  #sent: NumberedPiece[] = [];
   #hasEnded: boolean;
   #coming: Promise<IteratorResult<Uint8Array>> | null = null;
 
   constructor(options: PipedInputOptions) {
     this.#options = options;
-    this.#fs = options.fs;
     this.#hasEnded = options.input === null;
-  }
-
-  /** Goes on with the same files, of another owner; `store` must have ended (I6). */
-  moveTo(fs: WritableFiles): void {
-    this.#fs = fs;
   }
 
   /**
@@ -83,7 +72,7 @@ export class PipedInput {
    * @throws STDIN_OTHER, STDIN_SHORT
    */
   async goOn(job: string, source: number): Promise<number | null> {
-    const fs = this.#fs;
+    const { fs } = this.#options;
     const name = pipedInputFileName(job, source);
     const stored = (await lengthOf(fs, name)) ?? 0;
     const isWhole = (await lengthOf(fs, pipedEndFileName(job, source))) !== null;
@@ -95,8 +84,7 @@ export class PipedInput {
 
   /** Stores what the stream begins with for the job `job`, which is about to be submitted (I4). */
   async begin(job: string, source: number): Promise<void> {
-    const { clock } = this.#options;
-    const fs = this.#fs;
+    const { clock, fs } = this.#options;
     const name = pipedInputFileName(job, source);
     await fs.create(name, job);
     await this.#fill();
@@ -117,32 +105,19 @@ export class PipedInput {
 
   /** Stores the stream to its end, or until `signal` aborts (I1, I3, I5). */
   async store(reader: PipeReader, signal: AbortSignal): Promise<void> {
-    const fs = this.#fs;
+    const { fs } = this.#options;
     const { job, source } = reader;
     const end = pipedEndFileName(job, source);
     if ((await lengthOf(fs, end)) !== null) return;
     const name = pipedInputFileName(job, source);
     const writer = await fs.openWriter(name, 'stdin', 1, { create: true });
     const { length } = await fs.stat(name);
-    this.#takeBack(writer.position.seq);
-    const append = async ({ seq, piece }: NumberedPiece): Promise<void> => {
-      await writer.append({ seq, parts: [piece] });
-      this.#sent = this.#sent.filter((sent) => sent.seq !== seq);
-    };
+    const append = ({ seq, piece }: NumberedPiece): Promise<void> =>
+      writer.append({ seq, parts: [piece] });
     const pieces = this.#pieces({ length, seq: writer.position.seq }, reader, signal);
     for await (const _ of mapConcurrent(pieces, APPENDS, append)) if (signal.aborted) return;
     await reader.hasEnded();
     if (!signal.aborted) await fs.create(end, job);
-  }
-
-  /** What was sent after the append `seq`, the last one that is stored, is a part of the stream again. */
-  #takeBack(seq: number): void {
-    const lost = this.#sent.filter((sent) => sent.seq > seq).map(({ piece }) => piece);
-    if (lost.length + this.#line.length > 0) {
-      this.#rest = Buffer.concat([...lost, this.#line, this.#rest]);
-    }
-    this.#sent = [];
-    this.#line = NOTHING;
   }
 
   /** The stream in pieces that end with a line (I1), behind the `length` bytes that are stored. */
@@ -155,9 +130,7 @@ export class PipedInput {
     let number = seq;
     const numbered = (piece: Uint8Array): NumberedPiece => {
       number += 1;
-      const made = { seq: number, piece };
-      this.#sent.push(made);
-      return made;
+      return { seq: number, piece };
     };
     while ((await this.#fill(signal)) && !signal.aborted) {
       const all = this.#line.length === 0 ? this.#rest : Buffer.concat([this.#line, this.#rest]);

@@ -32,7 +32,15 @@ export {
 } from './copies.ts';
 export type { FigureService, NodeFigures } from './figures.ts';
 export { APPENDS_AHEAD, type FileService } from './files.ts';
-export { type GuestHost, type GuestRequest, guestRequests } from './guests.ts';
+export {
+  type GuestFacts,
+  type GuestFileService,
+  type GuestHost,
+  type GuestTasks,
+  guestFileRequests,
+  guestRequests,
+  guestTaskRequests,
+} from './guests.ts';
 export {
   type JobService,
   type JobSize,

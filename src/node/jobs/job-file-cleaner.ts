@@ -59,11 +59,11 @@ export class JobFileCleaner {
     await Promise.all(this.#working);
   }
 
-  /** Removes the logs whose time is over and closes; nobody follows a job any more. */
-  async finish(): Promise<void> {
+  /** Removes the logs whose time is over and closes. `isFollowed`: other processes may still read results. */
+  async finish(isFollowed = false): Promise<void> {
     this.close();
     await this.whenIdle();
-    this.#attempt(() => this.#disk.expire(0));
+    this.#attempt(() => this.#disk.expire(isFollowed ? FOLLOWED_MS : 0));
     await this.whenIdle();
   }
 

@@ -81,6 +81,9 @@ interface Checked extends AcceptedJob {
   readonly warnings: string[];
 }
 
+/** Runs a submission, with work of its own that no other submission may come between (B1). */
+type Around = (submit: () => Promise<Submitted>) => Promise<Submitted>;
+
 /** States of jobs at work for which no process waits any more. */
 const leaving: readonly JobState[] = ['suspending', 'cancelling'];
 
@@ -118,10 +121,12 @@ export class JobManager implements JobService {
    * Makes `spec` a job, or goes on with it when it is unfinished.
    * @throws JOB_UNFINISHED, JOB_AT_WORK, JOB_NAME_AT_WORK, DESTINATION_TAKEN, DESTINATION_EXISTS, SOURCE_MISSING, OPERATOR_NOT_FOUND, ...
    */
-  submit(request: SubmitRequest): Promise<Submitted> {
+  submit(request: SubmitRequest, around: Around = (submit) => submit()): Promise<Submitted> {
     const submit = (): Promise<Submitted> =>
       this.#submit({ ...request, spec: tagConnectors(request.spec) });
-    return this.#inTurn(() => withUploadedSavepoint(this.#options.fs, request, submit));
+    return this.#inTurn(() =>
+      withUploadedSavepoint(this.#options.fs, request, () => around(submit)),
+    );
   }
 
   savepoint(job: string, isFinal: boolean): Promise<TakenSavepoint> {

@@ -8,6 +8,7 @@
  *       gets it.
  *   D4  Once the job is planned, its other processes may be started before their tasks (`startSpares`). They wait
  *       and are given away like the first.
+ *   D5  If the job's tasks will run in another process, that one loads the file (`inspectElsewhere`).
  */
 import { assert, type Clock, fault, present, type Timer } from '../../core/index.ts';
 import type { PlanRequest } from '../../job/index.ts';
@@ -43,6 +44,13 @@ type Question =
   | ({ readonly kind: 'plan' } & PlanRequest)
   | { readonly kind: 'measure'; readonly sizes: readonly (number | null)[] };
 
+type StreamRequest = Question | { readonly kind: 'describe'; readonly inspects: boolean };
+
+/** Has another process call `inspectStream` (D5). */
+export type Inspector = (request: StreamRequest, data: Uint8Array) => Promise<unknown>;
+
+type Described = StreamDescription & { readonly suspected: SuspectedState };
+
 interface Started {
   readonly process: OperatorProcess;
   /** what it has written into its socket */
@@ -61,6 +69,23 @@ const waiting = new WeakMap<OperatorCommand, Started>();
 const spares = new WeakMap<OperatorCommand, Started[]>();
 /** D3, by what they were started with. */
 const ahead = new Map<string, Started>();
+const inspectors = new WeakMap<OperatorCommand, Inspector | null>();
+
+/** Sends all later questions about the file of `command` to `inspector`; null: to this process (D5). */
+export function inspectElsewhere(command: OperatorCommand, inspector: Inspector | null): void {
+  inspectors.set(command, inspector);
+}
+
+/** Answers a request of another process (D5). Requests and answers can be written as JSON. */
+export function inspectStream(
+  command: OperatorCommand,
+  clock: Clock,
+  request: StreamRequest,
+  data: Uint8Array,
+): Promise<unknown> {
+  if (request.kind === 'describe') return describeStream(command, clock, request.inspects);
+  return ask(command, clock, request, Buffer.from(data));
+}
 
 /**
  * What the file of `command` says about its source and steps. Its process reads no data before a task does
@@ -72,7 +97,9 @@ export async function describeStream(
   command: OperatorCommand,
   clock: Clock,
   inspects = false,
-): Promise<StreamDescription & { readonly suspected: SuspectedState }> {
+): Promise<Described> {
+  const inspector = inspectors.get(command);
+  if (inspector) return (await inspector({ kind: 'describe', inspects }, Buffer.of())) as Described;
   const started = takeAhead(command) ?? start(command, clock);
   const description = await started.description;
   if (inspects) started.process.write(frameHead({ kind: 'inspect' }));
@@ -132,6 +159,8 @@ async function ask(
   question: Question,
   data: Buffer = Buffer.alloc(0),
 ): Promise<ProcessMessage> {
+  const inspector = inspectors.get(command);
+  if (inspector) return (await inspector(question, data)) as ProcessMessage;
   const found = waiting.get(command);
   waiting.delete(command);
   found?.timer.cancel();
@@ -173,7 +202,7 @@ export function startSpares(command: OperatorCommand, count: number, clock: Cloc
  * @param groupsFile where it is written down, so that the next start finds what a killed one has left
  */
 export function startAhead(command: OperatorCommand, clock: Clock, groupsFile?: string): void {
-  const key = keyOf(command);
+  const key = commandKey(command);
   if (ahead.has(key)) return;
   const started = start(command, clock, groupsFile);
   ahead.set(key, started);
@@ -195,12 +224,12 @@ export function describeAhead(
   groupsFile?: string,
 ): Promise<StreamDescription> {
   startAhead(command, clock, groupsFile);
-  return present(ahead.get(keyOf(command)), 'a process that was started ahead').description;
+  return present(ahead.get(commandKey(command)), 'a process that was started ahead').description;
 }
 
 /** Ends the process that was started ahead for `command`, unless a job has taken it. */
 export function endAhead(command: OperatorCommand): void {
-  const key = keyOf(command);
+  const key = commandKey(command);
   const started = ahead.get(key);
   ahead.delete(key);
   started?.timer.cancel();
@@ -208,15 +237,16 @@ export function endAhead(command: OperatorCommand): void {
 }
 
 function takeAhead(command: OperatorCommand): Started | null {
-  const key = keyOf(command);
+  const key = commandKey(command);
   const started = ahead.get(key);
   ahead.delete(key);
   started?.timer.cancel();
   return started?.process.isAlive === true ? started : null;
 }
 
-function keyOf({ argv, cwd, env }: OperatorCommand): string {
-  return JSON.stringify([argv, cwd, env]);
+/** Equal for commands that start the same process. */
+export function commandKey({ argv, cwd, env }: OperatorCommand): string {
+  return JSON.stringify([argv, cwd, Object.entries(env).sort()]);
 }
 
 function start(command: OperatorCommand, clock: Clock, groupsFile?: string): Started {

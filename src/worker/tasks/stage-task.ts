@@ -15,8 +15,7 @@
  *     operator is restored; any other must have seen all input in this attempt. The final output of
  *     an ordered part depends on no input.
  * T7  A pause is short: queued input is processed for `DRAIN_MS`, then only submitted batches are
- *     awaited, for `GIVEN_MS`. The rest is left to the next attempt. A handover awaits the operator
- *     for `HANDOVER_MS`, so that no record is processed twice.
+ *     awaited, for `GIVEN_MS`. The rest is left to the next attempt.
  * T8  Where state moves with the keys, a batch waits for the state it needs, and the end waits for
  *     pending handovers and imports (`state-moves.ts`).
  * T9  Each process that restores a query gets a batch, even if no input follows.
@@ -56,7 +55,6 @@ const OUTPUT_BYTES_MAX = 6 * 1024 * 1024;
 /** How long a paused task keeps processing queued input, and then awaits its operator (T7). */
 const DRAIN_MS = 500;
 const GIVEN_MS = 1000;
-const HANDOVER_MS = 60_000;
 
 /** The resources of a running attempt. */
 interface Live {
@@ -72,7 +70,7 @@ export class StageTask implements Task {
   readonly #life: TaskLife<Live>;
   /** The attempt's counts when it failed, which the leader uses to decide about the job. */
   #countsAtFailure: TaskCounts | null = null;
-  #pause: 'none' | 'draining' | 'waiting' | 'overdue' = 'none';
+  #pause: 'none' | 'draining' | 'waiting' = 'none';
   /** `end` has been called on the ports. */
   #endsGiven = false;
   /** The newest slot table of its own stage. */
@@ -230,14 +228,7 @@ export class StageTask implements Task {
       this.#resume();
     });
     this.#life.own(() => timer.cancel());
-    const isPatient = this.#context.services.isHandingOver?.() === true;
-    this.#life.drainWithin(clock, DRAIN_MS + (isPatient ? HANDOVER_MS : GIVEN_MS));
-    if (!isPatient) return;
-    const overdue = clock.timer(DRAIN_MS + GIVEN_MS, () => {
-      this.#pause = 'overdue';
-      this.#resume();
-    });
-    this.#life.own(() => overdue.cancel());
+    this.#life.drainWithin(clock, DRAIN_MS + GIVEN_MS);
   }
 
   stop(): Promise<void> {
@@ -413,7 +404,6 @@ export class StageTask implements Task {
     }
     this.#time.enter(this.#doing(phase.live));
     const worked = (inbox.empty || !takes) && (pipeline?.idle ?? true);
-    if (this.#pause === 'overdue' && worked) this.#life.drained();
     const isOver = inbox.finished && slots.isOver;
     if (phase.kind === 'running' && takes && worked && isOver) this.#end(phase.live);
     else if (phase.kind === 'ending') {

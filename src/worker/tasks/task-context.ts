@@ -40,8 +40,6 @@ export interface TaskServices {
   readonly checkpointRecords?: number;
   /** Unacknowledged output at which a stage task stops taking input; simulations make it small. */
   readonly outputBytesMax?: number;
-  /** Whether the node is about to pass its jobs to another process, which should not repeat any work. */
-  isHandingOver?(): boolean;
   /** Path of the log file of a task: its operator's stderr and what happened to it. */
   taskLogPath(attempt: Attempt): string;
   /** File that lists live operator process groups. */
