@@ -64,10 +64,10 @@ test('every command has a row in the command reference', (t) => {
 test('the manual names every option, and no option that does not exist', (t) => {
   const named = new Set(pages.flatMap(({ text }) => codeSpans(text).join(' ').split(' ')));
   const ours = Object.keys(options).map((name) => `--${kebabCase(name)}`);
-  const ofOtherPrograms = ['--no-index', '--profile', '--find-links', '--long=31'];
+  const ofOtherPrograms = ['--no-index', '--profile', '--find-links', '--py-files'];
   t.deepEqual(
-    [...named].filter((word) => word.startsWith('--')).sort(),
-    [...ours, ...ofOtherPrograms].sort(),
+    [...named].filter((word) => word.startsWith('--') && !ofOtherPrograms.includes(word)).sort(),
+    ours.sort(),
   );
 });
 
@@ -115,10 +115,10 @@ test('the API reference is current; `npm run docs:api` generates it', async (t) 
 });
 
 test('every check of verify is described', (t) => {
+  const tables = parseBlocks(readPage('debugging')).filter((block) => block.kind === 'table');
+  const [, ...rows] = tables.find(({ rows }) => rows[0][0] === 'Check')?.rows ?? [];
   t.deepEqual(
-    rowNames('debugging')
-      .filter((name) => /^[a-z]+$/.test(name))
-      .slice(0, checkIds.length),
+    rows.flatMap(([first]) => codeSpans(first)),
     [...checkIds],
   );
 });

@@ -1,5 +1,5 @@
 /**
- * The file format of savepoints. `rainstorm help savepoints` describes it for users.
+ * The file format of savepoints. The README of this folder describes it.
  *
  *   file  = magic version *frame end
  *   magic = "RainStorm savepoint\n"

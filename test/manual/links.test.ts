@@ -1,0 +1,55 @@
+/** The documentation has no broken links, and the manual stays short. */
+import { existsSync, readFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import test from 'ava';
+import { parseBlocks } from '../../src/manual/index.ts';
+import { projectRoot } from '../helpers/processes.ts';
+import { projectFiles, readSource } from '../helpers/tidy/source.ts';
+import { pages } from './pages.ts';
+
+/** To add to the manual, make room in it. Lower these limits when it shrinks, and never raise them. */
+const PAGES_MAX = 24;
+const WORDS_MAX = 33_756;
+
+/** The anchors that GitHub gives the headings of a file. */
+function anchorsOf(path: string): string[] {
+  const blocks = parseBlocks(readFileSync(path, 'utf8'));
+  const titles = blocks.flatMap((block) => (block.kind === 'heading' ? [block.text] : []));
+  return titles.map((title) =>
+    title
+      .toLowerCase()
+      .replace(/[^\w -]/g, '')
+      .replaceAll(' ', '-'),
+  );
+}
+
+/** The relative links in `text`, which belongs to the file at `path`, whose file or heading is missing. */
+function brokenLinks(path: string, text: string): string[] {
+  const prose = text.replace(/^```[\s\S]*?^```|`[^`]*`/gm, '');
+  const targets = [...prose.matchAll(/\]\((?!https?:)([^)\s]+)\)/g)].map(([, target]) => target);
+  return targets.filter((target) => {
+    const [file, anchor] = target.split('#');
+    const linked = join(projectRoot, file === '' ? path : join(dirname(path), file));
+    return !existsSync(linked) || (anchor !== undefined && !anchorsOf(linked).includes(anchor));
+  });
+}
+
+test('every link in a Markdown file leads to a file and heading that exist', (t) => {
+  const paths = projectFiles(projectRoot).filter((path) => path.endsWith('.md'));
+  t.true(paths.includes('README.md') && paths.includes('src/manual/tutorial.md'));
+  const broken = paths.flatMap((path) =>
+    brokenLinks(path, readSource(projectRoot, path).text).map((target) => `${path}: ${target}`),
+  );
+  t.deepEqual(broken, []);
+});
+
+test('a link to a missing file or heading is found', (t) => {
+  const text = '[a](files.md#sinks) [b](files.md#taps) [c](taps.md) [d](#run-a-job) [e](#taps)';
+  t.deepEqual(brokenLinks('src/manual/tutorial.md', text), ['files.md#taps', 'taps.md', '#taps']);
+});
+
+test('the manual stays within its limits of pages and words', (t) => {
+  const words = pages.flatMap(({ text }) => text.match(/\S+/g) ?? []).length;
+  t.true(pages.length <= PAGES_MAX, `${pages.length} pages`);
+  t.true(words <= WORDS_MAX, `${words} words`);
+});
