@@ -30,13 +30,8 @@ import { LocalFileSystem } from '../hydfs/index.ts';
 import type { JobSpec } from '../job/index.ts';
 import { KernelPool } from '../kernels/index.ts';
 import { Leader, type NodeFacts } from '../leader/index.ts';
-
-  removeSpillFolders(dir.root);
-
-import { reapOrphans } from '../operator/index.ts';
-
-
-import { fencedDisk, lockDataDir, nodeDisk, type SyncMode } from '../storage/index.ts';
+import { reapOrphans, removeSpillFolders } from '../operator/index.ts';
+import { fencedDisk, keepReserve, lockDataDir, nodeDisk, type SyncMode } from '../storage/index.ts';
 import {
   type Connection,
   dispatch,
@@ -158,24 +153,8 @@ async function openParts(
   await mkdir(dir.logs, { recursive: true, mode: 0o700 });
   const log = fileLog(dir.nodeLog);
   await reapOrphans(dir.groupsFile);
-<<<<<<< HEAD
   removeSpillFolders(dir.root);
-  const environments = pythonEnvironments({ dir, clock, log, vm: 'this machine' });
-  const bundled = cachedOperators(dir.operators, {
-    texts: embedded,
-    host: processEnvironment(),
-    clock,
-    log,
-  });
-  closers.push(bundled.close);
-  const operators = new OperatorCommands(bundled, environments, clock);
-  closers.push(() => operators.close());
-  if (options.expected !== undefined) {
-    operators.startAhead(options.expected, clock, dir.groupsFile);
-  }
-=======
   const operators = localOperators({ dir, clock, log, expected: options.expected }, closers);
->>>>>>> c41c9535 (Run the tasks of each local job in its own process)
   await keepReserve(dir.root, random);
   log.debug('the data directory is open'); // which opens the log, while Python starts
 
