@@ -23,7 +23,7 @@ _REMEDIES = {
     ),
     'window windowall timewindow tumblingwindow hoppingwindow slidingwindow sessionwindow countwindow foldwindow '
     'resample rolling': (
-        "pass every=, last=, gap= or size= to aggregate, as in stream.aggregate(fn, time='at', every='5min')"
+        "pass every=, last=, gap= or size= to aggregate, as in stream.timed('at').aggregate(fn, every='5min')"
     ),
     'reduce reducebykey fold foldfinal reducefinal': (
         'write stream.aggregate(fn, key=...), where fn(record, state=0) returns the new state'
