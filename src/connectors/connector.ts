@@ -144,8 +144,10 @@ export interface SourceConnector<Options = unknown, Checked = unknown>
   extends Side<Options, SourceSpec, Checked> {
   /** Called after `check`, for a job that can store the answer. Null if its records have no declared types. */
   declare?(context: CheckedContext<Options, SourceSpec, Checked>): Promise<DeclaredFields | null>;
-  /** For a source of messages: about `bytes` of its oldest records as lines, from which a query infers types. */
+  /** For a source whose types may be incomplete: about `bytes` of its oldest records as lines, from which a query infers types. */
   peek?(context: CheckedContext<Options, SourceSpec, Checked>, bytes: number): Promise<Uint8Array>;
+  /** Whether its records are in order only within each of several partitions. */
+  isPartitioned?(checked: Checked): boolean;
   /** True if opening it without a position reads its present content, so that a lookup join can reload it. */
   readonly canReread?: boolean;
   /** What `release` would remove, if keeping it costs the system something, and how to remove it. */

@@ -23,6 +23,7 @@ if TYPE_CHECKING:
     from ..sql.api import Reference
 
 POSTGRES = ('postgres', 'postgresql')
+HTTP = ('http', 'https')
 JSON_EXTENSIONS = ('json', 'jsonl', 'ndjson')
 COMPRESSED = ('gz', 'gzip', 'zst', 'zstd', 'bz2', 'xz', 'zip')
 
@@ -45,7 +46,7 @@ def sql(
 
     Args:
         query: A SELECT statement. A table name in single quotes is a file, folder, pattern or URL; '-' is stdin.
-        follow: True follows all quoted sources; a list follows those that it names.
+        follow: True follows all quoted sources that can be followed; a list follows those that it names.
         types: SQL types by column, as in `{'price': 'DECIMAL(9,2)'}`, or by table and column.
         keys: By table, the columns of its key. A record replaces the row with its key, and a tombstone deletes it.
         changes: The tables whose records are changes, such as those of Debezium. Each needs a key.
@@ -64,9 +65,11 @@ def sql(
         shared_types = _parsed({column: given for column, given in (types or {}).items() if isinstance(given, str)})
     except SqlError as error:
         raise GraphError(str(error)) from None
-    followed = [one.name for one in references if one.is_quoted] if follow is True else _names(follow or ())
+    quoted = [one.name for one in references if one.is_quoted]
+    # If no source can be followed, the engine says why.
+    followed = [*filter(_can_be_followed, quoted)] or quoted if follow is True else _names(follow or ())
     keys, changes = keys or {}, _names(changes)
-    _check_names(OPTIONS['follow'], followed, [one.name for one in references if one.is_quoted])
+    _check_names(OPTIONS['follow'], followed, quoted)
     for option, given in (('types', own_types), ('keys', keys), ('changes', changes)):
         _check_names(OPTIONS[option], list(given), [one.name for one in references])
     _check_names('an argument of sql()', [table.lower() for table in tables], [one.name.lower() for one in references])
@@ -122,22 +125,33 @@ def _scheme(path: str | None) -> str:
     return scheme.lower().partition('+')[0] if colon else ''
 
 
+def _is_listener(path: str) -> bool:
+    return _scheme(path) in HTTP and 'listen=true' in path.partition('?')[2].split('&')
+
+
+def _can_be_followed(path: str) -> bool:
+    scheme = _scheme(path)
+    if scheme in HTTP:
+        return _is_listener(path)
+    return scheme != 'sqlite' and not (path.lower().endswith('.parquet') and not scheme)
+
+
 def _source(path: str, follow: bool, has_tombstones: bool) -> Source:
     scheme = _scheme(path)
     is_messages = scheme == 'kafka' and has_tombstones
     envelope = is_messages or (scheme in POSTGRES and follow)
-    node = Source(_format_of(path, follow), None if path == '-' else path, follow, None, envelope)
+    node = Source(_format_of(path), None if path == '-' else path, follow, None, envelope)
     node.is_named = True
     declare(node)
     return node
 
 
-def _format_of(path: str, follow: bool) -> Format:
+def _format_of(path: str) -> Format:
     """By name. Otherwise the engine looks at the beginning of the data, and plain Python at that of the first file."""
     scheme = _scheme(path)
     extensions = [one for one in path.partition('?')[0].lower().split('.')[1:] if one not in COMPRESSED]
-    is_listener = scheme in ('http', 'https') and follow
-    if scheme in (*POSTGRES, 'sqlite', 'kafka') or is_listener or (extensions and extensions[-1] in JSON_EXTENSIONS):
+    is_json = bool(extensions) and extensions[-1] in JSON_EXTENSIONS
+    if scheme in (*POSTGRES, 'sqlite', 'kafka') or _is_listener(path) or is_json:
         return Format('jsonl')
     if is_on_spark():  # its executors must decide alike, and may not see the file
         if extensions[-1:] == ['parquet']:

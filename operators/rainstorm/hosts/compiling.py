@@ -7,6 +7,7 @@ import io
 from .._encoding import Unreadable
 from .._files import Format, pieces_of
 from .._table import Dialect, TableReader
+from ..formats.data_types import format_type, parse_type
 from ..graph.nodes import Source
 from ..graph.query import CHANGES, MESSAGES, ROWS, Query
 from ..runtime.query_binding import Binding, Schema, compile_known, summary_of
@@ -74,17 +75,18 @@ def _schema(graph: Graph, table: TableInput, sources: Mapping[str, Head], sample
         raise SqlError(f'{table.name} would miss the deletions of its table. Read it with rainstorm.changes().')
     if facts.get('connector') == 'postgres' and facts['envelope']:
         schema.form = CHANGES
-    schema.is_csv = 'csv' in facts
+    schema.is_csv, schema.is_partitioned = 'csv' in facts, facts.get('isPartitioned', False)
+    declared = _declared_columns(facts, schema.form)
     if origin.form.kind == 'lines':
         schema.columns = {'line': 'string'}
-    elif facts.get('types') and _declares_rows(facts, schema.form):
-        schema.columns = dict(facts['types'])
+    elif declared and facts.get('connector') != 'sqlite':  # in which a column need not have a type
+        schema.columns = declared
         # Only PostgreSQL enforces that a primary key is never null, and only among the rows of one table.
-        schema.key = facts.get('key', []) if facts.get('connector') == 'postgres' and facts['isSole'] else []
+        schema.key = _key_of(table, facts) if facts.get('connector') == 'postgres' and facts['isSole'] else []
     elif 'sample' in facts:
         records = _records(facts, samples[slice(*facts['sample'])])
         rows = rows_of(records, table, schema.form, schema.is_csv)
-        schema.sample(rows.data, rows.types)
+        schema.sample(rows.data, declared or rows.types)
         if schema.columns is None and schema.is_csv and not facts['follow']:
             schema.columns = dict.fromkeys(facts['csv']['names'], 'string')
     if schema.columns is not None:
@@ -92,9 +94,31 @@ def _schema(graph: Graph, table: TableInput, sources: Mapping[str, Head], sample
     return schema
 
 
-def _declares_rows(facts: Head, form: str) -> bool:
-    """The types of a topic are those of its values."""
-    return bool(facts.get('connector') == 'postgres' or form == (MESSAGES if facts['envelope'] else ROWS))
+def _declared_columns(facts: Head, form: str) -> dict[str, str]:
+    """The types of a topic are those of its values. In a change, `after` has the row."""
+    types = dict(facts.get('types', ()))
+    if not types or facts.get('connector') == 'postgres' or form == (MESSAGES if facts['envelope'] else ROWS):
+        return types
+    row = parse_type(types.get('after', 'json') if form == CHANGES else 'json')
+    return {name: format_type(kind) for name, kind in row[1].items()} if row[0] == 'struct' else {}
+
+
+def _key_of(table: TableInput, facts: Head) -> list[str]:
+    """The key of a PostgreSQL table. Its changes must report the old key, and no two rows may ever share one."""
+    identity = facts.get('identity')
+    key = list(table.key or identity or facts.get('key', ()))
+    if hidden := [name for name in key if identity and name not in identity]:
+        raise SqlError(
+            f'{table.name} does not report the old value of the key {hidden[0]}. '
+            'Leave out the key, or run ALTER TABLE ... REPLICA IDENTITY FULL.'
+        )
+    proofs = [one for one in facts.get('uniqueKeys', ()) if set(one['columns']) <= set(key)]
+    if proofs and all(one['isDeferrable'] for one in proofs):
+        raise SqlError(
+            f'the key of {table.name} is deferrable, so two rows can share it within a transaction. '
+            'Name other unique columns with --key, or keys= in Python.'
+        )
+    return key
 
 
 def _records(facts: Head, sample: bytes) -> list[Any]:

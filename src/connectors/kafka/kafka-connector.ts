@@ -50,6 +50,7 @@ export const kafkaSource: SourceConnector<KafkaSourceOptions, CheckedSource> = {
       return withCluster(context, null, (cluster) => checkSource(context, cluster));
     }),
   declare: (context) => new MessageDecoder(context).declared(),
+  isPartitioned: (checked) => 'topics' in checked || checked.starts.length > 1,
   peek: (context, bytes) =>
     translating(context, () =>
       withCluster(context, context.checked.cluster, (cluster) =>

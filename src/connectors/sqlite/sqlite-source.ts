@@ -21,6 +21,7 @@ import { NODE_VERSIONS, parseAddress } from './sqlite-address.ts';
 import { SqliteError, type SqliteRow, SqliteThread } from './sqlite-thread.ts';
 
 const STEP_ROWS = 8192;
+const SAMPLE_ROWS = 2000;
 
 type Context = ConnectorContext<object, SourceSpec>;
 
@@ -55,6 +56,13 @@ export const sqliteSource: SourceConnector<object, { readonly host: string }> = 
   },
 
   declare: async (context) => declaredFields((await readTable(context, 'LIMIT 0')).columns),
+
+  /** A row of nulls comes first, so that an empty table has its columns too. */
+  async peek(context) {
+    const { columns, rows } = await readTable(context, `LIMIT ${SAMPLE_ROWS}`);
+    const nulls = columns.map(({ name }) => `${JSON.stringify(String(name))}:null`);
+    return Buffer.from([`{${nulls.join()}}`, ...rows, ''].join('\n'));
+  },
 
   async open(context, task) {
     const [path, { host }] = [pathOf(context), context.checked];

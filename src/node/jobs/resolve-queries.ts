@@ -1,5 +1,5 @@
 /** Has the SQL queries of a job compiled, from what its sources declare or begin with. */
-import { type ConnectorHost, peekAt } from '../../connectors/index.ts';
+import { boundSource, type ConnectorHost, peekAt } from '../../connectors/index.ts';
 import type { Clock } from '../../core/index.ts';
 import {
   isUpsert,
@@ -8,7 +8,6 @@ import {
   namesTable,
   type QueryPlan,
   type SinkSpec,
-  type SourceSpec,
   SQL_VERSION,
   type StoredQuery,
   sourcesReaching,
@@ -104,8 +103,9 @@ async function sourceFacts(
     sources[name] = { follow, partitions: [] };
     if (stages.length > 0) continue;
     const source = spec.sources[numbers[0]];
-    sources[name] = { ...declaredFacts(source), follow, isSole: numbers.length === 1 };
-    if (sampled === undefined || (source.types && source.connector?.kind !== 'kafka')) continue;
+    sources[name] = { ...declaredFacts(spec, numbers[0]), follow, isSole: numbers.length === 1 };
+    const canPeek = boundSource({ id: '', spec }, numbers[0])?.side.peek !== undefined;
+    if (sampled === undefined || (source.types && !canPeek)) continue;
     const text = await sampleText({ ...sampled, spec }, numbers[0]);
     const format = recordFormatOf(source);
     const csv = format.kind === 'table' ? format : undefined;
@@ -116,14 +116,21 @@ async function sourceFacts(
   return { sources, samples };
 }
 
-function declaredFacts({ connector, types, key, partitions = [] }: SourceSpec): object {
+function declaredFacts(spec: JobSpec, index: number): object {
+  const { connector, types, key, partitions = [] } = spec.sources[index];
+  const checked = connector?.checked;
+  const side = checked === undefined ? undefined : boundSource({ id: '', spec }, index)?.side;
+  const table = side?.mirrorFacts?.(checked);
   const envelope = connector?.options.envelope === true;
   return {
     connector: connector?.kind,
     envelope,
     types: Object.entries(types ?? {}),
     key,
+    identity: table?.identity,
+    uniqueKeys: table?.uniqueKeys,
     partitions,
+    isPartitioned: side?.isPartitioned?.(checked),
   };
 }
 
