@@ -56,6 +56,8 @@ export interface BatchLimits {
   readonly waitMs: number;
   /** Replaces `waitMs` in a job whose input is complete, where throughput matters more than latency. */
   readonly boundedWaitMs?: number;
+  /** The limits hold even inside a transaction, which is otherwise one batch. */
+  readonly splitsTransactions?: boolean;
 }
 
 export const DEFAULT_BATCH: BatchLimits = { bytes: 4 * 1024 * 1024, records: 50_000, waitMs: 0 };

@@ -9,7 +9,7 @@ from .._files import Format, pieces_of
 from .._table import Dialect, TableReader
 from ..formats.data_types import format_type, parse_type
 from ..graph.nodes import Source
-from ..graph.query import CHANGES, MESSAGES, ROWS, Query
+from ..graph.query import CHANGES, MESSAGES, OPTIONS, ROWS, Query
 from ..runtime.query_binding import Binding, Schema, compile_known, summary_of
 from ..runtime.query_rows import rows_of
 from ..sql.api import SqlError
@@ -116,7 +116,7 @@ def _key_of(table: TableInput, facts: Head) -> list[str]:
     if proofs and all(one['isDeferrable'] for one in proofs):
         raise SqlError(
             f'the key of {table.name} is deferrable, so two rows can share it within a transaction. '
-            'Name other unique columns with --key, or keys= in Python.'
+            f'Name other unique columns with {OPTIONS["keys"]}.'
         )
     return key
 

@@ -6,6 +6,7 @@ import json
 from decimal import Decimal
 
 from .._changes import BEGIN, END, TRUNCATE
+from ..formats.data_types import format_type, parse_type
 from ..formats.record import Record
 from ..formats.typed_values import MISFITS, converters
 from ..formats.values import Digits, JsonWriter
@@ -40,6 +41,8 @@ class Results:
         self._appending = [one for one in sinks if one not in self._upserting]
         self._atomic = _sinks_after(operator) if is_followed else []
         self._types = json.dumps(plan.columns)
+        row = format_type(('struct', {name: parse_type(kind) for name, kind in plan.columns.items()}))
+        self._change_types = json.dumps({'op': 'string', 'before': row, 'after': row})
         self._converters = converters({'types': plan.columns})
         self._has_decimals = 'decimal' in self._types
         for sink in self._appending if not plan.append_only else ():
@@ -72,7 +75,7 @@ class Results:
                 self._write(self._upserting, lines.count, lines.data, lines.kind == 'delete')
                 continue
             for sink in self._appending:
-                sink.write_lines(lines.count, lines.data, self._types if self._form == 'rows' else '')
+                sink.write_lines(lines.count, lines.data, self._types if self._form == 'rows' else self._change_types)
             self._emit(lines)
             changes += [lines.data] if self._upserting else []
         if changes:

@@ -80,7 +80,12 @@ function checkListener(endpoint: Endpoint<HttpSourceOptions, SourceSpec>): void 
 
 const sink: SinkConnector<HttpSinkOptions, null> = {
   options: sinkOptions,
-  batch: ({ options }) => ({ records: options.batch, bytes: REQUEST_BYTES, waitMs: 0 }),
+  batch: ({ options }) => ({
+    records: options.batch,
+    bytes: REQUEST_BYTES,
+    waitMs: 0,
+    splitsTransactions: true,
+  }),
   open: async (context) => new Webhook(context, await Client.open(context)),
   guarantee(endpoint) {
     parseUrl(endpoint);

@@ -2,7 +2,7 @@
  * Posts each batch to a URL. The receiver stores no progress, so a request whose answer is lost is
  * sent again, with the same body and the same `Idempotency-Key`.
  */
-import { isFault, withTimeout } from '../../core/index.ts';
+import { assert, isFault, withTimeout } from '../../core/index.ts';
 import type { ConnectorContext } from '../connector.ts';
 import type { DeliveryBatch, Destination, Rejection } from '../destination.ts';
 import { failed, unavailable } from '../external/errors.ts';
@@ -30,6 +30,7 @@ export class Webhook implements Destination {
   async append({ from, to, records }: DeliveryBatch): Promise<readonly Rejection[]> {
     if (records.length === 0) return [];
     const context = this.#context;
+    assert(records.length <= context.options.batch, 'a request has at most `batch` results');
     const isSingle = context.options.batch === 1;
     const body = isSingle ? records[0] : Buffer.concat(records.flatMap((r) => [r, LINE_FEED]));
     const json = isSingle ? 'application/json' : 'application/x-ndjson';

@@ -50,7 +50,7 @@ export class ChangeRecords {
     this.#context = context;
     this.#control = control;
     this.#audience = audience;
-    this.#encoders = new ValueEncoders(context.options.decimals);
+    this.#encoders = new ValueEncoders(context);
     this.#largeValues = new LargeValues(context, control, this.#encoders);
   }
 

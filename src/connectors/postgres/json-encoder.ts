@@ -1,6 +1,7 @@
 /** Turns values in PostgreSQL's text format into JSON, for snapshots and changes alike. */
 import { JSON_NUMBER } from '../types/row.ts';
 import type { Connection } from './connection.ts';
+import type { CheckedSource } from './source-options.ts';
 
 export type ValueEncoder = (text: string) => string;
 
@@ -12,6 +13,13 @@ const asNumber: ValueEncoder = (text) => (JSON_NUMBER.test(text) ? text : asStri
 /** A line break in JSON text can only be white space. */
 const asJson: ValueEncoder = (text) => text.replace(/[\r\n]/g, ' ');
 
+/** PostgreSQL ignores the padding of `char(n)` in comparisons, and a query would not. */
+const asUnpadded: ValueEncoder = (text) => {
+  let end = text.length;
+  while (text[end - 1] === ' ') end -= 1;
+  return asString(text.slice(0, end));
+};
+
 /** With six decimals or none, which `datetime.fromisoformat` of every Python reads. */
 const asTimestamp: ValueEncoder = (text) => {
   const [match, date, time, fraction, zone] = TIMESTAMP.exec(text) ?? [];
@@ -21,6 +29,7 @@ const asTimestamp: ValueEncoder = (text) => {
 };
 
 const NUMERIC = 1700;
+const CHARACTER = 1042;
 /** By type OID. Other types are strings. */
 const BUILT_IN: ReadonlyMap<number, ValueEncoder> = new Map([
   [16, (text) => String(text === 't')],
@@ -36,8 +45,9 @@ const OTHER_ARRAYS = new WeakSet<ValueEncoder>();
 export class ValueEncoders {
   readonly #known = new Map(BUILT_IN);
 
-  constructor(decimals: 'string' | 'number' = 'string') {
-    this.#known.set(NUMERIC, decimals === 'number' ? asNumber : asString);
+  constructor({ options, queriedColumns }: Pick<CheckedSource, 'options' | 'queriedColumns'>) {
+    this.#known.set(NUMERIC, options.decimals === 'number' ? asNumber : asString);
+    if (queriedColumns) this.#known.set(CHARACTER, asUnpadded);
   }
 
   async of(type: number, connection: Connection): Promise<ValueEncoder> {

@@ -132,7 +132,7 @@ async function copiedColumns(
   context: CheckedSource,
   connection: Connection,
 ): Promise<EncodedColumn[]> {
-  const { options, checked, spec } = context;
+  const { checked, spec } = context;
   const table = await describeTable(connection, checked);
   if (table === null || (spec.follow && table.oid !== checked.oid)) throw tableGone(context);
   // Logical replication does not send generated columns.
@@ -142,7 +142,7 @@ async function copiedColumns(
     const omitted = table.columns.flatMap((each) => (selected.includes(each) ? [] : each.name));
     checkQueriedColumns(context, types, omitted);
   }
-  return encodedColumns(selected, new ValueEncoders(options.decimals), connection);
+  return encodedColumns(selected, new ValueEncoders(context), connection);
 }
 
 /** Ends the transaction of `data`. */

@@ -9,7 +9,7 @@
  *
  * 1. Batches are consecutive, and each starts where the destination says that it is.
  * 2. A batch ends between two transactions. The exceptions are a transaction of more than `TRANSACTION_BYTES_MAX`,
- *    and one that the job has ended in.
+ *    one that the job has ended in, and limits with `splitsTransactions`.
  * 3. One call to the destination is in progress at a time, so the log is read no faster than it is taken.
  */
 import { type Clock, isFault, orAborted, sleep } from '../../core/index.ts';
@@ -171,8 +171,9 @@ export class OutputDriver {
         continue;
       }
       const isFull = await this.#fill(limits);
-      const to = this.#reader.cut(limits); // 2
-      if (isFull || mode === 'completing') return to ?? this.#reader.cutAnywhere();
+      const reader = this.#reader;
+      const to = limits.splitsTransactions ? reader.cutAnywhere(limits) : reader.cut(limits); // 2
+      if (isFull || mode === 'completing') return to ?? reader.cutAnywhere();
       if (isFlushed) return to;
       if (to !== null) deadline = Math.min(deadline, clock.now() + limits.waitMs);
       if (to !== null && (mode === 'hurrying' || deadline <= clock.now())) return to;

@@ -265,9 +265,9 @@ export class Delivery {
   }
 
   async #arrived({ to, end }: LogBatch, count: number): Promise<void> {
-    const { fs, output, bound } = this.#options;
+    const { fs, output, bound, limits } = this.#options;
     const { types, inTransaction } = end;
-    if (inTransaction === true && this.#log.state.inTransaction !== true) {
+    if (inTransaction && !this.#log.state.inTransaction && !limits.splitsTransactions) {
       await storeWarnings(fs, output.id, [partialTransactionWarning(bound.endpoint.url)]);
     }
     const results = this.#log.state.results + count;

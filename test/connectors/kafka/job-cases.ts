@@ -205,3 +205,22 @@ kafkaTest(
     t.regex(other.stderr, /stock is not empty.*--overwrite/);
   },
 );
+
+kafkaTest('a query applies a truncate event only in order', async (t, { client, url, place }) => {
+  const changes = ['{"op":"c","after":{"id":1}}', '{"op":"t"}', '{"op":"c","after":{"id":2}}'];
+  const [single, several] = await Promise.all(
+    [1, 2].map(async (partitions) => {
+      const topic = `truncated-${partitions}`;
+      await client.create(topic, partitions);
+      await client.produce(
+        topic,
+        changes.map((value) => ({ partition: 0, value })),
+      );
+      const options = ['--changes', url(topic), '--key', `${url(topic)}=id`, '--data', topic];
+      return place.run(['sql', `FROM '${url(topic)}'`, ...options]);
+    }),
+  );
+  t.is(single.stdout, '{"id":2}\n');
+  t.is(several.code, 1);
+  t.regex(several.stderr, /truncate event, which has no order/);
+});

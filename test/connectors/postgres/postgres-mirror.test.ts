@@ -328,3 +328,33 @@ testUnless(postgresMissing, 'a query fails if a column that it reads is altered'
   t.regex(retyped, /^5 .*column n, which has changed its type from int32 to string/s);
   t.regex(shared, /^5 .*a column has been dropped.*a query would keep outdated rows/s);
 });
+
+testUnless(
+  postgresMissing,
+  'a query follows the replica identity and ignores padding',
+  async (t) => {
+    await server.sql(`CREATE TABLE bins (id int PRIMARY KEY, code int NOT NULL UNIQUE, size char(5));
+    ALTER TABLE bins REPLICA IDENTITY USING INDEX bins_code_key;
+    INSERT INTO bins VALUES (1, 10, 'big'), (2, 20, 'big'), (3, 30, 'small');
+    CREATE TABLE queue (id int PRIMARY KEY DEFERRABLE); ALTER TABLE queue REPLICA IDENTITY FULL`);
+    const query = (keys = ''): string =>
+      `rainstorm.sql("SELECT list(id ORDER BY id) AS ids FROM t WHERE size = 'big'", t=changes${keys}).to('out.txt')`;
+    const job = new Job(t, 'bins');
+    const running = job.start(query());
+    await job.place.untilLines(1);
+    await server.sql(`UPDATE bins SET id = 9 WHERE id = 1; DELETE FROM bins WHERE id = 2;
+    UPDATE bins SET size = 'big' WHERE id = 3`);
+    await job.place.untilLines(2);
+    await job.stop(running);
+    t.deepEqual(
+      job.place.lines().map((line) => JSON.parse(line).after.ids.join()),
+      ['1,2', '3,9'],
+    );
+    const [hidden, deferrable] = await Promise.all([
+      new Job(t, 'bins').start(query(", keys={'t': 'id'}")).ended,
+      new Job(t, 'queue').start(query()).ended,
+    ]);
+    t.regex(hidden.stderr, /does not report the old value of the key id/);
+    t.regex(deferrable.stderr, /the key of t is deferrable/);
+  },
+);
