@@ -26,7 +26,6 @@ import { isResting, type JobView } from '../leader/index.ts';
 import {
   type ClusterService,
   checkLeaderRelease,
-  collectPackage,
   describeClient,
   type NodeAddresses,
   publishedName,
@@ -46,6 +45,7 @@ import { Following } from './following.ts';
 import { visible } from './format/index.ts';
 import { Interrupts } from './interrupts.ts';
 import { type Io, write } from './io.ts';
+import { packageFor } from './job-upload.ts';
 import type { Flags } from './options.ts';
 import { reportPackages } from './packages-note.ts';
 import { Printer } from './printed-results.ts';
@@ -194,7 +194,7 @@ async function submit(
   const { service } = reached;
   const { overwrite, restart, to, dropState } = flags;
   const id = randomId(systemRandom);
-  const local = await collectPackage(spec);
+  const local = await packageFor(service, spec, { io, flags });
   const title = `uploading the files of ${spec.name}`;
   await showTransfer({ io, quiet: flags.quiet, title }, (onProgress) =>
     storePackage(service, id, local, onProgress),
@@ -231,8 +231,9 @@ async function submit(
 }
 
 async function reportLeft(io: Io, names: readonly string[]): Promise<void> {
-  const remedy = 'if a script needs it, list it under `files:` in a job file';
-  const why = 'was not uploaded with the job because it is large, hidden or unreadable';
+  const remedy =
+    'if a script needs it, list it under `include` in [tool.rainstorm] of pyproject.toml, or under `files:` in a job file';
+  const why = 'was not uploaded with the job because it is large, hidden, ignored or unreadable';
   for (const name of names) await write(io.stderr, `${visible(name)} ${why}; ${remedy}\n`);
 }
 

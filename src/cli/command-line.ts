@@ -122,7 +122,8 @@ function refuseMissingValues(argv: readonly string[]): void {
     if (!text.startsWith('--') || text.includes('=') || !takesText) return;
     const value = own.at(i + 1);
     if (value === undefined || /^-./.test(value)) {
-      throw fault('USAGE', { problem: `${text} requires a value` });
+      const hint = name === 'args' ? "; join it with =, as in --args='--min 50'" : '';
+      throw fault('USAGE', { problem: `${text} requires a value${hint}` });
     }
   });
 }

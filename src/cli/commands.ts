@@ -7,6 +7,7 @@ import { dlqCommands } from './commands/dlq.ts';
 import { fsCommands } from './commands/fs.ts';
 import { fsCopyCommands } from './commands/fs-copies.ts';
 import { fsReadCommands } from './commands/fs-read.ts';
+import { initCommand } from './commands/init.ts';
 import { jobsCommand } from './commands/jobs.ts';
 import { killTaskCommand } from './commands/kill-task.ts';
 import { licensesCommand } from './commands/licenses.ts';
@@ -56,6 +57,8 @@ path of one of them:
 
   rainstorm run enrich.py orders.csv --source customers=new.csv
 
+The folder with pyproject.toml above a Python file is its project; see \`rainstorm help projects\`.
+
 A job is identified by its name, which defaults to the name of its file. Use --name to run the same
 file on several inputs at once.
 
@@ -84,6 +87,8 @@ output for this run only; --restart discards the progress of an unfinished run.`
       'tasks',
       'spreadsheet',
       'source',
+      'args',
+      'env',
       'follow',
       'key',
       'changes',
@@ -128,6 +133,7 @@ output for this run only; --restart discards the progress of an unfinished run.`
   ...fsCommands,
   ...fsReadCommands,
   ...fsCopyCommands,
+  init: initCommand,
   'op new': opNewCommand,
   'op check': opCheckCommand,
   'op package': opPackageCommand,

@@ -74,6 +74,11 @@ export const options = {
   spreadsheet: flag('--spreadsheet', 'write CSV cells that look like formulas as text'),
   tasks: count('--tasks N', 'run the steps of a Python file in N parallel tasks (default 1)'),
   source: texts('--source NAME=PATH', 'read PATH for the source NAME; may be repeated'),
+  args: text("--args='TEXT'", 'arguments for a Python file, split as a shell would'),
+  env: texts(
+    '--env NAME[=VALUE]',
+    'a variable for the job; a VALUE is stored, a bare NAME is read where the job runs; may be repeated',
+  ),
   key: texts('--key TABLE=COLUMNS', 'in SQL, read TABLE as upserts by this key; may be repeated'),
   changes: texts('--changes TABLE', 'in SQL, read TABLE as Debezium changes; needs --key'),
   follow: flag('--follow', 'keep reading the input files of a Python file as they grow'),

@@ -15,6 +15,7 @@ import {
   sinkSpecs,
   suggest,
   withName,
+  withSettings,
 } from '../job/index.ts';
 import { type NodeOptions, openRun, ownerOf } from '../node/index.ts';
 import { isStream } from '../operator/index.ts';
@@ -23,6 +24,7 @@ import type { ExitCode } from './command.ts';
 import type { CommandLine } from './command-line.ts';
 import { targetOf } from './commands/reach.ts';
 import { type Io, write } from './io.ts';
+import { settingsOf } from './job-settings.ts';
 import { LocalRun } from './local-run.ts';
 import type { Flags } from './options.ts';
 import { clusterOnHosts, givenHosts } from './provisioning.ts';
@@ -138,7 +140,7 @@ function programOf({ positional, words, flags }: CommandLine): string | undefine
 /** The job that `line` names. */
 export async function readSpec(line: CommandLine, io: Io): Promise<JobSpec> {
   for (const word of [...line.words, line.flags.to ?? '']) refusePassword(word);
-  return tagConnectors(await writtenSpec(line, io));
+  return tagConnectors(withSettings(await writtenSpec(line, io), settingsOf(line.flags)));
 }
 
 async function writtenSpec(line: CommandLine, io: Io): Promise<JobSpec> {

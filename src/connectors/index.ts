@@ -100,7 +100,7 @@ export {
 } from './results/result-encoder.ts';
 export { earlierTable, tableOf } from './results/result-table.ts';
 export { type Chunks, wholeLines } from './results/whole-lines.ts';
-export { isPattern } from './sets/file-pattern.ts';
+export { isPattern, matcherOf } from './sets/file-pattern.ts';
 export {
   filesRead,
   firstLocation,

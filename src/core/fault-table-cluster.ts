@@ -25,7 +25,22 @@ export const clusterFaults = {
   PACKAGE_TOO_LARGE: {
     domain: 'user',
     exit: 2,
-    says: 'cannot upload {file}: the files of a job are limited to {files} files and {mebibytes} MiB; put data into HyDFS and list only what the operators need',
+    says: 'cannot upload {file}: the files of a job are limited to {files} files and {mebibytes} MiB; put data into HyDFS and list only what the operators need, or add a pyproject.toml to upload more files',
+  },
+  PROJECT_TOO_LARGE: {
+    domain: 'user',
+    exit: 2,
+    says: 'cannot upload the project {root}: it exceeds {limit}, and its largest parts are {largest}; add what the job does not need to .gitignore, or to `exclude` under [tool.rainstorm] in pyproject.toml',
+  },
+  PROJECT_FILE_UNREADABLE: {
+    domain: 'user',
+    exit: 2,
+    says: 'cannot upload {path} ({reason}); make it readable, or add it to .gitignore',
+  },
+  PROJECT_PATH_UNUSABLE: {
+    domain: 'user',
+    exit: 2,
+    says: "cannot upload {name}, which the job's settings or dependencies name: it {why}; correct the path, or copy it there",
   },
   PACKAGE_DAMAGED: {
     domain: 'environment',

@@ -37,6 +37,21 @@ export const operatorFaults = {
     exit: 1,
     says: 'the Python packages in {file} could not be installed on {vm} ({reason}); see the full output in {log} on that machine, then correct the file, or install offline by listing wheels under `files` and adding `--no-index --find-links` to the file',
   },
+  DEPENDENCIES_FAILED: {
+    domain: 'user',
+    exit: 1,
+    says: 'the dependencies in {file} could not be installed on {vm} ({reason}); see the full output in {log} on that machine, then correct them, or install from a folder of wheels as `rainstorm help projects` shows',
+  },
+  PROJECT_INVALID: {
+    domain: 'user',
+    exit: 2,
+    says: 'cannot read the project settings in {file} ({problem}); correct the file',
+  },
+  VARIABLE_MISSING: {
+    domain: 'user',
+    exit: 2,
+    says: 'the variable {name} is not set; --env {name} stores only its name, so set it in the environment of {where}, or pass --env {name}=VALUE if it is not a secret',
+  },
   REQUIREMENTS_UNREADABLE: {
     domain: 'user',
     exit: 1,

@@ -149,6 +149,7 @@ export {
   sourceSettings,
   TASKS_MAX,
 } from './job-schema.ts';
+export { type JobSettings, jobSettingsSchema, withSettings } from './job-settings.ts';
 export {
   isUpsert,
   type JobSink,

@@ -317,6 +317,8 @@ export interface JobSpec {
   readonly files: readonly string[];
   /** The Python packages of all operators: a requirements file, relative to `baseDir`; '' = none. */
   readonly requirements: string;
+  /** `--env NAME`: variables whose values are never stored, but read wherever an operator starts. */
+  readonly envFrom?: readonly string[] | undefined;
   /** What a source or destination without `hydfs:` names, see `clusterSpec`. */
   readonly names: 'local' | 'hydfs';
   readonly sources: readonly SourceSpec[];

@@ -16,6 +16,7 @@ import {
   stageFields,
   stageList,
 } from './job-schema.ts';
+import { variableNames } from './job-settings.ts';
 import { FOUND_SETTINGS, type JobSpec, STORED } from './job-spec.ts';
 import { storedQuery } from './queries.ts';
 import { nulFree } from './schema-fields.ts';
@@ -99,6 +100,7 @@ const storedJob = z.strictObject({
   }),
   ...jobFields,
   sourcePaths: z.record(z.string(), z.string()).optional(),
+  envFrom: variableNames.optional(),
   queries: z.array(storedQuery).optional(),
   code: jobCodeSchema.optional(),
   tableGeneration: z.int().min(1).optional(),

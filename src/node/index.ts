@@ -61,9 +61,11 @@ export {
   recentName,
 } from './jobs/job-history.ts';
 export { jobLogName } from './jobs/job-log.ts';
+export type { LocalPackage } from './jobs/job-package.ts';
 export { storePackage, unstorePackage } from './jobs/job-package.ts';
 export { collectPackage } from './jobs/package-files.ts';
 export { previewJob } from './jobs/preview-job.ts';
+export { installedFile } from './jobs/python-setup.ts';
 export { checkSavepoint, savepointHeader } from './jobs/savepoints/savepoint-file.ts';
 export { isLocal, type LocalService, type RunService } from './local-service.ts';
 export { Node, type NodeOptions, serviceHere } from './node.ts';

@@ -65,11 +65,19 @@ export {
 } from './command/bundled.ts';
 export { BORROWED_MS, cachedOperators } from './command/cached-package.ts';
 export {
+  type Dependencies,
+  declaredDependencies,
+  hasScriptBlock,
+  projectSettings,
+} from './command/dependencies.ts';
+export {
   type HostEnvironment,
   lentEnvironment,
   operatorEnvironment,
+  ownEnvironment,
 } from './command/environment.ts';
-export { importedModules } from './command/imported-modules.ts';
+export { followImports, importedModules } from './command/imported-modules.ts';
+export { importFolders, isInside, PROJECT_FILE, projectRoot } from './command/project.ts';
 export { findPython, findPythonAhead, type Python } from './command/python.ts';
 export { pythonPackage } from './command/python-package.ts';
 export { PythonEnvironments, type Requirements } from './command/requirements.ts';

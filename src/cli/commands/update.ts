@@ -2,18 +2,14 @@
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { Fault, fault, randomId, systemRandom } from '../../core/index.ts';
-import { clusterSpec, type JobSpec, withName } from '../../job/index.ts';
+import { clusterSpec, type JobSettings, type JobSpec, withName } from '../../job/index.ts';
 import { isResting, type JobView } from '../../leader/index.ts';
-import {
-  collectPackage,
-  type Service,
-  storePackage,
-  type Updated,
-  unstorePackage,
-} from '../../node/index.ts';
+import { type Service, storePackage, type Updated, unstorePackage } from '../../node/index.ts';
 import type { Command, ExitCode } from '../command.ts';
 import type { CommandLine } from '../command-line.ts';
 import { type Io, write } from '../io.ts';
+import { settingsOf } from '../job-settings.ts';
+import { packageFor } from '../job-upload.ts';
 import { isScript, readSpec } from '../run.ts';
 import { showTransfer } from '../transfer.ts';
 import { printResult } from './print.ts';
@@ -67,14 +63,30 @@ async function send(service: Service, { job }: JobView, change: Change): Promise
   if (file !== null && isOnlyScript) checkScript(stored, file);
   const given = file === null || isOnlyScript ? null : isCluster ? clusterSpec(file) : file;
   const { dropState = [], quiet } = line.flags;
-  const request = { job, id, dropState, ...(given !== null && { spec: given }) };
+  const settings = given === null ? settingsOf(line.flags) : null;
+  const request = {
+    job,
+    id,
+    dropState,
+    ...(given && { spec: given }),
+    ...(settings && { settings }),
+  };
   if (!isCluster || stored.code?.id === id) return service.update(request);
-  const local = await collectPackage(given ?? stored);
+  const local = await packageFor(service, given ?? withArguments(stored, settings), {
+    io,
+    flags: line.flags,
+  });
   await unstorePackage(service, id, local); // of an attempt that lost its connection
   await showTransfer({ io, quiet, title: `uploading the files of ${stored.name}` }, (onProgress) =>
     storePackage(service, id, local, onProgress),
   );
   return service.update({ ...request, manifest: local.manifest });
+}
+
+/** The new arguments may name files to upload. */
+function withArguments(stored: JobSpec, settings: JobSettings | null): JobSpec {
+  const stages = stored.stages.map((stage) => ({ ...stage, args: settings?.args ?? stage.args }));
+  return { ...stored, stages };
 }
 
 /** Waits until the new code runs, or the job no longer does. */
@@ -102,9 +114,9 @@ export const updateCommand: Command = {
   help: `First loads the new code and checks that the stored state fits it; if not, the old code keeps
 running. Then the job pauses at a commit boundary and continues with the new code, so no record is
 lost or repeated. JOB is a name or an id, or the file that started the job. With a job file, changes
-to \`run\`, \`args\`, \`env\`, \`files\` and \`requirements\` are applied too. See \`rainstorm help
-code-changes\`.`,
-  flags: [...REACH_FLAGS, 'dropState', 'name', 'quiet', 'json'],
+to \`run\`, \`args\`, \`env\`, \`files\` and \`requirements\` are applied too. --args replaces the
+arguments, and --env adds or replaces a variable. See \`rainstorm help code-changes\`.`,
+  flags: [...REACH_FLAGS, 'dropState', 'args', 'env', 'name', 'quiet', 'json'],
   words: [1, 1],
   run: update,
 };

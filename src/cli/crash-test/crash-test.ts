@@ -76,7 +76,7 @@ class CrashTest {
     this.#options = options;
     const { words, flags } = options.line;
     this.#words = [
-      ...(['source', 'types', 'key', 'changes'] as const).flatMap((name) =>
+      ...(['source', 'args', 'env', 'types', 'key', 'changes'] as const).flatMap((name) =>
         [flags[name] ?? []].flat().map((value) => `--${name}=${value}`),
       ),
       '--',

@@ -63,6 +63,7 @@ export {
   PACKAGE_FILES_MAX,
   type PackagedFile,
   type PackageManifest,
+  VARIABLES_MAX,
 } from './package-manifest.ts';
 export {
   APPEND_BYTES_MAX,

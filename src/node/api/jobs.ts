@@ -2,7 +2,9 @@
 import { z } from 'zod';
 import {
   decodeJobSpec,
+  type JobSettings,
   type JobSpec,
+  jobSettingsSchema,
   type LetterRanges,
   storedSpec,
   withoutParts,
@@ -130,6 +132,8 @@ export interface UpdateRequest {
   readonly id: string;
   /** the job file, if it was read again */
   readonly spec?: JobSpec | undefined;
+  /** changes to the arguments and variables of the job */
+  readonly settings?: JobSettings | undefined;
   readonly manifest?: PackageManifest | undefined;
   readonly dropState?: readonly string[] | undefined;
 }
@@ -245,6 +249,7 @@ const updateRequest = z.strictObject({
   job: text,
   id: jobId,
   spec: jobSpec.optional(),
+  settings: jobSettingsSchema.optional(),
   manifest: manifestSchema.optional(),
   dropState,
 });

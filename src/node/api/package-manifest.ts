@@ -7,8 +7,11 @@ export const PACKAGE_FILES_MAX = 512;
 /** Bytes of one package: scripts and small models; data belongs into HyDFS. */
 export const PACKAGE_BYTES_MAX = 64 * 1024 * 1024;
 
+export const VARIABLES_MAX = 4096;
+
 /** Relative, and never a way out of the package. */
 const path = z.string().refine((text) => validateFileName(text) === null);
+const folder = z.union([z.literal(''), path]);
 const sha256 = z.string().regex(/^[0-9a-f]{64}$/);
 
 export const manifestSchema = z.strictObject({
@@ -28,6 +31,15 @@ export const manifestSchema = z.strictObject({
     ),
   /** the script of a stage, by its number; stages without one run what every node has */
   scripts: z.record(z.string().regex(/^\d+$/), path),
+  /** Only of a job with a Python stream in data format 4, which no earlier release runs. */
+  python: z
+    .strictObject({
+      /** The names of the submitter's variables; never their values. */
+      variables: z.array(z.string().regex(/^\w{1,255}$/)).max(VARIABLES_MAX),
+      /** Where the project's root and the job's working directory are in the package; '' is its top. */
+      project: z.strictObject({ root: folder, home: folder }).optional(),
+    })
+    .optional(),
 });
 
 /** The files of a package and which of them are the operators. */

@@ -18,16 +18,12 @@ import {
   withoutParts,
   writtenStage,
 } from '../../job/index.ts';
-import { isStream } from '../../operator/index.ts';
 import type { JobService, SubmitClient, SubmitRequest } from '../api/index.ts';
-import { scriptOf } from './package-files.ts';
+import { streamsOf } from './package-files.ts';
 
 /** What this release says about itself when it submits `spec`, whose scripts are on this machine. */
 export async function describeClient(spec: JobSpec): Promise<SubmitClient> {
-  const stages = spec.stages.filter(({ protocol }) => protocol !== 'text');
-  const scripts = await Promise.all(stages.map(({ run }) => scriptOf(spec, run)));
-  const hasStream =
-    isQueryJob(spec) || scripts.some((path) => path?.endsWith('.py') === true && isStream(path));
+  const hasStream = isQueryJob(spec) || (await streamsOf(spec)).length > 0;
   return { features: [...supportedFeatures()], hasStream };
 }
 

@@ -1,6 +1,7 @@
+import { readFile } from 'node:fs/promises';
 import { isAbsolute, join, resolve } from 'node:path';
 import { secretVariables } from '../../connectors/index.ts';
-import type { Clock, Logger } from '../../core/index.ts';
+import { type Clock, type Logger, reasonOf } from '../../core/index.ts';
 import {
   isPipe,
   type JobPlan,
@@ -18,10 +19,13 @@ import {
   endWaiting,
   findPython,
   type HostEnvironment,
+  hasScriptBlock,
   lentEnvironment,
   type OperatorCommand,
+  PROJECT_FILE,
   type Python,
   PythonEnvironments,
+  projectRoot,
   type Requirements,
   resolveOperator,
   type StreamDescription,
@@ -30,7 +34,8 @@ import {
 } from '../../operator/index.ts';
 import type { DataDir } from '../data-dir.ts';
 import { withoutDeclaredSecrets } from './declared-secrets.ts';
-import { digestBeside } from './package-files.ts';
+import { digestBeside, streamOf } from './package-files.ts';
+import { variablesOf, withDependencies } from './python-setup.ts';
 import { pathlessSource } from './streams/declared-files.ts';
 
 /** Where the operators of jobs come from. */
@@ -55,6 +60,8 @@ export class OperatorCommands implements JobOperators {
   readonly #hosts = new Map<string, HostEnvironment>();
   /** Whose processes this node has started ahead. Another node in the same process keeps its own. */
   readonly #ahead: OperatorCommand[] = [];
+  /** by script and revision: whether it cannot be imported without its project's dependencies */
+  readonly #lacking = new Map<string, Promise<boolean>>();
   #isClosed = false;
 
   constructor(bundled: BundledOperators, environments: PythonEnvironments, clock: Clock) {
@@ -80,7 +87,7 @@ export class OperatorCommands implements JobOperators {
 
   /**
    * Starts the streams of a job that will come: that takes longer than the rest of what leads to it. What is wrong
-   * with them is told when the job is submitted. Packages are installed only then.
+   * with them is reported when the job is submitted. A job with `requirements` waits until then.
    */
   startAhead(spec: JobSpec, clock: Clock, groupsFile: string): void {
     if (spec.requirements !== '') return;
@@ -158,32 +165,58 @@ export class OperatorCommands implements JobOperators {
     stage: number,
     host: HostEnvironment = process.env,
   ): Promise<OperatorCommand> {
-    const { run, args, env, shim, protocol, type } = stageSpecOf(
-      { id: '', spec, stages: [], edges: [], tasks: [] },
-      stage,
-    );
+    const own = stageSpecOf({ id: '', spec, stages: [], edges: [], tasks: [] }, stage);
+    const { run, args, shim, protocol, type } = own;
+    const env = variablesOf(spec, own, host);
     const from = (dir: string): string => (isAbsolute(dir) ? dir : join(spec.baseDir, dir));
-    const where = {
-      path: resolve(spec.baseDir, spec.requirements),
-      folder: spec.baseDir,
-      beside: () => digestBeside(spec),
-    };
-    const hostEnv = await hostFor(spec, this.#environments, where, withoutSecrets(host, spec));
-    const command = await resolveOperator({
-      run,
-      args,
-      data: filesRead(spec, stage),
-      baseDirs: [spec.baseDir, ...spec.operatorDirs.map(from)],
-      bundled: this.#bundled,
-      env,
-      shim,
-      protocol,
-      type,
-      hostEnv,
-      isOwn: true,
-    });
     const describe = (each: OperatorCommand) => this.#describeAhead(each, this.#clock);
-    return withoutDeclaredSecrets(command, { describe, given: env });
+    const commandIn = async (hostEnv: HostEnvironment): Promise<OperatorCommand> => {
+      const command = await resolveOperator({
+        run,
+        args,
+        data: filesRead(spec, stage),
+        baseDirs: [spec.baseDir, ...spec.operatorDirs.map(from)],
+        bundled: this.#bundled,
+        env,
+        shim,
+        protocol,
+        type,
+        hostEnv,
+        isOwn: true,
+      });
+      return withoutDeclaredSecrets(command, { describe, given: env });
+    };
+    const visible = withoutSecrets(host, spec);
+    const script = spec.requirements === '' ? await streamOf(spec, own) : null;
+    if (script === null) {
+      const where = {
+        path: resolve(spec.baseDir, spec.requirements),
+        folder: spec.baseDir,
+        beside: () => digestBeside(spec),
+      };
+      return commandIn(await hostFor(spec, this.#environments, where, visible));
+    }
+    const root = projectRoot(script);
+    if (!(await hasScriptBlock(script))) {
+      // A project runs in the user's own environment, as its tests do, unless that lacks a module.
+      const command = await commandIn(visible);
+      if (root === null || !(await this.#lacksModule(command, root, spec))) return command;
+    }
+    return commandIn(await withDependencies(this.#environments, { script, root }, visible));
+  }
+
+  /** Loads the file of `command` once. If that succeeds, the job takes over the process. */
+  async #lacksModule(command: OperatorCommand, root: string, spec: JobSpec): Promise<boolean> {
+    if (!(await readFile(join(root, PROJECT_FILE), 'utf8')).includes('dependencies')) return false;
+    const key = JSON.stringify([command.argv[2], spec.code?.id]);
+    const lacks =
+      this.#lacking.get(key) ??
+      this.#describeAhead(command, this.#clock).then(
+        () => false,
+        (error: unknown) => /^\W*ModuleNotFoundError: /m.test(reasonOf(error)), // the job reports other errors
+      );
+    this.#lacking.set(key, lacks);
+    return lacks;
   }
 
   #describeAhead(command: OperatorCommand, clock: Clock): Promise<StreamDescription> {

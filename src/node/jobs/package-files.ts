@@ -1,16 +1,14 @@
 /**
- * Finds what a job of a cluster must bring, on the machine of whoever submits it.
+ * Collects the files that a cluster job uploads, on the machine that submits it.
  *
- * 1. The script of a stage comes along when it is a file here; a bundled operator or a command of the
- *    PATH does not, every node has its own.
- * 2. What is inside the folder of the job file keeps its place relative to it, so that scripts find
- *    what is beside them. A script from elsewhere stands alone, in a folder of its own.
- * 3. So do the modules beside it that a Python script imports; they stay beside it.
- * 4. Everything listed under `files:` comes along, folders with all that is in them, and the file of
- *    `requirements:`.
- * 5. So does what a script or its arguments name, when it is small and the package has room: a text may name
- *    a file without opening it. So hidden files stay, which often are secrets: `.env`, `.ssh`.
- * 6. The secret files of connectors never come along.
+ * 1. The script of a stage, if it is a file here. Every node has its own bundled operators and commands.
+ * 2. Files inside the job's folder keep their places relative to it. A script from elsewhere gets a folder of its own.
+ * 3. Everything under `files:`, and the file of `requirements:`.
+ * 4. A stream in a Python project brings that project (`project-files.ts`).
+ * 5. Any other Python script brings the modules beside it that it imports, and their packages whole.
+ * 6. Outside a project, what a script or its arguments name comes too, if it is small and there is room: a script may
+ *    name a file without opening it. Hidden files stay, since they often hold secrets.
+ * 7. The secret files of connectors never come along.
  */
 
 import { access, constants, readdir, readFile, stat } from 'node:fs/promises';
@@ -18,44 +16,115 @@ import { basename, dirname, join, relative, resolve, sep } from 'node:path';
 import { secretFiles } from '../../connectors/index.ts';
 import { fault, reasonOf } from '../../core/index.ts';
 import { isQuery, type JobSpec, operatorCandidates, writtenStage } from '../../job/index.ts';
-import { importedModules, namedEntries } from '../../operator/index.ts';
+import {
+  declaredDependencies,
+  followImports,
+  type HostEnvironment,
+  importedModules,
+  importFolders,
+  isInside,
+  isStream,
+  namedEntries,
+  ownEnvironment,
+  projectRoot,
+} from '../../operator/index.ts';
 import {
   PACKAGE_BYTES_MAX,
   PACKAGE_FILES_MAX,
   type PackagedFile,
   type PackageManifest,
+  VARIABLES_MAX,
 } from '../api/index.ts';
 import { digestOf, type LocalPackage, sha256Of } from './job-package.ts';
+import { ARCHIVE, type ArchivedFile, packArchive } from './project-archive.ts';
+import { type ProjectFiles, projectFiles, projectPath } from './project-files.ts';
+import { sourceTree } from './source-tree.ts';
 
 /** What Python makes by itself. */
 const SKIPPED = '__pycache__';
 const EXECUTABLE = 0o111;
-/** Larger files and folders have to be listed under `files:` (5). */
+/** Larger files and folders have to be listed under `files:` (6). */
 const NAMED_BYTES_MAX = 16 * 1024 * 1024;
 const NAMED_FILES_MAX = 200;
+const DOTENV_NAME = /^[ \t]*(?:export[ \t]+)?(\w+)[ \t]*=/gm;
+
+export interface Submitter {
+  readonly env: HostEnvironment;
+  /** Files and folders of the command itself, such as its data directory and cluster key. */
+  readonly withheld: readonly string[];
+}
 
 /**
  * Collects the package of `spec`.
- * @throws PACKAGE_FILE_UNUSABLE, PACKAGE_TOO_LARGE
+ * @param submitter absent for a job that an earlier release started, which has no project and only imported modules
+ * @throws PACKAGE_FILE_UNUSABLE, PACKAGE_TOO_LARGE, and what `projectFiles` throws
  */
-export async function collectPackage(spec: JobSpec): Promise<LocalPackage> {
-  const collected = new Collection(spec.baseDir, secretFiles(spec));
+export async function collectPackage(spec: JobSpec, submitter?: Submitter): Promise<LocalPackage> {
+  const streams = submitter === undefined ? [] : await streamsOf(spec);
+  const root = streams.map(projectRoot).find((each) => each !== null) ?? null;
+  const members = streams.filter((script) => root !== null && projectRoot(script) === root);
+  const collected = new Collection(spec.baseDir, root, secretFiles(spec));
   const scripts: Record<string, string> = {};
   for (const [i, stage] of spec.stages.entries()) {
     const script = await scriptOf(spec, stage.run);
-    const number = writtenStage(spec.stages, i + 1);
-    if (script !== null) scripts[String(number)] = await collected.addScript(script);
+    if (script !== null) {
+      scripts[String(writtenStage(spec.stages, i + 1))] = await collected.add(script);
+      if (!members.includes(script)) await collected.addImports(script, submitter !== undefined);
+    }
     for (const listed of stage.files) await collected.addListed(listed, `stage ${stage.name}`);
   }
   for (const listed of spec.files) await collected.addListed(listed, 'the job');
   const { requirements } = spec;
   if (requirements !== '') await collected.addListed(requirements, 'the job');
-  for (const { run, args } of spec.stages) {
-    // The files that a query names are sources.
-    if (!isQuery(run)) await collected.addNamed(await scriptOf(spec, run), args);
+  for (const script of requirements === '' ? streams : []) {
+    if (!members.includes(script)) await collected.addWheels(script);
   }
+  const withheld = [...secretFiles(spec), ...(submitter?.withheld ?? [])];
+  const project =
+    root === null ? null : await projectFiles({ spec, root, scripts: members, withheld });
+  for (const { run, args } of spec.stages) {
+    if (isQuery(run)) continue; // the files that a query names are sources
+    const script = await scriptOf(spec, run);
+    await collected.addNamed(
+      script,
+      args,
+      script !== null && members.includes(script) ? project : null,
+    );
+  }
+  const places = project === null ? null : await collected.addProject(project, members);
+  const python = submitter !== undefined &&
+    streams.length > 0 && {
+      variables: await variableNames(submitter.env, [spec.baseDir, root ?? spec.baseDir]),
+      ...(places && { project: places }),
+    };
   const { files, contents, left } = collected;
-  return { manifest: { files: [...files.values()], scripts }, contents, left: [...left] };
+  const manifest = { files: [...files.values()], scripts, ...(python && { python }) };
+  return { manifest, contents, left: [...left] };
+}
+
+/** The scripts of `spec` on this machine that use the package `rainstorm`. */
+export async function streamsOf(spec: JobSpec): Promise<string[]> {
+  const streams = await Promise.all(spec.stages.map((stage) => streamOf(spec, stage)));
+  return [...new Set(streams.filter((script) => script !== null))];
+}
+
+export async function streamOf(
+  spec: JobSpec,
+  { run, protocol }: JobSpec['stages'][number],
+): Promise<string | null> {
+  const script = protocol === 'text' || protocol === 'none' ? null : await scriptOf(spec, run);
+  return script?.endsWith('.py') === true && isStream(script) ? script : null;
+}
+
+/** The variables that a local run would see, including those that it may load from a `.env` file. */
+async function variableNames(env: HostEnvironment, folders: readonly string[]): Promise<string[]> {
+  const names = Object.keys(ownEnvironment(env));
+  for (const path of folders.map((folder) => join(folder, '.env'))) {
+    const text = await readFile(path, 'utf8').catch(() => ''); // then the job cannot read it either
+    names.push(...[...text.matchAll(DOTENV_NAME)].map(([, name]) => name));
+  }
+  const valid = [...new Set(names)].filter((name) => /^\w{1,255}$/.test(name));
+  return valid.sort().slice(0, VARIABLES_MAX);
 }
 
 /** A digest of what `spec` has beside it, to tell whether packages have to be installed again. */
@@ -73,7 +142,10 @@ export async function modulesOf(
     const script = join(folder, place);
     const named = await namedEntries({ script, args: [], home: folder });
     const files = await Promise.all(named.map(({ path }) => smallEntry(path)));
-    return [...(await importedModules(script)), ...files.flatMap((entry) => entry?.files ?? [])];
+    return [
+      ...(await importedModules(script, [])),
+      ...files.flatMap((entry) => entry?.files ?? []),
+    ];
   });
   return new Set((await Promise.all(each)).flat().map((path) => relative(folder, path)));
 }
@@ -93,7 +165,7 @@ interface SmallEntry {
   readonly bytes: number;
 }
 
-/** The files of the file or folder at `path`; null when they are too many or too large, or cannot be read (5). */
+/** The files of the file or folder at `path`; null when they are too many or too large, or cannot be read (6). */
 async function smallEntry(path: string): Promise<SmallEntry | null> {
   try {
     await access(path, constants.R_OK);
@@ -135,60 +207,131 @@ async function isFile(path: string): Promise<boolean> {
 class Collection {
   readonly files = new Map<string, PackagedFile>();
   readonly contents = new Map<string, Uint8Array>();
-  /** what scripts name and does not come (5) */
+  /** what the scripts may need, but is not uploaded */
   readonly left = new Set<string>();
   readonly #baseDir: string;
+  readonly #root: string | null;
+  /** the folder that the top of the package stands for */
+  readonly #top: string;
   readonly #secrets: readonly string[];
   #bytes = 0;
 
-  constructor(baseDir: string, secrets: readonly string[]) {
+  constructor(baseDir: string, root: string | null, secrets: readonly string[]) {
     this.#secrets = secrets;
     this.#baseDir = baseDir;
-  }
-
-  /** Adds the script at `path` and what it imports; gives its path in the package. */
-  async addScript(path: string): Promise<string> {
-    const place = await this.add(path);
-    for (const module of await importedModules(path)) {
-      await this.add(module, join(dirname(place), relative(dirname(path), module)));
-    }
-    return place;
+    this.#root = root;
+    this.#top = root !== null && isInside(root, baseDir) ? root : baseDir;
   }
 
   /** Adds the file at `path`; gives its path in the package. */
   async add(path: string, place = this.#placeOf(path)): Promise<string> {
     if (this.files.has(place) || this.#secrets.includes(path)) return place;
-    const { mode } = await stat(path);
-    const bytes = await readFile(path);
-    this.#bytes += bytes.length;
+    this.#put(await readAs(path, place));
+    return place;
+  }
+
+  /** Adds what `script` imports. A package may load any of its modules, which may import further ones (5). */
+  async addImports(script: string, hasWholePackages: boolean): Promise<void> {
+    if (!/\.pyw?$/.test(script)) return;
+    const whole = new Set<string>();
+    const [sources, resources]: string[][] = [[script], []];
+    for (let known = 0; known < sources.length; ) {
+      known = sources.length;
+      const { modules, packages } = await followImports(sources, [dirname(script)]);
+      sources.push(...modules);
+      for (const folder of hasWholePackages ? packages.filter((each) => !whole.has(each)) : []) {
+        whole.add(folder);
+        const paths = (await sourceTree(folder)).map(({ path }) => path);
+        sources.push(...paths.filter((path) => path.endsWith('.py') && !sources.includes(path)));
+        resources.push(...paths.filter((path) => !path.endsWith('.py')));
+      }
+      if (!hasWholePackages) break;
+    }
+    for (const path of sources) await this.add(path, this.#placeBeside(script, path));
+    for (const path of resources) {
+      await this.#addIfSmall(
+        path,
+        this.#placeBeside(script, path),
+        relative(dirname(script), path),
+      );
+    }
+  }
+
+  /** Adds the local packages that the PEP 723 block of `script` installs. */
+  async addWheels(script: string): Promise<void> {
+    for (const name of (await declaredDependencies(script, null))?.paths ?? []) {
+      const top = projectPath(dirname(script), dirname(script), name);
+      for (const { path } of await sourceTree(top, { usesGitignore: false })) {
+        await this.add(path, this.#placeBeside(script, path));
+      }
+    }
+  }
+
+  /** Adds what `script` and its arguments name (6). Inside its project, it only notes what is missing. */
+  async addNamed(
+    script: string | null,
+    args: readonly string[],
+    project: ProjectFiles | null,
+  ): Promise<void> {
+    const beside = script === null ? '' : dirname(this.#placeOf(script));
+    const around = { script, args, home: this.#baseDir };
+    for (const { name, path } of await namedEntries(around)) {
+      if (project !== null && this.#root !== null && isInside(path, this.#root)) continue;
+      if (project !== null && this.#root !== null && isInside(this.#root, path)) {
+        const isTaken =
+          this.files.has(this.#placeOf(path)) ||
+          project.files.some((file) => file.path === path || file.path.startsWith(path + sep));
+        if (!isTaken && !project.isWithheld(path)) this.left.add(name);
+      } else if (isHidden(name)) this.left.add(name);
+      else await this.#addIfSmall(path, this.#insidePath(path) ?? join(beside, name), name);
+    }
+  }
+
+  /** Adds the files of the project that have no place yet, as one archive (4). */
+  async addProject(
+    { files }: ProjectFiles,
+    scripts: readonly string[],
+  ): Promise<{ root: string; home: string }> {
+    const root = this.#root ?? this.#baseDir;
+    const archived: ArchivedFile[] = [];
+    for (const { path } of files) {
+      const place = this.#placeOf(path);
+      if (!this.files.has(place)) archived.push(await readAs(path, place));
+    }
+    this.#put({ path: ARCHIVE, executable: false, contents: packArchive(archived) });
+    // A package that loads its modules by itself would silently lack those that git ignores.
+    const taken = new Set(files.map(({ path }) => path));
+    const folders = [...scripts.map(dirname), ...importFolders(root)];
+    for (const folder of (await followImports(scripts, folders)).packages) {
+      for (const { path } of await sourceTree(folder, { usesGitignore: false })) {
+        if (path.endsWith('.py') && !taken.has(path)) this.left.add(relative(root, path));
+      }
+    }
+    return { root: this.#placeOf(root), home: relative(this.#top, this.#baseDir) };
+  }
+
+  async #addIfSmall(path: string, place: string, name: string): Promise<void> {
+    const entry = await smallEntry(path);
+    const hasRoom =
+      entry !== null &&
+      this.#bytes + entry.bytes <= PACKAGE_BYTES_MAX &&
+      this.files.size + entry.files.length <= PACKAGE_FILES_MAX;
+    if (!hasRoom) this.left.add(name);
+    else for (const file of entry.files) await this.add(file, join(place, relative(path, file)));
+  }
+
+  #put({ path, executable, contents }: ArchivedFile): void {
+    this.#bytes += contents.length;
     if (this.#bytes > PACKAGE_BYTES_MAX || this.files.size >= PACKAGE_FILES_MAX) {
       throw fault('PACKAGE_TOO_LARGE', {
-        file: place,
+        file: path === ARCHIVE ? 'the project' : path,
         files: PACKAGE_FILES_MAX,
         mebibytes: PACKAGE_BYTES_MAX / 1024 / 1024,
       });
     }
-    const sha256 = sha256Of(bytes);
-    const executable = (mode & EXECUTABLE) !== 0;
-    this.files.set(place, { path: place, sha256, bytes: bytes.length, executable });
-    this.contents.set(sha256, bytes);
-    return place;
-  }
-
-  /** Adds what `script` and its arguments name (5). */
-  async addNamed(script: string | null, args: readonly string[]): Promise<void> {
-    const beside = script === null ? '' : dirname(this.#placeOf(script));
-    const around = { script, args, home: this.#baseDir };
-    for (const { name, path } of await namedEntries(around)) {
-      const place = this.#insidePath(path) ?? join(beside, name);
-      const entry = isHidden(name) ? null : await smallEntry(path);
-      const hasRoom =
-        entry !== null &&
-        this.#bytes + entry.bytes <= PACKAGE_BYTES_MAX &&
-        this.files.size + entry.files.length <= PACKAGE_FILES_MAX;
-      if (!hasRoom) this.left.add(name);
-      else for (const file of entry.files) await this.add(file, join(place, relative(path, file)));
-    }
+    const sha256 = sha256Of(contents);
+    this.files.set(path, { path, sha256, bytes: contents.length, executable });
+    this.contents.set(sha256, contents);
   }
 
   /** Adds a file or folder that `where` lists under `files:`. */
@@ -208,14 +351,34 @@ class Collection {
     }
   }
 
-  #placeOf(path: string): string {
-    const elsewhere = join('elsewhere', sha256Of(Buffer.from(path)).slice(0, 8), basename(path));
-    return this.#insidePath(path) ?? elsewhere;
+  #placeBeside(script: string, path: string): string {
+    return join(dirname(this.#placeOf(script)), relative(dirname(script), path));
   }
 
-  /** `path` relative to the folder of the job file; null for what is not in it. */
+  #placeOf(path: string): string {
+    if (isInside(this.#top, path)) return relative(this.#top, path);
+    const inProject = this.#root !== null && isInside(this.#root, path) ? this.#root : null;
+    const folder = sha256Of(Buffer.from(inProject ?? path)).slice(0, 8);
+    return join(
+      'elsewhere',
+      folder,
+      inProject === null ? basename(path) : relative(inProject, path),
+    );
+  }
+
+  /** The place of `path` if it is in the folder of the job file, otherwise null. */
   #insidePath(path: string): string | null {
-    const place = relative(this.#baseDir, path);
-    return place === '' || place === '..' || place.startsWith(`..${sep}`) ? null : place;
+    return path !== this.#baseDir && isInside(this.#baseDir, path)
+      ? relative(this.#top, path)
+      : null;
+  }
+}
+
+async function readAs(path: string, place: string): Promise<ArchivedFile> {
+  try {
+    const executable = ((await stat(path)).mode & EXECUTABLE) !== 0;
+    return { path: place, executable, contents: await readFile(path) };
+  } catch (error) {
+    throw fault('PROJECT_FILE_UNREADABLE', { path, reason: reasonOf(error) }, error);
   }
 }

@@ -15,6 +15,8 @@ import type { FileSystem } from '../../hydfs/index.ts';
 import { type JobPlan, writtenStage } from '../../job/index.ts';
 import {
   type BundledOperators,
+  isInside,
+  isStream,
   type OperatorCommand,
   type PythonEnvironments,
   resolveOperator,
@@ -24,6 +26,8 @@ import type { PackagedFile, PackageManifest } from '../api/index.ts';
 import { digestOf, packagedBytes, readManifest, sha256Of } from './job-package.ts';
 import { filesRead, hostFor, type JobOperators } from './operators.ts';
 import { modulesOf } from './package-files.ts';
+import { ARCHIVE, type ArchivedFile, unpackArchive } from './project-archive.ts';
+import { variablesOf, withDependencies } from './python-setup.ts';
 
 const SCRIPT_MODE = 0o700;
 const FILE_MODE = 0o600;
@@ -54,26 +58,40 @@ export class PackagedOperators implements JobOperators {
 
   /**
    * The command of stage `stage`.
-   * @throws PACKAGE_DAMAGED, PACKAGE_UNWRITABLE, REQUIREMENTS_FAILED, OPERATOR_NOT_FOUND, OPERATOR_NOT_EXECUTABLE,
-   *   PYTHON_MISSING, PYTHON_TOO_OLD
+   * @throws PACKAGE_DAMAGED, PACKAGE_UNWRITABLE, REQUIREMENTS_FAILED, DEPENDENCIES_FAILED, VARIABLE_MISSING,
+   *   OPERATOR_NOT_FOUND, OPERATOR_NOT_EXECUTABLE, PYTHON_MISSING, PYTHON_TOO_OLD
    */
   async of({ id, spec }: Pick<JobPlan, 'id' | 'spec'>, stage: number): Promise<OperatorCommand> {
     const { fs, bundled, environments } = this.#options;
-    const manifest = (await readManifest(fs, id, spec.code?.id)) ?? { files: [], scripts: {} };
+    const stored = await readManifest(fs, id, spec.code?.id);
+    const manifest: PackageManifest = stored ?? { files: [], scripts: {} };
+    const { python } = manifest;
     const folder = await this.#folder(id, manifest);
-    const { run, args, env, shim, protocol, type } = spec.stages[stage - 1];
-    const script = manifest.scripts[String(writtenStage(spec.stages, stage))];
-    const place = relative(spec.baseDir, resolve(spec.baseDir, spec.requirements));
-    const hostEnv = await hostFor(spec, environments, {
-      path: join(folder, place),
-      folder,
-      beside: async () => digestOf(manifest, await modulesOf(manifest, folder)),
-    });
+    const home = join(folder, python?.project?.home ?? '');
+    const { run, args, shim, protocol, type } = spec.stages[stage - 1];
+    const env = variablesOf(spec, spec.stages[stage - 1], process.env);
+    const place = manifest.scripts[String(writtenStage(spec.stages, stage))];
+    const script = place === undefined ? null : join(folder, place);
+    const top = python?.project === undefined ? null : join(folder, python.project.root);
+    const root = top !== null && script !== null && isInside(top, script) ? top : null;
+    const hasDependencies =
+      python !== undefined &&
+      spec.requirements === '' &&
+      protocol !== 'text' &&
+      script?.endsWith('.py') === true &&
+      isStream(script);
+    const hostEnv = hasDependencies
+      ? await withDependencies(environments, { script, root }, process.env)
+      : await hostFor(spec, environments, {
+          path: join(home, relative(spec.baseDir, resolve(spec.baseDir, spec.requirements))),
+          folder: home,
+          beside: async () => digestOf(manifest, await modulesOf(manifest, folder)),
+        });
     const command = await resolveOperator({
-      run: script === undefined ? run : join(folder, script),
+      run: script ?? run,
       args,
       data: filesRead(spec, stage),
-      baseDirs: [folder],
+      baseDirs: [home],
       baseDirsName: 'the folder of the job file',
       bundled,
       env,
@@ -81,6 +99,8 @@ export class PackagedOperators implements JobOperators {
       protocol,
       type,
       hostEnv,
+      project: root,
+      unpassed: python?.variables ?? [],
     });
     return { ...command, isBrought: true };
   }
@@ -117,7 +137,10 @@ export class PackagedOperators implements JobOperators {
     const folder = join(dir, `${key}-${mark}`);
     try {
       await mkdir(fresh, { recursive: true, mode: 0o700 });
-      for (const file of manifest.files) await this.#write(fresh, job, file);
+      for (const file of manifest.files) {
+        for (const each of await this.#read(job, file)) await write(fresh, job, each);
+      }
+      await mkdir(join(fresh, manifest.python?.project?.home ?? ''), { recursive: true });
       await rename(fresh, folder);
     } catch (error) {
       // what failed first is what is told
@@ -128,17 +151,23 @@ export class PackagedOperators implements JobOperators {
     return folder;
   }
 
-  async #write(folder: string, job: string, file: PackagedFile): Promise<void> {
-    const path = join(folder, file.path);
-    const bytes = await packagedBytes(this.#options.fs, job, file);
-    try {
-      await mkdir(dirname(path), { recursive: true, mode: 0o700 });
-      await writeFile(path, bytes, { mode: FILE_MODE, flag: 'wx' });
-      if (file.executable) await chmod(path, SCRIPT_MODE);
-    } catch (error) {
-      if (!TAKEN.has(errorCode(error))) throw error;
-      const problem = 'another file already has that path';
-      throw fault('PACKAGE_DAMAGED', { job, file: file.path, problem }, error);
-    }
+  async #read(job: string, file: PackagedFile): Promise<readonly ArchivedFile[]> {
+    const contents = await packagedBytes(this.#options.fs, job, file);
+    const files = file.path === ARCHIVE ? unpackArchive(contents) : [{ ...file, contents }];
+    if (files !== null) return files;
+    throw fault('PACKAGE_DAMAGED', { job, file: file.path, problem: 'it is not a valid archive' });
+  }
+}
+
+async function write(folder: string, job: string, file: ArchivedFile): Promise<void> {
+  const path = join(folder, file.path);
+  try {
+    await mkdir(dirname(path), { recursive: true, mode: 0o700 });
+    await writeFile(path, file.contents, { mode: FILE_MODE, flag: 'wx' });
+    if (file.executable) await chmod(path, SCRIPT_MODE);
+  } catch (error) {
+    if (!TAKEN.has(errorCode(error))) throw error;
+    const problem = 'another file already has that path';
+    throw fault('PACKAGE_DAMAGED', { job, file: file.path, problem }, error);
   }
 }

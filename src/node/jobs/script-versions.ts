@@ -30,6 +30,7 @@ import { hasResults } from '../results/markers.ts';
 import { goneInput } from './earlier-run.ts';
 import { removeFile } from './job-disk.ts';
 import { scriptOf } from './package-files.ts';
+import { ARCHIVE } from './project-archive.ts';
 
 /** Larger files are data, which takes a while to read. */
 const LOOKED_UP_BYTES_MAX = 16 * 1024 * 1024;
@@ -135,7 +136,9 @@ async function filesIn({ spec, manifest }: Brought): Promise<Version> {
     const others = manifest.files.filter(
       ({ path }) => !scripts.has(path) && !data.includes(resolve(spec.baseDir, path)),
     );
-    return Object.fromEntries(others.map(({ path, sha256 }) => [path, sha256]));
+    return Object.fromEntries(
+      others.map(({ path, sha256 }) => [path === ARCHIVE ? 'the project' : path, sha256]),
+    );
   }
   const version: Record<string, string> = {};
   for (const { run, args } of spec.names === 'local' ? spec.stages : []) {

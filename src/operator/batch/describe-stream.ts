@@ -280,6 +280,10 @@ function start(command: OperatorCommand, clock: Clock, groupsFile?: string): Sta
         for (const { head } of frames.push(chunk)) {
           const message = readMessage(head);
           if (message.kind === 'stream') resolve(message);
+          if (message.kind === 'refused') {
+            const operator = operatorName(command);
+            reject(fault('OPERATOR_GRAPH_REFUSED', { operator, reason: message.reason }));
+          }
           if (message.kind === 'inspected') inspected.resolve(message.changes);
           if (['planned', 'measured', 'compiled'].includes(message.kind)) asked?.resolve(message);
         }

@@ -32,8 +32,9 @@ const PASSED: ReadonlySet<string> = new Set([
   'PYTHONMALLOC',
 ]);
 
-/** Variables by which pip finds packages. */
-const FOR_PIP = /^(?:PIP_\w+|(?:https?|no|all)_proxy|SSL_CERT_(?:FILE|DIR)|REQUESTS_CA_BUNDLE)$/i;
+/** Variables by which pip and uv find packages. */
+const FOR_PIP =
+  /^(?:(?:PIP|UV)_\w+|(?:https?|no|all)_proxy|SSL_CERT_(?:FILE|DIR)|REQUESTS_CA_BUNDLE)$/i;
 
 /** Of these only the ones above pass, also to the scripts of the person who runs them. */
 const FOR_PROGRAMS =

@@ -1,15 +1,14 @@
 /**
- * The modules beside a Python script that it imports, and those that they import: they belong to it as much as its own
- * lines do.
+ * The local modules that a Python script imports, directly or indirectly.
  *
- * 1. They are found by the text of `import` lines, without running anything. What is imported in another way has to be
- *    listed under `files:`.
- * 2. Python looks beside the script first, so a name that has a file there is that file.
- * 3. A line that only looks like an import, in a text for example, costs nothing: a file is taken if it is there.
+ * 1. They are found by the text of `import` lines, without running anything.
+ * 2. They lie beside the script, or in the import folders of its project.
+ * 3. A line that only looks like an import, in a string for example, costs nothing: a file is taken if it exists.
  */
 import { existsSync } from 'node:fs';
-import { readFile, stat } from 'node:fs/promises';
-import { dirname, join, sep } from 'node:path';
+import { readdir, readFile, stat } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { importFolders, isInside, projectRoot } from './project.ts';
 
 const PYTHON = /\.pyw?$/;
 const NAME = /^[\p{L}_][\p{L}\p{N}_]*$/u;
@@ -19,24 +18,40 @@ const IMPORTS =
 const MODULES_MAX = 500;
 
 /** The paths of these modules, in the order in which they are found. */
-export async function importedModules(script: string): Promise<readonly string[]> {
+export async function importedModules(
+  script: string,
+  folders: readonly string[] = importFolders(projectRoot(script)),
+): Promise<readonly string[]> {
   if (!PYTHON.test(script)) return [];
-  const found = new Set<string>();
-  const waiting = [script];
-  const folder = dirname(script);
-  const inside = folder.endsWith(sep) ? folder : folder + sep;
+  return (await followImports([script], [...new Set([dirname(script), ...folders])])).modules;
+}
+
+/** What `files` import from `folders`: modules, and the folders of top-level packages, with or without `__init__.py`. */
+export async function followImports(
+  files: readonly string[],
+  folders: readonly string[],
+): Promise<{ readonly modules: string[]; readonly packages: string[] }> {
+  const [found, tops] = [new Set<string>(), new Set<string>()];
+  const waiting = [...files];
   for (let file = waiting.shift(); file !== undefined; file = waiting.shift()) {
-    const text = await readFile(file, 'utf8').catch(() => ''); // whoever runs it says why
-    for (const base of namesIn(text, file, dirname(script))) {
+    const text = await readFile(file, 'utf8').catch(() => ''); // Python reports why
+    for (const base of folders.flatMap((folder) => namesIn(text, file, folder))) {
+      if (folders.includes(base.root) && NAME.test(base.names[0] ?? ''))
+        tops.add(join(base.root, base.names[0]));
       for (const path of await filesOf(base)) {
-        if (!path.startsWith(inside) || path === script) continue;
+        if (!folders.some((folder) => isInside(folder, path)) || files.includes(path)) continue;
         if (found.has(path) || found.size === MODULES_MAX) continue;
         found.add(path);
         waiting.push(path);
       }
     }
   }
-  return [...found];
+  const packages: string[] = [];
+  for (const top of [...tops].filter((path) => existsSync(path))) {
+    const names = await readdir(top).catch(() => []); // a file without a suffix
+    if (names.some((name) => PYTHON.test(name))) packages.push(top);
+  }
+  return { modules: [...found], packages };
 }
 
 interface ModulePath {

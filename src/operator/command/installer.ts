@@ -76,6 +76,9 @@ export function installerReason(output: string): string | null {
   if (built !== undefined) return withoutPeriod(built);
   const unreachable = UNREACHABLE.exec(output);
   if (unreachable !== null) return `the package index cannot be reached: ${unreachable[0]}`;
+  const ofUv = /^\s*(?:error:|×) ([\s\S]*?)(?:\n\s*hint:|$(?![\s\S]))/m.exec(output)?.[1];
+  if (ofUv !== undefined && !/^ERROR:/m.test(output))
+    return withoutPeriod(ofUv.replaceAll(/[\s│├╰─▶]+/g, ' ').trim());
   const errors = lines.filter(
     (line) => /^(?:ERROR|Error):\s/.test(line) && !line.includes('ResolutionImpossible: for help'),
   );

@@ -1,33 +1,36 @@
 /**
- * Python packages that a job needs: its `requirements.txt`, installed once a machine into a virtual
- * environment that its operators are run with.
+ * Virtual environments with the Python packages of jobs, built once per machine.
  *
  *   const environments = new PythonEnvironments({ dir, groupsFile, clock, log, host: process.env });
  *   const hostEnv = await environments.of({ name: 'requirements.txt', path, folder, beside });
  *   await resolveOperator({ run: 'score.py', hostEnv, ... });   // its `python3` has the packages
  *
  * Invariants
- *   V1  An environment is known by a digest of all that it is made from: the Python, the text of the
- *       file and, when the text speaks of files, the digest of what the job has beside it. What
- *       stands under a digest never changes.
- *   V2  An environment without its mark is not complete, and is made anew. The mark comes last.
- *   V3  One that can be used is made once, however many tasks ask for it; one that failed is tried
- *       again for the next task that asks.
- *   V4  pip sees the host's proxies and PIP_* settings, operators do not.
+ *   V1  An environment is named by a digest of its inputs: the interpreter, the requirements, and the local files
+ *       that they refer to. It never changes.
+ *   V2  Each attempt builds in a folder of its own. A link with the final name publishes it when it is complete, so
+ *       neither a kill nor another process can leave a partial environment in use.
+ *   V3  The tasks of a process share one attempt; after a failure, the next task tries again.
+ *   V4  Installers see the host's proxies and PIP_* and UV_* settings; operators do not.
  */
-import { createHash } from 'node:crypto';
-import { existsSync } from 'node:fs';
-import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
-import { delimiter, join } from 'node:path';
+import { createHash, randomBytes } from 'node:crypto';
+import { existsSync, lstatSync } from 'node:fs';
+import { mkdir, readdir, readFile, rm, stat, symlink, writeFile } from 'node:fs/promises';
+import { basename, delimiter, dirname, join } from 'node:path';
+import { pathToFileURL } from 'node:url';
 import { type Clock, fault, type Logger, reasonOf } from '../../core/index.ts';
 import { GroupsFile } from '../process-groups.ts';
+import type { Dependencies } from './dependencies.ts';
 import { forPip, type HostEnvironment, operatorEnvironment } from './environment.ts';
+import { installDependencies, installRequirements, type RunStep } from './install-steps.ts';
 import { runInstaller } from './installer.ts';
 import { findPython } from './python.ts';
 
 const MARK = 'complete';
-/** Lines that speak of files: options of pip that name one, URLs of files, and paths. */
-const SPEAKS_OF_FILES = /^\s*-|file:|[/\\]|\.whl\b|\.zip\b|\.tar\./m;
+/** Lines that refer to files: options of pip that name one, URLs of files, and paths. */
+const REFERS_TO_FILES = /^\s*-|file:|[/\\]|\.whl\b|\.zip\b|\.tar\./m;
+/** What building a package leaves in its folder. */
+const BUILD_OUTPUT = /(?:^|\/)(?:build|__pycache__|\.[^/]+|[^/]+\.egg-info)(?:\/|$)/;
 
 export interface PythonEnvironmentsOptions {
   /** where environments are kept; this process owns it */
@@ -53,22 +56,22 @@ export interface Requirements {
   beside(): Promise<string>;
 }
 
-interface InstallSource {
-  readonly python: string;
-  readonly needed: Requirements;
+interface Recipe {
+  /** Everything that the result depends on (V1). */
+  readonly inputs: string;
+  readonly folder: string;
   readonly host: HostEnvironment;
-}
-
-interface InstallStep extends Omit<InstallSource, 'python'> {
-  readonly log: string;
-  readonly cwd: string;
+  readonly file: string;
+  readonly failure: 'REQUIREMENTS_FAILED' | 'DEPENDENCIES_FAILED';
+  /** Resolves with the reason of a failure, or null. */
+  install(home: string, run: RunStep): Promise<string | null>;
 }
 
 export class PythonEnvironments {
   readonly #options: PythonEnvironmentsOptions;
   readonly #groups: GroupsFile;
-  /** the folders of environments */
-  readonly #made = new Map<string, Promise<string>>();
+  /** by the folders of the environments */
+  readonly #made = new Map<string, Promise<void>>();
 
   constructor(options: PythonEnvironmentsOptions) {
     this.#options = options;
@@ -76,75 +79,128 @@ export class PythonEnvironments {
   }
 
   /**
-   * The environment `host` with a Python that has the packages of `requirements`; they are installed
-   * when they are not there yet.
+   * `host` with a Python that has only the packages of a requirements file.
    * @throws REQUIREMENTS_FAILED, REQUIREMENTS_UNREADABLE, PYTHON_MISSING, PYTHON_TOO_OLD
    */
   async of(
-    requirements: Requirements,
+    { name, path, folder, beside }: Requirements,
     host: HostEnvironment = this.#options.host,
   ): Promise<HostEnvironment> {
-    const { name, path, beside } = requirements;
     const python = await findPython(name, host);
     const text = await readFile(path, 'utf8').catch((error: unknown) => {
       throw fault('REQUIREMENTS_UNREADABLE', { file: name, reason: reasonOf(error) }, error);
     });
-    // an environment is identified by a digest of everything it is built from (V1)
-    const digest = createHash('sha256').update(JSON.stringify([python, text]));
-    if (SPEAKS_OF_FILES.test(text)) digest.update(await beside());
-    const key = digest.digest('hex').slice(0, 32);
-    const home = await this.#homeOf(key, { python: python.path, needed: requirements, host });
+    return this.#activated({
+      inputs: JSON.stringify([python, text]) + (REFERS_TO_FILES.test(text) ? await beside() : ''),
+      folder,
+      host,
+      file: name,
+      failure: 'REQUIREMENTS_FAILED',
+      install: (home, run) => installRequirements(path, { python: python.path, home, host, run }),
+    });
+  }
+
+  /**
+   * `host` with a Python that has `dependencies` in addition to its own packages.
+   * @param wanted the interpreter that the script asks for
+   * @throws DEPENDENCIES_FAILED, PYTHON_MISSING, PYTHON_TOO_OLD
+   */
+  async with(
+    dependencies: Dependencies,
+    host: HostEnvironment,
+    wanted: string | null,
+  ): Promise<HostEnvironment> {
+    const { name, folder, packages, constraints, options, paths } = dependencies;
+    const python = await findPython(name, host, wanted);
+    // Each job has its own copy of the project, so the folder must not count.
+    const portable = packages.map((each) => each.replace(pathToFileURL(folder).href, ''));
+    const files = await Promise.all(paths.map((path) => digestOfTree(join(folder, path))));
+    return this.#activated({
+      inputs: JSON.stringify([python, portable, constraints, options, files]),
+      folder,
+      host,
+      file: name,
+      failure: 'DEPENDENCIES_FAILED',
+      install: (home, run) =>
+        installDependencies(dependencies, { python: python.path, home, host, run }),
+    });
+  }
+
+  async #activated(recipe: Recipe): Promise<HostEnvironment> {
+    const key = createHash('sha256').update(recipe.inputs).digest('hex').slice(0, 32);
+    const home = join(this.#options.dir, key);
+    if (!this.#made.has(home)) {
+      const made = this.#provide(home, recipe);
+      this.#made.set(home, made);
+      made.catch(() => this.#made.delete(home)); // the next task tries again (V3)
+    }
+    await this.#made.get(home);
     const bin = join(home, 'bin');
     return {
-      ...host,
-      PATH: `${bin}${delimiter}${host.PATH ?? ''}`,
+      ...recipe.host,
+      PATH: `${bin}${delimiter}${recipe.host.PATH ?? ''}`,
       PYTHON: join(bin, 'python'),
       PYTHONHOME: undefined,
       VIRTUAL_ENV: home,
     };
   }
 
-  /** Installs an environment once; a failed installation is retried for the next task (V3). */
-  #homeOf(key: string, from: InstallSource): Promise<string> {
-    const known = this.#made.get(key);
-    if (known !== undefined) return known;
-    const home = join(this.#options.dir, key);
-    const made = existsSync(join(home, MARK)) ? Promise.resolve(home) : this.#install(home, from);
-    this.#made.set(key, made);
-    made.catch(() => this.#made.delete(key));
-    return made;
-  }
-
-  /** V2. Gives `home`. */
-  async #install(home: string, { python, needed, host }: InstallSource): Promise<string> {
+  async #provide(home: string, recipe: Recipe): Promise<void> {
     const { dir, log } = this.#options;
-    const { name, path, folder } = needed;
-    log.info('installing the Python packages of a job', { file: name, home });
-    await rm(home, { recursive: true, force: true });
+    const exists = lstatSync(home, { throwIfNoEntry: false }) !== undefined;
+    if (existsSync(join(home, MARK))) return;
+    log.info('installing the Python packages of a job', { file: recipe.file, home });
+    if (exists) await rm(home, { recursive: true, force: true });
     await mkdir(dir, { recursive: true, mode: 0o700 });
-    await rm(logOf(home), { force: true });
-    const step = { needed, host, log: logOf(home), cwd: folder };
-    await this.#step(step, [python, '-m', 'venv', home]);
-    const pip = [join(home, 'bin', 'python'), '-m', 'pip', '--disable-pip-version-check'];
-    const words = ['install', '--no-input', '--quiet', '--requirement', path];
-    await this.#step(step, [...pip, ...words]);
-    await writeFile(join(home, MARK), `${name}\n`);
-    await rm(logOf(home), { force: true });
-    log.info('installed the Python packages of a job', { file: name, home });
-    return home;
+    await removeAbandoned(home);
+    const attempt = `${home}.${process.pid}-${randomBytes(4).toString('hex')}`;
+    try {
+      await this.#install(attempt, `${home}.log`, recipe);
+      await writeFile(join(attempt, MARK), `${recipe.file}\n`);
+      await symlink(basename(attempt), home);
+    } catch (error) {
+      await rm(attempt, { recursive: true, force: true });
+      if (!existsSync(join(home, MARK))) throw error; // otherwise another process was faster
+    }
+    log.info('installed the Python packages of a job', { file: recipe.file, home });
   }
 
-  async #step({ needed, host, log, cwd }: InstallStep, argv: readonly string[]): Promise<void> {
+  /** @param failureLog where the installer's output is kept if it fails */
+  async #install(attempt: string, failureLog: string, recipe: Recipe): Promise<void> {
     const { clock, vm } = this.#options;
-    // pip gets the host's proxies and PIP_* settings; operators do not (V4)
-    const env = operatorEnvironment({ ...host, PYTHONHOME: undefined }, forPip(host));
-    const reason = await runInstaller(argv, { cwd, env, clock, groups: this.#groups, log });
-    if (reason === null) return;
-    throw fault('REQUIREMENTS_FAILED', { file: needed.name, reason, vm, log });
+    const { host, folder: cwd, file } = recipe;
+    const log = `${attempt}.log`;
+    const reason = await recipe.install(attempt, (argv, settings) => {
+      const added = { ...settings, ...forPip(host) };
+      const env = operatorEnvironment({ ...host, PYTHONHOME: undefined }, added);
+      return runInstaller(argv, { cwd, env, clock, groups: this.#groups, log });
+    });
+    if (reason === null) await rm(failureLog, { force: true });
+    else await writeFile(failureLog, await readFile(log), { mode: 0o600 });
+    await rm(log);
+    if (reason !== null) throw fault(recipe.failure, { file, reason, vm, log: failureLog });
   }
 }
 
-/** What an installer writes; it stays when the installation has failed. */
-function logOf(home: string): string {
-  return `${home}.log`;
+/** Removes the unfinished attempts of processes that were killed. */
+async function removeAbandoned(home: string): Promise<void> {
+  const form = new RegExp(`^${basename(home)}\\.(\\d+)-`);
+  for (const name of await readdir(dirname(home))) {
+    const [pid, path] = [form.exec(name)?.[1], join(dirname(home), name)];
+    if (pid === undefined || existsSync(`/proc/${pid}`) || existsSync(join(path, MARK))) continue;
+    await rm(path, { recursive: true, force: true });
+  }
+}
+
+/** Empty for a missing path, which the installer reports. */
+async function digestOfTree(top: string): Promise<string> {
+  if (!existsSync(top)) return '';
+  const names = (await stat(top)).isFile() ? [''] : await readdir(top, { recursive: true });
+  const hash = createHash('sha256');
+  for (const name of names.filter((each) => !BUILD_OUTPUT.test(each)).sort()) {
+    const path = join(top, name);
+    const isFile = existsSync(path) && (await stat(path)).isFile();
+    if (isFile) hash.update(`${name}\0`).update(await readFile(path));
+  }
+  return hash.digest('hex');
 }

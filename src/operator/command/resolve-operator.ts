@@ -21,6 +21,7 @@ import type { OperatorCommand } from '../types.ts';
 import { execArgv } from './awk.ts';
 import { type BundledOperators, SHIM } from './bundled.ts';
 import { type HostEnvironment, operatorEnvironment, ownEnvironment } from './environment.ts';
+import { projectRoot, withStartup } from './project.ts';
 import { findPython } from './python.ts';
 import { isQueryPath, QUERY_SCRIPT, queryArguments } from './query.ts';
 import { hasWindowsLineEnds, pythonOf, shebangOf } from './shebang.ts';
@@ -54,6 +55,10 @@ export interface ResolveOptions {
   readonly type?: StageType;
   /** Working directory; '' (default) is a fresh private one per process. */
   readonly cwd?: string;
+  /** The root of a stream's project; null: it has none. Default: the one that holds the script. */
+  readonly project?: string | null;
+  /** Variables that were set where a cluster job was submitted. A stream fails if it reads one that is missing. */
+  readonly unpassed?: readonly string[];
 }
 
 /**
@@ -95,7 +100,9 @@ export async function resolveOperator(options: ResolveOptions): Promise<Operator
   const python = await findPython(options.run, options.hostEnv, pythonOf(path));
   const script = [path, ...options.args];
   if (isBatch) {
-    const env = streamEnvironment(common.env, options.bundled, options.hostEnv);
+    const { bundled, hostEnv, project: root = projectRoot(path), unpassed = [] } = options;
+    const startup = { script: path, root, unpassed, packages: bundled.packages() };
+    const env = withStartup(streamEnvironment(common.env, bundled, hostEnv), startup);
     const data = options.args.length === 0 ? (options.data ?? []) : [];
     const argv = [python.path, '-B', ...script, ...data];
     return { ...common, protocol: 'batch', env, argv, kind: 'python', shim: false };

@@ -12,13 +12,15 @@ export function becauseOf(
 ): string {
   const variable = NO_VARIABLE.exec(said)?.[1];
   if (variable !== undefined) {
-    const remedy = isBrought ? '; on a cluster, set it under `env:` in a job file' : '';
+    const remedy = isBrought
+      ? '; on a cluster, pass it with --env, or set it under `env:` in a job file'
+      : '';
     return ` (the environment variable ${variable} is not set${remedy})`;
   }
   const file = NO_FILE.exec(said)?.[1];
   if (file === undefined || (isAbsolute(file) && !isBrought)) return '';
   const where = isBrought
-    ? '; files whose names appear in quotes in the script are uploaded automatically; list any others under `files:` and open them relative to os.path.dirname(__file__)'
+    ? '; it was not uploaded: list it under `include` in [tool.rainstorm] of pyproject.toml, or under `files:` in a job file, and open it relative to os.path.dirname(__file__)'
     : cwd === ''
       ? ' in its private working directory; open it relative to os.path.dirname(__file__)'
       : ` in ${cwd}`;

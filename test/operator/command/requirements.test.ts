@@ -2,7 +2,7 @@
  * When the Python packages of a job are installed, with a Python that only writes down what it was
  * asked: test/e2e/requirements.test.ts installs real ones.
  */
-import { chmodSync, existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { chmodSync, existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { silentLog, systemClock } from '../../../src/core/index.ts';
@@ -11,6 +11,8 @@ import { operatorEnvironment, PythonEnvironments } from '../../../src/operator/i
 import { GroupsFile } from '../../../src/operator/process-groups.ts';
 import { until } from '../../helpers/poll.ts';
 import { identify } from '../../helpers/process-tree.ts';
+import { testUnless } from '../../helpers/skip.ts';
+import { whyNoVenv } from '../../helpers/wheel.ts';
 import { ManualClock } from '../../transport/helpers/manual-clock.ts';
 import { scratch } from '../support.ts';
 
@@ -164,4 +166,26 @@ test('of requirements that exclude each other, both are named', (t) => {
 The conflict is caused by:
 ERROR: ResolutionImpossible: for help visit https://pip.pypa.io/en/latest/topics/`;
   t.regex(installerReason(conflict) ?? '', /^Cannot install a and b==1\.0 because/);
+});
+
+test('processes that install at the same time end up with one complete environment', async (t) => {
+  const { folder, again, needs } = place(t);
+  const [one, two] = await Promise.all([again().of(needs()), again().of(needs())]);
+  t.deepEqual(one, two);
+  t.true(existsSync(one.PYTHON ?? ''));
+  t.is(readdirSync(join(folder, 'environments')).length, 2, 'the link and its folder');
+});
+
+testUnless(whyNoVenv())('uv installs dependencies if it is on the PATH', async (t) => {
+  const folder = scratch(t);
+  const uv = `#!/bin/sh\necho "$UV_INDEX_URL $*" >> ${folder}/asked\n`;
+  writeFileSync(join(folder, 'uv'), uv, { mode: 0o755 });
+  const host = { PATH: `${folder}:${process.env.PATH}`, PIP_INDEX_URL: 'mirror' };
+  const dir = join(folder, 'environments');
+  const options = { dir, clock: systemClock, log: silentLog, host, vm: 'vm1' };
+  const needed = { name: 'job.py', packages: ['one'], constraints: [], options: [], paths: [] };
+  for (const copy of [folder, dir]) {
+    await new PythonEnvironments(options).with({ ...needed, folder: copy }, host, null);
+  }
+  t.regex(readFileSync(join(folder, 'asked'), 'utf8'), /^mirror pip install .* -- one\n$/);
 });

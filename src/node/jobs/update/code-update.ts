@@ -23,6 +23,7 @@ import {
   stageOf,
   stageSpecOf,
   UPDATE_FEATURE,
+  withSettings,
 } from '../../../job/index.ts';
 import { checkUpdatable, type Leader } from '../../../leader/index.ts';
 import { checkLoads, type OperatorCommand } from '../../../operator/index.ts';
@@ -66,7 +67,7 @@ export async function updateCode(
   if (stored.names === 'hydfs') leader.requireFeature(UPDATE_FEATURE, 'update a job');
   const code = nextCode(stored.code, id, dropState);
   const before = await readWritten(fs, record);
-  const written = nextWritten(stored, before, change.spec);
+  const written = nextWritten(stored, before, change);
   if (manifest !== undefined) await adoptPackage(fs, job, { from: id, manifest, code: id });
   const loaded = { ...(written?.spec ?? stored), code };
   const commands = await loadOperators(options, { id: job, spec: loaded });
@@ -75,9 +76,9 @@ export async function updateCode(
   if (written !== null) {
     const described = await describeJob(written.spec, commands, options.clock);
     const parsing = change.hasSameParsing === true ? null : written.parsing;
-    const { baseDir, files, requirements } = written.spec;
-    const planned = await replan(stored, described, parsing, options.clock);
-    spec = { ...planned, baseDir, files, requirements, code };
+    const { baseDir, files, requirements, envFrom } = written.spec;
+    const { envFrom: _, ...planned } = await replan(stored, described, parsing, options.clock);
+    spec = { ...planned, baseDir, files, requirements, code, ...(envFrom && { envFrom }) };
     ofTables.push(...warningsOfFixedTables(stored, described.spec, described.streams));
   }
   ofTables.push(...(await checkTables(options, planJob(job, spec), record)));
@@ -103,13 +104,14 @@ export async function updateCode(
 function nextWritten(
   stored: JobSpec,
   before: WrittenJob | null,
-  given: JobSpec | undefined,
+  { spec, settings }: CodeChange,
 ): WrittenJob | null {
-  if (given === undefined) return before;
+  if (spec === undefined && settings === undefined) return before;
   if (before === null) {
     const problem = `an earlier release started ${stored.name}, so only its scripts can change; use \`rainstorm update ${stored.name}\``;
     throw fault('USAGE', { problem });
   }
+  const given = withSettings(spec ?? before.spec, settings ?? null);
   if (specFingerprint(given) === specFingerprint(before.spec)) return before;
   const setting = differingSetting(withoutCode(before.spec), withoutCode(given));
   if (setting !== null) throw unsupportedChange(stored, setting);
@@ -117,7 +119,14 @@ function nextWritten(
 }
 
 /** A cluster runs uploaded files, so they may come from another folder each time. */
-function withoutCode({ files, requirements, retentionMs, baseDir, ...spec }: JobSpec): unknown {
+function withoutCode({
+  files,
+  requirements,
+  envFrom,
+  retentionMs,
+  baseDir,
+  ...spec
+}: JobSpec): unknown {
   const stages = spec.stages.map((stage) =>
     Object.fromEntries(Object.entries(stage).filter(([key]) => !(key in codeOf(stage)))),
   );

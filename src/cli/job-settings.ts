@@ -1,0 +1,52 @@
+/** `--args` and `--env`. */
+import { fault } from '../core/index.ts';
+import { type JobSettings, refusePassword, splitShellWords } from '../job/index.ts';
+import type { Flags } from './options.ts';
+
+const VARIABLE = /^([A-Za-z_]\w*)(?:=(.*))?$/s;
+const SECRET_NAME =
+  /(?:PASSWORD|PASSWD|PASSPHRASE|SECRET|TOKEN|(?:API|ACCESS|PRIVATE|SECRET)_?KEY)$/i;
+
+/** Null if neither option is given. @throws USAGE, URL_PASSWORD */
+export function settingsOf({ args, env }: Pick<Flags, 'args' | 'env'>): JobSettings | null {
+  if (args === undefined && env === undefined) return null;
+  return {
+    ...(args !== undefined && { args: argumentsOf(args) }),
+    ...(env !== undefined && variablesOf(env)),
+  };
+}
+
+function argumentsOf(text: string): string[] {
+  const split = splitShellWords(text);
+  if (split.kind === 'refused') throw usage(`cannot split --args: ${split.reason}`);
+  for (const word of split.words) refusePassword(word.replace(/^--?[\w-]+=/, ''));
+  return split.words;
+}
+
+function variablesOf(given: readonly string[]): JobSettings {
+  const variables = new Map<string, string | undefined>();
+  for (const text of given) {
+    const [, name, value] = VARIABLE.exec(text) ?? [];
+    if (name === undefined) throw usage('--env must be NAME or NAME=VALUE, as in --env REGION=eu');
+    if (name.startsWith('RAINSTORM_')) throw usage(`--env cannot set ${name}, which is reserved`);
+    if (variables.has(name)) throw usage(`--env ${name} is given twice; pass it once`);
+    if (value !== undefined && SECRET_NAME.test(name)) {
+      throw usage(
+        `--env ${name}=... would store a secret with the job; set the variable wherever the job runs, and pass --env ${name}`,
+      );
+    }
+    if (value !== undefined) refusePassword(value);
+    variables.set(name, value);
+  }
+  const all = [...variables];
+  return {
+    env: Object.fromEntries(
+      all.flatMap(([name, value]) => (value === undefined ? [] : [[name, value]])),
+    ),
+    envFrom: all.flatMap(([name, value]) => (value === undefined ? [name] : [])),
+  };
+}
+
+function usage(problem: string): Error {
+  return fault('USAGE', { problem });
+}

@@ -1,0 +1,216 @@
+/** Python projects, their arguments and variables, locally and on a cluster of one node. */
+import { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import test, { type ExecutionContext } from 'ava';
+import { silentLog } from '../../src/core/index.ts';
+import { ClusterNode } from '../../src/node/index.ts';
+import { until } from '../helpers/poll.ts';
+import { testUnless } from '../helpers/skip.ts';
+import { tmpDir } from '../helpers/tmp-dir.ts';
+import { whyNoVenv, writeWheel } from '../helpers/wheel.ts';
+import { command } from './helpers.ts';
+
+const SECRET = 'known-only-to-the-node';
+let node: ClusterNode;
+let data: string;
+
+test.before(async () => {
+  process.env.DEPOT_TOKEN = SECRET;
+  data = await mkdtemp(join(tmpdir(), 'rainstorm-projects-'));
+  node = await ClusterNode.open({
+    data,
+    bind: '127.0.0.1',
+    port: 0,
+    join: [],
+    keyFile: null,
+    voters: 1,
+    dropRate: 0,
+    console: silentLog,
+  });
+  await node.service.create('in.txt');
+  await node.service.append('in.txt', Buffer.from('7\n'));
+});
+
+test.after.always(async () => {
+  await node.close();
+  await rm(data, { recursive: true });
+});
+
+function folderWith(t: ExecutionContext, files: Readonly<Record<string, string>>): string {
+  const folder = tmpDir(t);
+  for (const [name, text] of Object.entries({ 'in.txt': '7\n', ...files })) {
+    mkdirSync(dirname(join(folder, name)), { recursive: true });
+    writeFileSync(join(folder, name), text);
+  }
+  return folder;
+}
+
+/** A job whose result for each line is `value`. */
+function job(head: string, value: string): string {
+  return `${head}
+import rainstorm
+lines = rainstorm.lines()
+@lines.transform
+def describe(line):
+    return {'value': ${value}}
+lines.run()
+`;
+}
+
+function onCluster(cwd: string, words: readonly string[], env: Record<string, string> = {}) {
+  return command(cwd, words, { env: { ...env, RAINSTORM_CLUSTER: node.address } });
+}
+
+function resultOf(t: ExecutionContext, ended: Awaited<ReturnType<typeof command>>): unknown {
+  t.is(ended.code, 0, ended.stderr);
+  return JSON.parse(ended.stdout).value;
+}
+
+testUnless(whyNoVenv())(
+  'a project with a src layout and a dependency gives the same result locally and on a cluster',
+  async (t) => {
+    const root = folderWith(t, {
+      'pyproject.toml': `[project]
+dependencies = ["rainstorm", "tariffs>=1"]
+[tool.uv]
+find-links = ["wheels"]
+no-index = true`,
+      '.gitignore': 'wheels/\n',
+      'src/depot/__init__.py': '',
+      'src/depot/unit.txt': 'kg',
+      'src/depot/units.py': `from importlib.resources import files
+UNIT = files(__package__).joinpath('unit.txt').read_text()`,
+      'src/company/scale/factor.py': 'FACTOR = 3',
+      'src/depot/weigh.py': job(
+        'import sys, tariffs\nfrom company.scale.factor import FACTOR\nfrom .units import UNIT',
+        "[int(line) * FACTOR, UNIT, tariffs.FEE, open('site.txt').read(), sys.argv[1:]]",
+      ),
+      'csv.py': 'raise SystemExit("the project hides the standard library")',
+      'work/site.txt': 'north',
+      'work/in.txt': '7\n',
+    });
+    mkdirSync(join(root, 'wheels'));
+    writeWheel(join(root, 'wheels'), 'tariffs', 'import csv\nFEE = 2');
+    const words = ['run', '../src/depot/weigh.py', 'in.txt', "--args=--to 'a b'"];
+    const expected = [21, 'kg', 2, 'north', ['--to', 'a b']];
+    t.deepEqual(resultOf(t, await command(join(root, 'work'), words)), expected);
+    t.deepEqual(resultOf(t, await onCluster(join(root, 'work'), words)), expected);
+  },
+);
+
+test('a local run installs nothing while the job can be imported', async (t) => {
+  const cwd = folderWith(t, {
+    'pyproject.toml': '[project]\ndependencies = [not valid',
+    'plain.py': job('', 'line'),
+  });
+  t.is(resultOf(t, await command(cwd, ['run', 'plain.py', 'in.txt'])), '7');
+});
+
+test('without a project, a package that loads its own modules is uploaded whole', async (t) => {
+  const cwd = folderWith(t, {
+    'formats/__init__.py': `import importlib, pkgutil
+ALL = [importlib.import_module('.' + m.name, __name__) for m in pkgutil.iter_modules(__path__)]`,
+    'formats/padded.py': `import glob, width
+def show(text): return text.rjust(width.WIDTH, open(glob.glob(__path + '/*')[0]).read())
+__path = __file__[:-3]`,
+    'formats/padded/fill': '0',
+    'width.py': 'WIDTH = 3',
+    'pad.py': job('import formats', '[each.show(line) for each in formats.ALL]'),
+  });
+  t.deepEqual(resultOf(t, await onCluster(cwd, ['run', 'pad.py', 'in.txt'])), ['007']);
+});
+
+test('a cluster job fails if it reads a variable that only its submitter has', async (t) => {
+  const cwd = folderWith(t, {
+    'early.py': job("import os\nZONE = os.getenv('ZONE', 'none')", 'ZONE'),
+    'late.py': job('import os', "os.environ.get('ZONE', 'none')"),
+  });
+  for (const script of ['early.py', 'late.py']) {
+    const { code, stdout, stderr } = await onCluster(cwd, ['run', script, 'in.txt'], { ZONE: 'a' });
+    t.deepEqual([code, stdout], [1, '']);
+    t.regex(stderr, /reads the environment variable ZONE.*--env ZONE=VALUE/);
+  }
+  t.is(resultOf(t, await onCluster(cwd, ['run', 'early.py', 'in.txt'], { OTHER: 'a' })), 'none');
+});
+
+test('a variable by name is read on the node and never stored', async (t) => {
+  const cwd = folderWith(t, {
+    'signed.py': job('import os', "[len(os.environ['DEPOT_TOKEN']), os.environ['ZONE']]"),
+  });
+  const words = ['run', 'signed.py', 'in.txt', '--env', 'ZONE=b=c', '--env', 'DEPOT_TOKEN'];
+  const env = { DEPOT_TOKEN: `${SECRET}?`, ZONE: 'a' };
+  t.deepEqual(resultOf(t, await onCluster(cwd, words, env)), [SECRET.length, 'b=c']);
+  const holders = readdirSync(data, { recursive: true, encoding: 'utf8' })
+    .filter((name) => /^(?:control|hydfs|logs)\//.test(name))
+    .map((name) => join(data, name))
+    .filter((path) => statSync(path, { throwIfNoEntry: false })?.isFile())
+    .filter((path) => readFileSync(path).includes(SECRET));
+  t.deepEqual(holders, []);
+  const { code, stderr } = await onCluster(cwd, [...words, '--env', 'UNSET']);
+  t.is(code, 2);
+  t.regex(stderr, /UNSET is not set.*every node/);
+});
+
+test('update changes arguments and variables, and dlq retry uses the stored ones', async (t) => {
+  const cwd = folderWith(t, {
+    'pyproject.toml': '',
+    'in.txt': '7\n9\n',
+    'share.py': job(
+      'import os, sys',
+      "[6 // (int(line) - int(sys.argv[1])), os.environ['ZONE'], os.getenv('DEPOT_TOKEN', '')[:5]]",
+    ),
+  });
+  await node.service.create('shares.txt');
+  await node.service.append('shares.txt', Buffer.from('7\n9\n'));
+  const ask = async (...words: string[]): Promise<void> => {
+    const { code, stderr } = await onCluster(cwd, words);
+    t.is(code, 0, stderr);
+  };
+  const start = ['run', 'share.py', 'shares.txt', '--to=shares.jsonl', '--follow', '--detach'];
+  const results = async (count: number): Promise<unknown[]> => {
+    const lines = await until(async () => {
+      const { stdout } = await onCluster(cwd, ['fs', 'cat', 'shares.jsonl']);
+      const found = stdout.split('\n').filter((line) => line !== '');
+      return found.length >= count && found;
+    });
+    return lines.map((line) => JSON.parse(line).value);
+  };
+  await ask(...start, '--args=7', '--env=ZONE=a');
+  t.deepEqual(await results(1), [[3, 'a', '']]);
+  await ask('update', 'share', '--args=1', '--env=DEPOT_TOKEN');
+  await ask('dlq', 'retry', 'share');
+  t.deepEqual((await results(2))[1], [1, 'a', 'known']);
+  const old = await onCluster(cwd, [...start, '--args=7', '--env=ZONE=a']);
+  t.regex(old.stderr, /args\[0\] was "1" and is now "7"/);
+  await ask(...start, '--args=1', '--env=ZONE=a', '--env=DEPOT_TOKEN');
+  await ask('stop', 'share', '--now');
+});
+
+test('arguments and variables that would store a secret or be misread are refused', async (t) => {
+  const cwd = folderWith(t, { 'job.py': job('', 'line') });
+  for (const [words, message] of [
+    [['--env=API_TOKEN=hunter2'], /would store a secret.*--env API_TOKEN$/m],
+    [['--env=DB=postgres://app:hunter2@db/shop'], /password/],
+    [['--args=--db=postgres://app:hunter2@db/shop'], /password/],
+    [['--env=A', '--env=A=1'], /--env A is given twice/],
+    [['--args', '--min 5'], /unknown option --min 5|join it with =/],
+    [["--args='open"], /never closed/],
+  ] as const) {
+    const { code, stderr } = await command(cwd, ['plan', 'job.py', ...words]);
+    t.is(code, 2, stderr);
+    t.regex(stderr, message);
+    t.false(stderr.includes('hunter2'));
+  }
+});
+
+test('init keeps an existing .gitignore and refuses to replace files', async (t) => {
+  const cwd = folderWith(t, { '.gitignore': '.env\n*.log' });
+  t.is((await command(cwd, ['init'])).code, 0);
+  t.is(
+    readFileSync(join(cwd, '.gitignore'), 'utf8'),
+    '.env\n*.log\n.rainstorm/\n.venv/\n__pycache__/\n',
+  );
+  t.regex((await command(cwd, ['init'])).stderr, /pyproject\.toml already exists/);
+});
