@@ -194,7 +194,7 @@ async function submit(
   const { service } = reached;
   const { overwrite, restart, to, dropState } = flags;
   const id = randomId(systemRandom);
-  const local = await packageFor(service, spec, { io, flags });
+  const local = await packageFor(service, spec, { io, flags, stored: retry && spec });
   const title = `uploading the files of ${spec.name}`;
   await showTransfer({ io, quiet: flags.quiet, title }, (onProgress) =>
     storePackage(service, id, local, onProgress),

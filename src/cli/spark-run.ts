@@ -6,7 +6,14 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { constants, tmpdir } from 'node:os';
 import { delimiter, join, resolve } from 'node:path';
 import { fault } from '../core/index.ts';
-import { bundledOperators, findPython, isStream, pythonOf } from '../operator/index.ts';
+import {
+  bundledOperators,
+  findPython,
+  isStream,
+  projectRoot,
+  pythonOf,
+  withStartup,
+} from '../operator/index.ts';
 import type { ExitCode } from './command.ts';
 import { type CommandLine, kebabCase } from './command-line.ts';
 import type { Io } from './io.ts';
@@ -39,10 +46,12 @@ export async function runOnSpark(line: CommandLine, io: Io): Promise<ExitCode> {
   const python = await findPython(script, io.env, pythonOf(path));
   const folder = await mkdtemp(join(tmpdir(), 'rainstorm-spark-'));
   try {
-    const packages = [bundledOperators(folder).packages(), io.env.PYTHONPATH ?? []].flat();
+    const packages = bundledOperators(folder).packages();
+    const own = { PYTHONPATH: [packages, io.env.PYTHONPATH ?? []].flat().join(delimiter) };
+    const startup = { script: path, root: projectRoot(path), unpassed: [], packages };
     const child = spawn(python.path, ['-B', path, ...options, '--', ...inputs], {
       cwd: io.cwd,
-      env: { ...io.env, PYTHONPATH: packages.join(delimiter), RAINSTORM_SPARK: master },
+      env: { ...io.env, ...withStartup(own, startup), RAINSTORM_SPARK: master },
       stdio: ['ignore', 'pipe', 'pipe'],
     });
     child.stdout.pipe(io.stdout, { end: false });

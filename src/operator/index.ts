@@ -77,7 +77,13 @@ export {
   ownEnvironment,
 } from './command/environment.ts';
 export { followImports, importedModules } from './command/imported-modules.ts';
-export { importFolders, isInside, PROJECT_FILE, projectRoot } from './command/project.ts';
+export {
+  importFolders,
+  isInside,
+  PROJECT_FILE,
+  projectRoot,
+  withStartup,
+} from './command/project.ts';
 export { findPython, findPythonAhead, type Python } from './command/python.ts';
 export { pythonPackage } from './command/python-package.ts';
 export { PythonEnvironments, type Requirements } from './command/requirements.ts';

@@ -7,6 +7,7 @@ import test, { type ExecutionContext } from 'ava';
 import { silentLog } from '../../src/core/index.ts';
 import { ClusterNode } from '../../src/node/index.ts';
 import { until } from '../helpers/poll.ts';
+import { projectRoot, startProcess } from '../helpers/processes.ts';
 import { testUnless } from '../helpers/skip.ts';
 import { tmpDir } from '../helpers/tmp-dir.ts';
 import { whyNoVenv, writeWheel } from '../helpers/wheel.ts';
@@ -68,7 +69,8 @@ function resultOf(t: ExecutionContext, ended: Awaited<ReturnType<typeof command>
   return JSON.parse(ended.stdout).value;
 }
 
-testUnless(whyNoVenv())(
+testUnless(
+  whyNoVenv(),
   'a project with a src layout and a dependency gives the same result locally and on a cluster',
   async (t) => {
     const root = folderWith(t, {
@@ -170,11 +172,14 @@ test('update changes arguments and variables, and dlq retry uses the stored ones
   };
   const start = ['run', 'share.py', 'shares.txt', '--to=shares.jsonl', '--follow', '--detach'];
   const results = async (count: number): Promise<unknown[]> => {
-    const lines = await until(async () => {
-      const { stdout } = await onCluster(cwd, ['fs', 'cat', 'shares.jsonl']);
-      const found = stdout.split('\n').filter((line) => line !== '');
-      return found.length >= count && found;
-    });
+    const lines = await until(
+      async () => {
+        const { stdout } = await onCluster(cwd, ['fs', 'cat', 'shares.jsonl']);
+        const found = stdout.split('\n').filter((line) => line !== '');
+        return found.length >= count && found;
+      },
+      { what: `${count} results` },
+    );
     return lines.map((line) => JSON.parse(line).value);
   };
   await ask(...start, '--args=7', '--env=ZONE=a');
@@ -205,12 +210,16 @@ test('arguments and variables that would store a secret or be misread are refuse
   }
 });
 
-test('init keeps an existing .gitignore and refuses to replace files', async (t) => {
+test('init writes a passing test, keeps an existing .gitignore and replaces no file', async (t) => {
   const cwd = folderWith(t, { '.gitignore': '.env\n*.log' });
   t.is((await command(cwd, ['init'])).code, 0);
   t.is(
     readFileSync(join(cwd, '.gitignore'), 'utf8'),
     '.env\n*.log\n.rainstorm/\n.venv/\n__pycache__/\n',
   );
+  const check = 'from tests.test_revenue import *; test_small_orders_are_skipped()';
+  const env = { ...process.env, PYTHONPATH: join(projectRoot, 'operators') };
+  const { code, stderr } = await startProcess(t, ['python3', '-c', check], { cwd, env }).ended;
+  t.is(code, 0, stderr);
   t.regex((await command(cwd, ['init'])).stderr, /pyproject\.toml already exists/);
 });

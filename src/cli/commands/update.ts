@@ -75,6 +75,7 @@ async function send(service: Service, { job }: JobView, change: Change): Promise
   const local = await packageFor(service, given ?? withArguments(stored, settings), {
     io,
     flags: line.flags,
+    stored,
   });
   await unstorePackage(service, id, local); // of an attempt that lost its connection
   await showTransfer({ io, quiet, title: `uploading the files of ${stored.name}` }, (onProgress) =>

@@ -8,6 +8,7 @@ import { homedir } from 'node:os';
 import { dirname, join, relative } from 'node:path';
 import type { Ignore } from 'ignore';
 import { fault, reasonOf } from '../../core/index.ts';
+import { isInside } from '../../operator/index.ts';
 
 /** Enough to report what is too large, without walking a whole disk. */
 const LISTED_MAX = 50_000;
@@ -51,7 +52,8 @@ export async function sourceTree(top: string, options: TreeOptions = {}): Promis
       throw fault('PROJECT_FILE_UNREADABLE', { path, reason: reasonOf(error) }, error);
     });
     const isMarked = MARKERS.some((marker) => marker.every((name) => names.includes(name)));
-    if (above.includes(real) || (isMarked && path !== top)) return;
+    const isLoop = above.some((folder) => isInside(real, folder));
+    if (isLoop || (isMarked && path !== top)) return;
     const inner = usesGitignore ? [...rules, ...(await rulesIn(path))] : rules;
     for (const name of names.sort()) {
       if (name.startsWith('.') || name === '__pycache__') continue;

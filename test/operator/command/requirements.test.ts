@@ -176,7 +176,7 @@ test('processes that install at the same time end up with one complete environme
   t.is(readdirSync(join(folder, 'environments')).length, 2, 'the link and its folder');
 });
 
-testUnless(whyNoVenv())('uv installs dependencies if it is on the PATH', async (t) => {
+testUnless(whyNoVenv(), 'uv installs dependencies if it is on the PATH', async (t) => {
   const folder = scratch(t);
   const uv = `#!/bin/sh\necho "$UV_INDEX_URL $*" >> ${folder}/asked\n`;
   writeFileSync(join(folder, 'uv'), uv, { mode: 0o755 });
