@@ -65,8 +65,8 @@ function followsFlag(argv: readonly string[], i: number): boolean {
 }
 
 function readFlags(argv: readonly string[]): Omit<CommandLine, 'positional'> {
-  refuseUnknown(argv);
   refuseMissingValues(argv);
+  refuseUnknown(argv);
   const given = argv
     .filter((text) => text.startsWith('--') && text !== '--')
     .map((text) => flagName(text))

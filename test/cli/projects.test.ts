@@ -196,11 +196,11 @@ test('update changes arguments and variables, and dlq retry uses the stored ones
 test('arguments and variables that would store a secret or be misread are refused', async (t) => {
   const cwd = folderWith(t, { 'job.py': job('', 'line') });
   for (const [words, message] of [
-    [['--env=API_TOKEN=hunter2'], /would store a secret.*--env API_TOKEN$/m],
+    [['--env=API_TOKEN=hunter2'], /would store a secret.*--env API_TOKEN;/],
     [['--env=DB=postgres://app:hunter2@db/shop'], /password/],
     [['--args=--db=postgres://app:hunter2@db/shop'], /password/],
     [['--env=A', '--env=A=1'], /--env A is given twice/],
-    [['--args', '--min 5'], /unknown option --min 5|join it with =/],
+    [['--args', '--min 5'], /join it with =/],
     [["--args='open"], /never closed/],
   ] as const) {
     const { code, stderr } = await command(cwd, ['plan', 'job.py', ...words]);
