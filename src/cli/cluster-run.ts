@@ -1,58 +1,35 @@
-/**
- * `rainstorm run --cluster` and `rainstorm attach`: a job that runs in a cluster, followed from here.
- *
- * R1  The job does not depend on this process: it keeps running after Ctrl-C and after a crash here.
- * R2  The files of the job are stored before it is submitted; a refused job leaves no files.
- * R3  If the connection to a node breaks, another address of the list is asked.
- */
-import { stat } from 'node:fs/promises';
-import { resolve } from 'node:path';
-import { isPattern } from '../connectors/index.ts';
-import { Fault, fault, isFault, randomId, sleep, systemRandom } from '../core/index.ts';
+import { fault, isFault, sleep } from '../core/index.ts';
 import {
   clusterSpec,
   exportedFileName,
   isPipe,
   type JobPlan,
   type JobSink,
-  type JobSpec,
   planJob,
-  sinkSpecs,
   sinksOf,
-  storedName,
-  urlScheme,
 } from '../job/index.ts';
 import { isResting, type JobView } from '../leader/index.ts';
 import {
   type ClusterService,
   checkLeaderRelease,
-  describeClient,
-  type NodeAddresses,
   publishedName,
   publishedWarnings,
-  type ReachedNode,
   type ResultWriter,
   reachNode,
   type Service,
   type Submitted,
-  storePackage,
-  submitToCluster,
-  unstorePackage,
 } from '../node/index.ts';
 import { clusterFiles } from './cluster-files.ts';
+import { type ClusterRun, submitJob } from './cluster-submit.ts';
 import type { ExitCode } from './command.ts';
 import { Following } from './following.ts';
-import { visible } from './format/index.ts';
 import { Interrupts } from './interrupts.ts';
 import { type Io, write } from './io.ts';
-import { packageFor } from './job-upload.ts';
+import { copyNames, LocalCopy, withCopiedSink } from './local-copy.ts';
 import type { Flags } from './options.ts';
-import { reportPackages } from './packages-note.ts';
 import { Printer } from './printed-results.ts';
 import { commandAt } from './reach-words.ts';
 import { type Retry, reportRetry, retriedText } from './retried.ts';
-import { withSavepoint } from './savepoint-upload.ts';
-import { showTransfer } from './transfer.ts';
 
 const RETRY_MS = 500;
 /** Between two checks whether the results are complete. */
@@ -62,29 +39,20 @@ const READER_LEFT = 141;
 /** How long a lost connection is retried, at any node. */
 const PATIENCE_MS = 30_000;
 
-export interface ClusterRun {
-  readonly target: NodeAddresses;
-  readonly spec: JobSpec;
-  readonly io: Io;
-  readonly flags: Flags;
-  /** The dead letters that are taken in again, of a job with `spec`. */
-  readonly retry?: Retry;
-}
-
 /** Submits the job, then follows it unless --detach is given. */
 export async function runInCluster(run: ClusterRun): Promise<ExitCode> {
   const { target, io, flags } = run;
-  const spec = clusterSpec(run.spec);
+  const names = run.retry === undefined ? copyNames(run.spec, flags) : null;
+  const spec = clusterSpec(withCopiedSink(run.spec, names));
+  const fetch = names && commandAt(target, flags.data, ['fs', 'get', names.name, 'FILE']);
+  const copy = names && fetch ? new LocalCopy({ ...names, io, fetch }) : null;
   printedSink({ id: '', spec }, flags); // refuses before the job starts
   const reached = await reachNode(target);
   const { service, close } = reached;
   let submitted: Submitted;
   try {
-    await checkStored(service, run);
-    await reportPackages(spec, io);
-    submitted = await submit(reached, spec, run).catch(async (error: unknown) => {
-      throw await withRemedy(run, error);
-    });
+    await copy?.prepare(service, flags.overwrite);
+    submitted = await submitJob(reached, spec, run);
   } finally {
     close();
   }
@@ -104,7 +72,7 @@ export async function runInCluster(run: ClusterRun): Promise<ExitCode> {
     await write(io.stdout, `${job}\n`);
     return 0;
   }
-  const code = await followInCluster({ target, io, flags }, job);
+  const code = await followInCluster({ target, io, flags, copy }, job);
   const isRetry = submitted.kind === 'retried' || submitted.kind === 'new';
   if (code !== 0 || run.retry === undefined || !isRetry) return code;
   return outcomeInCluster(run, run.retry, job);
@@ -130,126 +98,7 @@ function stateOf(submitted: Submitted): string {
   return submitted.atWork ? 'is already running' : 'resumed';
 }
 
-/** Whether a Python file reads stdin is known only once the cluster has loaded it. */
-async function checkStored(service: Service, run: ClusterRun): Promise<void> {
-  const { spec } = run;
-  for (const { file } of spec.sources) {
-    if (isPipe(file)) {
-      if (spec.sources.length === 1 && (await describeClient(spec)).hasStream) continue;
-      throw stdinFault(run);
-    }
-    if (urlScheme(file) !== null) continue;
-    const name = storedName(file);
-    try {
-      await service.stat(name);
-    } catch (error) {
-      if (!isFault(error, 'FILE_MISSING')) throw error;
-      if (isPattern(name) || (await service.list(`${name}/`)).length > 0) continue;
-      throw await unstoredFault(run, name, error);
-    }
-  }
-}
-
-/** The cluster has found a mistake in the sources of a Python file; the remedy needs this command's options. */
-async function withRemedy(run: ClusterRun, error: unknown): Promise<unknown> {
-  if (isFault(error, 'STDIN_IN_CLUSTER')) return stdinFault(run);
-  if (!isFault(error, 'SOURCE_MISSING')) return error;
-  return unstoredFault(run, storedName(String(error.parameters.source)), error);
-}
-
-function stdinFault({ target, flags }: ClusterRun): Error {
-  const [create, append] = ['create', 'append'].map((word) =>
-    commandAt(target, flags.data, ['fs', word, 'NAME']),
-  );
-  return fault('STDIN_IN_CLUSTER', { create, append });
-}
-
-/** Explains the common mistake of a source that is a local file and not in HyDFS. */
-async function unstoredFault(
-  { spec, target, flags, io }: ClusterRun,
-  name: string,
-  cause: unknown,
-): Promise<Error> {
-  const path = await fileAt(resolve(spec.baseDir, name), resolve(io.cwd, name));
-  const command = commandAt(target, flags.data, ['fs', 'create', name, path ?? 'FILE']);
-  if (path === null) return fault('SOURCE_UNSTORED', { name, command }, cause);
-  return fault('SOURCE_NOT_STORED', { name, path, command }, cause);
-}
-
-/** The first of `paths` at which there is a file. */
-async function fileAt(...paths: readonly string[]): Promise<string | null> {
-  for (const path of paths) {
-    const found = await stat(path).catch(() => null); // only for the hint
-    if (found?.isFile() === true) return path;
-  }
-  return null;
-}
-
-/** Uploads the job's files and submits it; a refused job leaves no files (R2). */
-async function submit(
-  reached: ReachedNode,
-  spec: JobSpec,
-  { target, io, flags, retry }: ClusterRun,
-): Promise<Submitted> {
-  const { service } = reached;
-  const { overwrite, restart, to, dropState } = flags;
-  const id = randomId(systemRandom);
-  const local = await packageFor(service, spec, { io, flags, stored: retry && spec });
-  const title = `uploading the files of ${spec.name}`;
-  await showTransfer({ io, quiet: flags.quiet, title }, (onProgress) =>
-    storePackage(service, id, local, onProgress),
-  );
-  let submitted: Submitted;
-  try {
-    const { manifest } = local;
-    const { from: path } = flags;
-    const own = to === undefined ? {} : { ownOnly: true };
-    const request = {
-      spec,
-      overwrite,
-      restart,
-      id,
-      manifest,
-      ...(dropState && { dropState }),
-      ...own,
-    };
-    const restored =
-      path === undefined ? request : await withSavepoint(service, request, { path, io });
-    submitted = await submitToCluster(
-      reached,
-      target,
-      retry === undefined ? restored : { ...request, retry: retry.request },
-    );
-  } catch (error) {
-    if (!isFault(error, 'SOURCE_MISSING')) await reportLeft(io, local.left ?? []);
-    const refused = error instanceof Fault && error.domain === 'user';
-    if (refused) await unstorePackage(service, id, local);
-    throw error;
-  }
-  await reportLeft(io, await withoutData(service, submitted.job, local.left ?? []));
-  return submitted;
-}
-
-async function reportLeft(io: Io, names: readonly string[]): Promise<void> {
-  const remedy =
-    'if a script needs it, list it under `include` in [tool.rainstorm] of pyproject.toml, or under `files:` in a job file';
-  const why = 'was not uploaded with the job because it is large, hidden, ignored or unreadable';
-  for (const name of names) await write(io.stderr, `${visible(name)} ${why}; ${remedy}\n`);
-}
-
-/** The sources and sinks that a Python file names are in HyDFS, and need no upload. */
-async function withoutData(
-  service: Service,
-  job: string,
-  names: readonly string[],
-): Promise<readonly string[]> {
-  if (names.length === 0) return names;
-  const spec = await service.spec(job);
-  const data = [...spec.sources, ...sinkSpecs(spec)].map(({ file }) => file);
-  return names.filter((name) => !data.includes(name));
-}
-
-type Followed = Omit<ClusterRun, 'spec'>;
+type Followed = Omit<ClusterRun, 'spec'> & { readonly copy?: LocalCopy | null };
 
 /** Follows `job` until it rests or the user detaches. */
 export async function followInCluster(followed: Followed, job: string): Promise<ExitCode> {
@@ -278,7 +127,7 @@ export async function followInCluster(followed: Followed, job: string): Promise<
         );
       }
       if (isOver || !isLoss(error)) throw error;
-      await sleep(io.clock, RETRY_MS); // then try another address (R3)
+      await sleep(io.clock, RETRY_MS); // then try another address (R2)
       // a machine that was asleep has not retried meanwhile
       if (io.clock.now() - now > 2 * RETRY_MS) until = io.clock.now() + PATIENCE_MS;
     }
@@ -303,7 +152,7 @@ async function livingMembers(cluster: ClusterService): Promise<string[]> {
 }
 
 async function followOnce(
-  { target, io, flags }: Followed,
+  { target, io, flags, copy = null }: Followed,
   job: string,
   { startedAt, meet, printer }: Progressed,
 ): Promise<ExitCode> {
@@ -333,6 +182,7 @@ async function followOnce(
     const broken = Promise.withResolvers<never>();
     broken.promise.catch(() => undefined); // raced below; finish() throws later failures
     printing?.start(broken.reject);
+    if (spec.sources.some(({ follow }) => follow)) copy?.start(service, broken.reject);
     following.outputWarnings = () => printing?.warnings() ?? [];
     if (isPrinted) io.closed.addEventListener('abort', () => left.abort(), { once: true });
     const view = await Promise.race([following.watch(first.job, left.signal), broken.promise]);
@@ -343,6 +193,7 @@ async function followOnce(
       return READER_LEFT;
     }
     if (left.signal.aborted) {
+      await copy?.finish(service, false);
       const again = commandAt(target, flags.data, ['attach', view.name]);
       await following.say(`job ${view.name} keeps running; follow it with \`${again}\``);
       return 0;
@@ -354,6 +205,7 @@ async function followOnce(
       const warnings = [...ofStdout, ...(await publishedWarnings(fs, plan))];
       following.outputWarnings = () => warnings;
     }
+    await copy?.finish(service, hasEnded);
     await following.conclude(view, first);
     return 0;
   } catch (error) {
@@ -365,7 +217,7 @@ async function followOnce(
     interrupts.close();
     left.abort();
     close();
-    await printing?.close();
+    await Promise.all([printing?.close(), copy?.stop()]);
   }
 }
 

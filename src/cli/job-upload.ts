@@ -29,7 +29,8 @@ export async function packageFor(
   return collectPackage(spec, { env: io.env, withheld });
 }
 
-async function resumedBy(service: Service, spec: JobSpec): Promise<JobSpec | null> {
+/** The stored spec of the unfinished job that `spec` resumes; null if there is none. */
+export async function resumedBy(service: Service, spec: JobSpec): Promise<JobSpec | null> {
   const named = (await service.jobs()).filter(({ name }) => name === spec.name);
   const newest = named.sort((a, b) => b.submittedAt - a.submittedAt).at(0);
   if (newest?.fingerprint !== specFingerprint(spec)) return null;

@@ -19,7 +19,8 @@ import {
 } from '../job/index.ts';
 import { type NodeOptions, openRun, ownerOf } from '../node/index.ts';
 import { isStream } from '../operator/index.ts';
-import { type ClusterRun, runInCluster } from './cluster-run.ts';
+import { runInCluster } from './cluster-run.ts';
+import type { ClusterRun } from './cluster-submit.ts';
 import type { ExitCode } from './command.ts';
 import type { CommandLine } from './command-line.ts';
 import { targetOf } from './commands/reach.ts';

@@ -100,7 +100,7 @@ export {
 } from './results/result-encoder.ts';
 export { earlierTable, tableOf } from './results/result-table.ts';
 export { type Chunks, wholeLines } from './results/whole-lines.ts';
-export { isPattern, matcherOf } from './sets/file-pattern.ts';
+export { fixedFolder, isPattern, matcherOf } from './sets/file-pattern.ts';
 export {
   filesRead,
   firstLocation,
@@ -109,7 +109,7 @@ export {
   resolveInputLists,
 } from './sets/input-list.ts';
 export { InputNames } from './sets/input-names.ts';
-export { listFiles } from './sets/list-files.ts';
+export { listFiles, tableFiles } from './sets/list-files.ts';
 export { readSeen, type SeenFile, SeenFiles, storeSeen } from './sets/seen-files.ts';
 export { withPartitionColumns } from './sets/table-columns.ts';
 export type { HeldProgress, Sink, SinkAppend } from './sink.ts';

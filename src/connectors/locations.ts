@@ -12,7 +12,15 @@ import {
   pipedInputFileName,
   type SinkSpec,
   storedName,
+  type Upload,
+  uploadedName,
+  uploadOf,
 } from '../job/index.ts';
+import { SUCCESS_MARKER } from './sets/bookkeeping.ts';
+import { matcherOf } from './sets/file-pattern.ts';
+
+/** What decides where the files of a job are. */
+type Places = Pick<JobSpec, 'baseDir' | 'names' | 'uploads'>;
 
 /**
  * The HyDFS file that the writing stage of a sink appends to. It is the destination where that is a file of HyDFS that
@@ -44,7 +52,7 @@ export function locateSink({
   readonly spec: Pick<JobSpec, 'baseDir' | 'names'>;
   readonly sink: SinkSpec;
 }): Location {
-  return locate(spec, sink.file);
+  return locate({ baseDir: spec.baseDir, names: spec.names }, sink.file); // never an upload
 }
 
 /** Where source number `source` is read: what comes through a pipe or is downloaded was stored before. */
@@ -66,17 +74,27 @@ export function isFollowedLog(plan: Pick<JobPlan, 'id' | 'spec'>, index: number)
 }
 
 /** Where one file of a source with several is. */
-export function fileLocation(spec: Pick<JobSpec, 'baseDir' | 'names'>, name: string): FileLocation {
+export function fileLocation(spec: Places, name: string): FileLocation {
   const location = locate(spec, name);
   assert(location.kind !== 'pipe' && location.kind !== 'url', 'a listed file has a name');
   return location;
 }
 
 /** Where `text` (a source or destination of `spec`) is; local paths become absolute. */
-export function locate(spec: Pick<JobSpec, 'baseDir' | 'names'>, text: string): Location {
+export function locate(spec: Places, text: string): Location {
   const location = parseLocation(text);
   if (location.kind === 'pipe' || location.kind === 'url') return location;
-  if (spec.names === 'hydfs') return { kind: 'hydfs', name: storedName(text) };
+  if (spec.names === 'hydfs') {
+    const upload = uploadOf(spec, text) ?? spec.uploads?.find((each) => isInSet(each, text));
+    return { kind: 'hydfs', name: upload ? uploadedName(upload, text) : storedName(text) };
+  }
   if (location.kind !== 'local' || isAbsolute(location.path)) return location;
   return { kind: 'local', path: join(spec.baseDir, location.path) };
+}
+
+/** A set is uploaded only if HyDFS has none of its files, so each path that it stands for is an upload. */
+function isInSet({ path, root, isSet }: Upload, text: string): boolean {
+  if (!isSet || !text.startsWith(root) || storedName(text) !== text) return false;
+  const isFolder = root === path.replace(/\/?$/, '/');
+  return isFolder || text === root + SUCCESS_MARKER || matcherOf(path)(text);
 }

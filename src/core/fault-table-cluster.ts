@@ -12,6 +12,26 @@ export const clusterFaults = {
     exit: 2,
     says: 'the source {name} is not in HyDFS, where cluster jobs read their input; upload a local file with `{command}`, or correct the name',
   },
+  UPLOADS_WANTED: {
+    domain: 'environment', // so the node keeps the files of the submission for the next round
+    exit: 2,
+    says: 'the sources {paths} are not in HyDFS; upload them with `rainstorm fs create NAME FILE`',
+  },
+  UPLOAD_FOLLOWED: {
+    domain: 'user',
+    exit: 2,
+    says: 'a cluster job cannot follow or reload the local file {path}, because an upload does not change; create a HyDFS file with `rainstorm fs create NAME`, feed it with `tail -n +1 -F FILE | rainstorm fs append NAME`, and use NAME as the source',
+  },
+  UPLOAD_CHANGED: {
+    domain: 'user',
+    exit: 2,
+    says: '{path} has changed since it was uploaded for the unfinished job {name}; add --restart to upload it again and start over',
+  },
+  UPLOAD_INCOMPLETE: {
+    domain: 'user',
+    exit: 2,
+    says: 'the uploaded copy of {path} is incomplete; run the job again to upload it',
+  },
   SOURCE_REPEATED: {
     domain: 'user',
     exit: 2,
@@ -55,7 +75,7 @@ export const clusterFaults = {
   PATH_IN_CLUSTER: {
     domain: 'user',
     exit: 2,
-    says: "'{text}' is not a valid HyDFS name ({reason}), and cluster jobs read and write only HyDFS; upload a local file with `rainstorm fs create NAME FILE` and use its NAME",
+    says: "'{text}' is not a valid HyDFS name ({reason}), and cluster jobs read and write only HyDFS; use a relative name without `.` or `..`, and copy files with `rainstorm fs create` and `rainstorm fs get`",
   },
   VM_UNKNOWN: {
     domain: 'user',

@@ -4,7 +4,8 @@
  * K1. A local run reads and writes local paths, and HyDFS names where `hydfs:` says so. In a cluster
  *     every source and the destination is a HyDFS name, with or without `hydfs:`: no task can know
  *     on which machine a local path was meant.
- * K2. A text that can only be a path (`/data/x.csv`, `./x.csv`) is refused, never read as a name.
+ * K2. A text that can only be a path (`/data/x.csv`, `./x.csv`) is never read as a name. Such a
+ *     source is uploaded (`uploads.ts`), and such a sink is refused.
  * K3. Keys of tuples begin with the text as it was written: both kinds of run give the same tuples.
  */
 import { fault } from '../core/index.ts';
@@ -19,7 +20,7 @@ import { storedName, urlScheme, validateFileName } from './location.ts';
 export function clusterSpec(spec: JobSpec): JobSpec {
   const seen = new Set<string>();
   for (const { file } of spec.sources) {
-    const name = clusterName(file);
+    const name = storedName(file);
     if (seen.has(name)) throw fault('SOURCE_REPEATED', { name });
     seen.add(name);
   }

@@ -14,6 +14,7 @@ import type { FieldTypes } from './data-types.ts';
 import type { JobCode } from './job-code.ts';
 import type { StoredQuery } from './queries.ts';
 import type { StagePart } from './stage-part.ts';
+import type { Upload } from './uploads.ts';
 
 /** What a stage does to a tuple; only `aggregate` keeps state. */
 export type StageType = 'filter' | 'transform' | 'aggregate';
@@ -336,6 +337,8 @@ export interface JobSpec {
   readonly autoscale: AutoscaleSpec;
   /** `--source NAME=PATH`: replaces the paths of sources that Python files declare. */
   readonly sourcePaths?: Readonly<Record<string, string>> | undefined;
+  /** The sources that are local files of the client of a cluster, set on submission. */
+  readonly uploads?: readonly Upload[] | undefined;
   /** Late or failed records make the job fail when it ends. */
   readonly strict?: boolean | undefined;
   /** The version of the Python package that its streams need, set on submission; absent: any. */

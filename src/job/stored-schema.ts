@@ -21,6 +21,7 @@ import { FOUND_SETTINGS, type JobSpec, STORED } from './job-spec.ts';
 import { storedQuery } from './queries.ts';
 import { nulFree } from './schema-fields.ts';
 import { stagePartSchema } from './stage-part.ts';
+import { uploadSchema } from './uploads.ts';
 
 /** A Python file becomes a stage for each of its parts, and a sink may add a pass-through stage. */
 export const STORED_STAGES_MAX = 64;
@@ -101,6 +102,7 @@ const storedJob = z.strictObject({
   ...jobFields,
   sourcePaths: z.record(z.string(), z.string()).optional(),
   envFrom: variableNames.optional(),
+  uploads: z.array(uploadSchema).optional(),
   queries: z.array(storedQuery).optional(),
   code: jobCodeSchema.optional(),
   tableGeneration: z.int().min(1).optional(),

@@ -19,10 +19,9 @@ test('in a cluster a plain name and one with hydfs: are the same file, locally t
   t.is(stored.sources[0].file, 'in/a.csv', 'keys of tuples begin with what was written');
 });
 
-test('what can only be a path is refused in a cluster, with the command that stores a file', (t) => {
+test('a sink that can only be a path is refused in a cluster, and such a source is left to be uploaded', (t) => {
   for (const path of ['/data/a.csv', './a.csv', '../a.csv', 'a//b']) {
-    const error = t.throws(() => clusterSpec(reading(path)), { code: 'PATH_IN_CLUSTER' });
-    t.true(error.message.includes(`'${path}'`) && error.message.includes('rainstorm fs create'));
+    t.is(clusterSpec(reading(path)).sources[0].file, path);
     const spec = reading('a');
     const sink = { ...spec.sink, file: path };
     t.throws(() => clusterSpec({ ...spec, sink }), { code: 'PATH_IN_CLUSTER' });

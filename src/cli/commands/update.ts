@@ -7,6 +7,8 @@ import { isResting, type JobView } from '../../leader/index.ts';
 import { type Service, storePackage, type Updated, unstorePackage } from '../../node/index.ts';
 import type { Command, ExitCode } from '../command.ts';
 import type { CommandLine } from '../command-line.ts';
+import { visible } from '../format/index.ts';
+import { changedUploads } from '../input-uploads.ts';
 import { type Io, write } from '../io.ts';
 import { settingsOf } from '../job-settings.ts';
 import { packageFor } from '../job-upload.ts';
@@ -72,6 +74,10 @@ async function send(service: Service, { job }: JobView, change: Change): Promise
     ...(settings && { settings }),
   };
   if (!isCluster || stored.code?.id === id) return service.update(request);
+  for (const path of await changedUploads({ spec: stored, io, flags: line.flags }, stored)) {
+    const text = `warning: ${path} has changed, but the job keeps reading the copy that was uploaded when it started; to change a table while a job runs, keep it in HyDFS`;
+    await write(io.stderr, `${visible(text)}\n`);
+  }
   const local = await packageFor(service, given ?? withArguments(stored, settings), {
     io,
     flags: line.flags,

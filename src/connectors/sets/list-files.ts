@@ -9,14 +9,17 @@ import {
   type SourceSpec,
   sinkSpecs,
   storedName,
+  type Upload,
+  uploadFolder,
+  uploadOf,
 } from '../../job/index.ts';
-import { locate } from '../locations.ts';
+import { locate, locateSink } from '../locations.ts';
 import { hasOnlyBookkeeping, SUCCESS_MARKER, wholeFolderOf } from './bookkeeping.ts';
 import { fixedFolder, folderMatcher, hasWildcards, isPattern, matcherOf } from './file-pattern.ts';
 import { isPartitionFolder } from './partitions.ts';
 import { type TableSearch, uncommittedFiles } from './table-formats.ts';
 
-type Job = Pick<JobSpec, 'baseDir' | 'names' | 'sink' | 'sinks'>;
+type Job = Pick<JobSpec, 'baseDir' | 'names' | 'sink' | 'sinks' | 'uploads'>;
 
 type Source = Pick<SourceSpec, 'file' | 'pattern'>;
 /** A caller that only lists local files needs no more than `list`. */
@@ -51,7 +54,9 @@ export async function findFiles(
 ): Promise<readonly string[] | null> {
   const location = locate(job, file);
   if (pattern === false || location.kind === 'pipe' || location.kind === 'url') return null;
-  const outputs = sinkSpecs(job).map((sink) => formatLocation(locate(job, sink.file)));
+  const upload = uploadOf(job, file);
+  if (upload !== undefined) return upload.isSet ? uploadedFiles(upload, fs) : null;
+  const outputs = sinkSpecs(job).map((sink) => formatLocation(locateSink({ spec: job, sink })));
   const inputs = (names: readonly string[]): readonly string[] =>
     names.filter((name) => !outputs.includes(formatLocation(locate(job, name))));
   if (location.kind === 'hydfs') {
@@ -79,6 +84,7 @@ export async function tableFiles(
   files: readonly string[],
   fs: Files,
 ): Promise<readonly string[]> {
+  if (uploadOf(job, file) !== undefined) return files; // the client has chosen them
   const isFolder = !hasWildcards(file) || (await isLocalFolder(job, file));
   const fixed = isFolder ? file : fixedFolder(file) || (file.startsWith('/') ? '/' : '');
   const { pathOf, ...storage } =
@@ -154,6 +160,11 @@ async function isLocalFolder(job: Job, file: string): Promise<boolean> {
 export function inNaturalOrder(names: readonly string[]): readonly string[] {
   const byName = new Intl.Collator('en', { numeric: true });
   return names.toSorted((a, b) => byName.compare(a, b) || (a < b ? -1 : 1));
+}
+
+async function uploadedFiles(upload: Upload, fs: Files): Promise<readonly string[]> {
+  const folder = uploadFolder(upload);
+  return (await fs.list(folder)).map((name) => upload.root + name.slice(folder.length));
 }
 
 async function storedFiles(text: string, fs: Pick<FileSystem, 'list'>): Promise<readonly string[]> {

@@ -7,6 +7,8 @@ import {
   jobSettingsSchema,
   type LetterRanges,
   storedSpec,
+  type Upload,
+  uploadSchema,
   withoutParts,
 } from '../../job/index.ts';
 import type { JobView, StopMode, TaskView } from '../../leader/index.ts';
@@ -115,6 +117,8 @@ export interface SubmitRequest {
   readonly id?: string | undefined;
   /** the files of the job, whose bytes are stored under `id` already */
   readonly manifest?: PackageManifest | undefined;
+  /** answers UPLOADS_WANTED; their files are stored under `id` already */
+  readonly uploads?: readonly Upload[] | undefined;
   /** takes dead letters of a job in again, which goes on or is run anew; `spec` is that of the job then */
   readonly retry?: RetryRequest | undefined;
   /** steps of a resumed job that start empty */
@@ -229,6 +233,7 @@ export const submitRequest = z.strictObject({
   id: jobId.optional(),
   dropState,
   manifest: manifestSchema.optional(),
+  uploads: z.array(uploadSchema).readonly().optional(),
   savepoint: text.optional(),
   client: z
     .object({

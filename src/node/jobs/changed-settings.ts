@@ -43,8 +43,12 @@ export async function changedSetting(
   options: ResolveJobOptions,
 ): Promise<ChangedSetting | null> {
   if (!stored.stages.some(({ protocol }) => protocol === 'batch')) return null;
-  const { dataFormat } = stored;
-  const job = await openJob(id, { ...written, ...(dataFormat && { dataFormat }) }, options);
+  const { dataFormat, uploads } = stored;
+  const job = await openJob(
+    id,
+    { ...written, ...(dataFormat && { dataFormat }), ...(uploads && { uploads }) },
+    options,
+  );
   const moved = changedFiles(stored, job.spec);
   // what is found out about a log that grows may be another thing tomorrow
   if (moved !== null || stored.savepoint !== undefined || stored.sources.some(mayChange))

@@ -75,6 +75,7 @@ import { takeSavepoint } from './savepoints/take-savepoint.ts';
 import { recordScripts, storeScripts } from './script-versions.ts';
 import { forgetUnreadable } from './unreadable-jobs.ts';
 import { updateCode } from './update/code-update.ts';
+import { checkUploads, copyUploads, requireInputs } from './uploaded-inputs.ts';
 
 interface Checked extends AcceptedJob {
   readonly rivals: readonly JobView[];
@@ -389,6 +390,7 @@ export class JobManager implements JobService {
     const destinations = await acceptRerun({ fs, view, plan });
     return this.#unlessRefused(id, async () => {
       await copyInputs(fs, plan, id);
+      const spec = await copyUploads(fs, plan.spec, id);
       await adoptBrought(this.#options, id, request);
       await checkOperators(this.#options.operators, { id, spec: plan.spec });
       await storeScripts(fs, id, { spec: plan.spec, manifest: request.manifest });
@@ -396,7 +398,7 @@ export class JobManager implements JobService {
       await this.#certain();
       await prepareSinks(fs, { id, spec: plan.spec }, destinations);
       await inheritDelivered(fs, id, plan);
-      await leader.submit(plan.spec, { id, fingerprint: view.fingerprint });
+      await leader.submit(spec, { id, fingerprint: view.fingerprint });
       await this.#forget(view);
       return {
         kind: 'new',
@@ -444,10 +446,16 @@ export class JobManager implements JobService {
 
   /** What must hold before anything of others is touched; what was found out on the way. */
   async #check(id: string, request: SubmitRequest): Promise<Checked> {
-    await checkSources(request.spec, this.#options.fs);
+    const { fs } = this.#options;
+    const { uploads, client } = request;
+    const written = { ...request.spec, ...(uploads && { uploads }) };
+    await requireInputs(fs, written, client);
+    await checkUploads(fs, written);
+    await checkSources(written, fs);
     return this.#unlessRefused(id, async () => {
       await adoptBrought(this.#options, id, request);
-      const opened = await openJob(id, request.spec, this.#options);
+      const opened = await openJob(id, written, this.#options);
+      if (opened.spec.sources !== written.sources) await requireInputs(fs, opened.spec, client);
       const spec = withDataFormat(opened.spec, this.#options.leader.nodes(), request.client);
       const job = { ...opened, spec };
       const rivals = this.#rivals(job.spec, request.overwrite);
@@ -455,6 +463,7 @@ export class JobManager implements JobService {
         { ...this.#options, known: this.#known },
         { id, request, job },
       );
+      await checkUploads(fs, accepted.resolved.spec);
       const view = this.#known.named(job.spec.name).at(0);
       const earlier = view && !request.savepoint && { view, plan: this.#known.planOf(view.job) };
       const run = { ...accepted, id, spec: accepted.resolved.spec, request };

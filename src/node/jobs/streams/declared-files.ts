@@ -57,15 +57,14 @@ export function checkSourcePaths(
 
 /**
  * @param stage the name of the written stage that runs the file
- * @throws LOCATION_INVALID, PATH_IN_CLUSTER
+ * @throws LOCATION_INVALID
  */
 export function declaredSource(
-  spec: JobSpec,
   stage: string,
   { name, follow }: DescribedSource,
   file: string,
 ): SourceSpec {
-  checkLocation(spec, file);
+  parseLocation(file);
   const named = NAME_FORM.test(name) ? { name } : {};
   return { ...WRITTEN.source, ...named, file, follow, rate: 0, declaredBy: stage };
 }

@@ -218,7 +218,7 @@ class Expansion {
   #addInput(i: number, source: DescribedSource): PartInput {
     const path = pathOf(this.#written, source);
     if (path !== null) {
-      this.#sources.push(declaredSource(this.#written, this.#written.stages[i].name, source, path));
+      this.#sources.push(declaredSource(this.#written.stages[i].name, source, path));
       return { source: source.name, numbers: [this.#sources.length - 1], stages: [] };
     }
     const { numbers, stages } = this.#connected.inputs[i];

@@ -29,7 +29,8 @@ export function writtenOf({ written, spec, streams }: DescribedJob): WrittenJob 
   const parsing = spec.sources.map(
     (_, i) => readingSources(spec, streams, i).at(0)?.options ?? null,
   );
-  return { spec: written, parsing };
+  const { uploads: _, ...given } = written;
+  return { spec: given, parsing };
 }
 
 export async function storeWritten(

@@ -1,0 +1,206 @@
+/**
+ * Submits a job to a cluster. Its files are stored before it is submitted, and its local input when the node asks for
+ * that. A refused job leaves no files.
+ */
+import { stat } from 'node:fs/promises';
+import { resolve } from 'node:path';
+import { assert, Fault, fault, isFault, present, randomId, systemRandom } from '../core/index.ts';
+import {
+  isPipe,
+  type JobSpec,
+  sinkSpecs,
+  storedName,
+  type Upload,
+  validateFileName,
+} from '../job/index.ts';
+import {
+  describeClient,
+  type NodeAddresses,
+  type ReachedNode,
+  type Service,
+  type SubmitRequest,
+  type Submitted,
+  storePackage,
+  submitToCluster,
+} from '../node/index.ts';
+import { visible } from './format/index.ts';
+import { findLocal, refuseStaleUploads, reportShadowed, upload } from './input-uploads.ts';
+import { type Io, write } from './io.ts';
+import { packageFor } from './job-upload.ts';
+import type { Flags } from './options.ts';
+import { reportPackages } from './packages-note.ts';
+import { commandAt } from './reach-words.ts';
+import type { Retry } from './retried.ts';
+import { withSavepoint } from './savepoint-upload.ts';
+import { showTransfer } from './transfer.ts';
+
+export interface ClusterRun {
+  readonly target: NodeAddresses;
+  /** As it was written. */
+  readonly spec: JobSpec;
+  readonly io: Io;
+  readonly flags: Flags;
+  /** The dead letters that are taken in again, of a job with `spec`. */
+  readonly retry?: Retry;
+}
+
+/** @param spec the job of `run` as a job of a cluster */
+export async function submitJob(
+  reached: ReachedNode,
+  spec: JobSpec,
+  run: ClusterRun,
+): Promise<Submitted> {
+  const { flags, io, retry } = run;
+  await refuseStdin(run);
+  if (!flags.restart && retry === undefined) await refuseStaleUploads(reached.service, run, spec);
+  await reportPackages(spec, io);
+  const submitted = await submit(reached, spec, run).catch(async (error: unknown) => {
+    throw await withRemedy(run, error);
+  });
+  if (submitted.kind === 'new') {
+    await reportShadowed(reached.service, run, await reached.service.spec(submitted.job));
+  }
+  return submitted;
+}
+
+/** Whether a Python file reads stdin is known only once the cluster has loaded it. */
+async function refuseStdin(run: ClusterRun): Promise<void> {
+  const { spec } = run;
+  if (!spec.sources.some(({ file }) => isPipe(file))) return;
+  if (spec.sources.length > 1 || !(await describeClient(spec)).hasStream) throw stdinFault(run);
+}
+
+/** The cluster has found a mistake in the sources; the remedy needs this command's options. */
+async function withRemedy(run: ClusterRun, error: unknown): Promise<unknown> {
+  if (isFault(error, 'STDIN_IN_CLUSTER')) return stdinFault(run);
+  if (!isFault(error, 'SOURCE_MISSING')) return error;
+  const name = storedName(String(error.parameters.source));
+  return validateFileName(name) === null ? unstoredFault(run, name, error) : error;
+}
+
+function stdinFault({ target, flags }: ClusterRun): Error {
+  const [create, append] = ['create', 'append'].map((word) =>
+    commandAt(target, flags.data, ['fs', word, 'NAME']),
+  );
+  return fault('STDIN_IN_CLUSTER', { create, append });
+}
+
+/** A source is not in HyDFS, and was not uploaded: it is elsewhere, or the cluster runs an earlier release. */
+async function unstoredFault(
+  { spec, target, flags, io }: ClusterRun,
+  name: string,
+  cause: unknown,
+): Promise<Error> {
+  const path = await fileAt(resolve(spec.baseDir, name), resolve(io.cwd, name));
+  const command = commandAt(target, flags.data, ['fs', 'create', name, path ?? 'FILE']);
+  if (path === null) return fault('SOURCE_UNSTORED', { name, command }, cause);
+  return fault('SOURCE_NOT_STORED', { name, path, command }, cause);
+}
+
+/** The first of `paths` at which there is a file. */
+async function fileAt(...paths: readonly string[]): Promise<string | null> {
+  for (const path of paths) {
+    const found = await stat(path).catch(() => null); // only for the hint
+    if (found?.isFile() === true) return path;
+  }
+  return null;
+}
+
+async function submit(reached: ReachedNode, spec: JobSpec, run: ClusterRun): Promise<Submitted> {
+  const { io, flags, retry } = run;
+  const { service } = reached;
+  const { overwrite, restart, to, dropState } = flags;
+  const id = randomId(systemRandom);
+  const local = await packageFor(service, spec, { io, flags, stored: retry && spec });
+  const title = `uploading the files of ${spec.name}`;
+  await showTransfer({ io, quiet: flags.quiet, title }, (onProgress) =>
+    storePackage(service, id, local, onProgress),
+  );
+  let submitted: Submitted;
+  try {
+    const { manifest } = local;
+    const { from: path } = flags;
+    const own = to === undefined ? {} : { ownOnly: true };
+    const request = {
+      spec,
+      overwrite,
+      restart,
+      id,
+      manifest,
+      ...(dropState && { dropState }),
+      ...own,
+    };
+    const restored =
+      path === undefined ? request : await withSavepoint(service, request, { path, io });
+    submitted = await submitWithInput(
+      reached,
+      run,
+      retry === undefined ? restored : { ...request, retry: retry.request },
+    );
+  } catch (error) {
+    if (!isFault(error, 'SOURCE_MISSING')) await reportLeft(io, local.left ?? []);
+    const refused = error instanceof Fault && error.domain === 'user';
+    if (refused) await removeFilesOf(service, id);
+    throw error;
+  }
+  await reportLeft(io, await withoutData(service, submitted.job, local.left ?? []));
+  return submitted;
+}
+
+/** Uploads the sources that the node asks for, until it has them all. */
+async function submitWithInput(
+  reached: ReachedNode,
+  run: ClusterRun,
+  request: SubmitRequest,
+): Promise<Submitted> {
+  const job = present(request.id, 'the client chooses the id of a job');
+  const uploads: Upload[] = [];
+  for (;;) {
+    try {
+      const sent = uploads.length === 0 ? request : { ...request, uploads };
+      return await submitToCluster(reached, run.target, sent);
+    } catch (error) {
+      if (!isFault(error, 'UPLOADS_WANTED')) throw error;
+      const paths: string[] = JSON.parse(String(error.parameters.paths));
+      const sources = [];
+      for (const path of paths) {
+        assert(!uploads.some((each) => each.path === path), 'a node asks for a source once');
+        const source = await findLocal(run, path);
+        if (source === null) throw fault('SOURCE_MISSING', { source: path }, error);
+        sources.push(source);
+      }
+      for (const source of sources) {
+        uploads.push(await upload(reached.service, run, source, { job, number: uploads.length }));
+      }
+    }
+  }
+}
+
+/** Unless the job exists after all. */
+async function removeFilesOf(service: Service, job: string): Promise<void> {
+  if ((await service.jobs()).some((view) => view.job === job)) return;
+  for (const { name } of await service.list(`jobs/${job}/`)) {
+    await service.remove(name).catch((error: unknown) => {
+      if (!isFault(error, 'FILE_MISSING')) throw error;
+    });
+  }
+}
+
+async function reportLeft(io: Io, names: readonly string[]): Promise<void> {
+  const remedy =
+    'if a script needs it, list it under `include` in [tool.rainstorm] of pyproject.toml, or under `files:` in a job file';
+  const why = 'was not uploaded with the job because it is large, hidden, ignored or unreadable';
+  for (const name of names) await write(io.stderr, `${visible(name)} ${why}; ${remedy}\n`);
+}
+
+/** The sources and sinks that a Python file names are data, not files that the job lacks. */
+async function withoutData(
+  service: Service,
+  job: string,
+  names: readonly string[],
+): Promise<readonly string[]> {
+  if (names.length === 0) return names;
+  const spec = await service.spec(job);
+  const data = [...spec.sources, ...sinkSpecs(spec)].map(({ file }) => file);
+  return names.filter((name) => !data.includes(name));
+}

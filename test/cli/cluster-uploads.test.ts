@@ -1,0 +1,169 @@
+/** The command of a local run on a cluster: local input is uploaded, and `--to` gets a local copy. */
+import { existsSync, mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import test from 'ava';
+import { randomId, silentLog, systemRandom } from '../../src/core/index.ts';
+import { clusterSpec, parseJobFile, supportedFeatures, uploadedName } from '../../src/job/index.ts';
+import { ClusterNode } from '../../src/node/index.ts';
+import { type Ended, Place, same } from '../e2e/helpers/place.ts';
+
+const data = mkdtempSync(join(tmpdir(), 'rainstorm-uploads-'));
+let node: ClusterNode;
+
+test.before(async () => {
+  const alone = { bind: '127.0.0.1', port: 0, join: [], keyFile: null, voters: 1, dropRate: 0 };
+  node = await ClusterNode.open({ ...alone, data, console: silentLog });
+});
+
+test.after.always(async () => {
+  await node.close();
+  rmSync(data, { recursive: true });
+});
+
+const there = (...words: string[]): string[] => [...words, '--cluster', node.address];
+const sorted = ({ stdout }: Ended): string[] => stdout.trimEnd().split('\n').sort();
+
+async function store(name: string, text: string): Promise<void> {
+  await node.service.create(name);
+  await node.service.append(name, Buffer.from(text));
+}
+
+const UPPER = `import rainstorm
+lines = rainstorm.lines()
+lines.transform(lambda line: line.upper())
+lines.run()
+`;
+
+test.serial('files, folders, patterns and paths give the records of a local run', async (t) => {
+  const place = new Place(t);
+  const files = [
+    'one.txt',
+    'days/1.txt',
+    'days/2.txt',
+    'days/.hidden',
+    'a.log',
+    'b.log',
+    'x/y.txt',
+  ];
+  for (const name of files) place.write(name, `in ${name}\n`);
+  const sources = ['one.txt', 'days', '*.log', './x/y.txt', place.write('far/z.txt', 'far\n')];
+  const words = place.job({ name: 'kinds', sources, stages: [same], sink: '-' });
+  const local = await place.run(words);
+  t.is(sorted(local).length, 7, local.stderr);
+  t.deepEqual(sorted(await place.run(there(...words))), sorted(local));
+  t.is((await place.run(there('verify', 'kinds'))).code, 0);
+
+  place.write('days/2.txt', 'changed\n');
+  t.regex((await place.run(there(...words))).stdout, /changed/);
+  const uploaded = async () =>
+    (await node.service.list('')).filter(({ name }) => /upload/.test(name));
+  t.is((await uploaded()).length, 7, 'those of the first run are gone');
+  await place.done(t, there('clean', 'kinds'));
+  t.deepEqual(await uploaded(), []);
+});
+
+test.serial('a name in HyDFS keeps its meaning, and a path means the local file', async (t) => {
+  const place = new Place(t);
+  await store('both.txt', 'stored\n');
+  place.write('both.txt', 'on this machine\n');
+  const run = (file: string): Promise<Ended> => {
+    const sink = { file: '-', format: 'value' };
+    return place.run(there(...place.job({ name: 'both', sources: [file], stages: [same], sink })));
+  };
+  const named = await run('both.txt');
+  t.is(named.stdout, 'stored\n');
+  t.regex(named.stderr, /both\.txt is read from HyDFS, .* write \.\/both\.txt/);
+  t.is((await run('./both.txt')).stdout, 'on this machine\n');
+  t.regex((await run('./none.txt')).stderr, /the source \.\/none\.txt does not exist/);
+});
+
+test.serial(
+  'paths in a Python file are uploaded, and --to is copied but overwrites nothing',
+  async (t) => {
+    const place = new Place(t);
+    place.write('upper.py', UPPER.replace('lines()', "lines('in/words.txt')"));
+    place.write('in/words.txt', 'one\n');
+    const words = there('run', 'upper.py', '--to', 'upper.txt');
+    await place.done(t, words);
+    t.is(place.text('upper.txt'), 'ONE\n');
+    place.write('in/words.txt', 'two\n');
+    await place.done(t, words);
+    t.is(place.text('upper.txt'), 'TWO\n', 'the copy of an earlier run is replaced');
+
+    place.write('upper.txt', 'own\n');
+    t.regex(
+      await place.done(t, words),
+      /not to the local file upper\.txt; fetch them with `rainstorm fs get upper\.txt FILE/,
+    );
+    const path = there('run', 'upper.py', '--to', place.path('upper.txt'));
+    t.regex((await place.run(path)).stderr, /upper\.txt already exists/);
+    t.is(place.text('upper.txt'), 'own\n');
+    await place.done(t, [...path, '--overwrite']);
+    t.is(place.text('upper.txt'), 'TWO\n');
+    const onInput = await place.run(
+      there('run', 'upper.py', '--to', './in/words.txt', '--overwrite'),
+    );
+    t.is(onInput.code, 2, onInput.stderr);
+    t.is(place.text('in/words.txt'), 'two\n');
+  },
+);
+
+test.serial('the copy of a followed job grows, and a local file cannot be followed', async (t) => {
+  const place = new Place(t);
+  place.write('live.py', UPPER);
+  place.write('local.log', 'one\n');
+  const refused = await place.run(
+    there('run', 'live.py', 'local.log', '--follow', '--to', 'live.txt'),
+  );
+  t.is(refused.code, 2);
+  t.regex(refused.stderr, /cannot follow or reload the local file local\.log/);
+  t.false(existsSync(place.path('live.txt')));
+
+  await store('live.log', 'one\n');
+  const run = place.start(there('run', 'live.py', 'live.log', '--follow', '--to', 'live.txt'));
+  await place.untilLines(1, 'live.txt');
+  await node.service.append('live.log', Buffer.from('two\n'));
+  await place.untilLines(2, 'live.txt');
+  await node.service.stop('live', 'drain');
+  t.is((await run.ended).code, 0);
+  t.is(place.text('live.txt'), 'ONE\nTWO\n');
+});
+
+test.serial(
+  'an unfinished job resumes over its upload only while the file is unchanged',
+  async (t) => {
+    const place = new Place(t);
+    await store('ticks.txt', 'tick\n');
+    place.write('table.txt', 'old\n');
+    const sources = [{ file: 'ticks.txt', follow: true }, 'table.txt'];
+    const words = there(
+      ...place.job({ name: 'stale', sources, stages: [same], sink: 'stale.txt' }),
+      '--detach',
+    );
+    await place.done(t, words);
+    t.regex(await place.done(t, words), /is already running/);
+    place.write('table.txt', 'new\n');
+    const refused = await place.run(words);
+    t.is(refused.code, 2);
+    t.regex(refused.stderr, /table\.txt has changed since it was uploaded .* --restart/);
+    t.regex(await place.done(t, [...words, '--restart']), /starts/);
+    await node.service.stop('stale', 'now');
+  },
+);
+
+test.serial('a node refuses an upload that was cut off', async (t) => {
+  const text = JSON.stringify({
+    sources: [{ file: 'cut.txt' }],
+    stages: [same],
+    sink: { file: '-' },
+  });
+  const spec = clusterSpec(parseJobFile(text, 'cut.yaml', data, () => false));
+  const id = randomId(systemRandom);
+  const whole = { isSet: false, files: 1, bytes: 8, digest: '' };
+  const upload = { ...whole, path: 'cut.txt', job: id, number: 0, root: '' };
+  await store(uploadedName(upload, 'cut.txt'), 'one\n');
+  const client = { features: [...supportedFeatures()], hasStream: false };
+  const request = { spec, id, client, uploads: [upload], overwrite: false, restart: false };
+  await t.throwsAsync(node.service.submit(request), { code: 'UPLOAD_INCOMPLETE' });
+});
