@@ -3,11 +3,12 @@
  * them out to stay short; `npm run soak:series` runs them, and so does CI.
  */
 const NAMES = {
-  cli: 'projects',
+  cli: 'cluster-uploads projects',
   cluster: 'addresses format-1 format-2 format-3 jobs-cut jobs-killed loss nexmark points',
   crash: `csv-kills daily-kills folder-kills followed-folder own-state-kills planted random-kills
     results retry-kills rotation split-kills stream-kills table-kills`,
   e2e: 'format-2 format-3 random-graphs',
+  node: 'guest-files',
 };
 
 /** Relative to the project. */

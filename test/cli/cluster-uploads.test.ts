@@ -59,7 +59,7 @@ test.serial('files, folders, patterns and paths give the records of a local run'
   const uploaded = async () =>
     (await node.service.list('')).filter(({ name }) => /upload/.test(name));
   t.is((await uploaded()).length, 7, 'those of the first run are gone');
-  await place.done(t, there('clean', 'kinds'));
+  await place.done(t, there('clean', 'kinds', '--yes'));
   t.deepEqual(await uploaded(), []);
 });
 
