@@ -41,9 +41,10 @@ const direct: Readonly<Record<string, Command>> = {
     summary: 'run a job file, Python file or SQL file; run it again to resume',
     help: `A local job runs in this process and reads local files. Ctrl-C suspends it, and the same command
 resumes it. With --cluster, or with the --data directory of a cluster node, the job runs on the
-cluster and reads and writes HyDFS files. Its scripts and the files listed under \`files\` are
-uploaded. It keeps running after this command exits; \`rainstorm attach\` reconnects to it. With
---hosts the job runs on those hosts, and a cluster is started there if none is running.
+cluster and writes HyDFS files. Its code is uploaded, and so is local input that is not in HyDFS;
+the file of --to is copied back while this command is attached. The job keeps running after this
+command exits; \`rainstorm attach\` reconnects to it. With --hosts the job runs on those hosts, and a
+cluster is started there if none is running.
 
 A Python file that uses the \`rainstorm\` package needs no job file. List its input files after it, or
 pipe the input to stdin. Results go to stdout, or to the file given with --to:
