@@ -69,7 +69,7 @@ export class PackagedOperators implements JobOperators {
     const folder = await this.#folder(id, manifest);
     const home = join(folder, python?.project?.home ?? '');
     const { run, args, shim, protocol, type } = spec.stages[stage - 1];
-    const env = variablesOf(spec, spec.stages[stage - 1], process.env);
+    const env = variablesOf(spec, spec.stages[stage - 1], environments.host);
     const place = manifest.scripts[String(writtenStage(spec.stages, stage))];
     const script = place === undefined ? null : join(folder, place);
     const top = python?.project === undefined ? null : join(folder, python.project.root);
@@ -81,7 +81,7 @@ export class PackagedOperators implements JobOperators {
       script?.endsWith('.py') === true &&
       isStream(script);
     const hostEnv = hasDependencies
-      ? await withDependencies(environments, { script, root }, process.env)
+      ? await withDependencies(environments, { script, root }, environments.host)
       : await hostFor(spec, environments, {
           path: join(home, relative(spec.baseDir, resolve(spec.baseDir, spec.requirements))),
           folder: home,

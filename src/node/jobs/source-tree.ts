@@ -84,9 +84,8 @@ async function outerRules(top: string): Promise<Rules[]> {
     folder = dirname(folder);
     rules.unshift(...(await rulesIn(folder)));
   }
-  const config = process.env.XDG_CONFIG_HOME || join(homedir(), '.config');
   rules.unshift(
-    ...(await rulesIn(folder, join(config, 'git/ignore'))),
+    ...(await rulesIn(folder, join(homedir(), '.config/git/ignore'))),
     ...(await rulesIn(folder, join(folder, '.git/info/exclude'))),
   );
   return isIgnored(rules, top, true) ? [] : rules;

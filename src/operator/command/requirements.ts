@@ -13,9 +13,9 @@
  *   V3  The tasks of a process share one attempt; after a failure, the next task tries again.
  *   V4  Installers see the host's proxies and PIP_* and UV_* settings; operators do not.
  */
-import { createHash, randomBytes } from 'node:crypto';
+import { createHash } from 'node:crypto';
 import { existsSync, lstatSync } from 'node:fs';
-import { mkdir, readdir, readFile, rm, stat, symlink, writeFile } from 'node:fs/promises';
+import { mkdir, mkdtemp, readdir, readFile, rm, stat, symlink, writeFile } from 'node:fs/promises';
 import { basename, delimiter, dirname, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { type Clock, fault, type Logger, reasonOf } from '../../core/index.ts';
@@ -76,6 +76,11 @@ export class PythonEnvironments {
   constructor(options: PythonEnvironmentsOptions) {
     this.#options = options;
     this.#groups = new GroupsFile(options.groupsFile);
+  }
+
+  /** The environment of this process. */
+  get host(): HostEnvironment {
+    return this.#options.host;
   }
 
   /**
@@ -153,7 +158,7 @@ export class PythonEnvironments {
     if (exists) await rm(home, { recursive: true, force: true });
     await mkdir(dir, { recursive: true, mode: 0o700 });
     await removeAbandoned(home);
-    const attempt = `${home}.${process.pid}-${randomBytes(4).toString('hex')}`;
+    const attempt = await mkdtemp(`${home}.${process.pid}-`);
     try {
       await this.#install(attempt, `${home}.log`, recipe);
       await writeFile(join(attempt, MARK), `${recipe.file}\n`);
