@@ -3,7 +3,8 @@
  *
  * 1. Its source tree, less `exclude` and the job's inputs and outputs, which are in HyDFS.
  * 2. Whatever rule 1 says: `include`, the modules that the job imports, and what its dependencies are installed from.
- * 3. Never a file that is known to hold a secret.
+ * 3. Small files that the job opens by a literal name, even if git ignores them: jobs of earlier releases rely on that.
+ * 4. Never a file that is known to hold a secret.
  */
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
@@ -29,6 +30,9 @@ const MEBIBYTE = 1024 * 1024;
 /** The literal paths of sources and sinks. The file is not imported here, where its dependencies may be missing. */
 const DECLARED_DATA =
   /(?:\brainstorm\.|(?<![\w.]))(?:csv|jsonl|lines)\(\s*(?:path\s*=\s*)?['"]([^'"\n]+)['"]|\.to\(\s*['"]([^'"\n]+)['"]/g;
+const OPENED =
+  /\b(?:open|read_\w+|load\w*|connect)\(\s*['"]([^'"\n]+)['"](?!\s*,\s*(?:mode\s*=\s*)?['"][wax])|['"]([^'"\n]+)['"]\)\.read_(?:text|bytes)\(/g;
+const OPENED_BYTES_MAX = 16 * MEBIBYTE;
 const DECLARED_SECRET = /[?&][\w.-]+\.file=([^&'"\s]+)/g;
 
 export interface ProjectJob {
@@ -62,6 +66,13 @@ export async function projectFiles(job: ProjectJob): Promise<ProjectFiles> {
   const isData = coverOf(spec, paths, root);
   const isWithheld = (path: string): boolean => isData(path) || isSecret(path);
   const files = await sourceTree(root, { exclude, skips: isWithheld });
+  const opened = [spec.baseDir, ...scripts.map(dirname)].flatMap((folder) =>
+    found(OPENED).map((name) => resolve(folder, name)),
+  );
+  const skips = (path: string): boolean =>
+    isWithheld(path) || !opened.some((each) => isInside(path, each));
+  const named = await sourceTree(root, { exclude, usesGitignore: false, skips });
+  files.push(...named.filter(({ bytes }) => bytes <= OPENED_BYTES_MAX));
   const needed = [...include.map((name) => projectPath(root, root, name)), ...modules];
   for (const path of new Set([...needed, ...(await installedFrom(job))])) {
     if (!isSecret(path)) {

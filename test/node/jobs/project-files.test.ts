@@ -43,9 +43,10 @@ test('a project leaves out ignored files, data, environments and secrets', async
     'app/.env': 'export REGION=eu\n',
     'app/job.py': `import rainstorm, rules.version
 rainstorm.csv('stock.csv').to('https://example.test/?token.file=token.txt')
-open('other.bin')`,
+open('rates.bin'), open('docs/a.md'), open('a.log', 'a'), exists('other.bin')`,
     ...empty(`app/a.log app/a.tmp app/A.LOG app/cache/x app/rules/cache/x app/rules/keep.log
       app/rules/version.py app/rules/extra.py app/rules/__pycache__/a.pyc app/model.bin app/other.bin
+      app/rates.bin
       app/docs/a.md app/env/pyvenv.cfg app/env/lib/a.py app/n1/control/a app/n1/hydfs/a app/in/a.csv
       app/in/notes.txt app/out.jsonl app/stock.csv app/token.txt app/cluster.key`),
   });
@@ -58,11 +59,12 @@ open('other.bin')`,
     'job.py',
     'model.bin',
     'pyproject.toml',
+    'rates.bin',
     'rules/cache/x',
     'rules/keep.log',
     'rules/version.py',
   ]);
-  t.deepEqual(left, ['other.bin', 'rules/extra.py']);
+  t.deepEqual(left, ['docs/a.md', 'other.bin', 'rules/extra.py']);
   t.true(['REGION', 'ZONE'].every((name) => python?.variables.includes(name)));
 });
 
