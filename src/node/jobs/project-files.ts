@@ -133,7 +133,7 @@ function checkSize(root: string, files: readonly TreeFile[]): void {
   if (bytes <= PACKAGE_BYTES_MAX) return;
   const largest = files
     .toSorted((a, b) => b.bytes - a.bytes)
-    .slice(0, NAMED)
+    .filter((file, i) => i === 0 || (i < NAMED && file.bytes >= MEBIBYTE / 10))
     .map((file) => `${relative(root, file.path)} (${(file.bytes / MEBIBYTE).toFixed(1)} MiB)`);
   const limit = `${PACKAGE_BYTES_MAX / MEBIBYTE} MiB`;
   throw fault('PROJECT_TOO_LARGE', { root, limit, largest: largest.join(', ') });

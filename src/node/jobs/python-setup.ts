@@ -1,5 +1,4 @@
 /** The packages and variables with which the operators of a job run. */
-import { basename } from 'node:path';
 import { fault } from '../../core/index.ts';
 import type { JobSpec, StageSpec } from '../../job/index.ts';
 import {
@@ -26,13 +25,15 @@ export async function withDependencies(
   return dependencies === null ? host : environments.with(dependencies, host, pythonOf(script));
 }
 
-/** The file whose packages are installed before `spec` starts, if any. @throws PROJECT_INVALID */
+/** The file whose packages are installed before `spec` starts, if any. */
 export async function installedFile(spec: JobSpec): Promise<string | null> {
   if (spec.requirements !== '') return spec.requirements;
   for (const script of await streamsOf(spec)) {
     const isInstalled = spec.names === 'hydfs' || (await hasScriptBlock(script));
-    const found = isInstalled ? await declaredDependencies(script, projectRoot(script)) : null;
-    if (found !== null) return basename(found.name);
+    if (!isInstalled) continue;
+    // The submission reports an invalid file, unless it resumes a released job, which does not use it.
+    const found = await declaredDependencies(script, projectRoot(script)).catch(() => null);
+    if (found !== null) return found.name;
   }
   return null;
 }
