@@ -2,7 +2,10 @@
 
 import os
 import random
+import sys
 import unittest
+from contextlib import contextmanager
+from threading import Timer
 from unittest import mock
 
 from rainstorm.sql import event_time, joins, state
@@ -10,17 +13,33 @@ from rainstorm.sql.api import SqlError
 from sql_model.queries import random_query
 from sql_model.trial import MODES, Trial
 
+SEEDS = os.environ.get('SQL_SEEDS')
+SLOW_SECONDS = 120
 WINDOWS = 'SELECT epoch(ts)::BIGINT // 5, count(*) FROM a GROUP BY 1'
 COUNTS = 'SELECT k, count(*) FROM a GROUP BY 1'
 
 
+@contextmanager
+def reported(trial):
+    """unittest prints failures only at its end, which a long series or a stuck trial may never reach."""
+    slow = Timer(SLOW_SECONDS, print, [f'still running: {trial}'], {'file': sys.stderr})
+    slow.start()
+    try:
+        yield
+    except Exception as error:
+        print(f'FAILED {trial}\n  {error!r}', file=sys.stderr)
+        raise
+    finally:
+        slow.cancel()
+
+
 class RandomQueries(unittest.TestCase):
     def test_results_equal_the_batch_answer(self):
-        for seed in range(*map(int, os.environ.get('SQL_SEEDS', '0:6').split(':'))):
+        for seed in range(*map(int, (SEEDS or '0:6').split(':'))):
             rng = random.Random(seed)
             sql = random_query(rng, rng.choice([1, 2, 2]))
             modes = rng.choices(MODES, k=2) if seed % 2 else [rng.choice(MODES[:3])] * 2
-            with self.subTest(seed=seed, modes=modes, sql=sql):
+            with self.subTest(seed=seed, modes=modes, sql=sql), reported(f'seed {seed}, {modes}: {sql}'):
                 trial = Trial(sql, modes, seed)
                 trial.run()
                 self.assertFalse(trial.plan.is_whole, trial.plan.warnings)
