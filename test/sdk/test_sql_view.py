@@ -103,6 +103,18 @@ class Views(unittest.TestCase):
         self.assertLess(view.state_rows, 10)
         self.assertEqual(view.absorb('trips', b'1,2026-01-01 00:48:00\n', Csv(('id', 'ts'))).late, 1)
 
+    def test_sliding_windows_are_emitted_once_and_free_their_state(self):
+        bucket = "time_bucket(INTERVAL '1 min', ts)"
+        for starts in (
+            f'{bucket} - to_minutes(i) AS m FROM timed(trips, ts), range(3) r(i)',
+            f"unnest(generate_series({bucket} - INTERVAL '2 min', ts, INTERVAL '1 min')) AS m FROM timed(trips, ts)",
+        ):
+            view = self.view(f'SELECT m, count(*) AS n FROM (SELECT {starts}) GROUP BY 1', TRIPS)
+            for minutes, counts in (range(20), [1, 2, *[3] * 17]), ([19, 20], [4]):
+                view.absorb('trips', ''.join(f'2026-01-01 00:{n:02}:30\n' for n in minutes).encode(), Csv(('ts',)))
+                self.assertEqual(sorted(json.loads(line)['n'] for line in output(view).splitlines()), counts)
+            self.assertLess(view.state_rows, 10)
+
     def test_state_may_exceed_the_memory_limit(self):
         with tempfile.TemporaryDirectory() as folder:
             tables = {'t': Table({'n': 'int64'})}

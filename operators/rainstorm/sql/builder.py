@@ -8,11 +8,12 @@ from dataclasses import dataclass, replace
 
 from .database import Database
 from .errors import DuckError
-from .event_time import BEFORE, NOW, floor_of
+from .event_time import BEFORE, NOW
 from .plan import START, TIME, Input, Operator, Statement, StoreLayout
 from .relation import Relation, Step, Term, smallest_keys
+from .sliding import is_unnest, projected_bounds
 from .stores import create_store
-from .syntax import Syntax, Tree, column_index, columns_in, comparisons, function_name, walk
+from .syntax import Syntax, Tree, column_index, columns_in, comparisons, walk
 from .text import as_columns, bind, columns, commas, consolidated, expanded, hashed, parameter, union_all, with_keys_of
 
 Merge = Callable[[str], str]
@@ -107,11 +108,9 @@ class Builder:
     def project(self, relation: Relation, expressions: Sequence[Tree]) -> Relation:
         step = Step(tuple(map(self.syntax.text, expressions)))
         projected = relation.then(step, [self.label(relation, one) for one in expressions])
-        floors = {
-            n: floor for n, one in enumerate(expressions) if (floor := floor_of(self.syntax, one, relation.floors))
-        }
-        unnests = any(function_name(one) in ('unnest', 'unlist') for one in walk(list(expressions)))
-        return replace(projected, floors=floors, keys=() if unnests else projected.keys)
+        floors, domains = projected_bounds(self.syntax, relation, expressions)
+        unnests = any(map(is_unnest, walk(list(expressions))))
+        return replace(projected, floors=floors, domains=domains, keys=() if unnests else projected.keys)
 
     def store(
         self,

@@ -14,7 +14,7 @@ from .types import INTEGERS
 NOW, BEFORE = 'now', 'before'
 WATERMARK = parameter('watermark')
 
-_TIMES = ('DATE', 'TIMESTAMP', 'TIMESTAMP WITH TIME ZONE', 'TIMESTAMPTZ', 'TIMESTAMP_NS')
+_TIMES = ('DATE', 'TIMESTAMP', 'TIMESTAMP WITH TIME ZONE', 'TIMESTAMPTZ', 'TIMESTAMP_US', 'TIMESTAMP_NS')
 _ROUND_DOWN = ('time_bucket', 'date_trunc', 'datetrunc')
 _RISING = ('epoch', 'epoch_ms', 'epoch_us', 'to_timestamp', 'make_timestamp', 'year', 'floor', 'ceil', 'trunc')
 _SORTABLE_FORMAT = re.compile(r'%Y([-/]?%m([-/]?%d([ T]?%H(:?%M(:?%S|:00)?|:00(:00)?)?)?)?)?')

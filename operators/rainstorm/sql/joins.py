@@ -157,7 +157,10 @@ class _JoinRule:
         right = self.spec.right
         rows = union_all(f'SELECT {commas("0", right.columns, "w")} FROM ({term.query})' for term in right.terms)
         self._describe('joins each change with constant rows', 'none')
-        return self.spec.left.then(Step(tuple(self.outputs), joined=self._clause(rows)), self.spec.labels)
+        output = self.spec.left.then(Step(tuple(self.outputs), joined=self._clause(rows)), self.spec.labels)
+        inner = range(right.width if self.spec.is_inner else 0)
+        domains = {self.spec.left.width + n: f'SELECT c{n} FROM ({rows})' for n in inner}
+        return replace(output, domains={**output.domains, **domains})
 
     def once(self) -> Relation:
         left, right = self.spec.left, self.spec.right

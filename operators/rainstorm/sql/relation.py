@@ -66,6 +66,8 @@ class Relation:
     keys: tuple[frozenset[int], ...] = ()
     not_null: frozenset[int] = frozenset()
     floors: Mapping[int, Floor] = field(default_factory=dict)
+    # For a column that comes from constants, a query for all its possible values.
+    domains: Mapping[int, str] = field(default_factory=dict)
 
     @property
     def width(self) -> int:
@@ -89,6 +91,7 @@ class Relation:
             keys=smallest_keys(frozenset(moved[n] for n in key) for key in self.keys if key <= moved.keys()),
             not_null=frozenset(new for new, old in kept if old in self.not_null),
             floors={new: self.floors[old] for new, old in kept if old in self.floors},
+            domains={new: self.domains[old] for new, old in kept if old in self.domains},
         )
 
     def pick(self, indexes: Iterable[int], condition: str | None = None) -> Relation:

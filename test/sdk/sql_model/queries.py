@@ -14,7 +14,12 @@ CHOICES = {
     'op': ('UNION', 'UNION ALL', 'EXCEPT', 'EXCEPT ALL', 'INTERSECT', 'INTERSECT ALL'),
     'rank': ('row_number', 'rank', 'dense_rank'),
     'by': ('k', 't // 5'),
-}
+    'hop': ('t // 3 - i', '(t // 3 + 2 * i) * 3', 't - nullif(i, 0)', 'i - t', 't * i'),
+    'starts': (
+        'unnest(range(t // 3 - 2, t // 3 + 1))', 'unnest(range(t, t - 3, -1))', 'unnest([t // 3, t // 3 - 2])',
+        't // 3 - unnest([0, 2])', 'unnest([t, v])', 'unnest([t]) + 0 * coalesce(unnest([1, 2]), 0)',
+    ),
+}  # fmt: skip
 SHAPES = (
     'SELECT k, v + 1 AS v, t FROM ({x}) WHERE v <> 3',
     'SELECT {by} AS k, ({f})::BIGINT AS v, ({g})::BIGINT AS t FROM ({x}) GROUP BY 1',
@@ -34,6 +39,8 @@ SHAPES = (
     'SELECT k, (sum(v) OVER (PARTITION BY {by} ORDER BY t))::BIGINT AS v, t FROM ({x})',
     'FROM ({x}) ORDER BY v, t DESC, k LIMIT 4 OFFSET 1',
     'SELECT k, u AS v, t FROM ({x}), unnest([k, v]) n(u)',
+    'SELECT {hop} AS k, ({f})::BIGINT AS v, ({g})::BIGINT AS t FROM ({x}), range(-1, 2) r(i) GROUP BY 1',
+    'SELECT s AS k, ({f})::BIGINT AS v, count(*) AS t FROM (SELECT *, {starts} AS s FROM ({x})) GROUP BY 1',
 )
 
 
