@@ -10,7 +10,7 @@ from .._table import Dialect
 from ..graph.nodes import GraphError, Node, Source
 from ..graph.query import CHANGES, MESSAGES, OPTIONS, ROWS, Query, TableInput
 from ..graph.time import Timed
-from ..sql.api import SqlError, find_tables, parse_sql_type
+from ..sql.api import SqlError, default_alias, find_tables, parse_sql_type
 from .functions import source
 from .running import declare, is_on_spark
 from .stream import Stream, node_of
@@ -68,7 +68,9 @@ def sql(
     quoted = [one.name for one in references if one.is_quoted]
     # If no source can be followed, the engine says why.
     followed = [*filter(_can_be_followed, quoted)] or quoted if follow is True else _names(follow or ())
-    keys, changes = keys or {}, _names(changes)
+    followed, changes = ([_table_name(one, references) for one in names] for names in (followed, _names(changes)))
+    keys = {_table_name(table, references): key for table, key in (keys or {}).items()}
+    own_types = {_table_name(table, references): given for table, given in own_types.items()}
     _check_names(OPTIONS['follow'], followed, quoted)
     for option, given in (('types', own_types), ('keys', keys), ('changes', changes)):
         _check_names(OPTIONS[option], list(given), [one.name for one in references])
@@ -78,7 +80,7 @@ def sql(
         table = reference.name
         key, is_changes = _names(keys.get(table, ())), table in changes
         if reference.is_quoted:
-            node: Node = _source(table, table in followed, has_tombstones=bool(key) and not is_changes)
+            node: Node = _source(reference, table in followed, has_tombstones=bool(key) and not is_changes)
         else:
             node = _stream_node(table, tables)
         inputs.append(TableInput(table, node, own_types.get(table, {}), key, CHANGES if is_changes else ROWS))
@@ -95,6 +97,13 @@ def _no_table(position: int = 0) -> Iterator[Any]:
 
 def _names(names: str | Sequence[str]) -> list[str]:
     return [names] if isinstance(names, str) else list(names)
+
+
+def _table_name(given: str, references: Sequence[Reference]) -> str:
+    """An option may call the table 'data/orders.csv' `orders`, as the query does."""
+    names = [one.name for one in references]
+    matches = [name for name in names if default_alias(name).lower() == given.lower()]
+    return matches[0] if given not in names and len(matches) == 1 else given
 
 
 def _parsed(types: Mapping[str, str]) -> dict[str, str]:
@@ -136,14 +145,23 @@ def _can_be_followed(path: str) -> bool:
     return scheme != 'sqlite' and not (path.lower().endswith('.parquet') and not scheme)
 
 
-def _source(path: str, follow: bool, has_tombstones: bool) -> Source:
+def _source(reference: Reference, follow: bool, has_tombstones: bool) -> Source:
+    path = reference.name
     scheme = _scheme(path)
     is_messages = scheme == 'kafka' and has_tombstones
     envelope = is_messages or (scheme in POSTGRES and follow)
-    node = Source(_format_of(path), None if path == '-' else path, follow, None, envelope)
+    form = _format_of(path) if reference.csv is None else _csv_format(**reference.csv)
+    node = Source(form, None if path == '-' else path, follow, None, envelope)
     node.is_named = True
     declare(node)
     return node
+
+
+def _csv_format(encoding: str | None = None, skip: int = 0, **dialect: Any) -> Format:
+    try:
+        return Format('csv', encoding, skip, Dialect(**{'decimal': 'auto', **dialect}))
+    except ValueError as error:
+        raise GraphError(f'csv(): {error}') from None
 
 
 def _format_of(path: str) -> Format:

@@ -88,7 +88,7 @@ def _schema(graph: Graph, table: TableInput, sources: Mapping[str, Head], sample
         rows = rows_of(records, table, schema.form, schema.is_csv)
         schema.sample(rows.data, declared or rows.types)
         if schema.columns is None and schema.is_csv and not facts['follow']:
-            schema.columns = dict.fromkeys(facts['csv']['names'], 'string')
+            schema.take_header(facts['csv']['names'])
     if schema.columns is not None:
         schema.columns.update((one['name'], 'int64' if one['isInteger'] else 'string') for one in facts['partitions'])
     return schema

@@ -221,6 +221,9 @@ class QueryOperator(StatefulOperator):
                 binding.schemas[side].sample(data[: data.find(b'\n', SAMPLE_BYTES) + 1 or None], declared)
                 if binding.schemas[side].columns is None and side not in ended:
                     return
+                origin = self.node.tables[side].origin
+                if not held and isinstance(origin, Source) and origin.form.dialect and origin.form.dialect.found:
+                    binding.schemas[side].take_header(origin.form.dialect.found)
             binding.plan = compile_final(self.node, binding.schemas)
         for number, message in enumerate(binding.plan.warnings):
             warn(f'{self.name} {number}', message)

@@ -12,7 +12,7 @@ from base64 import b64decode, b64encode
 from dataclasses import dataclass, field
 
 from ..graph.query import CHANGES, OPTIONS, ROWS
-from ..sql.api import CSV_OBJECTS, JSON_LINES, Plan, SqlError, Table, compile_query, infer_columns
+from ..sql.api import CSV_OBJECTS, JSON_LINES, Plan, SqlError, Table, compile_query, default_alias, infer_columns
 from .query_rows import current_rows
 
 TYPE_CHECKING = False
@@ -37,6 +37,7 @@ class Schema:
     columns: dict[str, str] | None = None
     key: list[str] = field(default_factory=list)
     is_inferred: bool = False
+    doubts: dict[str, str] = field(default_factory=dict)  # as in `Table`
     is_csv: bool = False  # an empty field is null
     is_partitioned: bool = False  # only the records of one key are in order
 
@@ -45,9 +46,14 @@ class Schema:
         data = data if self.form == ROWS else current_rows(data)
         if not data and not declared:
             return
-        inferred = infer_columns(data, CSV_OBJECTS if self.is_csv else JSON_LINES) if data else {}
+        inferred, doubts = infer_columns(data, CSV_OBJECTS if self.is_csv else JSON_LINES) if data else ({}, {})
+        self.doubts = {name: example for name, example in doubts.items() if name not in declared}
         self.columns = {**inferred, **declared}
         self.is_inferred = True
+
+    def take_header(self, names: Sequence[str]) -> None:
+        """The table is a CSV file without rows."""
+        self.columns, self.doubts = dict.fromkeys(names, 'string'), dict.fromkeys(names, '')
 
     def follow(self, plan: Plan, name: str) -> None:
         """The table `name` is the result of another query."""
@@ -92,17 +98,42 @@ def compile_known(node: Query, schemas: Sequence[Schema]) -> Plan | None:
 
 def compile_final(node: Query, schemas: Sequence[Schema]) -> Plan:
     """A table without a sample has only the columns in `types=`. Raises SqlError."""
-    known = [_columns(node, table, schema) for table, schema in zip(node.tables, schemas)]
+    tables = list(zip(node.tables, schemas))
     for name in node.types:
-        if not any(name in columns for columns in known):
-            listed = ', '.join(dict.fromkeys(column for columns in known for column in columns))
-            raise SqlError(f'a type is declared for {name}, but no table has that column. The columns are: {listed}.')
+        if not any(_column_of(name, table, schema) for table, schema in tables):
+            listed = ', '.join(dict.fromkeys(column for one in tables for column in _columns(node, *one)))
+            sampled = [default_alias(table.name) for table, schema in tables if schema.is_inferred]
+            remedy = f' If only the sample lacks it, name its table too, as in {sampled[0]}.{name}.' if sampled else ''
+            raise SqlError(
+                f'a type is declared for {name}, but no table has that column. The columns are: {listed}.{remedy}'
+            )
     return _compile(node, schemas, {})
 
 
 def _columns(node: Query, table: TableInput, schema: Schema) -> dict[str, str]:
-    shared = {name: kind for name, kind in node.types.items() if schema.columns is None or name in schema.columns}
-    return {**(schema.columns or {}), **shared, **table.types}
+    return {**(schema.columns or {}), **_declared(node, table, schema)}
+
+
+def _declared(node: Query, table: TableInput, schema: Schema) -> dict[str, str]:
+    shared = {column: kind for name, kind in node.types.items() if (column := _column_of(name, table, schema))}
+    return {**shared, **{_spelled(name, schema) or name: kind for name, kind in table.types.items()}}
+
+
+def _column_of(name: str, table: TableInput, schema: Schema) -> str | None:
+    """The column that COLUMN or TABLE.COLUMN means in this table. The latter adds one that the sample lacks."""
+    if found := _spelled(name, schema):
+        return found
+    for prefix in (f'{table.name}.', f'{default_alias(table.name)}.'):
+        if name.startswith(prefix):
+            column = name.removeprefix(prefix)
+            return _spelled(column, schema) or (column if schema.is_inferred or schema.columns is None else None)
+    return name if schema.columns is None else None
+
+
+def _spelled(name: str, schema: Schema) -> str | None:
+    """As in SQL, the case of a name need not match."""
+    columns = schema.columns or {}
+    return name if name in columns else next((one for one in columns if one.lower() == name.lower()), None)
 
 
 def _compile(node: Query, schemas: Sequence[Schema], extra: dict[str, str]) -> Plan:
@@ -117,11 +148,13 @@ def _compile(node: Query, schemas: Sequence[Schema], extra: dict[str, str]) -> P
 
 def _table(node: Query, table: TableInput, schema: Schema, extra: dict[str, str]) -> Table:
     columns = {**_columns(node, table, schema), **(extra if schema.columns is None else {})}
-    key, changing = table.key or tuple(schema.key), schema.form != ROWS or bool(table.key)
+    key = tuple(_spelled(name, schema) or name for name in table.key or schema.key)
+    changing = schema.form != ROWS or bool(table.key)
     if changing and not key:
         remedy = f'Add one, or name unique columns with {OPTIONS["keys"]}.'
         raise SqlError(f'{table.name} changes, but has no primary key. {remedy}')
-    inferred = tuple(name for name in columns if name not in node.types and name not in table.types)
+    declared = _declared(node, table, schema)
+    inferred = tuple(name for name in columns if name not in declared)
     return Table(
         columns,
         followed=schema.followed,
@@ -129,6 +162,7 @@ def _table(node: Query, table: TableInput, schema: Schema, extra: dict[str, str]
         changing=changing,
         time=table.time if not changing and columns.get(table.time or '') in TIME_TYPES else None,
         inferred=inferred if schema.is_inferred else (),
+        doubts={name: one for name, one in schema.doubts.items() if name in inferred and columns[name] == 'string'},
     )
 
 

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+
 from .batch import Batch
 from .database import Database
 from .errors import DuckError
@@ -93,7 +95,7 @@ class Insertion:
                 database.run('ROLLBACK')
             if not error.is_about_data:
                 raise
-            return error.summary
+            return re.sub(r' when casting from source column c\d+', '', error.summary)
         if is_transaction:
             database.run('ROLLBACK' if counts is None else 'COMMIT')
         for name, count in added:

@@ -18,7 +18,7 @@ from .input_formats import CHANGES, CSV_OBJECTS, JSON_LINES, PARQUET, Csv, Forma
 from .library import LIBRARY_VERSION
 from .locate import LIBRARY_VARIABLE
 from .plan import Operator, Plan, Table
-from .references import Reference
+from .references import Reference, default_alias
 from .results import Lines
 from .view import Absorbed, View
 
@@ -41,6 +41,7 @@ __all__ = [
     'Table',
     'View',
     'compile_query',
+    'default_alias',
     'find_tables',
     'infer_columns',
     'parse_sql_type',

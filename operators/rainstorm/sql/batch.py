@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from ..formats.data_types import parse_type
-from .conversion import converted
+from .conversion import MISSING, converted
 from .database import Database
 from .errors import DuckError, SqlError
 from .input_formats import Changes, Format, Parquet, Raw
@@ -57,8 +57,10 @@ class Batch:
     def _misfit(self, name: str, raw: str, value: str) -> str:
         """A WHEN clause for the problem of a value that does not fit."""
         message = f'{literal(f"column {name}: ")} || to_json(left({raw}::VARCHAR, 80)) || '
-        message += literal(f' does not fit the type {self._spec.columns[name]}')
-        return f'WHEN {value} IS NULL AND {raw} IS NOT NULL THEN {message}'
+        data_type = self._types[name]
+        shown = to_duck(data_type).lower() if data_type[0] == 'decimal' else self._spec.columns[name]
+        message += literal(f' does not fit the type {shown}')
+        return f'WHEN {value} IS NULL AND {raw}::VARCHAR NOT IN ({commas(map(literal, MISSING))}) THEN {message}'
 
     def _stage(self, data: bytes) -> int:
         spec, names = self._spec, list(self._types)

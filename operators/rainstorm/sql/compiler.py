@@ -12,8 +12,10 @@ from .._time import duration
 from ..formats.data_types import format_type, parse_type
 from .builder import Builder, Recomputation
 from .database import Database
+from .doubts import TYPES_TO_TRY, doubts_in, explain_doubt, text_order_warnings
 from .errors import DuckError, SqlError, UnreadablePlan, at_place
 from .library import LIBRARY_VERSION
+from .new_fields import known_fields, widened
 from .optimizers import FOR_PLANNING, allow_optimizers
 from .plan import RESULT, Input, Plan, Table
 from .reader import PlanReader, Sorted, used_columns
@@ -23,7 +25,7 @@ from .rules import with_types
 from .sources import TIME_TYPES, source
 from .syntax import Syntax, Tree, walk
 from .text import columns, commas, distinct_names, identifier, parameter
-from .types import from_duck, parse_duck, to_duck
+from .types import DataType, from_duck, parse_duck, to_duck
 
 
 def find_tables(sql: str) -> list[Reference]:
@@ -43,7 +45,13 @@ def compile_query(sql: str, tables: Mapping[str, Table]) -> Plan:
         SqlError: The query is invalid or refused.
     """
     with closing(Database()) as database:
-        return _Compiler(database, sql, tables).compile()
+        compiler = _Compiler(database, sql, tables)
+        watched = compiler.tables_with_visible_fields()
+        plan = compiler.compile()
+    plan.warnings += text_order_warnings(compiler.query.node, compiler.tables, plan)
+    for one in plan.inputs:
+        one.known_fields = known_fields(compiler.tables[one.name]) if one.name in watched else {}
+    return plan
 
 
 class _Compiler:
@@ -52,15 +60,58 @@ class _Compiler:
         self.query = Query(self.syntax, sql)
         self.tables = {name: self._table(reference, tables) for name, reference in self.query.references.items()}
         self.is_followed = any(table.followed for table in self.tables.values())
-        for n, table in enumerate(self.tables.values()):
-            types = [to_duck(parse_type(one)) for one in table.columns.values()]
-            fields = commas(f'{name} {kind}' for name, kind in zip(_column_names(table), types))
-            database.run(f'CREATE TABLE {input_name(n)} ({fields})')
+        for name in self.tables:
+            self._create(name)
         self.text = self.syntax.query(self.query.node)
-        try:
-            self.described = database.describe(self.text)
-        except DuckError as error:
-            raise self._binding_error(error) from None
+        self.described = self._describe()
+
+    def _create(self, name: str, types: Mapping[str, DataType] | None = None) -> None:
+        types = types or {column: parse_type(kind) for column, kind in self.tables[name].columns.items()}
+        fields = (f'{identifier(one)} {to_duck(kind)}' for one, kind in zip(distinct_names(types), types.values()))
+        self.database.run(f'CREATE OR REPLACE TABLE {input_name(list(self.tables).index(name))} ({commas(fields)})')
+
+    def _describe(self) -> list[tuple[str, ...]]:
+        while True:
+            try:
+                return self.database.describe(self.text)
+            except DuckError as error:
+                message, position = self._binding_failure() or (error.summary, None)
+            failed = [one for one in walk(self.query.node) if position and one.get('query_location') == position]
+            doubts = doubts_in(failed, self.tables)
+            if not any(self._retype(name, column, position) for name, column in doubts):
+                raise self._binding_error(message, position, doubts)
+
+    def _retype(self, name: str, column: str, position: int | None) -> bool:
+        """Gives a column without values the first type that the expression at `position` accepts."""
+        table = self.tables[name]
+        if table.doubts[column]:
+            return False
+        for kind in TYPES_TO_TRY:
+            self._declare(name, _with_type(table, column, kind))
+            failure = self._binding_failure()
+            if failure is None or failure[1] != position:
+                return True
+        self._declare(name, table)
+        return False
+
+    def _declare(self, name: str, table: Table) -> None:
+        self.tables[name] = table
+        self._create(name)
+
+    def tables_with_visible_fields(self) -> set[str]:
+        """The sampled tables of which a further field would change the columns of the result."""
+        found = set()
+        for name, table in self.tables.items():
+            if table.inferred:
+                self._create(name, widened(table))
+                try:
+                    is_same = self.database.describe(self.text) == self.described
+                except DuckError:
+                    is_same = False  # such as a UNION of two stars
+                self._create(name)
+                if not is_same:
+                    found.add(name)
+        return found
 
     def _table(self, reference: Reference, tables: Mapping[str, Table]) -> Table:
         """The table of a reference, with the event time that the query gives it."""
@@ -87,6 +138,8 @@ class _Compiler:
                 raise self.query.error(
                     f'{name} has no column {column}. Its columns are: {commas(table.columns)}.', place
                 )
+        if table.time is not None and table.doubts.get(table.time) == '':
+            table = _with_type(table, table.time, 'timestamptz')
         if table.time is not None and table.columns[table.time] not in TIME_TYPES:
             kind = table.columns[table.time]
             raise self.query.error(
@@ -94,19 +147,28 @@ class _Compiler:
             )
         return table
 
-    def _binding_error(self, error: DuckError) -> SqlError:
+    def _binding_failure(self) -> tuple[str, int | None] | None:
         """Binds the tree instead of the generated text, because its nodes know their place in the user's query."""
         self.database.run('SET errors_as_json = true')
-        details = {'exception_message': error.summary}
         try:
             self.database.describe(f'FROM json_execute_serialized_sql({self.syntax.serialized(self.query.node)})')
-        except DuckError as again:
-            details = json.loads(str(again))
-        message = re.sub(r'\s*Candidate bindings:.*', '', details['exception_message']).strip()
+        except DuckError as error:
+            details = json.loads(str(error))
+            return details['exception_message'], int(details['position']) if details.get('position') else None
+        finally:
+            self.database.run('SET errors_as_json = false')
+        return None
+
+    def _binding_error(self, message: str, position: int | None, doubts: list[tuple[str, str]]) -> SqlError:
+        message = re.sub(r'\s*Candidate bindings:.*', '', message).strip().replace('\t', '  ')
+        if doubts:
+            message = re.sub(r'\s*Candidate functions:.*', '', message, flags=re.DOTALL)
         if 'extension' in message and 'INSTALL' in message:
             message = f"{message.partition(chr(10))[0]} RainStorm does not load DuckDB's extensions."
-        position = details.get('position')
-        text = str(at_place(f'invalid query: {message}', self.query.sql, int(position) if position else None))
+        text = str(at_place(f'invalid query: {message}', self.query.sql, position))
+        for name, column in doubts:
+            text += f'\n{explain_doubt(name, column, self.tables[name].doubts[column])}. '
+            text += 'Declare its type, or convert it with try_cast(), replace() or strptime().'
         if 'column' in message.lower():
             text += ''.join(f'\nColumns of {name}: {commas(table.columns)}' for name, table in self.tables.items())
         return SqlError(text)
@@ -226,6 +288,11 @@ class _Compiler:
             order=commas(rows.order),
             is_whole=is_whole,
         )
+
+
+def _with_type(table: Table, column: str, kind: str) -> Table:
+    doubts = {name: example for name, example in table.doubts.items() if name != column}
+    return replace(table, columns={**table.columns, column: kind}, doubts=doubts)
 
 
 def _column_names(table: Table) -> list[str]:

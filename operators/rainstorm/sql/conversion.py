@@ -7,10 +7,12 @@ conversion has a condition that checks the text.
 from __future__ import annotations
 
 from .long_numbers import has_exact_numbers, marked_json, unmarked, unmarked_json
-from .text import commas, identifier, literal
+from .text import commas, identifier, json_pointer, literal
 from .types import INTEGERS, DataType, decimal_shape, to_duck
 
 _NUMBER = r"'\s*[+-]?(\d+\.?\d*|\.\d+)([eE][+-]?\d{1,3})?\s*'"
+# How R, spreadsheets and database exports write a missing value. They are null in any column but text.
+MISSING = ('NA', 'N/A', 'n/a', '#N/A', 'NULL', 'null', 'None', '\\N', '-')
 _MICROSECONDS = {None: 1_000_000, 's': 1_000_000, 'ms': 1000, 'us': 1}
 _ISO_UNITS = {
     r'^P[^T]*?(-?\d+)Y': 'years',
@@ -137,8 +139,7 @@ def _nested(raw: str, data_type: DataType, is_inferred: bool, depth: int) -> str
         return value, f'({text} IS NULL OR ({value}) IS NOT NULL)'
 
     if kind == 'struct':
-        pointers = {name: literal('/' + name.replace('~', '~0').replace('/', '~1')) for name in data_type[1]}
-        fields = {name: member(f'json_extract({raw}, {pointers[name]})', one) for name, one in data_type[1].items()}
+        fields = {name: member(f'json_extract({raw}, {json_pointer(name)})', one) for name, one in data_type[1].items()}
         value = f'struct_pack({commas(f"{identifier(name)} := {one}" for name, (one, _) in fields.items())})'
         fits = ' AND '.join(one for _, one in fields.values())
     else:

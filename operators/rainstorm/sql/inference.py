@@ -7,7 +7,7 @@ from contextlib import closing
 from typing import Any
 
 from ..formats.data_types import format_type
-from .conversion import converted
+from .conversion import MISSING, converted
 from .database import Database
 from .errors import DuckError, SqlError
 from .input_formats import Csv, Format, JsonLines, Parquet
@@ -34,6 +34,11 @@ _TEXT_PATTERNS = {
     'double': r' *-?(\d+\.?\d*|\.\d+)([eE][+-]?\d+)? *|NaN|-?Infinity',
     **_TIME_PATTERNS,
 }
+# Numbers and dates as people write them, such as ($1,200.50), 13/01/2026 and 1 Mar 2026. No type reads these.
+_LOOKS_ORDERED = (
+    r"[\s(+\-−\p{Sc}]*\p{Nd}[\p{Nd}.．,'’\p{Zs}]*[\s)\-%\p{Sc}]*"
+    r'|\d{1,4}[/.-]\d\d?[/.-]\d{1,4}([T ].*)?|\d\d?\.?[ -]\pL{3,9}\.?[ -]\d{2,4}.*|\pL{3,9}\.? \d\d?,? \d{4}.*'
+)
 
 
 def parse_sql_type(text: str) -> str:
@@ -53,8 +58,11 @@ def parse_sql_type(text: str) -> str:
     raise SqlError(f'{text!r} is not a type. Use one such as VARCHAR, BIGINT, DECIMAL(18,2), DOUBLE or TIMESTAMP.')
 
 
-def infer_columns(data: bytes, format: Format) -> dict[str, str]:
-    """The RainStorm type of each column of a sample. Malformed rows are ignored, and 01234 is a string."""
+def infer_columns(data: bytes, format: Format) -> tuple[dict[str, str], dict[str, str]]:
+    """The RainStorm type of each column of a sample, and its `Table.doubts`.
+
+    Malformed rows are ignored, and 01234 is a string.
+    """
     with closing(Database()) as database:
         if isinstance(format, Parquet):
             database.file.write(data)
@@ -62,31 +70,57 @@ def infer_columns(data: bytes, format: Format) -> dict[str, str]:
                 found = database.describe(f'FROM read_parquet({literal(database.file.path)})')
             except DuckError as error:
                 raise SqlError(f'cannot read the Parquet data: {error.summary}') from None
-            return {name: format_type(from_duck(parse_duck(kind))) for name, kind in found}
+            return {name: format_type(from_duck(parse_duck(kind))) for name, kind in found}, {}
         rows = [row for row in format.repair(data) if isinstance(row, bytes)]
         types: dict[str, DataType] = dict.fromkeys(format.columns, ('string',)) if isinstance(format, Csv) else {}
         patterns = _TEXT_PATTERNS
         if isinstance(format, JsonLines):
-            types = _json_fields([json.loads(row) for row in rows])
+            types = _json_columns([json.loads(row) for row in rows])
             patterns = _TEXT_PATTERNS if format.is_empty_null else _TIME_PATTERNS
         strings = {name: kind for name, kind in types.items() if kind == ('string',)}
+        doubts = dict.fromkeys(strings, '')
         if rows and strings:
             raw = format.read(database, b'\n'.join(rows) + b'\n', strings)
             database.run(f'CREATE TABLE sample AS SELECT {commas(as_columns(raw.values))} FROM {raw.table}')
             types.update({name: _text_type(database, f'c{n}', patterns) for n, name in enumerate(strings)})
-        return {name: format_type(kind) for name, kind in types.items()}
+            texts = ((name, f'c{n}') for n, name in enumerate(strings) if types[name] == ('string',))
+            doubts = {name: example for name, column in texts if (example := _doubt(database, column)) is not None}
+        return {name: format_type(kind) for name, kind in types.items()}, doubts
+
+
+def _values(column: str) -> str:
+    return f'FROM sample WHERE {column} NOT IN ({commas(map(literal, ("", *MISSING)))})'
+
+
+def _doubt(database: Database, column: str) -> str | None:
+    """A value that shows why numbers or times are text; '' without values; None for text, or codes of one length."""
+    looks_ordered = f'regexp_full_match({column}, {literal(_LOOKS_ORDERED)})'
+    is_code = f"bool_and(regexp_full_match({column}, '\\d+')) AND min(length({column})) = max(length({column}))"
+    is_readable = f'coalesce(TRY_CAST({column} AS DOUBLE)::VARCHAR, TRY_CAST({column} AS DATE)::VARCHAR) IS NOT NULL'
+    example = f'left(arg_min({column}, ({is_readable}, rowid)), 40)'
+    cases = f"WHEN count(*) = 0 THEN '' WHEN avg({looks_ordered}::INTEGER) >= 0.5 AND NOT ({is_code}) THEN {example}"
+    found = database.value(f'SELECT CASE {cases} END {_values(column)}')
+    return None if found is None else str(found.decode())
 
 
 def _text_type(database: Database, column: str, patterns: dict[str, str]) -> DataType:
     def holds(condition: str) -> str:
         return f'coalesce(bool_and({condition}), false)::BIGINT'
 
-    values = f"FROM sample WHERE {column} <> ''"
+    values = _values(column)
     matches = commas(holds(f'regexp_full_match({column}, {literal(one)})') for one in patterns.values())
     for kind, is_match in zip(patterns, database.rows(f'SELECT {matches} {values}')[0]):
         if is_match and database.value(f'SELECT {holds(f"({converted(column, (kind,), True)}) IS NOT NULL")} {values}'):
             return (kind,)
     return ('string',)
+
+
+def _json_columns(rows: list[dict[str, Any]]) -> dict[str, DataType]:
+    """A marker of a missing value does not make text of a column of numbers."""
+    types = _json_fields(rows)
+    for name in [name for name, kind in types.items() if kind == ('string',)]:
+        types[name] = _json_type([row[name] for row in rows if row.get(name, '') not in ('', *MISSING)])
+    return types
 
 
 def _json_fields(objects: list[dict[str, Any]]) -> dict[str, DataType]:

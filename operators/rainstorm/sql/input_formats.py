@@ -16,7 +16,7 @@ from .conversion import is_nested
 from .database import Database
 from .long_numbers import mark_lines, unmarked
 from .results import json_text
-from .text import commas, identifier, literal
+from .text import commas, distinct_names, identifier, json_pointer, literal
 from .types import DataType, parse_duck, to_duck
 
 Columns = Mapping[str, DataType]
@@ -82,16 +82,35 @@ class JsonLines:
     def read(self, database: Database, data: bytes, wanted: Columns) -> Raw:
         if b'\nnull' in data or data.startswith(b'null'):
             data = b'[]'  # DuckDB would read a row of nulls. This makes it fail, so that `repair` is asked.
+        if distinct_names(wanted) != list(wanted):
+            return self._read_by_exact_name(database, data, wanted)
         return Raw(*self._read(database, data, wanted, _fields(wanted), ''))
 
+    def _read_by_exact_name(self, database: Database, data: bytes, wanted: Columns) -> Raw:
+        """Slower, but DuckDB has no columns whose names are empty or differ only in case."""
+        table, _ = self._read(database, data, wanted, {'line': 'JSON'}, '', has_records=False)
+        line = "CASE WHEN json_type(raw.line) = 'OBJECT' THEN raw.line ELSE error('not an object') END"
+        values = []
+        for name, kind in wanted.items():
+            member = f'json_extract({line}, {json_pointer(name)})'
+            field = f"nullif({member}, 'null')" if is_nested(kind) else f"({member}->>'$')"
+            values.append(self.value(field, kind))
+        return Raw(table, values)
+
     def _read(
-        self, database: Database, data: bytes, wanted: Columns, fields: Mapping[str, str], prefix: str
+        self,
+        database: Database,
+        data: bytes,
+        wanted: Columns,
+        fields: Mapping[str, str],
+        prefix: str,
+        has_records: bool = True,
     ) -> tuple[str, list[str]]:
         database.file.write(mark_lines(data, wanted))
         listed = commas(f'{literal(name)}: {literal(kind)}' for name, kind in (fields or {'_': 'JSON'}).items())
         table = (
             f"read_json({literal(database.file.path)}, columns = {{{listed}}}, format = 'newline_delimited', "
-            f'records = true, maximum_object_size = {max(len(data) * 2, _BUFFER_BYTES_MIN)}) AS raw'
+            f'records = {has_records}, maximum_object_size = {max(len(data) * 2, _BUFFER_BYTES_MIN)}) AS raw'
         )
         return table, [self.value(f'raw.{prefix}{identifier(name)}', kind) for name, kind in wanted.items()]
 

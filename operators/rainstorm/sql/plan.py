@@ -27,6 +27,7 @@ class Table:
         time: The event-time column.
         late: The allowed lateness in seconds. With None, the caller supplies the watermark.
         inferred: The columns whose types were guessed from a sample. In these, 007 is not a number.
+        doubts: The inferred text columns that may mean numbers or times, each with such a value, or '' if it had none.
     """
 
     columns: Mapping[str, str]
@@ -36,6 +37,7 @@ class Table:
     time: str | None = None
     late: float | None = None
     inferred: tuple[str, ...] = ()
+    doubts: Mapping[str, str] = field(default_factory=dict)
 
 
 @dataclass(frozen=True)
@@ -67,6 +69,8 @@ class Input:
     suspects: list[str] = field(default_factory=list)
     # For a changing table, a query for what is known about the keys in the table `wanted`.
     known: str = ''
+    # The type of every column, if the results would show a field that the sample lacked.
+    known_fields: dict[str, str] = field(default_factory=dict)
 
 
 @dataclass

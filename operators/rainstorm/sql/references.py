@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Collection
-from dataclasses import dataclass
+from collections.abc import Collection, Mapping
+from dataclasses import dataclass, replace
 from typing import Any
 
+from .csv_options import csv_arguments
 from .errors import SqlError, at_place
 from .functions import CLOCK_KEYWORDS, TABLE_FUNCTIONS, VOLATILE
 from .syntax import Syntax, Tree, arguments, columns_in, function_name, walk
@@ -18,12 +19,13 @@ _TIMED_USAGE = "write timed('orders.csv', 'time_column', late := '10s')"
 
 @dataclass(frozen=True)
 class Reference:
-    """A table that a query names. `time` and `late` are the arguments of `timed(...)`."""
+    """A table that a query names. `time` and `late` are the arguments of `timed(...)`, `csv` of `csv(...)`."""
 
     name: str
     is_quoted: bool
     time: str | None = None
     late: str | None = None
+    csv: Mapping[str, Any] | None = None
 
 
 def input_name(index: int) -> str:
@@ -79,6 +81,8 @@ class Query:
             name = function_name(tree['function'])
             if name == 'timed':
                 return self._input(tree, self._timed(tree))
+            if name == 'csv':
+                return self._input(tree, self._csv(tree['function'], tree))
             if name not in TABLE_FUNCTIONS:
                 remedy = "Name a source in quotes, as in FROM 'orders.csv', and RainStorm reads it."
                 raise self.error(f'the table function {name}() is not available. {remedy}', tree)
@@ -110,7 +114,17 @@ class Query:
         if not {'source', 'column'} <= given.keys():
             raise self.error(f'timed() needs a source and a column; {_TIMED_USAGE}', table)
         late = self._late(given['late']) if 'late' in given else None
-        return Reference(self._word(given['source']), 'literal' in given['source'], self._word(given['column']), late)
+        source, time = given['source'], self._word(given['column'])
+        if function_name(source) == 'csv':
+            return replace(self._csv(source, table), time=time, late=late)
+        return Reference(self._word(source), 'literal' in source, time, late)
+
+    def _csv(self, call: Tree, table: Tree) -> Reference:
+        try:
+            path, options = csv_arguments(call)
+        except ValueError as error:
+            raise self.error(str(error), table) from None
+        return Reference(path, True, csv=options)
 
     def _word(self, node: Tree) -> str:
         if node['class'] == 'COLUMN_REF':
@@ -127,6 +141,8 @@ class Query:
 
     def _input(self, table: Tree, reference: Reference) -> Tree:
         known = self.references.setdefault(reference.name, reference)
+        if known.csv != reference.csv:
+            raise self.error(f'{reference.name} is read twice, with different options. Use the same.', table)
         if reference.time is not None:
             if known.time is not None and (known.time, known.late) != (reference.time, reference.late):
                 raise self.error(f'{reference.name} is timed twice, with different arguments. Use the same.', table)
@@ -134,7 +150,7 @@ class Query:
         self.places.setdefault(reference.name, table)
         name = input_name(list(self.references).index(reference.name))
         kept = {one: table[one] for one in ('sample', 'column_name_alias', 'query_location') if one in table}
-        alias = table.get('alias') or _default_alias(reference.name)
+        alias = table.get('alias') or default_alias(reference.name)
         return {**kept, 'type': 'BASE_TABLE', 'alias': alias, 'table_name': name, 'qualified_name': {'path': [name]}}
 
 
@@ -142,6 +158,6 @@ def _is_path(name: str) -> bool:
     return re.fullmatch(r'\w+', name) is None
 
 
-def _default_alias(name: str) -> str:
+def default_alias(name: str) -> str:
     """`orders` for 'data/orders.csv', as in DuckDB, and for 'postgres://db/shop/orders'."""
     return name.partition('?')[0].rstrip('/').rpartition('/')[2].partition('.')[0] or name

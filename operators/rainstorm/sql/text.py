@@ -13,6 +13,11 @@ def identifier(name: str) -> str:
     return '"' + name.replace('"', '""') + '"'
 
 
+def json_pointer(name: str) -> str:
+    """The path of an object's member, as a literal."""
+    return literal('/' + name.replace('~', '~0').replace('/', '~1'))
+
+
 def columns(count: int, start: int = 0) -> list[str]:
     return [f'c{n}' for n in range(start, start + count)]
 

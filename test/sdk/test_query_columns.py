@@ -1,0 +1,134 @@
+"""The columns and types that a query gets from a sample of text."""
+
+import contextlib
+import datetime
+import io
+import tempfile
+import unittest
+from pathlib import Path
+
+import rainstorm
+from rainstorm import _warnings
+from rainstorm.graph.nodes import GraphError
+from rainstorm.runtime.context import UnsupportedError
+from rainstorm.sql.api import CHANGES, CSV_OBJECTS, JSON_LINES, Csv, Table, View, compile_query, infer_columns
+
+
+@contextlib.contextmanager
+def warnings():
+    _warnings._reported.clear()
+    with contextlib.redirect_stderr(io.StringIO()) as text:
+        yield text
+
+
+def over_csv(query, *lines, **options):
+    return rainstorm.sql(query, t=rainstorm.csv(), **options).test(*lines)
+
+
+def over_file(query, text, **options):
+    with tempfile.TemporaryDirectory() as folder:
+        Path(folder, 'rain.csv').write_text(text)
+        return rainstorm.sql(query.replace('rain.csv', f'{folder}/rain.csv'), **options).collect()
+
+
+class MissingValues(unittest.TestCase):
+    def test_markers_are_null_in_any_column_but_text(self):
+        rows = 'land,mm,day', 'NA,9,2026-03-01', 'DE,NA,-', 'NA,10,#N/A', 'NA,\\N,2026-02-01'
+        found = over_csv('SELECT count(land) AS n, max(mm) AS mm, min(day) AS day FROM t', *rows)
+        self.assertEqual(found, [{'n': 4, 'mm': 10, 'day': datetime.date(2026, 2, 1)}])
+
+    def test_markers_among_json_numbers(self):
+        most = rainstorm.sql('SELECT max(mm) AS mm, count(*) AS n FROM t', t=rainstorm.jsonl())
+        self.assertEqual(most.test({'mm': 9}, {'mm': 'n/a'}, {'mm': 10}), [{'mm': 10, 'n': 3}])
+
+    def test_a_column_without_values_gets_the_type_that_the_query_needs(self):
+        query = "SELECT sum(mm) AS mm, max(year(day)) AS y, max(upper(land)) AS land FROM 'rain.csv' WHERE wind > 2"
+        for text in ('land,day,mm,wind\n', 'land,day,mm,wind\nDE,,,\n'):
+            self.assertEqual(over_file(query, text), [{'mm': None, 'y': None, 'land': None}])
+
+
+class NumbersAsText(unittest.TestCase):
+    def test_the_value_that_prevents_a_type_is_found(self):
+        for values, example in {
+            ('9.50', '1,200.50'): '1,200.50',
+            ('9', '10', '#DIV/0!'): '#DIV/0!',
+            ('$9', '$10'): '$9',
+            ('13/01/2026', '02/12/2025'): '13/01/2026',
+            ('3 Mar 2026',): '3 Mar 2026',
+            ('',): '',
+            ('01067', '10115'): None,
+            ('north', 'south', '7'): None,
+        }.items():
+            data = ''.join(f'{{"v": "{one}"}}\n' for one in values).encode()
+            self.assertEqual(infer_columns(data, CSV_OBJECTS)[1].get('v'), example, values)
+
+    def test_only_a_query_that_orders_them_warns(self):
+        table = Table({'id': 'int64', 'fee': 'string'}, doubts={'fee': '$9'})
+        for query, count in {
+            'SELECT max(fee) FROM t': 1,
+            "SELECT id FROM t WHERE fee > '5'": 1,
+            'FROM t ORDER BY 2': 1,
+            'SELECT rank() OVER (ORDER BY paid) FROM (SELECT fee AS paid FROM t)': 1,
+            'FROM t ORDER BY 1': 0,
+            'SELECT arg_max(fee, id), max(fee[2:]::INTEGER) FROM t': 0,
+        }.items():
+            found = ' '.join(compile_query(query, {'t': table}).warnings)
+            self.assertEqual(found.count('fee of t is text, because of values such as "$9"'), count, query)
+
+    def test_a_refusal_shows_the_value(self):
+        with self.assertRaisesRegex(UnsupportedError, 'fee of t is text, because of values such as "1,200.50"'):
+            over_csv('SELECT sum(fee) FROM t', 'id,fee', '1,9.50', '2,"1,200.50"')
+
+
+class NewFields(unittest.TestCase):
+    def warned(self, query, data, layout=JSON_LINES, **options):
+        columns = {'id': 'int64', 'wind': 'list<struct<speed:int64>>'}
+        view = View(compile_query(query, {'t': Table(columns, inferred=tuple(columns), **options)}))
+        with contextlib.closing(view), warnings() as text:
+            view.absorb('t', data, layout)
+        return sorted(line.split()[6] for line in text.getvalue().splitlines())
+
+    def test_a_field_that_the_results_would_show_is_reported(self):
+        row = b'{"id": 1, "hail": true, "wind": [{"speed": 3, "gust": 9}]}'
+        self.assertEqual(self.warned('FROM t', row + b'\n{"id": 2}\nbroken\n'), ['hail', 'wind.gust'])
+        self.assertEqual(self.warned('SELECT count(*), max(wind[1].speed) FROM t', row), [])
+        self.assertEqual(self.warned('FROM t', b'1,yes\n', Csv(('id', 'hail'))), ['hail'])
+        change = b'{"op": "c", "after": {"id": 1, "hail": true}}\n{"op": "d", "before": {"id": 1}}\n'
+        self.assertEqual(self.warned('FROM t', change, CHANGES, key=('id',), changing=True), ['hail'])
+
+    def test_a_type_with_a_table_adds_a_column(self):
+        rows = [{'id': n, 'note': 'x' * 9000} for n in range(40)] + [{'id': 40, 'hail': 7}]
+        total = rainstorm.sql('SELECT sum(hail) AS hail FROM t', types={'t.hail': 'INTEGER'}, t=rainstorm.jsonl())
+        self.assertEqual(total.test(*rows), [{'hail': 7}])
+
+
+class Names(unittest.TestCase):
+    def test_columns_may_differ_only_in_case(self):
+        self.assertEqual(over_csv('FROM t', 'id,ID', '1,a'), [{'id': 1, 'ID_1': 'a'}])
+        rows = rainstorm.sql('FROM t', t=rainstorm.jsonl()).test({'a': None, 'A': [2], '': 3}, {'a': 1, 'A': None})
+        self.assertEqual(rows, [{'a': None, 'A_1': [2], 'column2': 3}, {'a': 1, 'A_1': None, 'column2': None}])
+
+    def test_options_name_tables_and_columns_as_the_query_does(self):
+        found = over_file("FROM 'rain.csv'", 'Id,mm\n1,5\n1,6\n', keys={'rain': 'id'}, types={'MM': 'VARCHAR'})
+        self.assertEqual(found, [{'Id': 1, 'mm': '6'}])
+
+
+class CsvOptions(unittest.TestCase):
+    def test_they_override_detection(self):
+        query = "SELECT sum(rain.mm) AS mm FROM csv('rain.csv', header := ['land', 'mm'], skip = 1, decimal := ',')"
+        self.assertEqual(over_file(query, 'x;y\nDE;1.500\nFR;2\n'), [{'mm': 1502}])
+        query = "SELECT count(*) AS n FROM timed(csv('rain.csv', header := false), '0')"
+        self.assertEqual(over_file(query, '2026-03-01,a\n2026-03-02,b\n'), [{'n': 2}])
+
+    def test_mistakes_are_named(self):
+        for query, message in {
+            "FROM csv('a.csv', sep := ';')": 'invalid option sep',
+            "FROM csv('a.csv', delimiter := 'ab')": 'must be one character',
+            "FROM csv('a.csv', skip := 1), 'a.csv'": 'read twice, with different options',
+        }.items():
+            with self.assertRaisesRegex(GraphError, message):
+                rainstorm.sql(query)
+
+
+if __name__ == '__main__':
+    unittest.main()
