@@ -69,7 +69,9 @@ class NumbersAsText(unittest.TestCase):
             "SELECT id FROM t WHERE fee > '5'": 1,
             'FROM t ORDER BY 2': 1,
             'SELECT rank() OVER (ORDER BY paid) FROM (SELECT fee AS paid FROM t)': 1,
+            'SELECT min(fee) AS fee FROM t': 1,
             'FROM t ORDER BY 1': 0,
+            'SELECT fee[2:]::INTEGER AS fee FROM t ORDER BY fee': 0,
             'SELECT arg_max(fee, id), max(fee[2:]::INTEGER) FROM t': 0,
         }.items():
             found = ' '.join(compile_query(query, {'t': table}).warnings)
@@ -83,7 +85,7 @@ class NumbersAsText(unittest.TestCase):
 class NewFields(unittest.TestCase):
     def warned(self, query, data, layout=JSON_LINES, **options):
         columns = {'id': 'int64', 'wind': 'list<struct<speed:int64>>'}
-        view = View(compile_query(query, {'t': Table(columns, inferred=tuple(columns), **options)}))
+        view = View(compile_query(query, {'t': Table(columns, inferred=tuple(columns), is_open=True, **options)}))
         with contextlib.closing(view), warnings() as text:
             view.absorb('t', data, layout)
         return sorted(line.split()[6] for line in text.getvalue().splitlines())
@@ -100,6 +102,8 @@ class NewFields(unittest.TestCase):
         rows = [{'id': n, 'note': 'x' * 9000} for n in range(40)] + [{'id': 40, 'hail': 7}]
         total = rainstorm.sql('SELECT sum(hail) AS hail FROM t', types={'t.hail': 'INTEGER'}, t=rainstorm.jsonl())
         self.assertEqual(total.test(*rows), [{'hail': 7}])
+        with self.assertRaisesRegex(UnsupportedError, 'a type is declared for nm, but t has no such column'):
+            over_csv('SELECT sum(mm) FROM t', 'id,mm', '1,2', types={'t.nm': 'DOUBLE'})
 
 
 class Names(unittest.TestCase):

@@ -102,12 +102,18 @@ def compile_final(node: Query, schemas: Sequence[Schema]) -> Plan:
     for name in node.types:
         if not any(_column_of(name, table, schema) for table, schema in tables):
             listed = ', '.join(dict.fromkeys(column for one in tables for column in _columns(node, *one)))
-            sampled = [default_alias(table.name) for table, schema in tables if schema.is_inferred]
-            remedy = f' If only the sample lacks it, name its table too, as in {sampled[0]}.{name}.' if sampled else ''
+            sampled = [default_alias(table.name) for table, schema in tables if schema.columns]
+            remedy = f' If only later rows have it, name its table too, as in {sampled[0]}.{name}.' if sampled else ''
             raise SqlError(
                 f'a type is declared for {name}, but no table has that column. The columns are: {listed}.{remedy}'
             )
-    return _compile(node, schemas, {})
+    plan = _compile(node, schemas, {})
+    for table, schema in tables:
+        for name in _declared(node, table, schema):
+            if schema.columns is not None and name not in (*schema.columns, *plan.used[table.name]):
+                problem = f'{table.name} has no such column, and the query does not read it'
+                raise SqlError(f'a type is declared for {name}, but {problem}. Check the spelling.')
+    return plan
 
 
 def _columns(node: Query, table: TableInput, schema: Schema) -> dict[str, str]:
@@ -126,7 +132,7 @@ def _column_of(name: str, table: TableInput, schema: Schema) -> str | None:
     for prefix in (f'{table.name}.', f'{default_alias(table.name)}.'):
         if name.startswith(prefix):
             column = name.removeprefix(prefix)
-            return _spelled(column, schema) or (column if schema.is_inferred or schema.columns is None else None)
+            return _spelled(column, schema) or column
     return name if schema.columns is None else None
 
 
@@ -163,6 +169,7 @@ def _table(node: Query, table: TableInput, schema: Schema, extra: dict[str, str]
         time=table.time if not changing and columns.get(table.time or '') in TIME_TYPES else None,
         inferred=inferred if schema.is_inferred else (),
         doubts={name: one for name, one in schema.doubts.items() if name in inferred and columns[name] == 'string'},
+        is_open=schema.columns is not None,
     )
 
 

@@ -59,7 +59,8 @@ class Batch:
         message = f'{literal(f"column {name}: ")} || to_json(left({raw}::VARCHAR, 80)) || '
         data_type = self._types[name]
         shown = to_duck(data_type).lower() if data_type[0] == 'decimal' else self._spec.columns[name]
-        message += literal(f' does not fit the type {shown}')
+        remedy = ', which was inferred from the first rows; declare a wider one' if name in self._spec.inferred else ''
+        message += literal(f' does not fit the type {shown}{remedy}')
         return f'WHEN {value} IS NULL AND {raw}::VARCHAR NOT IN ({commas(map(literal, MISSING))}) THEN {message}'
 
     def _stage(self, data: bytes) -> int:

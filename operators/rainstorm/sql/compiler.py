@@ -99,10 +99,10 @@ class _Compiler:
         self._create(name)
 
     def tables_with_visible_fields(self) -> set[str]:
-        """The sampled tables of which a further field would change the columns of the result."""
+        """The open tables of which a further field would change the columns of the result."""
         found = set()
         for name, table in self.tables.items():
-            if table.inferred:
+            if table.is_open:
                 self._create(name, widened(table))
                 try:
                     is_same = self.database.describe(self.text) == self.described

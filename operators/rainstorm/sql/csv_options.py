@@ -31,6 +31,8 @@ def csv_arguments(call: Tree) -> tuple[str, dict[str, Any]]:
         if name in options or type(value) not in _OPTIONS.get(name, ()):
             raise ValueError(f'csv() has an unknown, repeated or invalid option {name or "without a name"}; {_USAGE}')
         options[name] = '\t' if value == '\\t' else value
+    if isinstance(options.get('decimal'), str) and options['decimal'] not in (',', '.'):
+        raise ValueError("decimal of csv() must be ',', '.' or a list of the columns with a decimal comma")
     return path, options
 
 

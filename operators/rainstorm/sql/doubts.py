@@ -31,8 +31,11 @@ def doubts_in(tree: Tree | list[Tree], tables: Mapping[str, Table]) -> list[tupl
 
 
 def text_order_warnings(query: Tree, tables: Mapping[str, Table], plan: Plan) -> list[str]:
-    """Text puts 10 before 9. Columns are recognized by name, so this may warn of one that an alias hides."""
+    """Text puts 10 before 9. Columns are recognized by name, without regard to the scope."""
     ordered = set(_ordered(query, list(plan.columns)))
+    computed = [one for one in walk(query) if one.get('class') and one.get('alias') and not _name(one)]
+    # In `replace(fee, ',', '')::DOUBLE AS fee`, the alias hides the column. In `max(fee) AS fee`, it is too late.
+    ordered -= {one['alias'].lower() for one in computed} - {name for one in computed for name in _ordered(one, ())}
     nodes = [one for one in walk(query) if one.get('alias') and _name(one)]
     while renamed := {_name(one) for one in nodes if one['alias'].lower() in ordered} - ordered:
         ordered |= renamed

@@ -71,7 +71,7 @@ class NewFields:
         remedy = f'{path[0]}=JSON' if len(path) > 1 else f'{self._table}.{field}=VARCHAR'
         warn(
             f'new field {field} of {self._table}',
-            f'the results lack the field {field} of {self._table}, because the sample did not have it. '
+            f'the results lack the field {field} of {self._table}, because its first rows did not have it. '
             f'To read it, declare a type such as {remedy}',
         )
 

@@ -28,6 +28,7 @@ class Table:
         late: The allowed lateness in seconds. With None, the caller supplies the watermark.
         inferred: The columns whose types were guessed from a sample. In these, 007 is not a number.
         doubts: The inferred text columns that may mean numbers or times, each with such a value, or '' if it had none.
+        is_open: Whether later rows may have further fields.
     """
 
     columns: Mapping[str, str]
@@ -38,6 +39,7 @@ class Table:
     late: float | None = None
     inferred: tuple[str, ...] = ()
     doubts: Mapping[str, str] = field(default_factory=dict)
+    is_open: bool = False
 
 
 @dataclass(frozen=True)
