@@ -11,12 +11,14 @@ import rainstorm
 from rainstorm import _warnings
 from rainstorm.graph.nodes import GraphError
 from rainstorm.runtime.context import UnsupportedError
+from rainstorm.sql import new_fields
 from rainstorm.sql.api import CHANGES, CSV_OBJECTS, JSON_LINES, Csv, Table, View, compile_query, infer_columns
 
 
 @contextlib.contextmanager
 def warnings():
     _warnings._reported.clear()
+    new_fields._reported.clear()
     with contextlib.redirect_stderr(io.StringIO()) as text:
         yield text
 

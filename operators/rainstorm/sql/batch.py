@@ -7,6 +7,7 @@ from .conversion import MISSING, converted
 from .database import Database
 from .errors import DuckError, SqlError
 from .input_formats import Changes, Format, Parquet, Raw
+from .new_fields import warn_of_new_fields
 from .plan import Input
 from .text import columns, commas, identifier, literal
 from .types import to_duck
@@ -35,6 +36,7 @@ class Batch:
             if not error.is_about_data:
                 raise
             self.count = self._stage(self._repaired())
+        warn_of_new_fields(database, spec, input_format)
         if isinstance(input_format, Changes):
             self._split_changes()
         else:

@@ -11,13 +11,14 @@ from ..formats.data_types import parse_type
 from .database import Database
 from .input_formats import Changes, Csv, Format, JsonLines
 from .plan import Input, Table
-from .text import literal
+from .text import json_pointer, literal
 from .types import DataType
 
 # Bounds the warnings about objects whose keys are data.
 REPORTED_MAX = 10
-_SHAPES_MAX = 1000
+_SHAPES_MAX = 20_000
 _PROBE = 'a field that the sample lacks'
+_reported: set[str] = set()
 
 
 def known_fields(table: Table) -> dict[str, str]:
@@ -27,53 +28,52 @@ def known_fields(table: Table) -> dict[str, str]:
 
 def widened(table: Table) -> dict[str, DataType]:
     """The columns if the table and each of its inferred objects had another field."""
-
-    def wider(data_type: DataType) -> DataType:
-        if data_type[0] == 'struct':
-            return 'struct', {**{name: wider(one) for name, one in data_type[1].items()}, _PROBE: ('string',)}
-        return ('list', wider(data_type[1])) if data_type[0] == 'list' else data_type
-
     types = {name: parse_type(kind) for name, kind in table.columns.items()}
-    return {**{name: wider(one) if name in table.inferred else one for name, one in types.items()}, _PROBE: ('string',)}
+    return {**types, **{name: _wider(types[name]) for name in table.inferred}, _PROBE: ('string',)}
 
 
-class NewFields:
-    """Watches the batches of one table."""
+def _wider(data_type: DataType) -> DataType:
+    if data_type[0] == 'struct':
+        return 'struct', {**{name: _wider(one) for name, one in data_type[1].items()}, _PROBE: ('string',)}
+    return ('list', _wider(data_type[1])) if data_type[0] == 'list' else data_type
 
-    def __init__(self, database: Database, spec: Input) -> None:
-        self._database, self._table = database, spec.name
-        self._known = {name: parse_type(kind) for name, kind in spec.known_fields.items()}
-        self._reported: set[tuple[str, ...]] = set()
 
-    def check(self, input_format: Format) -> None:
-        """Call this while the batch is in the database's file."""
-        if not self._known or len(self._reported) >= REPORTED_MAX:
-            return
-        for shape in self._shapes(input_format):
-            for path in _unknown(shape, ('struct', self._known), ()):
-                if len(self._reported) < REPORTED_MAX:
-                    self._reported.add(path)
-                    self._warn(path)
+def warn_of_new_fields(database: Database, spec: Input, input_format: Format) -> None:
+    """Call this while the batch is in the database's file."""
+    if not spec.known_fields or len(_reported) >= REPORTED_MAX:
+        return
+    known = {name: parse_type(kind) for name, kind in spec.known_fields.items()}
+    for shape in _shapes(database, known, input_format):
+        for path in _unknown(shape, ('struct', known), ()):
+            field = f'{".".join(path)} of {spec.name}'
+            remedy = f'{path[0]}=JSON' if len(path) > 1 else f'{spec.name}.{path[0]}=VARCHAR'
+            if len(_reported) < REPORTED_MAX:
+                _reported.add(field)
+                warn(
+                    f'new field {field}',
+                    f'the results lack the field {field}, because its first rows did not have it. '
+                    f'To read it, declare a type such as {remedy}',
+                )
 
-    def _shapes(self, input_format: Format) -> list[Any]:
-        if isinstance(input_format, Csv):
-            return [dict.fromkeys(input_format.columns)]
-        if not isinstance(input_format, JsonLines):
-            return []
-        row = "json_extract(json, '$.after')" if isinstance(input_format, Changes) else 'json'
-        lines = f'read_ndjson_objects({literal(self._database.file.path)}, ignore_errors = true)'
-        shapes = f'SELECT DISTINCT json_structure({row})::VARCHAR AS shape FROM {lines}'
-        found = self._database.texts(f'FROM ({shapes}) WHERE shape IS NOT NULL LIMIT {_SHAPES_MAX}')
-        return [json.loads(shape) for (shape,) in found]
 
-    def _warn(self, path: tuple[str, ...]) -> None:
-        field = '.'.join(path)
-        remedy = f'{path[0]}=JSON' if len(path) > 1 else f'{self._table}.{field}=VARCHAR'
-        warn(
-            f'new field {field} of {self._table}',
-            f'the results lack the field {field} of {self._table}, because its first rows did not have it. '
-            f'To read it, declare a type such as {remedy}',
-        )
+def _shapes(database: Database, known: Mapping[str, DataType], input_format: Format) -> Iterator[dict[str, Any]]:
+    """Objects that together have every field of the batch."""
+    if isinstance(input_format, Csv):
+        yield dict.fromkeys(input_format.columns)
+    if not isinstance(input_format, JsonLines):
+        return
+    lines = f'read_ndjson_objects({literal(database.file.path)}, ignore_errors = true)'
+    row = "json_extract(json, '$.after')" if isinstance(input_format, Changes) else 'json'
+
+    def distinct(expression: str) -> list[str]:
+        values = f'SELECT DISTINCT {expression}::VARCHAR AS value FROM {lines}'
+        return [value for (value,) in database.texts(f'FROM ({values}) WHERE value IS NOT NULL LIMIT {_SHAPES_MAX}')]
+
+    yield dict.fromkeys(distinct(f'unnest(json_keys({row}))'))  # Several times faster than json_structure.
+    for name, data_type in known.items():
+        if _wider(data_type) != data_type:
+            shapes = distinct(f'json_structure(json_extract({row}, {json_pointer(name)}))')
+            yield from ({name: json.loads(shape)} for shape in shapes)
 
 
 def _unknown(shape: Any, data_type: DataType, path: tuple[str, ...]) -> Iterator[tuple[str, ...]]:

@@ -12,7 +12,6 @@ from .database import Database
 from .errors import DuckError, SqlError
 from .input_formats import Changes, Format
 from .library import LIBRARY_VERSION
-from .new_fields import NewFields
 from .optimizers import FOR_CHANGES, allow_optimizers
 from .plan import RESULT, START, TIME, Plan
 from .results import Lines, lines_query, read_lines
@@ -76,7 +75,6 @@ class View:
         with _reported():
             self._database = Database(threads, memory_limit, spill_directory)
             self._state = State(self._database, plan, slack)
-            self._new_fields = [NewFields(self._database, one) for one in plan.inputs]
             allow_optimizers(self._database, FOR_CHANGES)
 
     def close(self) -> None:
@@ -103,7 +101,6 @@ class View:
             return Absorbed(0, 0, [], None)
         with _reported():
             batch = Batch(self._database, spec, data, format)
-            self._new_fields[index].check(format)
             if batch.is_truncating:
                 self.truncate(table)
             if isinstance(format, Changes):
