@@ -63,11 +63,12 @@ if TYPE_CHECKING:
     from . import agg
     from ._changes import Delete
     from .api.query import sql
+    from .api.submitting import Job, JobError, JobStatus, submit
 
     log: Logger
 
-__all__ = ['ARRIVAL', 'Delete', 'Message', 'Record', 'Row', 'Stream', 'Timer', 'agg', 'changes', 'count', 'csv', 'jsonl',
-           'lines', 'log', 'run', 'source', 'sql', 'timer', 'union', 'unwatched']
+__all__ = ['ARRIVAL', 'Delete', 'Job', 'JobError', 'JobStatus', 'Message', 'Record', 'Row', 'Stream', 'Timer', 'agg', 'changes',
+           'count', 'csv', 'jsonl', 'lines', 'log', 'run', 'source', 'sql', 'submit', 'timer', 'union', 'unwatched']
 
 
 def __getattr__(name: str) -> Any:
@@ -88,6 +89,11 @@ def __getattr__(name: str) -> Any:
 
         globals()['sql'] = sql
         return sql
+    if name in ('Job', 'JobError', 'JobStatus', 'submit'):
+        with kept_bytecode():
+            from .api import submitting
+
+        return getattr(submitting, name)
     if name != 'log':
         raise AttributeError(f'module {__name__!r} has no attribute {name!r}')
     from ._log import log

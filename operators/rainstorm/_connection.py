@@ -125,8 +125,8 @@ class Connection:
 
 
 def serve(graph: Graph, caller: FrameType) -> None:
-    """Called by `run()` when the engine has started this process. Returns when all is done, so that the rest of the file runs as
-    under Python alone."""
+    """Called by `run()` when the engine has started this process. Returns in one process, when the job's outputs are
+    complete; in all others it exits."""
     descriptor = os.environ.pop(DESCRIPTOR, None)
     if descriptor is None:
         sys.exit('rainstorm run supports one run() call per file; write each stream with to(), and call rainstorm.run() once')
@@ -182,9 +182,7 @@ def serve(graph: Graph, caller: FrameType) -> None:
         sys.exit(1)
     except (BrokenPipeError, ConnectionResetError):
         pass
-    if test_settings is not None:  # code after run() expects the real sinks
-        sys.exit(0)
-    if not worker.has_ended:  # somebody only wanted to know what the stream does, or has stopped it
+    if not worker.may_continue or test_settings is not None:  # code after run() expects the real sinks
         sys.exit(0)
 
 

@@ -47,6 +47,14 @@ __all__ = [
 def count(field: Field | None = None, *, where: Where = None, optional: bool = False) -> Aggregation:
     """The number of records, or of those that have a value in `field`.
 
+    Args:
+        field: A field name, or a function of the record.
+        where: A function that chooses the records to include.
+        optional: True if a record may lack the field.
+
+    Returns:
+        An aggregation for `Stream.aggregate`.
+
     Example:
         >>> from rainstorm import agg, jsonl
         >>> orders = jsonl().aggregate({'result': agg.count(where=lambda order: order['price'] > 1)})
@@ -61,6 +69,14 @@ def sum(field: Field, *, where: Where = None, optional: bool = False) -> Aggrega
 
     A sum that is too large for a float to hold its decimals is a Decimal.
 
+    Args:
+        field: A field name, or a function of the record.
+        where: A function that chooses the records to include.
+        optional: True if a record may lack the field.
+
+    Returns:
+        An aggregation for `Stream.aggregate`.
+
     Example:
         >>> from rainstorm import agg, jsonl
         >>> orders = jsonl().aggregate({'result': agg.sum('price')})
@@ -72,6 +88,14 @@ def sum(field: Field, *, where: Where = None, optional: bool = False) -> Aggrega
 
 def mean(field: Field, *, where: Where = None, optional: bool = False) -> Aggregation:
     """The arithmetic mean, as a float; None without values.
+
+    Args:
+        field: A field name, or a function of the record.
+        where: A function that chooses the records to include.
+        optional: True if a record may lack the field.
+
+    Returns:
+        An aggregation for `Stream.aggregate`.
 
     Example:
         >>> from rainstorm import agg, jsonl
@@ -85,6 +109,14 @@ def mean(field: Field, *, where: Where = None, optional: bool = False) -> Aggreg
 def min(field: Field, *, where: Where = None, optional: bool = False) -> Aggregation:
     """The smallest number or time; None without values. To compare other text, pass a function.
 
+    Args:
+        field: A field name, or a function of the record.
+        where: A function that chooses the records to include.
+        optional: True if a record may lack the field.
+
+    Returns:
+        An aggregation for `Stream.aggregate`.
+
     Example:
         >>> from rainstorm import agg, jsonl
         >>> orders = jsonl().aggregate({'result': agg.min('price')})
@@ -96,6 +128,14 @@ def min(field: Field, *, where: Where = None, optional: bool = False) -> Aggrega
 
 def max(field: Field, *, where: Where = None, optional: bool = False) -> Aggregation:
     """The largest number or time; None without values. To compare other text, pass a function.
+
+    Args:
+        field: A field name, or a function of the record.
+        where: A function that chooses the records to include.
+        optional: True if a record may lack the field.
+
+    Returns:
+        An aggregation for `Stream.aggregate`.
 
     Example:
         >>> from rainstorm import agg, jsonl
@@ -109,6 +149,14 @@ def max(field: Field, *, where: Where = None, optional: bool = False) -> Aggrega
 def distinct(field: Field, *, where: Where = None, optional: bool = False) -> Aggregation:
     """The exact number of distinct values. The state holds all of them; see `approx_distinct`.
 
+    Args:
+        field: A field name, or a function of the record.
+        where: A function that chooses the records to include.
+        optional: True if a record may lack the field.
+
+    Returns:
+        An aggregation for `Stream.aggregate`.
+
     Example:
         >>> from rainstorm import agg, jsonl
         >>> orders = jsonl().aggregate({'result': agg.distinct('price')})
@@ -120,6 +168,14 @@ def distinct(field: Field, *, where: Where = None, optional: bool = False) -> Ag
 
 def approx_distinct(field: Field, *, where: Where = None, optional: bool = False) -> Aggregation:
     """The number of distinct values, in at most 16 KiB: exact up to 1,024, then with a standard error of 0.8 %.
+
+    Args:
+        field: A field name, or a function of the record.
+        where: A function that chooses the records to include.
+        optional: True if a record may lack the field.
+
+    Returns:
+        An aggregation for `Stream.aggregate`.
 
     Example:
         >>> from rainstorm import agg, jsonl
@@ -135,6 +191,15 @@ def approx_quantile(field: Field, fraction: float, *, where: Where = None, optio
 
     The state has about 115 counters for each power of ten that the values span.
 
+    Args:
+        field: A field name, or a function of the record.
+        fraction: From 0 to 1; 0.5 gives the median.
+        where: A function that chooses the records to include.
+        optional: True if a record may lack the field.
+
+    Returns:
+        An aggregation for `Stream.aggregate`.
+
     Example:
         >>> from rainstorm import agg, jsonl
         >>> orders = jsonl().aggregate({'result': agg.approx_quantile('price', 0.99)})
@@ -146,6 +211,14 @@ def approx_quantile(field: Field, fraction: float, *, where: Where = None, optio
 
 def first(field: Field | None = None, *, where: Where = None, optional: bool = False) -> Aggregation:
     """The first value, or without `field` the first record. On a timed stream, that is the earliest.
+
+    Args:
+        field: A field name, or a function of the record.
+        where: A function that chooses the records to include.
+        optional: True if a record may lack the field.
+
+    Returns:
+        An aggregation for `Stream.aggregate`.
 
     Example:
         >>> from rainstorm import agg, jsonl
@@ -159,6 +232,14 @@ def first(field: Field | None = None, *, where: Where = None, optional: bool = F
 def last(field: Field | None = None, *, where: Where = None, optional: bool = False) -> Aggregation:
     """The last value, or without `field` the last record. On a timed stream, that is the latest.
 
+    Args:
+        field: A field name, or a function of the record.
+        where: A function that chooses the records to include.
+        optional: True if a record may lack the field.
+
+    Returns:
+        An aggregation for `Stream.aggregate`.
+
     Example:
         >>> from rainstorm import agg, jsonl
         >>> orders = jsonl().aggregate({'result': agg.last()})
@@ -170,6 +251,14 @@ def last(field: Field | None = None, *, where: Where = None, optional: bool = Fa
 
 def collect(field: Field | None = None, *, where: Where = None, optional: bool = False) -> Aggregation:
     """A list of all values, or without `field` of all records.
+
+    Args:
+        field: A field name, or a function of the record.
+        where: A function that chooses the records to include.
+        optional: True if a record may lack the field.
+
+    Returns:
+        An aggregation for `Stream.aggregate`.
 
     Example:
         >>> from rainstorm import agg, jsonl
@@ -184,6 +273,16 @@ def top(count: int, by: Field, *, ties: bool = False, where: Where = None, optio
     """A list of the `count` records with the largest `by`, largest first. The earlier of equal records wins.
 
     With `ties`, all records that equal the last one are kept.
+
+    Args:
+        count: How many records to keep.
+        by: The field name or function to rank by.
+        ties: True keeps records that tie for the last place.
+        where: A function that chooses the records to include.
+        optional: True if a record may lack the field.
+
+    Returns:
+        An aggregation for `Stream.aggregate`.
 
     Example:
         >>> from rainstorm import agg, jsonl

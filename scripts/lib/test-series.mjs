@@ -9,6 +9,7 @@ const NAMES = {
     results retry-kills rotation split-kills stream-kills table-kills`,
   e2e: 'format-2 format-3 random-graphs',
   node: 'guest-files',
+  sdk: 'from-python',
 };
 
 /** Relative to the project. */

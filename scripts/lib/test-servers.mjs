@@ -4,6 +4,7 @@ import { run } from './children.mjs';
 import { environment, root } from './setup.mjs';
 
 const INSTALLERS = {
+  'jupyter.sh': 'a Jupyter kernel',
   'kafka.sh': 'Kafka',
   'lake-tools.sh': 'DuckDB, PyArrow, pandas and Polars',
   's3.sh': 'the S3 server',

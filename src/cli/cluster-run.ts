@@ -19,6 +19,7 @@ import {
   type Service,
   type Submitted,
 } from '../node/index.ts';
+import { awaitAfterRun } from './after-run.ts';
 import { clusterFiles } from './cluster-files.ts';
 import { type ClusterRun, submitJob } from './cluster-submit.ts';
 import type { ExitCode } from './command.ts';
@@ -207,6 +208,8 @@ async function followOnce(
     }
     await copy?.finish(service, hasEnded);
     await following.conclude(view, first);
+    const hasSeenEnd = !isResting(first.state);
+    await awaitAfterRun(cluster, view, { io, signal: left.signal, hasSeenEnd });
     return 0;
   } catch (error) {
     if (isFault(error, 'JOB_FAILED') || isFault(error, 'JOB_SPEC_INVALID')) {

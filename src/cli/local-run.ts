@@ -23,6 +23,7 @@ import {
   type RunService,
   type Submitted,
 } from '../node/index.ts';
+import { runAfterHere } from './after-run.ts';
 import type { ExitCode } from './command.ts';
 import { Following } from './following.ts';
 import { type Io, write } from './io.ts';
@@ -148,6 +149,7 @@ export class LocalRun {
     }
     this.#isFinished = view.state === 'finished';
     if (view.state === 'suspended') return this.#rest();
+    await runAfterHere(service, view, this.#io);
     if (this.#retry === null) return 0;
     return reportRetry({ service, job, io: this.#io }, this.#retry.inputs);
   }
@@ -291,6 +293,7 @@ export class LocalRun {
 
   /** The first Ctrl-C suspends the job, the second one exits at once; neither loses anything. */
   #interrupt({ service }: Place, job: string): void {
+    if (this.#isFinished) return; // it ends the code after run()
     if (this.#interrupted.signal.aborted) this.#io.exit(INTERRUPTED);
     this.#interrupted.abort();
     void this.#say('Finishing in-flight records; press Ctrl-C again to quit now');

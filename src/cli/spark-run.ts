@@ -9,7 +9,7 @@ import { fault } from '../core/index.ts';
 import {
   bundledOperators,
   findPython,
-  isStream,
+  startsStream,
   projectRoot,
   pythonOf,
   withStartup,
@@ -40,7 +40,7 @@ export async function runOnSpark(line: CommandLine, io: Io): Promise<ExitCode> {
   const options = driverOptions(line);
   if (master === '') throw usage('--spark needs a master URL, such as spark://HOST:7077');
   if (!existsSync(path)) throw usage(`there is no file ${script}`);
-  if (line.positional || !script.endsWith('.py') || !isStream(path)) {
+  if (line.positional || !script.endsWith('.py') || !(await startsStream(path))) {
     throw usage(`--spark needs a Python file that uses the rainstorm package, not ${script}`);
   }
   const python = await findPython(script, io.env, pythonOf(path));

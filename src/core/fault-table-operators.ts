@@ -202,6 +202,16 @@ export const operatorFaults = {
     exit: 1,
     says: 'the operator {operator} {how} after the end of its input, so its final results are missing; fix the script and {remedy}{trace}',
   },
+  AFTER_RUN_FAILED: {
+    domain: 'user',
+    exit: 1,
+    says: 'the outputs are complete, but the code after run() in {file} {how}; fix it and run the job again{trace}',
+  },
+  AFTER_RUN_LOST: {
+    domain: 'environment',
+    exit: 1,
+    says: 'the outputs are complete, but the code after run() in {file} was not run, because the process with the variables of its steps was lost; run the job again',
+  },
   OPERATOR_END_PARTIAL: {
     domain: 'user',
     exit: 1,

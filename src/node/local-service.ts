@@ -1,6 +1,7 @@
 /** Answers what commands ask of a node that is alone. */
 import type { FileSystem, WritableFiles } from '../hydfs/index.ts';
 import type { JobSpec } from '../job/index.ts';
+import type { Continuations } from '../worker/index.ts';
 import type { Service } from './api/index.ts';
 import type { JobManager } from './jobs/job-manager.ts';
 import type { NodeTasks } from './jobs/node-tasks.ts';
@@ -11,11 +12,14 @@ export interface LocalServiceOptions extends NodeServiceOptions {
   /** the tasks of this node */
   readonly here: NodeTasks;
   readonly readsStdin: RunService['readsStdin'];
+  readonly continuations: Continuations;
 }
 
 /** What a run needs beside what any command may ask. */
 export interface RunService extends Service {
   readonly fs: WritableFiles;
+  /** Those of the tasks in this process. */
+  readonly continuations: Continuations;
   /** As `JobManager.unfinished`. */
   unfinished(spec: JobSpec): Promise<string | null>;
   /** As `OperatorCommands.readsStdin`. */
@@ -30,7 +34,7 @@ export interface LocalService extends RunService {
 }
 
 export function localService(options: LocalServiceOptions): LocalService {
-  const { jobs, here, fs, readsStdin } = options;
+  const { jobs, here, fs, readsStdin, continuations } = options;
   return {
     ...nodeService(options),
     /** Every task is here, whatever address its channels had and whichever process it ran in. */
@@ -44,6 +48,7 @@ export function localService(options: LocalServiceOptions): LocalService {
     },
     fs,
     readsStdin,
+    continuations,
     completeExport: (job) => jobs.completeExport(job),
     unfinished: (spec) => jobs.unfinished(spec),
   };

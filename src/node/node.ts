@@ -43,7 +43,7 @@ import {
   TcpTransport,
   type Transport,
 } from '../transport/index.ts';
-import { Worker } from '../worker/index.ts';
+import { Continuations, Worker } from '../worker/index.ts';
 import {
   guestFileRequests,
   guestRequests,
@@ -176,14 +176,18 @@ async function openParts(
   const bootId = randomId(random);
   const identity: Identity = { node: `${LOCAL}#${bootId}`, role: 'node', term: () => control.term };
   const transport = makeTransport(options.transport ?? 'in-process', identity, clock, log);
+  const resolveOperator = operators.of.bind(operators);
+  const continuations = new Continuations({ clock, groupsFile: dir.groupsFile, resolveOperator });
+  closers.push(() => continuations.close());
   const worker = new Worker({
+    continuations,
     fs,
     kernels,
     transport,
     clock,
     random,
     log,
-    resolveOperator: (plan, stage) => operators.of(plan, stage),
+    resolveOperator,
     environmentOf: (job) => operators.environmentOf(job),
     taskLogPath: (attempt) => dir.taskLog(attempt),
     groupsFile: dir.groupsFile,
@@ -249,6 +253,7 @@ async function openParts(
   };
   const copies = new LocalCopies(fs);
   const service = localService({
+    continuations,
     readsStdin: (spec) => operators.readsStdin(spec, clock),
     jobs,
     here,

@@ -17,6 +17,7 @@
  * new folder. `src/manual/job-files.md` describes the line protocol.
  */
 
+export { AFTER_RUN, AFTER_RUN_WITH_STATE, WaitingProcess } from './batch/continuation.ts';
 export {
   commandKey,
   compileQueries,
@@ -90,7 +91,7 @@ export { PythonEnvironments, type Requirements } from './command/requirements.ts
 export { operatorName, type ResolveOptions, resolveOperator } from './command/resolve-operator.ts';
 export { pythonOf } from './command/shebang.ts';
 export { sqlLibrary } from './command/sql-library.ts';
-export { isStream } from './command/streams.ts';
+export { isStream, startsStream } from './command/streams.ts';
 export { type NamedEntry, namedEntries } from './command/surroundings.ts';
 export { checkSyntax } from './command/syntax.ts';
 export { openOperator } from './open-operator.ts';
@@ -100,6 +101,8 @@ export { TaskLog } from './task-log.ts';
 export { noteOnParts, noteOnRecords } from './text/programs.ts';
 export type {
   BatchAnswer,
+  Continuation,
+  ContinuationEnd,
   DeadInput,
   DetachedFailure,
   InputBatch,

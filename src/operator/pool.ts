@@ -18,6 +18,8 @@
  */
 import { assert, type Fault, fault, type Timer } from '../core/index.ts';
 import { BLOCK_TUPLES_MAX, TEXT_TUPLES, type TextForm } from '../tuples/index.ts';
+import { WaitingProcess } from './batch/continuation.ts';
+import { removeSpillFolders } from './spill-folders.ts';
 import type { BatchTags } from './batch-tags.ts';
 import { operatorName } from './command/resolve-operator.ts';
 import { PendingBatch } from './pending-batch.ts';
@@ -197,7 +199,8 @@ export class OperatorPool implements Operator {
   }
 
   #newSupervisor(groups: GroupsFile): ProcessSupervisor {
-    const { clock, rebuild, restore, deadlineMs, startDeadlineMs } = this.#options;
+    const { clock, rebuild, restore, deadlineMs, startDeadlineMs, keep, groupsFile, spill } =
+      this.#options;
     return new ProcessSupervisor({
       protocol: this.#protocol,
       clock,
@@ -208,6 +211,10 @@ export class OperatorPool implements Operator {
       deadlineMs: deadlineMs ?? DEADLINE_MS,
       startDeadlineMs: startDeadlineMs ?? START_DEADLINE_MS,
       maxInFlightBytes: this.#inFlightMax,
+      keep: (process) => {
+        if (spill !== undefined) removeSpillFolders(spill.folder, process.pid);
+        keep?.(new WaitingProcess(process, groupsFile));
+      },
       onAnswered: () => this.#deliverSoon(),
       onFailed: (error) => this.#fail(error),
       onEvent: (event) => this.#notify(event),

@@ -328,11 +328,7 @@ export class ProcessSupervisor {
     session.ended();
     this.#options.onEvent({ kind: 'exited', pid: exit.pid, how: exit.how });
     const phase = this.#phase;
-    if (phase.kind === 'closed' || phase.kind === 'leaving') {
-      this.#become({ kind: 'closed', session });
-      this.#gone.resolve();
-      return;
-    }
+    if (phase.kind === 'closed' || phase.kind === 'leaving') return this.#close(session);
     if (session.protocol.wantsRollback === true) {
       this.#queue.takeBack(true); // rerun undelivered batches from the start (L4)
       this.#restart({ ...exit, how: 'returned to its last commit to undo a failed call' });
@@ -431,6 +427,10 @@ export class ProcessSupervisor {
     const remedy = remedyAtEnd(this.#options);
     if (how !== null) return this.#fail('OPERATOR_END_FAILED', { how, remedy });
     this.#leave(session);
+    this.#close(session);
+  }
+
+  #close(session: Session | null): void {
     this.#become({ kind: 'closed', session });
     this.#gone.resolve();
   }
@@ -439,6 +439,9 @@ export class ProcessSupervisor {
     this.#become({ kind: 'leaving', session });
     const sawAll = !this.#forgetful && !session.process.hasForgotten;
     this.#last?.resolve({ ...session.takeLast(), sawAll });
+    if (!session.protocol.isKept || session.process.hasEnded) return;
+    this.#options.keep(session.process);
+    this.#close(null);
   }
 
   #onClosedStdout(session: Session): void {
@@ -468,11 +471,8 @@ export class ProcessSupervisor {
     }
     if (shim && this.#highest === 0 && this.#answersToLog(session)) return;
     const mayBuffer = !protocol.answersAtOnce && (!shim || this.#highest === 0);
-    if (this.#phase.kind === 'replaying' || this.#probed || !mayBuffer) {
-      process.stop();
-      return;
-    }
-    this.#probe(session);
+    if (this.#phase.kind === 'replaying' || this.#probed || !mayBuffer) process.stop();
+    else this.#probe(session);
   }
 
   /** Once per supervisor: does the operator answer as soon as its input ends? */

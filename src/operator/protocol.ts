@@ -115,6 +115,8 @@ export interface ProtocolSession {
   readonly breach: AnswerBreach | null;
   /** The input has ended and nothing more will be said: only the exit of the process is missing. */
   readonly hasEnded?: boolean;
+  /** It does not exit then, but waits to run the code after `run()`. */
+  readonly isKept?: boolean;
   /** The process exits so that another one repeats its uncommitted work. No input is to blame. */
   readonly wantsRollback?: boolean;
   /** The process has written answers, or parts of one, that were not taken. */

@@ -1,4 +1,5 @@
 import type { Clock, Fault } from '../core/index.ts';
+import type { OperatorProcess } from './operator-process.ts';
 import type { GroupsFile } from './process-groups.ts';
 import type { Protocol } from './protocol.ts';
 import type { InputBatch, KeptState, OperatorEvent, TaskLogSink } from './types.ts';
@@ -14,6 +15,8 @@ export interface SupervisorOptions {
   readonly maxInFlightBytes: number;
   readonly crashLimit: number;
   readonly rebuild: (() => AsyncIterable<InputBatch | KeptState>) | null;
+  /** Takes over a process that waits to run the code after `run()`. */
+  readonly keep: (process: OperatorProcess) => void;
   /** A batch has all its answers. */
   readonly onAnswered: () => void;
   readonly onFailed: (error: Fault) => void;

@@ -246,10 +246,32 @@ export interface OperatorPoolOptions {
   readonly restore?: () => AsyncIterable<KeptState | InputBatch>;
   /** Why state in a process's own variables must fail the operator; absent if it can be recovered. */
   readonly refusesOwnState?: string;
+  /** Takes a process at its end if its file has code after `run()` (`batch/continuation.ts`). */
+  readonly keep?: ((continuation: Continuation) => void) | undefined;
   /** How often an input may crash its operator before it is answered as dead. Default 3. */
   readonly crashLimit?: number;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
   readonly onEvent?: (event: OperatorEvent) => void;
+}
+
+/** The code after `run()` in a Python file, in a process that waits to run it. */
+export interface Continuation {
+  /** Whether the process died before it was told to continue. */
+  readonly isLost: boolean;
+  /** Null until the code has ended. */
+  readonly end: ContinuationEnd | null;
+  /** Runs the code, unless it has been started already. `print` is given its stdout and stderr. */
+  run(print: (chunk: Buffer) => void): Promise<ContinuationEnd>;
+  /** Ends the process. One that still waits exits by itself, so that its files are flushed. */
+  close(clock: Clock): Promise<void>;
+}
+
+/** How the code ended. */
+export interface ContinuationEnd {
+  /** Such as 'exited with 1'; null for exit code 0. */
+  readonly how: string | null;
+  /** The end of what the process printed, for a message. */
+  readonly trace: string;
 }

@@ -32,6 +32,7 @@ export {
   sourceProgress,
   stageProgress,
 } from './task-progress.ts';
+export { Continuations, checkEnd, dueStages } from './tasks/continuations.ts';
 export type { OutputSample } from './tasks/output-samples.ts';
 export { partOpening, recordsFormat } from './tasks/part-inputs.ts';
 export { producerTasks } from './tasks/producers.ts';

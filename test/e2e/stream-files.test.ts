@@ -82,7 +82,7 @@ parts.run()
   t.deepEqual(read(ran.stdout), expected, ran.stderr);
 });
 
-test('what stands behind run() is done, and fails the job when it fails', async (t) => {
+test('code after run() sees the variables of the steps, and its failure fails the command', async (t) => {
   const place = new Place(t);
   const script = (last: string): string => `import sys, rainstorm
 names = []
@@ -102,7 +102,7 @@ ${last}
   place.write('fails.py', script('names[7]'));
   const failed = await place.run(['run', 'fails.py', 'in.txt']);
   t.is(failed.code, 1);
-  t.regex(failed.stderr, /fails\.py exited with 1 after the end of its input.*IndexError/s);
+  t.regex(failed.stderr, /IndexError.*the code after run\(\) in fails\.py exited with 1/s);
   place.write('again.py', script('lines.run()'));
   const again = await place.run(['run', 'again.py', 'in.txt']);
   t.is(again.code, 1);

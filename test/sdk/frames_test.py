@@ -2,6 +2,7 @@
 
 import json
 import unittest
+from datetime import datetime
 from unittest import mock
 
 import rainstorm
@@ -197,6 +198,20 @@ class Frames(unittest.TestCase):
                 ]
                 self.assertEqual([sorted(window.all) for window in stream.test(*sales)], expected)
                 self.assertEqual((sum(sizes), max(sizes) > 2), (60, case in with_times))
+
+    def test_collect_reads_the_frame_of_each_library(self):
+        import pandas
+        import polars
+        import pyarrow
+
+        columns = {'at': [datetime(2026, 3, 1, 10), None], 'fare': [2.5, None], 'zone': ['a,"b"', 'c']}
+        frames = pandas.DataFrame(columns), polars.DataFrame(columns), polars.LazyFrame(columns), pyarrow.table(columns)
+        for frame in frames:
+            with self.subTest(type(frame)):
+                first = {'at': '2026-03-01T10:00:00', 'fare': 2.5, 'zone': 'a,"b"'}
+                self.assertEqual(rainstorm.jsonl().collect(frame), [first, {'at': None, 'fare': None, 'zone': 'c'}])
+                rows = [{**first, 'fare': '2.5'}, {'at': '', 'fare': '', 'zone': 'c'}]
+                self.assertEqual(rainstorm.csv().collect(frame), rows)
 
 
 if __name__ == '__main__':

@@ -2,6 +2,7 @@
 
 import doctest
 import inspect
+import re
 import unittest
 
 import rainstorm
@@ -22,6 +23,15 @@ class Docstrings(unittest.TestCase):
                 said = []
                 failed, tried = doctest.DocTestRunner().run(example, out=said.append)
                 self.assertEqual((failed, tried > 0), (0, True), ''.join(said))
+
+    def test_each_parameter_and_return_value_is_described(self):
+        methods = [value for name, value in vars(rainstorm.Job).items() if not name.startswith('_')]
+        for fn in {*public_functions(), *methods} - {rainstorm.count}:  # whose summary says it all
+            with self.subTest(fn.__name__):
+                signature, text = inspect.signature(fn), inspect.getdoc(fn)
+                listed = ', '.join(re.findall(r'^    ([\w, ]+): ', text, re.M)).split(', ')
+                self.assertEqual(set(signature.parameters) - {'self', 'options', *listed}, set())
+                self.assertEqual('\nReturns:\n' in text, signature.return_annotation != 'None')
 
 
 if __name__ == '__main__':

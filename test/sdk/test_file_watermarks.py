@@ -14,7 +14,7 @@ from unittest import mock
 import fake_engine
 import fake_spark
 from local_process import LocalProcess
-from rainstorm.hosts.standalone import collect
+from rainstorm.hosts.collecting import collect
 from rainstorm.runtime import clock
 from rainstorm.runtime.context import UnsupportedError
 

@@ -11,8 +11,16 @@ from _weakref import ref
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
+    from typing import Any
+
     from ..graph.nodes import Node
     from ..graph.time import Timed
+
+_heads: set[ref[Head]] = set()
+
+
+def live_heads() -> list[Head]:
+    return [head for head in (one() for one in list(_heads)) if head is not None]
 
 
 class Head:
@@ -21,6 +29,8 @@ class Head:
     def __init__(self, node: Node, timed: Timed | None = None) -> None:
         self.node, self.timed = node, timed
         self.aliases: list[Alias] = []
+        self.cell_steps: list[Any] = []  # the steps that notebook cells have added, as `cells.CellStep`
+        _heads.add(ref(self, _heads.discard))
 
     def add(self, node: Node, through: Alias | None, returned: object = None) -> Alias | None:
         """Append a step. If it returns a stream, that is `returned`, and the result is its alias."""
@@ -33,6 +43,12 @@ class Head:
         if alias is not None:
             self.aliases.append(alias)
         return alias
+
+    def forget(self, node: Node) -> None:
+        """A step that has been replaced neither supersedes an alias nor has one."""
+        for alias in self.aliases:
+            alias.bypassed_by = [one for one in alias.bypassed_by if node not in (one[0], alias.node)]
+        self.aliases = [alias for alias in self.aliases if alias.node is not node]
 
 
 class Alias:

@@ -72,6 +72,9 @@ def lines(
         skip: The number of lines to skip at the start of each file.
         name: The name for `--source` and `test`. By default, that of the stream's variable.
 
+    Returns:
+        A new stream.
+
     Example:
         >>> import rainstorm
         >>> rainstorm.lines(skip=1).test('title', 'first')
@@ -97,14 +100,17 @@ def csv(
     """Return a stream whose records are CSV rows. Fields are strings: `order.price` or `order['price']`.
 
     Args:
-        path: See `lines`, also for `follow`, `encoding` and `name`.
+        path, follow, encoding, name: See `lines`.
         delimiter: The field delimiter. By default, `,`, `;`, `|` and tab are detected.
         header: True if the first row names the columns; False if it is a record, which names them `'0'`, `'1'`, ...;
             or a list of names. By default, the first row is the header unless it looks like the rows below it.
         skip: The number of lines to skip before the header. By default, a title above it is detected and skipped.
         decimal: `','` rewrites 1.234,56 to 1234.56 and 1.234 to 1234; a list of columns does so only in those.
             `'.'` leaves numbers unchanged, even if a job file says `format: csv`.
-        typed: For Parquet; see `jsonl`, also for `columns`.
+        typed, columns: For Parquet; see `jsonl`.
+
+    Returns:
+        A new stream.
 
     Example:
         >>> import rainstorm
@@ -132,11 +138,14 @@ def jsonl(
     """Return a stream whose records are parsed JSON values: lines of a file, Kafka messages, table or Parquet rows.
 
     Args:
-        path: See `lines`, also for `follow`, `encoding`, `skip` and `name`.
+        path, follow, encoding, skip, name: See `lines`.
         envelope: For Kafka, records have the message's `key`, `value`, `headers`, `time`, `partition` and `offset`.
         typed: Give `datetime`, `date`, `time`, `timedelta`, `Decimal`, `UUID` and `bytes` instead of strings, for the
             types that Parquet, PostgreSQL, SQLite or Avro declare.
         columns: The only columns to read from Parquet.
+
+    Returns:
+        A new stream.
 
     Example:
         >>> import rainstorm
@@ -151,7 +160,11 @@ def changes(path: Path = None, *, follow: bool = False, typed: bool = False, nam
     """Return a stream of the changes to a PostgreSQL table, as dictionaries with `op`, `before` and `after`.
 
     Args:
-        path: The URL of the table. See `jsonl` for the other arguments.
+        path: The URL of the table.
+        follow, typed, name: See `jsonl`.
+
+    Returns:
+        A new stream.
 
     Example:
         >>> import rainstorm
@@ -172,6 +185,9 @@ def source(fn: Callable[..., Iterable[Any]], *, bounded: bool = False, name: str
         fn: `fn(position=start)` yields `(record, next_position)`, or None while it has nothing yet.
         bounded: True if it ends by itself, so that a lookup join may wait for its end.
         name: The name for `test`. By default, that of the stream's variable.
+
+    Returns:
+        A new stream.
 
     Example:
         >>> import rainstorm
@@ -201,6 +217,9 @@ def union(*streams: Stream, name: str | None = None) -> Stream:
         streams: Two or more streams.
         name: The name of the step.
 
+    Returns:
+        A new stream.
+
     Example:
         >>> import rainstorm
         >>> old, new = rainstorm.lines('old.txt'), rainstorm.lines('new.txt')
@@ -216,6 +235,9 @@ def timer(when: Any, *, name: str | None = None) -> TimerRequest:
     Args:
         when: A duration from the current record or timer, an absolute time, or None to cancel the timer.
         name: Distinguishes several timers of one key.
+
+    Returns:
+        The request to yield.
 
     Example:
         >>> import rainstorm
@@ -240,6 +262,9 @@ def Message(value: Any = None, *, key: Any = None, headers: Any = None, time: An
         key: Its key.
         headers: A dictionary, or a list of name and value pairs.
         time: Its timestamp.
+
+    Returns:
+        The result to return or yield from the last step.
 
     Example:
         >>> import rainstorm

@@ -53,6 +53,9 @@ def sql(
         name: The name of the step.
         tables: The stream of each table name without quotes.
 
+    Returns:
+        A new stream.
+
     Example:
         >>> import rainstorm
         >>> orders = rainstorm.csv()

@@ -8,17 +8,21 @@ import sys
 from .._bytecode import IS_STARTED
 from ..graph.graph import Graph, reachable
 from ..graph.nodes import GraphError, Sink
+from . import unused
+from .callers import cell_frame, importing_frame, ipython_shell, top_level
 from .decorators import check_decorators
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Sequence
+    from os import PathLike
     from types import FrameType
 
     from ..graph.nodes import Node
 
-# All sinks, and the sources of the main file. An imported file may have a stream of its own that is not meant to run.
+# All sinks, and the sources of the main program. An imported file may have a stream that is not meant to run.
 declared: list[Node] = []
+_completed: set[Node] = set()  # the sinks that a run in this process has written
 
 
 def is_on_spark() -> bool:
@@ -33,22 +37,70 @@ if is_on_spark():
 
 
 def declare(node: Node) -> None:
-    frame: FrameType | None = sys._getframe(1)
-    while frame is not None and frame.f_code.co_name != '<module>':
-        frame = frame.f_back
-    if isinstance(node, Sink) or frame is not None and frame.f_globals.get('__name__') == '__main__':
+    top = top_level(sys._getframe(1))
+    is_main = top is not None and top.f_globals.get('__name__') == '__main__'
+    if isinstance(node, Sink) or is_main:
         declared.append(node)
+    if isinstance(node, Sink) and (frame := cell_frame()):
+        from . import cells
+
+        cells.add_sink(node, cells.run_of(frame))
+    elif isinstance(node, Sink) and is_main:
+        unused.warn_at_exit('nothing was written, because the program never called run(); add rainstorm.run()')
 
 
-def start(caller: FrameType, sinks: Sequence[Sink], files: Sequence[str], expected: Sequence[Node] = ()) -> None:
-    try:
-        if not sinks:
-            raise GraphError('rainstorm.run() has nothing to write; call to() on a stream, or end with STREAM.run()')
-        graph = Graph(sinks, caller.f_locals)
-        check_decorators(reachable([*graph.nodes, *expected], lambda node: (*node.inputs, *node.readers)))
+def is_skipped(caller: FrameType) -> bool:
+    """Whether `run()` must do nothing, because its file is being imported."""
+    importing = importing_frame(caller)
+    if importing is not None:
+        unused.skipped_run(importing)
+    return importing is not None
+
+
+def check_steps(nodes: Sequence[Node]) -> None:
+    """Raise GraphError for a step that lacks its function, or that a notebook has left without its input."""
+    check_decorators(nodes)
+    if cells := sys.modules.get(f'{__package__}.cells'):
+        cells.check(nodes)
+
+
+def start(
+    caller: FrameType, sinks: Sequence[Sink], given: Sequence[str | PathLike[str]], expected: Sequence[Node] = ()
+) -> None:
+    unused.note_use()
+    files = list(map(os.fspath, given))
+    if ipython_shell():
+        from ..hosts.standalone import run_in_notebook
+
+        run_in_notebook(_graph_of(caller, sinks, None), files)
+    else:
+        try:
+            graph = _graph_of(caller, sinks, expected)
+        except GraphError as error:
+            sys.exit(str(error))
+        _run_program(graph, caller, files)
+    _completed.update(sinks)
+
+
+def _graph_of(caller: FrameType, sinks: Sequence[Sink], expected: Sequence[Node] | None) -> Graph:
+    """`expected` must be part of the graph. With None, streams may go nowhere, as they do in a notebook."""
+    if not sinks:
+        raise GraphError('rainstorm.run() has nothing to write; call to() on a stream, or end with STREAM.run()')
+    graph = Graph(sinks, caller.f_locals)
+    if expected is None:
+        check_steps(graph.nodes)
+        graph.check_ends()
+    else:
+        check_steps(_connected([*graph.nodes, *expected]))
         graph.check(expected)
-    except GraphError as error:
-        sys.exit(str(error))
+    return graph
+
+
+def _connected(nodes: Sequence[Node]) -> list[Node]:
+    return reachable(nodes, lambda node: (*node.inputs, *node.readers))
+
+
+def _run_program(graph: Graph, caller: FrameType, files: Sequence[str]) -> None:
     if IS_STARTED:
         from .._connection import serve
 
@@ -61,11 +113,15 @@ def start(caller: FrameType, sinks: Sequence[Sink], files: Sequence[str], expect
     else:
         from ..hosts.standalone import run
 
-        run(graph, files or sys.argv[1:])
+        unused.refuse_line_operator(caller)
+        run(graph, files)
 
 
-def run(*files: str) -> None:
-    """Run every stream that is written with `to`. Does nothing if the calling file is imported, as by a test.
+def run(*files: str | PathLike[str]) -> None:
+    """Run every stream that is written with `to`, and return when the outputs are complete.
+
+    It does nothing while its file is being imported, as by a test. Anywhere else it runs, also in a function of
+    another module. A later call leaves out the streams that have already run, unless there are no others.
 
     Args:
         files: Under plain Python, the files for the source without a path, instead of those on the command line.
@@ -77,5 +133,11 @@ def run(*files: str) -> None:
         >>> rainstorm.run()
     """
     caller = sys._getframe(1)
-    if caller.f_globals.get('__name__') == '__main__':
-        start(caller, [node for node in declared if isinstance(node, Sink)], files, declared)
+    if is_skipped(caller):
+        return
+    if cells := sys.modules.get(f'{__package__}.cells'):
+        declared[:] = [node for node in declared if not cells.is_replaced(node)]
+    new = [node for node in declared if isinstance(node, Sink) and node not in _completed]
+    done = set(_connected(list(_completed))) - set(_connected(new)) if new else set()
+    declared[:] = [node for node in declared if node not in done]
+    start(caller, [node for node in declared if isinstance(node, Sink)], files, declared)

@@ -8,6 +8,7 @@ from ..graph.calls import Calls, is_async
 from ..graph.frames import FrameBatch
 from ..graph.nodes import Map, Node
 from .advice import explain_chaining
+from .callers import cell_frame
 from .decorators import StepDecorator
 
 # `overload` is replaced at run time, because importing `typing` would slow down every start.
@@ -28,7 +29,7 @@ else:
 
 
 class MappingSteps:
-    """The base of `Stream`."""
+    """The base of `KeyedSteps`, and so of `Stream`."""
 
     _head: Head
     _alias: Alias | None = None
@@ -38,25 +39,40 @@ class MappingSteps:
         """The last step, for a use of this stream."""
         if self._alias is not None:
             self._alias.use()
+        if self._head.cell_steps and (frame := cell_frame()):
+            from . import cells
+
+            return cells.position(self._head, cells.run_of(frame))
         return self._head.node
 
-    def _decorator(self, method: str, fn: Any, make: Callable[[Any], Node]) -> Any:
+    def _add(self, given: object, make: Callable[[Node], Node], returned: object = None) -> Alias | None:
+        """Add the step that `make` creates from its input. `given` is its name or function; see also `Head.add`."""
+        before = self._node
+        frame = cell_frame()
+        if frame is None:
+            return self._head.add(make(before), self._alias, returned)
+        from . import cells
+
+        node, is_placed = cells.place(self._head, cells.run_of(frame), given, make)
+        return None if is_placed else self._head.add(node, self._alias, returned)
+
+    def _decorator(self, method: str, fn: Any, make: Callable[[Node, Any], Node], name: str | None = None) -> Any:
         def add(fn: Function) -> Function:
-            self._head.add(make(fn), self._alias)
+            self._add(name or fn, lambda before: make(before, fn))
             explain_chaining(fn, type(self))
             return fn
 
         return StepDecorator(method, self._node, add) if fn is None else add(fn)
 
-    def _step(self, kind: str, fn: Any, stateful: bool, size: int | None, *call_options: Any) -> Node:
-        step: Step
-        if is_async(fn) or any(option is not None for option in call_options):
-            step = Calls(kind, fn, stateful, size, *call_options)
-        elif kind == 'transform':
-            step = (Spread if Inspection(fn).flags & GENERATOR else Transform)(fn, stateful)
-        else:
-            step = Batch(fn, size, stateful) if kind == 'batch' else Filter(fn, stateful)
-        return Map(self._node, step)
+    def _mapping(self, kind: str, fn: Any, stateful: bool, size: int | None, *call_options: Any) -> Any:
+        def step(fn: Any) -> Step:
+            if is_async(fn) or any(option is not None for option in call_options):
+                return Calls(kind, fn, stateful, size, *call_options)
+            if kind == 'transform':
+                return (Spread if Inspection(fn).flags & GENERATOR else Transform)(fn, stateful)
+            return Batch(fn, size, stateful) if kind == 'batch' else Filter(fn, stateful)
+
+        return self._decorator(kind, fn, lambda before, fn: Map(before, step(fn)))
 
     @overload
     def filter(
@@ -96,7 +112,7 @@ class MappingSteps:
             fn: Called as `fn(record)`.
             stateful: True if the function keeps its own state, such as a set of ids. The job then runs in one process
                 and recovers that state by replaying its input.
-            concurrency: For slow calls; see `transform`, also for `timeout`, `retries` and `rate`.
+            concurrency, timeout, retries, rate: For slow calls; see `transform`.
 
         Returns:
             The function, unchanged.
@@ -110,9 +126,7 @@ class MappingSteps:
             >>> logs.test('INFO up', 'ERROR down')
             ['ERROR down']
         """
-        return self._decorator(
-            'filter', fn, lambda fn: self._step('filter', fn, stateful, None, concurrency, timeout, retries, rate)
-        )
+        return self._mapping('filter', fn, stateful, None, concurrency, timeout, retries, rate)
 
     @overload
     def transform(
@@ -169,9 +183,7 @@ class MappingSteps:
             >>> text.test('to be')
             ['to', 'be']
         """
-        return self._decorator(
-            'transform', fn, lambda fn: self._step('transform', fn, stateful, None, concurrency, timeout, retries, rate)
-        )
+        return self._mapping('transform', fn, stateful, None, concurrency, timeout, retries, rate)
 
     @overload
     def batch(
@@ -225,7 +237,7 @@ class MappingSteps:
             frame: Pass a pandas or Polars DataFrame or an Arrow Table instead of a list, and take one back.
             types: With `frame`, columns that always exist and the types that they are parsed as: `{'zip': str}`.
             size: The largest number of records in a list; 100 by default if calls overlap.
-            concurrency: For slow calls; see `transform`, also for `timeout`, `retries` and `rate`.
+            concurrency, timeout, retries, rate: For slow calls; see `transform`.
             stateful: True if the function keeps its own state; see `filter`.
 
         Returns:
@@ -244,10 +256,8 @@ class MappingSteps:
             if (concurrency, timeout, retries, rate) != (None,) * 4:
                 raise TypeError('frame= cannot be combined with concurrency=, timeout=, retries= or rate=')
             return self._decorator(
-                'batch', fn, lambda fn: Map(self._node, FrameBatch(fn, size, stateful, frame, types))
+                'batch', fn, lambda before, fn: Map(before, FrameBatch(fn, size, stateful, frame, types))
             )
         if types is not None:
             raise TypeError('types= applies only to a step with frame=')
-        return self._decorator(
-            'batch', fn, lambda fn: self._step('batch', fn, stateful, size, concurrency, timeout, retries, rate)
-        )
+        return self._mapping('batch', fn, stateful, size, concurrency, timeout, retries, rate)

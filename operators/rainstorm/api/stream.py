@@ -5,39 +5,31 @@ from __future__ import annotations
 import sys
 
 from .._steps import Step
-from ..graph.aggregate import Aggregate
 from ..graph.graph import Graph, reachable
-from ..graph.keyed import Join, Process, Unique
+from ..graph.keyed import Join
 from ..graph.nodes import Node, Sink, function_path
 from ..graph.time import ARRIVAL, Late, Timed
 from .advice import remedy_for
 from .aliases import Head
-from .decorators import check_decorators
-from .running import declare, start
-from .steps import MappingSteps
+from .keyed_steps import KeyedSteps
+from .running import check_steps, declare, is_skipped, start
+from .unused import note_use
 
-# `overload` is replaced at run time, because importing `typing` would slow down every start.
-# ruff: noqa: F811
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Mapping, Sequence
     from os import PathLike
-    from typing import Any, Literal, TypeVar, overload
+    from typing import Any, Literal, TypeVar
 
     from .._steps import Field
     from .._time import Duration
-    from ..graph.aggregations import Aggregation
     from ..graph.keys import KeyOption
     from ..graph.time import Arrival
 
     Function = TypeVar('Function', bound=Callable[..., Any])
-else:
-
-    def overload(fn):
-        return fn
 
 
-class Stream(MappingSteps):
+class Stream(KeyedSteps):
     """A sequence of records. Create one with `lines()`, `csv()` or `jsonl()`.
 
     A step changes its stream in place, and a decorator returns the plain function. A stream that is joined, united,
@@ -52,12 +44,6 @@ class Stream(MappingSteps):
         node.attach()
         self._head = Head(node)
 
-    def _append(self, node: Node) -> Stream:
-        """Add a step, and return an alias of this stream."""
-        alias = _stream_at(self._head)
-        alias._alias = self._head.add(node, self._alias, alias)
-        return alias
-
     def __eq__(self, other: object) -> bool:
         return isinstance(other, Stream) and other._head is self._head
 
@@ -70,132 +56,6 @@ class Stream(MappingSteps):
             methods = ', '.join(method for method in dir(Stream) if not method.startswith('_'))
             remedy = remedy_for(name) or f'its methods are {methods}'
             raise AttributeError(f'a stream has no method {name}(); {remedy}')
-
-    @overload
-    def aggregate(
-        self,
-        fn: Function,
-        *,
-        key: KeyOption = None,
-        time: Field | None = None,
-        time_format: str | None = None,
-        every: Duration | None = None,
-        last: Duration | None = None,
-        offset: Duration | None = None,
-        gap: Duration | None = None,
-        late: Duration | None = None,
-        idle: Duration | None = None,
-        size: int | None = None,
-        zone: str | None = None,
-        ttl: Duration | None = None,
-        emit: Literal['end', 'each'] | Duration = 'end',
-        merge: Callable[[Any, Any], Any] | None = None,
-        on_late: Callable[[Any], object] | None = None,
-        stateful: bool = False,
-        repeatable: bool = True,
-        name: str | None = None,
-        was: str | None = None,
-        version: int = 1,
-        upgrade: Callable[[Any, int], Any] | None = None,
-    ) -> Function: ...
-    @overload
-    def aggregate(
-        self,
-        *,
-        key: KeyOption = None,
-        time: Field | None = None,
-        time_format: str | None = None,
-        every: Duration | None = None,
-        last: Duration | None = None,
-        offset: Duration | None = None,
-        gap: Duration | None = None,
-        late: Duration | None = None,
-        idle: Duration | None = None,
-        size: int | None = None,
-        zone: str | None = None,
-        ttl: Duration | None = None,
-        emit: Literal['end', 'each'] | Duration = 'end',
-        merge: Callable[[Any, Any], Any] | None = None,
-        on_late: Callable[[Any], object] | None = None,
-        stateful: bool = False,
-        repeatable: bool = True,
-        name: str | None = None,
-        was: str | None = None,
-        version: int = 1,
-        upgrade: Callable[[Any, int], Any] | None = None,
-    ) -> Callable[[Function], Function]: ...
-    @overload
-    def aggregate(
-        self,
-        fn: dict[str, Aggregation],
-        *,
-        key: KeyOption = None,
-        time: Field | None = None,
-        time_format: str | None = None,
-        every: Duration | None = None,
-        last: Duration | None = None,
-        offset: Duration | None = None,
-        gap: Duration | None = None,
-        late: Duration | None = None,
-        idle: Duration | None = None,
-        size: int | None = None,
-        zone: str | None = None,
-        ttl: Duration | None = None,
-        emit: Literal['end', 'each'] | Duration = 'end',
-        on_late: Callable[[Any], object] | None = None,
-        name: str | None = None,
-        was: str | None = None,
-    ) -> Stream: ...
-
-    def aggregate(self, fn: Any = None, **options: Any) -> Any:
-        """Fold the records of each key, or of each key and window, into a state.
-
-        A result is a dictionary with the key fields, a window's `start` and `end`, and the state under the step's name.
-
-        Args:
-            fn: `fn(record, state=initial)` returns the new state. Or a dictionary of aggregations from
-                `rainstorm.agg`, each of which becomes a field of the result.
-            key: A field name, a list of names or a function. Without it there is one global state.
-            every: The length of a tumbling window. With `last`, the interval between sliding windows.
-                '1mo' and '1y' are calendar months and years.
-            zone: A time zone such as 'Europe/Berlin', whose local days, weeks, months or years the windows are.
-            size: A window for every so many records of a key. The remainder is emitted when the input ends.
-            last: The length of a sliding window, as in `last='1h', every='5min'`.
-            offset: Moves the bounds of the windows, as in `every='1d', offset='6h'`. It may be negative.
-            gap: The period of inactivity that ends a session window.
-            ttl: Emit and forget a key that has had no record for this long. Needs a timed stream.
-            emit: 'end' emits when the window closes or the input ends; 'each' emits after every record.
-                A duration emits the changed states that often in event time, and adds the field `final`.
-            time: For windows on a stream without `timed`: the field or function that gives the event time.
-            time_format: With `time`, its strptime pattern.
-            late: With `time`, how far the watermark trails the highest event time.
-            idle: With `time`, how long a silent source may keep windows open.
-            on_late: With `time`, a function that receives each record whose windows have all closed.
-            merge: With `gap` and `emit='each'`, combines two states when an out-of-order record joins two sessions.
-            stateful: True if the function also keeps state outside its second parameter; see `filter`.
-            repeatable: False if the function has side effects or random results. Its state is then copied before each
-                call. Otherwise, undoing a failed call may repeat earlier calls for its key.
-            name: The name of the step.
-            was: Its earlier name, whose stored state it takes over.
-            version: Raise it when the form of the state changes.
-            upgrade: `upgrade(state, version)` converts a stored state of an earlier version.
-
-        Returns:
-            The function, unchanged; with a dictionary, this stream.
-
-        Example:
-            >>> import rainstorm
-            >>> orders = rainstorm.jsonl()
-            >>> @orders.aggregate(key='country')
-            ... def revenue(order, total=0):
-            ...     return total + order['price']
-            >>> orders.test({'country': 'FR', 'price': 2}, {'country': 'FR', 'price': 3})
-            [{'country': 'FR', 'revenue': 5}]
-        """
-        Aggregate.check_option_names(options)
-        if isinstance(fn, dict):
-            return self._append(Aggregate(self._node, fn, **options))
-        return self._decorator('aggregate', fn, lambda fn: Aggregate(self._node, fn, **options))
 
     def timed(
         self,
@@ -227,11 +87,18 @@ class Stream(MappingSteps):
             >>> clicks.test({'at': '2026-03-01T10:00:05Z'}, {'at': '2026-03-01T10:00:01Z'})
             [{'at': '2026-03-01T10:00:01Z'}, {'at': '2026-03-01T10:00:05Z'}]
         """
-        self._head.timed = Timed(self._node, time, None if time is ARRIVAL else late, idle, time_format, name)
-        return self._append(self._head.timed)
+
+        def make(before: Node) -> Node:
+            self._head.timed = Timed(before, time, None if time is ARRIVAL else late, idle, time_format, name)
+            return self._head.timed
+
+        return self._append(name, make)
 
     def late(self) -> Stream:
         """Return a new, untimed stream of the records that `timed` rejected.
+
+        Returns:
+            The stream of late records.
 
         Example:
             >>> import rainstorm
@@ -245,6 +112,9 @@ class Stream(MappingSteps):
 
     def branch(self) -> Stream:
         """Return a new stream with its own copy of each record.
+
+        Returns:
+            The new stream. Steps that are added to either stream do not affect the other.
 
         Example:
             >>> import rainstorm
@@ -305,109 +175,11 @@ class Stream(MappingSteps):
             ['Oslo', 'unknown']
         """
         right = node_of(other, 'join()')
+        options = key, other_key, before, after, every, latest, name, was, reload, offset
         made: Callable[[Function], Function] = self._decorator(
-            'join',
-            None,
-            lambda fn: Join(
-                self._node, right, fn, key, other_key, before, after, every, latest, name, was, reload, offset
-            ),
+            'join', None, lambda left, fn: Join(left, right, fn, *options), name
         )
         return made
-
-    @overload
-    def process(
-        self,
-        fn: Function,
-        *,
-        key: KeyOption = None,
-        on_timer: Callable[..., Any] | None = None,
-        ttl: Duration | None = None,
-        repeatable: bool = True,
-        name: str | None = None,
-        was: str | None = None,
-        version: int = 1,
-        upgrade: Callable[[Any, int], Any] | None = None,
-    ) -> Function: ...
-    @overload
-    def process(
-        self,
-        *,
-        key: KeyOption = None,
-        on_timer: Callable[..., Any] | None = None,
-        ttl: Duration | None = None,
-        repeatable: bool = True,
-        name: str | None = None,
-        was: str | None = None,
-        version: int = 1,
-        upgrade: Callable[[Any, int], Any] | None = None,
-    ) -> Callable[[Function], Function]: ...
-
-    def process(
-        self,
-        fn: Any = None,
-        *,
-        key: KeyOption = None,
-        on_timer: Callable[..., Any] | None = None,
-        ttl: Duration | None = None,
-        repeatable: bool = True,
-        name: str | None = None,
-        was: str | None = None,
-        version: int = 1,
-        upgrade: Callable[[Any, int], Any] | None = None,
-    ) -> Any:
-        """Run a function with state and timers for each key.
-
-        A call that raises emits nothing, sets no timer and leaves the state as it was. A key whose state equals the
-        initial one and that has no timer takes no space.
-
-        Args:
-            fn: `fn(record, state=initial)` yields results and `rainstorm.timer()` values, and returns the new state.
-            key: A field name, a list of names or a function. Without it there is one global state.
-            on_timer: `on_timer(timer, state)` is called when a timer fires, and yields and returns like `fn`.
-            ttl: Forget a key and its timers when it has had no record for this long.
-            repeatable: See `aggregate`.
-            name: The name of the step.
-            was: Its earlier name, whose stored state it takes over.
-            version: Raise it when the form of the state changes.
-            upgrade: `upgrade(state, version)` converts a stored state of an earlier version.
-
-        Returns:
-            The function, unchanged.
-
-        Example:
-            >>> import rainstorm
-            >>> readings = rainstorm.jsonl()
-            >>> @readings.process(key='meter')
-            ... def used(reading, previous=None):
-            ...     if previous is not None:
-            ...         yield reading['total'] - previous
-            ...     return reading['total']
-            >>> readings.test({'meter': 'a', 'total': 10}, {'meter': 'a', 'total': 14})
-            [4]
-        """
-        options = key, on_timer, ttl, name, was, version, upgrade, repeatable
-        return self._decorator('process', fn, lambda fn: Process(self._node, fn, *options))
-
-    def unique(
-        self, key: KeyOption, ttl: Duration | None = None, *, name: str | None = None, was: str | None = None
-    ) -> Stream:
-        """Keep only the first record of each key.
-
-        Args:
-            key: A field name, a list of names or a function.
-            ttl: Forget a key this long after the record that was kept. Needs a timed stream.
-            name: The name of the step.
-            was: Its earlier name, whose stored state it takes over.
-
-        Returns:
-            This stream.
-
-        Example:
-            >>> import rainstorm
-            >>> rainstorm.jsonl().unique('id').test({'id': 1, 'try': 1}, {'id': 1, 'try': 2})
-            [{'id': 1, 'try': 1}]
-        """
-        return self._append(Unique(self._node, key, ttl, name, was))
 
     def to(
         self,
@@ -471,44 +243,47 @@ class Stream(MappingSteps):
         declare(sink)
         return self
 
-    def run(self, *files: str) -> None:
+    def run(self, *files: str | PathLike[str]) -> None:
         """Run the graph that this stream is part of, and write this stream to stdout or `--to`.
 
-        Does nothing if the calling file is imported, for example by a test.
+        It returns when the outputs are complete. It does nothing while its file is being imported, as by a test.
 
         Args:
             files: Under plain Python, the files for the source without a path, instead of those on the command line or
-                stdin. Under `rainstorm run`, the command or the job file chooses the input.
+                stdin, which is '-'. Under `rainstorm run`, the command or the job file chooses the input.
 
         Example:
             >>> import rainstorm
             >>> rainstorm.lines().run()
         """
         caller = sys._getframe(1)
-        if caller.f_globals.get('__name__') != '__main__':
+        if is_skipped(caller):
             return
-        connected = reachable([self._node], lambda node: (*node.inputs, *node.readers))
-        start(caller, [*(node for node in connected if isinstance(node, Sink)), Sink(self._node, None, {})], files)
+        end = self._end()
+        connected = reachable([end], lambda node: (*node.inputs, *node.readers))
+        start(caller, [*(node for node in connected if isinstance(node, Sink)), Sink(end, None, {})], files)
 
-    def collect(self, *files: str) -> list[Any]:
-        """Run the steps that lead to this stream on real files, and return its results: for notebooks and scripts.
+    def collect(self, *inputs: Any, **sources: Any) -> list[Any]:
+        """Run the steps that lead to this stream in this process, and return its results: for notebooks and scripts.
 
         It writes to no destination. Failed records are reported on stderr and left out.
 
         Args:
-            files: The files or patterns for the source without a path.
+            inputs: What the source without a path reads: files, folders or patterns, lists of records as for `test`,
+                or pandas, Polars or Arrow frames. Lists and frames also replace the path of a stream's only source.
+            sources: The input of any source, under the name of its variable.
 
         Returns:
             The results of this stream.
 
         Example:
-            >>> import os, rainstorm
-            >>> rainstorm.lines().collect(os.devnull)
-            []
+            >>> import rainstorm
+            >>> rainstorm.jsonl().unique('id').collect([{'id': 1}, {'id': 1}])
+            [{'id': 1}]
         """
-        from ..hosts.standalone import collect
+        from ..hosts.collecting import collect
 
-        return collect(self._graph(sys._getframe(1).f_locals), files)
+        return collect(self._graph(sys._getframe(1).f_locals), inputs, sources)
 
     def test(self, *records: Any, until: Any = None, **sources: Iterable[Any]) -> list[Any]:
         """Run the steps that lead to this stream on some records, and write to no sink.
@@ -539,9 +314,26 @@ class Stream(MappingSteps):
 
     def _graph(self, variables: Mapping[str, object]) -> Graph:
         """The steps that lead to this stream."""
-        graph = Graph([Sink(self._node, None, {})], variables)
-        check_decorators(graph.nodes)
+        note_use()
+        graph = Graph([Sink(self._end(), None, {})], variables)
+        check_steps(graph.nodes)
         return graph
+
+    def _end(self) -> Node:
+        """The last step, also in a cell that runs again and so is in the middle of the stream."""
+        if self._alias is not None:
+            self._alias.use()
+        return self._head.node
+
+    def __repr__(self) -> str:
+        graph = Graph([Sink(self._head.node, None, {})])
+        return f'<Stream {" -> ".join(graph.names[node] for node in (*graph.sources, *graph.steps))}>'
+
+    def _repr_html_(self) -> str:
+        """What Jupyter displays: the graph and the first results."""
+        from .display import html_of
+
+        return html_of(Graph([Sink(self._head.node, None, {})]))
 
 
 def _stream_at(head: Head) -> Stream:

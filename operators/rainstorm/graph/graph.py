@@ -45,6 +45,10 @@ class Graph:
             if node not in self.consumers and not node.readers and not is_bypassed:
                 what = f'the stream {node.label}' if isinstance(node, Source) else f'the output of {node.label}'
                 raise node.error(f'{what} goes nowhere; write it with to(), use it in another stream, or remove it')
+        self.check_ends()
+
+    def check_ends(self) -> None:
+        """Raise GraphError if the sources or the sinks conflict."""
         unnamed = [source for source in self.sources if source.path is None]
         if len(unnamed) > 1:
             raise unnamed[1].error('only one source can read the files on the command line; give this one a path')

@@ -75,6 +75,10 @@ class Node:
         for node in self.inputs:
             node.readers.append(self)
 
+    def renumber(self) -> None:
+        """Move the node behind all others, after one of its inputs has been replaced."""
+        self.number = next(_numbers)
+
     def _check_plain(self, function: Inspection) -> None:
         """A filter, a key function and the like are called for their value or their effect."""
         if function.own_flags & ASYNC:

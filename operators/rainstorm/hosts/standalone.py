@@ -7,13 +7,13 @@ or a child process, writes to stderr.
 from __future__ import annotations
 
 import gc
+import io
 import os
 import sys
 from stat import S_ISREG
 
 from .._encoding import Unreadable
 from .._report import Report, name_of_stdin, say, silent_steps
-from .._results import value_of
 from .._warnings import warn
 from ..graph.planner import plan
 from ..graph.short_input import is_short
@@ -27,7 +27,7 @@ from .inputs import OPEN_FILES_MAX, files_of, read_file, read_stdin
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
+    from collections.abc import Callable, Mapping, Sequence
     from typing import Any, BinaryIO
 
     from .._pieces import Piece
@@ -46,21 +46,14 @@ _stdout: list[int] = []  # its descriptor, once it has been taken away
 
 def run(graph: Graph, files: Sequence[str]) -> None:
     """Exits with 1 if the run fails, or if records failed and there is no result."""
-    if files and files[0] in ('-h', '--help'):
+    if (files or sys.argv[1:])[:1] in (['-h'], ['--help']):
         about = getattr(sys.modules['__main__'], '__doc__', None)
         print(f'usage: python3 {sys.argv[0]} [FILE ...]     with no FILE, reads stdin', about or '', sep='\n\n')
         sys.exit(0)
     gc.set_threshold(YOUNG_OBJECTS, 20, 20)
     out = take_stdout()
-    outputs: dict[Sink, OutputFile] = {}
     try:
-        paths = _paths(graph, files)
-        for sink in graph.sinks:
-            if sink.path is not None and sink.function is None:
-                outputs[sink] = _open_output(sink, [path for _, path in paths])
-        has_only_failed = _process(graph, paths, _Writer(outputs, out))
-        for output in outputs.values() if not has_only_failed else ():
-            output.commit()
+        has_only_failed = _write(graph, files or _command_line_files(graph), out)
         out.close()
     except (Unreadable, RetryUnsafeError, UnsupportedError) as error:
         sys.exit(str(error))
@@ -69,20 +62,54 @@ def run(graph: Graph, files: Sequence[str]) -> None:
     except BrokenPipeError:  # as after `| head`
         os.dup2(os.open(os.devnull, os.O_WRONLY), out.fileno())  # its buffer is flushed at exit
         sys.exit(PIPE_CLOSED)
-    finally:
-        for output in outputs.values():
-            output.close()
     if has_only_failed:
         sys.exit(1)
 
 
-def collect(graph: Graph, files: Sequence[str]) -> list[Any]:
-    """The results of the only sink. Errors are raised, and stdin is never read."""
+def run_in_notebook(graph: Graph, files: Sequence[str]) -> None:
+    """Errors are raised. The command line, stdin and stdout belong to the kernel, and are left alone."""
     if not files and any(source.path is None for source in graph.sources):
-        raise TypeError("collect() needs the files to read, as in collect('orders.csv'), or a source with a path")
-    results = _Collector()
-    _process(graph, _paths(graph, files), results)
-    return list(map(value_of, results.values))
+        raise TypeError("in a notebook, run() needs the files to read, as in run('orders.csv'), or a source with a path")
+    printed = io.BytesIO()
+    has_only_failed = _write(graph, files, printed)
+    print(printed.getvalue().decode('utf-8', 'backslashreplace'), end='')
+    if has_only_failed:
+        raise RuntimeError('the run has no result, because its records failed; see the errors above')
+
+
+def _command_line_files(graph: Graph) -> list[str]:
+    """The arguments of the program, unless it has options or a parser of its own, or uses them as its paths."""
+    words = sys.argv[1:]
+    option = next((word for word in words if word.startswith('-') and word != STDIN), None)
+    if any(source.path is None for source in graph.sources):
+        if option is not None and not os.path.exists(option):
+            raise Unreadable(
+                f'cannot tell which arguments are input files, because {option} is an option; '
+                "pass the files to run(), as in run(*args.files), or write run('-') to read stdin"
+            )
+        return words
+    if option is not None or any(parser in sys.modules for parser in ('argparse', 'click', 'optparse')):
+        return []
+    paths = [node.path or '' for node in (*graph.sources, *graph.sinks)]
+    return [word for word in words if not any(word in path for path in paths)]
+
+
+def _write(graph: Graph, files: Sequence[str], out: BinaryIO) -> bool:
+    """Run the graph into its sinks. True if records failed and there is no result."""
+    outputs: dict[Sink, OutputFile] = {}
+    try:
+        paths = source_paths(graph, files)
+        for sink in graph.sinks:
+            if sink.path is not None and sink.function is None:
+                outputs[sink] = _open_output(sink, [path for _, path in paths])
+        writer = _Writer(outputs, out)
+        has_only_failed = process(graph, paths, writer) and not writer
+        for output in outputs.values() if not has_only_failed else ():
+            output.commit()
+        return has_only_failed
+    finally:
+        for output in outputs.values():
+            output.close()
 
 
 class _Writer:
@@ -113,7 +140,7 @@ class _Writer:
         return sink
 
 
-class _Collector:
+class Collector:
     def __init__(self) -> None:
         self.values: list[Any] = []
 
@@ -133,18 +160,28 @@ def take_stdout() -> BinaryIO:
     return open(os.dup(_stdout[0]), 'wb')
 
 
-def _paths(graph: Graph, files: Sequence[str]) -> list[tuple[Source, str]]:
+class HeldRecords(str):
+    """Stands in for a path: the name of an input whose pieces `read` yields. `size` is in bytes."""
+
+    size: int
+    read: Callable[[], Reader]
+
+
+def source_paths(
+    graph: Graph, files: Sequence[str], replaced: Mapping[Source, Sequence[str]] | None = None
+) -> list[tuple[Source, str]]:
+    """What each source reads. `files` are for the source without a path."""
     if files and all(source.path is not None for source in graph.sources):
         raise Unreadable(f'cannot read {files[0]}: every source of {sys.argv[0]} has a path of its own')
+    paths = []
     for source in graph.sources:
-        if source.follow and source.function is None:
-            warn('follow', 'plain Python reads a followed source only to its present end; use `rainstorm run`')
-    return [
-        (source, path)
-        for source in graph.sources
-        for given in ((files or [STDIN]) if source.path is None else [source.path])
-        for path in (files_of(given) if source.function is None else [given])
-    ]
+        own = (files or [STDIN]) if source.path is None else [source.path]
+        for given in (replaced or {}).get(source, own):
+            is_file = source.function is None and not isinstance(given, HeldRecords)
+            if is_file and source.follow:
+                warn('follow', 'plain Python reads a followed source only to its present end; use `rainstorm run`')
+            paths += [(source, path) for path in (files_of(given) if is_file else [given])]
+    return paths
 
 
 def _open_output(sink: Sink, inputs: Sequence[str]) -> OutputFile:
@@ -155,8 +192,8 @@ def _open_output(sink: Sink, inputs: Sequence[str]) -> OutputFile:
     return OutputFile(sink)
 
 
-def _process(graph: Graph, paths: Sequence[tuple[Source, str]], results: _Writer | _Collector) -> bool:
-    """True if records failed and there is no result."""
+def process(graph: Graph, paths: Sequence[tuple[Source, str]], results: _Writer | Collector) -> bool:
+    """True if records failed."""
     report = Report()
     inputs = [Input(name_of_stdin() if path == STDIN else path, source) for source, path in paths]
     sizes = [_size(path) for _, path in paths]
@@ -169,9 +206,11 @@ def _process(graph: Graph, paths: Sequence[tuple[Source, str]], results: _Writer
             source for (source, _), size in zip(paths, sizes) if size is None and (source.follow or not source.function)
         ],
     )
-    context.returns_results = isinstance(results, _Collector)
+    context.returns_results = isinstance(results, Collector)
 
     def reader(source: Source, path: str, name: str) -> Reader:
+        if isinstance(path, HeldRecords):
+            return path.read()
         if source.function is not None:
             from .functions import read_generator
 
@@ -194,7 +233,7 @@ def _process(graph: Graph, paths: Sequence[tuple[Source, str]], results: _Writer
             f'{name} returns nothing, so it dropped every record; make its function `return` the new record, '
             'or True or False if it is a filter'
         )
-    return bool(report.causes) and not results
+    return bool(report.causes)
 
 
 def dropped_late(graph: Graph, late: dict[Node, int]) -> dict[Node, int]:
@@ -205,6 +244,8 @@ def dropped_late(graph: Graph, late: dict[Node, int]) -> dict[Node, int]:
 
 def _size(path: str) -> int | None:
     """None unless it is a regular file. A missing file is reported when it is read."""
+    if isinstance(path, HeldRecords):
+        return path.size
     try:
         found = os.stat(0 if path == STDIN else path)
     except OSError:

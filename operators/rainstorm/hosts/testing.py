@@ -41,9 +41,8 @@ def run_test(graph: Graph, records: Sequence[Any], named: Mapping[str, Iterable[
         raise ValueError('until= needs event time; call timed() on the stream, or give its windows time=')
     # With `until`, only the sources without event time end, such as lookup tables.
     staying = set().union(*(clock.all_inputs() for clock in clocks)) if until is not None else set()
-    feed(
-        runner, [_pieces(source, fed[source]) for source in graph.sources], lambda index: index not in staying, _nothing
-    )
+    readers = [pieces_of_records(source, fed[source], 'the test') for source in graph.sources]
+    feed(runner, readers, lambda index: index not in staying, _nothing)
     for clock in clocks if until is not None else ():
         clock.release_until(max(clock.watermark, clock.node.reader.read_any(until) + 1))
     runner.settle()
@@ -65,7 +64,7 @@ def _records_by_source(
     return {**fed, **dict.fromkeys(missing, list(records))}
 
 
-def _pieces(source: Source, records: list[Any]) -> Iterator[Piece]:
+def pieces_of_records(source: Source, records: list[Any], name: str) -> Iterator[Piece]:
     if not records:
         return iter(())
     form = source.form
@@ -74,7 +73,7 @@ def _pieces(source: Source, records: list[Any]) -> Iterator[Piece]:
     is_plain = form.dialect is None or isinstance(records[0], str)
     text = ''.join(text_of(record) + '\n' for record in records) if is_plain else _csv_text(records)
     form = form.afresh(None if is_plain else list(records[0]))
-    return pieces_of(io.BytesIO(text.encode(form.encoding or 'utf-8', 'surrogatepass')), 'the test', form)
+    return pieces_of(io.BytesIO(text.encode(form.encoding or 'utf-8', 'surrogatepass')), name, form)
 
 
 def _declared_piece(form: Format, records: list[Any]) -> Piece:
@@ -104,7 +103,8 @@ def _csv_text(records: Sequence[Any]) -> str:
     rows = writer(text, lineterminator='\n')
     names = list(records[0].keys())
     rows.writerow(names)
-    rows.writerows([text_of(record[name]) for name in names] for record in records)
+    values = ([record[name] for name in names] for record in records)
+    rows.writerows([one if isinstance(one, str) else text_of(one) for one in row] for row in values)
     return text.getvalue()
 
 

@@ -79,7 +79,7 @@ class Worker:
         self.graph = graph
         self.connection = connection
         self.does_more = does_more  # whether the file has code after `run()`
-        self.has_ended = False
+        self.may_continue = False  # the outputs are complete, and this process is to run that code
         self.store: Store | None = None
         self.done: Callable[[], int] | None = None  # how many records of the batch are through
         self._lines: dict[Node, list[bytes]] = {}  # by sink, the results that have not been sent
@@ -103,9 +103,9 @@ class Worker:
         self._leaving: Iterator[tuple[int, Changes]] | None = None
 
     def serve(self) -> None:
-        """Handle frames until the socket closes."""
+        """Handle frames until the socket closes or `continue` arrives."""
         start_new_thread(send_heartbeats, (ref(self),))
-        while frame := self.connection.read():
+        while not self.may_continue and (frame := self.connection.read()):
             head, data = frame
             handle = getattr(self, f'on_{head["kind"]}', None)
             if handle is None:
@@ -282,7 +282,9 @@ class Worker:
         if self.does_more():
             members['more'] = True
         self.connection.write('ended', **members)
-        self.has_ended = True
+
+    def on_continue(self, _: Head, __: bytes) -> None:
+        self.may_continue = True
 
     def _sample(self, round_number: int | None) -> None:
         if self._sampler is None:

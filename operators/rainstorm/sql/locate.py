@@ -23,7 +23,7 @@ def find_library(version: str) -> str | None:
     if _EXTRACT_VARIABLE in os.environ:
         engine = json.loads(os.environ[_EXTRACT_VARIABLE])
         return _extract(engine['command'], engine.get('cache'))
-    found = _in_checkout() or _from_program(_wheel_program()) or _in_module(version)
+    found = _in_checkout() or _from_program(wheel_program()) or _in_module(version)
     return found or _from_program(shutil.which('rainstorm'))
 
 
@@ -36,7 +36,7 @@ def _in_checkout() -> str | None:
     return path if os.path.exists(path) else None
 
 
-def _wheel_program() -> str | None:
+def wheel_program() -> str | None:
     """The executable that pip installed with this package, whose folder may not be on the PATH."""
     from importlib import metadata
 

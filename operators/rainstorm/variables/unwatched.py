@@ -18,8 +18,15 @@ def unwatched(value: Value) -> Value:
     RainStorm then neither checks it for changes nor recovers it after a crash, and each process has its own copy.
     Results must not depend on changes to it. Call this while the file is loaded, before `run()`.
 
-    >>> import rainstorm
-    >>> prices = rainstorm.unwatched({})
+    Args:
+        value: Any object that steps use.
+
+    Returns:
+        The same object.
+
+    Example:
+        >>> import rainstorm
+        >>> prices = rainstorm.unwatched({})
     """
     UNWATCHED[id(value)] = value
     return value

@@ -2,6 +2,7 @@
 import { readWarnings } from '../../job/index.ts';
 import { isResting, type JobView, resultCount, type StopMode } from '../../leader/index.ts';
 import { isLocal, type Service } from '../../node/index.ts';
+import { runAfterHere } from '../after-run.ts';
 import type { Command, ExitCode } from '../command.ts';
 import type { CommandLine } from '../command-line.ts';
 import { humanCount, visible } from '../format/index.ts';
@@ -55,7 +56,9 @@ async function stopped(service: Service, job: string, mode: StopMode, io: Io): P
   for (const { topic, message } of mode === 'drain' ? await readWarnings(service, view.job) : []) {
     if (topic.startsWith(view.job)) await write(io.stderr, `warning: ${visible(message)}\n`);
   }
-  if (isLocal(service)) await service.completeExport(view.job);
+  if (!isLocal(service)) return view;
+  await service.completeExport(view.job);
+  if (service.continuations.of(view.job).length > 0) await runAfterHere(service, view, io);
   return view;
 }
 

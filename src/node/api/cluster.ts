@@ -93,6 +93,11 @@ export interface ClusterService {
   points(): Promise<PointsRow>;
   /** What happened to nodes in the last days, as the asked one has seen it; oldest first. */
   history(): Promise<readonly NodeEvent[]>;
+  /**
+   * Whether the code after `run()` of a complete job has ended. With `mayStart`, a lost process is replaced.
+   * @throws AFTER_RUN_FAILED, AFTER_RUN_LOST
+   */
+  hasRunAfter(job: string, mayStart: boolean): Promise<boolean>;
   /** Takes the vote from the node at `address`. @throws VOTER_UNKNOWN, CONTROL_UNAVAILABLE */
   removeVoter(address: string): Promise<void>;
   /** This node tells the others and ends. */
@@ -110,6 +115,7 @@ export const clusterRequests = {
   control: answer('cluster.control'),
   points: answer('cluster.points'),
   history: list('cluster.history'),
+  hasRunAfter: answer('cluster.has-run-after', ['job', z.string().max(1024)], ['mayStart', z.boolean()]),
   removeVoter: answer('cluster.remove-voter', ['address', z.string().max(1024)]),
   leave: answer('cluster.leave'),
 } satisfies Requests<ClusterService>;

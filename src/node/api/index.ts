@@ -77,6 +77,7 @@ export { remoteService, type Service, serviceMethods } from './service.ts';
 export {
   type FoundLogs,
   type HotKeyView,
+  type KeptProcessView,
   type LogFile,
   type LogId,
   type LogPart,

@@ -1,5 +1,6 @@
 /** What the nodes of a cluster ask each other about their tasks: log files, keys, and to kill an operator. */
 import { z } from 'zod';
+import type { ContinuationEnd } from '../../operator/index.ts';
 import type { OutputSample } from '../../worker/index.ts';
 import { answer, itemsTo, type Requests } from './request.ts';
 
@@ -42,6 +43,12 @@ export interface StageSample extends OutputSample {
   readonly stage: number;
 }
 
+/** A process for the code after `run()`; `end` is null until that has ended. */
+export interface KeptProcessView {
+  readonly stage: number;
+  readonly end: ContinuationEnd | null;
+}
+
 export interface TaskHost {
   /** Kills the operator with the process id `pid`; says whose it was. @throws PID_UNKNOWN */
   kill(pid: number): Promise<{ readonly task: string }>;
@@ -49,6 +56,8 @@ export interface TaskHost {
   hotKeys(job: string): Promise<readonly HotKeyView[]>;
   /** The latest outputs of a job's tasks on this node. */
   samples(job: string): Promise<readonly StageSample[]>;
+  /** The processes that this node has for the code after `run()` of a job. */
+  keptProcesses(job: string): Promise<readonly KeptProcessView[]>;
   /** The log files of a job on this node, the oldest part first. */
   logs(job: string): Promise<readonly LogFile[]>;
   /** The bytes of a log file. @throws LOG_FILE_MISSING */
@@ -59,6 +68,7 @@ export const taskHostRequests = {
   kill: answer('node.kill-operator', ['pid', index]),
   hotKeys: answer('node.hot-keys', ['job', jobId]),
   samples: answer('node.samples', ['job', jobId]),
+  keptProcesses: answer('node.kept-processes', ['job', jobId]),
   logs: answer('node.logs', ['job', jobId]),
   readLog: itemsTo('node.read-log', logPart),
 } satisfies Requests<TaskHost>;

@@ -1,7 +1,7 @@
 /** Jobs as any node of a cluster answers for them. */
 import { type Random, randomId } from '../../core/index.ts';
 import { clusterSpec, type VersionedNode } from '../../job/index.ts';
-import { forwarding, type JobService, jobRequests } from '../api/index.ts';
+import { forwarding, type JobService, jobRequests, type KeptProcessView } from '../api/index.ts';
 import { LeaderJobs, type LeaderJobsOptions } from './leader-jobs.ts';
 import { submitToAnyRelease } from './mixed-submit.ts';
 import { TaskHosts, type TaskHostsOptions } from './task-hosts.ts';
@@ -11,6 +11,8 @@ export interface ClusterJobsOptions extends LeaderJobsOptions, TaskHostsOptions 
 }
 
 export interface ClusterJobs extends JobService {
+  /** As `TaskHost.keptProcesses`, of all nodes that answer. */
+  keptProcesses(job: string): Promise<readonly KeptProcessView[]>;
   /** Ends what is being asked. */
   close(): void;
 }
@@ -34,6 +36,7 @@ export function clusterJobs(options: ClusterJobsOptions): ClusterJobs {
     logs: async (job) => hosts.logs((await leader.ask((jobs) => jobs.job(job))).job),
     hotKeys: async (job) => hosts.hotKeys((await leader.ask((jobs) => jobs.job(job))).job),
     samples: async (job) => hosts.samples((await leader.ask((jobs) => jobs.job(job))).job),
+    keptProcesses: (job) => hosts.keptProcesses(job),
     readLog: (vm, log) => hosts.readLog(vm, log),
     close: () => over.abort(),
   };

@@ -145,6 +145,7 @@ export class ClusterNode implements ClusterService {
   readonly #releases: MemberReleases;
   /** Jobs and files, as this node answers for them. */
   readonly service: Service;
+  readonly hasRunAfter: ClusterService['hasRunAfter'];
   readonly #ended = Promise.withResolvers<void>();
   #closing: Promise<void> | null = null;
 
@@ -155,6 +156,7 @@ export class ClusterNode implements ClusterService {
     this.#control = control;
     this.#history = history;
     this.#releases = releases;
+    this.hasRunAfter = (job, mayStart) => jobs.hasRunAfter(job, mayStart);
     this.service = nodeService({
       jobs: jobs.service,
       fs: files.fs,

@@ -15,7 +15,7 @@ import { KernelPool } from '../../kernels/index.ts';
 import type { JobView, Leader } from '../../leader/index.ts';
 import { bundledOperators, reapOrphans, removeSpillFolders } from '../../operator/index.ts';
 import type { RpcMethods, Transport } from '../../transport/index.ts';
-import { Worker, type WorkerLoad } from '../../worker/index.ts';
+import { Continuations, Worker, type WorkerLoad } from '../../worker/index.ts';
 import {
   forwarding,
   type JobService,
@@ -40,6 +40,7 @@ import { PackagedOperators } from '../jobs/packaged-operators.ts';
 import { sampleInput } from '../jobs/sample-input.ts';
 import { completeJobs } from '../results/complete-jobs.ts';
 import { ResultPublisher } from '../results/result-publisher.ts';
+import { type AfterRunOptions, hasRunAfter, runKept } from './after-run.ts';
 import type { ClusterControl } from './cluster-control.ts';
 import { type ClusterJobs, clusterJobs } from './cluster-jobs.ts';
 import type { RequestHandler } from './connection-router.ts';
@@ -65,6 +66,7 @@ export class JobParts {
   readonly #kernels: KernelPool;
   readonly #operators: PackagedOperators;
   readonly #worker: Worker;
+  readonly #continuations: Continuations;
   readonly #here: NodeTasks;
   readonly #jobLog: JobLog;
   readonly #leadership: JobLeadership;
@@ -89,8 +91,15 @@ export class JobParts {
       dir: dir.packages,
       random,
     });
+    const continuations = new Continuations({
+      clock,
+      groupsFile: dir.groupsFile,
+      resolveOperator: (plan, stage) => this.#operators.of(plan, stage),
+    });
+    this.#continuations = continuations;
     this.#worker = new Worker({
       fs,
+      continuations,
       kernels: this.#kernels,
       transport,
       clock,
@@ -106,6 +115,7 @@ export class JobParts {
       worker: this.#worker,
       kernels: this.#kernels,
       dir,
+      continuations,
       vm: control.address,
     });
     this.#jobLog = new JobLog({ fs, log, isKnown: (job) => control.state.jobs.has(job) });
@@ -143,8 +153,12 @@ export class JobParts {
       log.warn('cannot remove the files of a job from this node', { job, reason: reasonOf(error) });
     };
     this.#unsubscribe = [
-      onEnded(control.log, (job) => void this.#operators.forget(job).catch(logFailure(job))),
+      onEnded(control.log, (job) => {
+        const ran = runKept(this.#afterRun, job);
+        void ran.then(() => this.#operators.forget(job)).catch(logFailure(job));
+      }),
       onForgotten(control.log, (job) => {
+        void continuations.forget(job);
         void this.#operators.forget(job).catch(logFailure(job));
         void this.#here.forget(job).catch(logFailure(job));
       }),
@@ -180,11 +194,22 @@ export class JobParts {
     return this.#here.figures();
   }
 
+  hasRunAfter(job: string, mayStart: boolean): Promise<boolean> {
+    return hasRunAfter(this.#afterRun, job, mayStart);
+  }
+
+  get #afterRun(): AfterRunOptions {
+    const { dir, clock, log } = this.#options;
+    const logPath: AfterRunOptions['logPath'] = (task) => dir.taskLog(task);
+    return { continuations: this.#continuations, jobs: this.service, clock, log, logPath };
+  }
+
   async close(): Promise<void> {
     this.service.close();
     this.#leadership.close();
     for (const end of this.#unsubscribe) end();
     await this.#worker.close();
+    await this.#continuations.close();
     await this.#jobLog.whenIdle();
     await this.#kernels.close();
   }

@@ -6,6 +6,7 @@ import {
   askVersion,
   type FoundLogs,
   type HotKeyView,
+  type KeptProcessView,
   type LogId,
   remote,
   type StageSample,
@@ -54,6 +55,10 @@ export class TaskHosts {
   /** The latest outputs of its tasks, from the nodes that answer. */
   async samples(job: string): Promise<readonly StageSample[]> {
     return (await this.#askAll((host) => host.samples(job))).answers.flat();
+  }
+
+  async keptProcesses(job: string): Promise<readonly KeptProcessView[]> {
+    return (await this.#askAll((host) => host.keptProcesses(job))).answers.flat();
   }
 
   /** The release and the features of every node. */

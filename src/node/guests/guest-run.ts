@@ -26,7 +26,7 @@ import {
   InProcessTransport,
   RpcServer,
 } from '../../transport/index.ts';
-import { Worker } from '../../worker/index.ts';
+import { Continuations, Worker } from '../../worker/index.ts';
 import {
   type CopyService,
   copyRequests,
@@ -92,7 +92,11 @@ async function openParts(
   const identity = { node, role: 'node', term: () => 0 } as const;
   const transport = new InProcessTransport({ hub: new InProcessHub(), identity, clock });
   const commands = sharedCommands();
+  const resolveOperator = operators.of.bind(operators);
+  const continuations = new Continuations({ clock, groupsFile: dir.groupsFile, resolveOperator });
+  closers.push(() => continuations.close());
   const worker = new Worker({
+    continuations,
     fs,
     kernels,
     transport,
@@ -118,7 +122,7 @@ async function openParts(
   const opened = new OwnerLink({ guest, find, receivers }, first);
   link = opened;
   await opened.current();
-  return runService({ owners, fs, operators, clock, close: () => closeAll(closers) });
+  return runService({ owners, fs, operators, continuations, clock, close: () => closeAll(closers) });
 }
 
 type SharedCommands = ReturnType<typeof sharedCommands>;
@@ -158,12 +162,14 @@ interface GuestParts {
   readonly owners: Owners<Owner>;
   readonly fs: FileSystem;
   readonly operators: OperatorCommands;
+  readonly continuations: Continuations;
   readonly clock: Clock;
   close(): Promise<void>;
 }
 
 /** The service of whichever process is the owner. */
-function runService({ owners, fs, operators, clock, close }: GuestParts): RunService {
+function runService(parts: GuestParts): RunService {
+  const { owners, fs, operators, continuations, clock, close } = parts;
   const ask = <T>(work: (owner: Owner) => Promise<T>): Promise<T> => withOwner(owners, work);
   const once = async function* <T>(items: (owner: Owner) => AsyncIterable<T>) {
     yield* items(await owners.current());
@@ -196,6 +202,7 @@ function runService({ owners, fs, operators, clock, close }: GuestParts): RunSer
       close,
     }),
     fs,
+    continuations,
     unfinished: (spec) => ask(({ host }) => host.unfinished(spec)),
     async readsStdin(spec) {
       if (spec.sources.some(({ file }) => isPipe(file)))

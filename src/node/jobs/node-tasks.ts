@@ -13,9 +13,10 @@ import { fault, isFault } from '../../core/index.ts';
 import type { TaskRef } from '../../job/index.ts';
 import type { KernelPool } from '../../kernels/index.ts';
 import { freeBytes } from '../../storage/index.ts';
-import type { Worker } from '../../worker/index.ts';
+import type { Continuations, Worker } from '../../worker/index.ts';
 import type {
   HotKeyView,
+  KeptProcessView,
   LogFile,
   LogId,
   LogPart,
@@ -31,6 +32,8 @@ export interface NodeTasksOptions {
   readonly worker: Worker;
   readonly kernels: KernelPool;
   readonly dir: DataDir;
+  /** of a cluster node */
+  readonly continuations?: Continuations;
   /** what the node is called in lists */
   readonly vm: string;
 }
@@ -40,8 +43,10 @@ export class NodeTasks implements TaskHost {
   readonly #worker: Worker;
   readonly #kernels: KernelPool;
   readonly #dir: DataDir;
+  readonly #continuations: Continuations | undefined;
 
-  constructor({ worker, kernels, dir, vm }: NodeTasksOptions) {
+  constructor({ worker, kernels, dir, vm, continuations }: NodeTasksOptions) {
+    this.#continuations = continuations;
     this.vm = vm;
     this.#worker = worker;
     this.#kernels = kernels;
@@ -65,6 +70,11 @@ export class NodeTasks implements TaskHost {
 
   async samples(job: string): Promise<readonly StageSample[]> {
     return this.#worker.samples(job);
+  }
+
+  async keptProcesses(job: string): Promise<readonly KeptProcessView[]> {
+    const kept = this.#continuations?.of(job) ?? [];
+    return kept.map(({ stage, continuation: { end } }) => ({ stage, end }));
   }
 
   async figures(): Promise<NodeFigures> {

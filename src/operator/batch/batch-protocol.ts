@@ -35,6 +35,7 @@ import type {
   ReleasedStates,
   SnapshotPart,
 } from '../types.ts';
+import { AFTER_RUN, AFTER_RUN_WITH_STATE } from './continuation.ts';
 import { CrashBlame } from './crash-blame.ts';
 import { startStream } from './describe-stream.ts';
 import { failuresIn, lastFailure } from './failures.ts';
@@ -61,6 +62,7 @@ const OPAQUE_INPUT = 'a result of an earlier step';
 export function batchProtocol(options: OperatorPoolOptions): Protocol {
   const { command, opening, times, refusesOwnState } = options;
   const records = options.records ?? { format: 'lines' };
+  const mayKeep = options.keep !== undefined;
   const blame = opening && new CrashBlame(opening);
   const isSectioned = opening !== undefined && hasSections(opening.part);
   const open = {
@@ -108,7 +110,8 @@ export function batchProtocol(options: OperatorPoolOptions): Protocol {
     },
     answersIn: () => null,
     start: (process) => startStream(command, { ...process, owner: tidying(process.owner) }),
-    open: (process) => new BatchSession(process, { open, isSectioned, blame, refusesOwnState }),
+    open: (process) =>
+      new BatchSession(process, { open, isSectioned, blame, refusesOwnState, mayKeep }),
   };
 }
 
@@ -131,6 +134,8 @@ interface SessionOptions {
   readonly isSectioned: boolean;
   readonly blame: CrashBlame | undefined;
   readonly refusesOwnState: string | undefined;
+  /** Whether the process stays for the code after `run()`, if its file has any. */
+  readonly mayKeep: boolean;
 }
 
 class BatchSession implements ProtocolSession {
@@ -150,8 +155,9 @@ class BatchSession implements ProtocolSession {
   #alive = 0;
   #isEnding = false;
   #hasLast = false;
-  /** All answers are there, and the file does nothing more. */
+  #hasOwnState = false;
   hasEnded = false;
+  isKept = false;
   hasBegun = false;
   wantsRollback = false;
   answered = 0;
@@ -195,7 +201,7 @@ class BatchSession implements ProtocolSession {
   endInput(tags?: BatchTags): void {
     this.#isEnding = true;
     this.#process.write(frameHead({ kind: 'end', ...tags }));
-    this.#process.endInput();
+    if (!this.#options.mayKeep) this.#process.endInput();
   }
 
   push(chunk: Buffer): void {
@@ -303,8 +309,16 @@ class BatchSession implements ProtocolSession {
         for (const name of message.silent) this.#lastCounted.push([`${name}.silent`, 1]);
         this.progress += 1;
         this.#hasLast = true;
-        this.hasEnded = !message.more;
+        this.hasEnded = true;
+        if (this.#options.mayKeep) this.#keepIf(message.more);
     }
+  }
+
+  #keepIf(hasMore: boolean): void {
+    this.isKept = hasMore;
+    if (hasMore) this.#lastCounted.push([AFTER_RUN, 1]);
+    else this.#process.endInput();
+    if (hasMore && this.#hasOwnState) this.#lastCounted.push([AFTER_RUN_WITH_STATE, 1]);
   }
 
   #refuse(refused: Refusal): void {
@@ -314,6 +328,7 @@ class BatchSession implements ProtocolSession {
   #takeResults(message: ResultsMessage, data: Buffer): void {
     const { records, failed, state, ownState, paused, newest, watermark, keys, samples } = message;
     const { refusesOwnState, blame } = this.#options;
+    this.#hasOwnState ||= ownState !== undefined;
     if (ownState !== undefined && refusesOwnState !== undefined) {
       this.#refuse({ cause: 'own-state', step: ownState, reason: refusesOwnState, orDrop: '' });
       return;

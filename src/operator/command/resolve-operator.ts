@@ -25,7 +25,7 @@ import { projectRoot, withStartup } from './project.ts';
 import { findPython } from './python.ts';
 import { isQueryPath, QUERY_SCRIPT, queryArguments } from './query.ts';
 import { hasWindowsLineEnds, pythonOf, shebangOf } from './shebang.ts';
-import { isStream, streamEnvironment } from './streams.ts';
+import { startsStream, streamEnvironment } from './streams.ts';
 import { becauseOf } from './why-not-started.ts';
 
 /** Descriptor on which the shim reports; the fourth of the process. */
@@ -82,7 +82,7 @@ export async function resolveOperator(options: ResolveOptions): Promise<Operator
     ? { protocol: 'text', stage: options.type ?? 'transform' }
     : { protocol: 'lines' };
   const environmentOf = options.isOwn === true ? ownEnvironment : operatorEnvironment;
-  const isBatch = isPython && !isText && own.bundled === undefined && isStream(path);
+  const isBatch = isPython && !isText && own.bundled === undefined && (await startsStream(path));
   const home = isBatch || isText ? (options.baseDirs[0] ?? dirname(path)) : ''; // 5
   const common = {
     ...protocol,

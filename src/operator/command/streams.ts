@@ -3,6 +3,7 @@ import { readFileSync } from 'node:fs';
 import { delimiter, dirname } from 'node:path';
 import type { BundledOperators } from './bundled.ts';
 import type { HostEnvironment } from './environment.ts';
+import { importedModules } from './imported-modules.ts';
 import { sqlEnvironment } from './sql-library.ts';
 
 /** The socket of the batch protocol; the fourth descriptor of the process. */
@@ -14,6 +15,16 @@ const IMPORT = /^[ \t]*(?:import[ \t][^#\r\n]*\brainstorm\b|from[ \t]+rainstorm[
 /** Whether the script at `path` describes a stream, by its text: nothing of it is run to find out. */
 export function isStream(path: string): boolean {
   return IMPORT.test(readFileSync(path, 'utf8'));
+}
+
+/** A line-protocol operator reads stdin, and may import functions from a file that describes a stream. */
+const READS_STDIN = /\b(?:stdin|fileinput)\b|\binput\(/;
+
+/** As `isStream`, also for a script that leaves the stream to a local module, as in `from pipeline import main`. */
+export async function startsStream(path: string): Promise<boolean> {
+  if (isStream(path)) return true;
+  if (READS_STDIN.test(readFileSync(path, 'utf8'))) return false;
+  return (await importedModules(path)).some(isStream);
 }
 
 /** What a stream's process needs to find the package and its socket. */

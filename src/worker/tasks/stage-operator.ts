@@ -2,8 +2,14 @@
 
 import { producersOf, stageOf, stageSpecOf } from '../../job/index.ts';
 import { formerOpening } from '../../old-formats/index.ts';
-import { type Operator, type OperatorCommand, openOperator } from '../../operator/index.ts';
+import {
+  type Continuation,
+  type Operator,
+  type OperatorCommand,
+  openOperator,
+} from '../../operator/index.ts';
 import type { OperatorRecovery } from '../state/operator-recovery.ts';
+import { keepsProcess } from './continuations.ts';
 import { LateOperator } from './late-operator.ts';
 import { partOpening, recordsFormat } from './part-inputs.ts';
 import type { TaskContext } from './task-context.ts';
@@ -31,7 +37,9 @@ function makeOperator(context: TaskContext, { command, memory }: StageOperatorOp
   const opening = partOpening(plan, attempt.stage);
   const records =
     attempt.stage === 1 && opening === undefined ? { records: recordsFormat(plan, 0) } : {};
-  const { groupsFile, clock, random } = services;
+  const { groupsFile, clock, random, continuations } = services;
+  const keep = (continuation: Continuation): void =>
+    continuations?.keep(plan.id, { stage: attempt.stage, epoch: attempt.epoch, continuation });
   const followsStreams = producersOf(plan, attempt.stage).every(
     (from) => from > 0 && stageSpecOf(plan, from).protocol === 'batch',
   );
@@ -44,6 +52,7 @@ function makeOperator(context: TaskContext, { command, memory }: StageOperatorOp
     deadlineMs,
     anyOrder,
     followsStreams,
+    keep: continuations && keepsProcess(plan, attempt) ? keep : undefined,
     log: diagnostics,
     groupsFile,
     clock,

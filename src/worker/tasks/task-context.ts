@@ -8,6 +8,7 @@ import type { Inbox } from '../channels/inbox.ts';
 import type { ChannelPort } from '../channels/output-port.ts';
 import type { SlotChange } from '../channels/output-slots.ts';
 import type { TaskCounts } from '../counts.ts';
+import type { Continuations } from './continuations.ts';
 import type { HotKey } from './hot-keys.ts';
 import type { OutputSample } from './output-samples.ts';
 import type { TaskDiagnostics } from './task-diagnostics.ts';
@@ -36,6 +37,8 @@ export interface TaskServices {
   environmentOf?(job: string): Readonly<Record<string, string | undefined>> | undefined;
   /** Opens the operator of an attempt; default `openOperator`. A simulation has no processes. */
   openOperator?(options: OperatorPoolOptions): Operator;
+  /** Keeps the processes that have code after `run()`; without it, that code is skipped. */
+  readonly continuations?: Continuations;
   /** Records of a task log between two checkpoints; default `CHECKPOINT_RECORDS`, less in simulations. */
   readonly checkpointRecords?: number;
   /** Unacknowledged output at which a stage task stops taking input; simulations make it small. */

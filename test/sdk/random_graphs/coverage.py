@@ -19,6 +19,7 @@ EXEMPT = {
     **dict.fromkeys(('changes', 'jsonl(envelope)', 'Message', 'to(apply)'), SERVER),
     **dict.fromkeys(('Stream.run', 'Stream.test', 'Stream.collect'), 'another way to start the same graph'),
     'sql': 'has its own random queries, with DuckDB as their model (test_sql_property.py)',
+    'submit': 'starts the engine on a file',
     'run(files)': 'names the files of a source without a path',
     'count(by)': 'counters are not part of the results',
 }

@@ -1,0 +1,113 @@
+"""`collect()`: runs a graph on files, lists and data frames, and returns its results."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterable, Mapping
+from weakref import WeakKeyDictionary
+
+from .._encoding import Unreadable
+from .._results import value_of
+from .standalone import Collector, HeldRecords, process, source_paths
+from .testing import pieces_of_records
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+    from typing import Any
+
+    from ..graph.graph import Graph
+    from ..graph.nodes import Source
+
+# How much of each source a notebook reads to display a stream.
+SAMPLE_RECORDS = 1000
+
+# What each source was last given: paths, and the beginnings of lists.
+last_inputs: WeakKeyDictionary[Source, list[str | list[Any]]] = WeakKeyDictionary()
+
+
+def collect(graph: Graph, inputs: Sequence[Any], named: Mapping[str, Any] | None = None) -> list[Any]:
+    """The results of the only sink. Errors are raised, and stdin is read only for the path '-'."""
+    given = {
+        source: [one for value in values for one in _input(source, value)]
+        for source, values in _inputs_by_source(graph, inputs, named or {}).items()
+    }
+    for source, values in given.items():
+        last_inputs[source] = [one if isinstance(one, str) else one[: SAMPLE_RECORDS + 1] for one in values]
+    results = Collector()
+    replaced = {source: [as_path(graph, source, one) for one in values] for source, values in given.items()}
+    process(graph, source_paths(graph, (), replaced), results)
+    return list(map(value_of, results.values))
+
+
+def as_path(graph: Graph, source: Source, given: str | list[Any]) -> str:
+    if isinstance(given, str):
+        return given
+    held = HeldRecords(graph.names[source])
+    held.size, held.read = 0, lambda: pieces_of_records(source, given, str(held))
+    return held
+
+
+def _inputs_by_source(graph: Graph, inputs: Sequence[Any], named: Mapping[str, Any]) -> dict[Source, Sequence[Any]]:
+    by_name = {graph.names[source]: source for source in graph.sources}
+    for name in named:
+        if name not in by_name:
+            raise TypeError(f'collect() got an input for {name!r}, but the sources are {", ".join(by_name)}')
+    found: dict[Source, Sequence[Any]] = {by_name[name]: [value] for name, value in named.items()}
+    open_sources = [source for source in graph.sources if source.path is None and source not in found]
+    if open_sources and not inputs:
+        raise TypeError("collect() needs the files to read, as in collect('orders.csv'), or a source with a path")
+    if not inputs:
+        return found
+    if not open_sources and all(map(_is_path, inputs)):
+        raise Unreadable(f'cannot read {inputs[0]}: every source has a path of its own; pass it by name to replace one')
+    candidates = open_sources or [source for source in graph.sources if not named]
+    if len(candidates) != 1:
+        listed = ', '.join(f'{name}=...' for name in by_name)
+        raise TypeError(f'collect() cannot tell which source its input is for; pass it by name: {listed}')
+    return {**found, candidates[0]: inputs}
+
+
+def _is_path(value: Any) -> bool:
+    return isinstance(value, (str, os.PathLike))
+
+
+def _input(source: Source, value: Any) -> list[str | list[Any]]:
+    """Paths, or one list of records."""
+    if source.function is not None and _is_path(value):
+        raise TypeError(f'the source {source.label} is a function, and reads no file; pass a list of records')
+    if _is_path(value):
+        return [os.fspath(value)]
+    records = _records(value)
+    if records and all(isinstance(one, os.PathLike) for one in records):
+        return list(map(os.fspath, records))
+    if source.form.kind != 'lines' and records and all(isinstance(one, str) and os.path.isfile(one) for one in records):
+        raise TypeError('collect() takes a list as records, but this one has file names; write collect(*names)')
+    is_text = source.form.dialect is not None and not source.form.typed
+    return [_as_rows(records) if is_text and all(hasattr(one, 'keys') for one in records) else records]
+
+
+def _records(value: Any) -> list[Any]:
+    if hasattr(type(value), 'columns'):
+        from ..formats.frames import records_of
+
+        return records_of(value)
+    if not isinstance(value, Iterable) or isinstance(value, (bytes, Mapping)):
+        raise TypeError(f'collect() takes paths, lists of records and data frames, not {type(value).__name__}')
+    return list(value)
+
+
+def _as_rows(records: list[Any]) -> list[Any]:
+    """As in a CSV file, every row has all columns, and a missing value is empty text."""
+    from ..formats.values import JsonWriter
+
+    def cell(value: Any) -> str:
+        if value is None or isinstance(value, str):
+            return value or ''
+        text = writer.text(value)
+        return '' if text == 'null' else text[1:-1] if text[0] == '"' else text
+
+    writer = JsonWriter()
+    rows = [{str(name): cell(record[name]) for name in record.keys()} for record in records]  # noqa: SIM118
+    empty = dict.fromkeys((name for row in rows for name in row), '')
+    return [{**empty, **row} for row in rows]

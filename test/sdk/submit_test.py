@@ -1,0 +1,83 @@
+"""`rainstorm.submit` with the real engine, which is `rainstorm` on the PATH. CLUSTER is the address of a node."""
+
+import os
+import signal
+import tempfile
+import time
+import unittest
+from pathlib import Path
+from unittest import mock
+
+import rainstorm
+
+FARES = """import rainstorm
+trips = rainstorm.jsonl()
+@trips.transform
+def doubled(trip): return {'fare': trip['fare'] * 2, 'note': 'x' * 100}
+trips.run()
+"""
+
+
+class Submit(unittest.TestCase):
+    def setUp(self):
+        folder = tempfile.TemporaryDirectory()
+        self.addCleanup(folder.cleanup)
+        self.addCleanup(os.chdir, os.getcwd())
+        os.chdir(folder.name)
+        Path('fares.py').write_text(FARES)
+        Path('trips.jsonl').write_text('{"fare": 1}\n{"fare": 4}\n')
+
+    def test_results_larger_than_a_pipe_and_dead_letters(self):
+        Path('trips.jsonl').write_text('{"fare": 1}\n' * 5000 + '{}\n')
+        job = rainstorm.submit('fares.py', Path('trips.jsonl'))
+        with self.assertWarnsRegex(UserWarning, f'1 of the records failed.*dlq ls {job.id}'):
+            status = job.wait()
+        self.assertEqual((status.state, status.records_in, status.dead_letters), ('finished', 5001, 1))
+        self.assertEqual([one.fare for one in job.results()], [2] * 5000)
+
+    def test_a_query_writes_a_csv_file(self):
+        Path('total.sql').write_text("SELECT sum(fare) AS total, 'a,b' AS text FROM 'trips.jsonl'")
+        job = rainstorm.submit('total.sql', to='total.csv', format='csv')
+        self.assertEqual(job.results(), [{'total': '5', 'text': 'a,b'}])
+
+    def test_failures_carry_the_message_of_the_engine(self):
+        with self.assertRaisesRegex(rainstorm.JobError, r'^unknown option --task \(did you mean --tasks'):
+            rainstorm.submit('fares.py', 'trips.jsonl', task=2)
+        Path('trips.jsonl').write_text('{"fare": 1}\n{}\n')
+        with self.assertRaisesRegex(rainstorm.JobError, '^the job fares failed') as caught:
+            rainstorm.submit('fares.py', 'trips.jsonl', strict=True).results()
+        self.assertEqual(caught.exception.exit_code, 1)
+        with mock.patch.dict(os.environ, PATH=''), self.assertRaisesRegex(rainstorm.JobError, 'cannot find'):
+            rainstorm.submit('fares.py')
+
+    def test_an_interrupted_wait_suspends_and_stop_drains(self):
+        job = rainstorm.submit('fares.py', 'trips.jsonl', follow=True)
+        self.addCleanup(job.stop, now=True)
+        while job.status().records_in < 2:
+            time.sleep(0.05)
+        with self.assertRaises(TimeoutError):
+            job.wait(timeout=0)
+        self.addCleanup(signal.signal, signal.SIGALRM, signal.signal(signal.SIGALRM, signal.default_int_handler))
+        with self.assertRaises(KeyboardInterrupt):
+            signal.setitimer(signal.ITIMER_REAL, 0.5)
+            job.wait()
+        self.assertEqual(job.status().state, 'suspended')
+        resumed = rainstorm.submit('fares.py', 'trips.jsonl', follow=True)
+        self.assertEqual((resumed.id, resumed.stop().state), (job.id, 'stopped'))
+        self.assertEqual([one.fare for one in resumed.results()], [2, 8])
+
+    def test_a_cluster_runs_the_code_after_run_once(self):
+        """Its node is on this machine, so that code can leave a trace here."""
+        source = 'def counted(position=0):\n    yield from (({"fare": n}, n + 1) for n in range(position, 2))\n'
+        script = FARES.replace('trips = rainstorm.jsonl()', f'{source}trips = rainstorm.source(counted, bounded=True)')
+        Path('fares.py').write_text(f'{script}open({os.path.abspath("after.txt")!r}, "a").write("once")\n')
+        job = rainstorm.submit('fares.py', cluster=[os.environ['CLUSTER']], detach=True, tasks=2)
+        self.assertEqual([one.fare for one in job.results()], [0, 2])
+        self.assertEqual(Path('after.txt').read_text(), 'once')
+        Path('fares.py').write_text(f'{script}1 / 0\n')
+        with self.assertRaisesRegex(rainstorm.JobError, r'(?s)the code after run\(\) in fares.py .*ZeroDivisionError'):
+            rainstorm.submit('fares.py', cluster=os.environ['CLUSTER']).wait()
+
+
+if __name__ == '__main__':
+    unittest.main()

@@ -1,0 +1,87 @@
+"""Where `run()` runs, what `collect()` accepts, and steps that are defined twice."""
+
+import contextlib
+import io
+import subprocess
+import sys
+import tempfile
+import unittest
+from pathlib import Path
+
+import rainstorm
+
+PIPELINE = """import argparse, rainstorm
+def main():
+    parser = argparse.ArgumentParser()
+    parser.add_argument('--out')
+    stops = rainstorm.lines('stops.txt')
+    stops.transform(str.upper)
+    stops.to(parser.parse_args().out)
+    rainstorm.run()
+"""
+JOB = "import rainstorm\nstops = rainstorm.lines()\nstops.run()\n"
+
+
+class Programs(unittest.TestCase):
+    def setUp(self):
+        folder = tempfile.TemporaryDirectory()
+        self.addCleanup(folder.cleanup)
+        self.path = Path(folder.name)
+        self.write('stops.txt', 'pier\n')
+
+    def write(self, name, text):
+        (self.path / name).parent.mkdir(exist_ok=True)
+        (self.path / name).write_text(text)
+
+    def python(self, *words):
+        done = subprocess.run([sys.executable, '-B', *words], cwd=self.path, input='', capture_output=True, text=True)
+        return done.returncode, done.stderr
+
+    def test_an_imported_main_runs_with_its_own_options(self):
+        self.write('bus/pipeline.py', PIPELINE)
+        self.write('bus/__main__.py', "from .pipeline import main\nmain()\nmain()\nprint(open('out.txt').read())")
+        self.assertEqual(self.python('-m', 'bus', '--out', 'out.txt'), (0, 'PIER\n\n'))
+
+    def test_a_program_that_only_imports_a_job_says_so(self):
+        self.write('job.py', JOB)
+        self.write('main.py', 'import job')
+        code, said = self.python('main.py')
+        self.assertEqual(code, 1)
+        self.assertIn('run() did nothing, because job.py was being imported', said)
+        self.write('main.py', 'import job\nprint(1)')
+        self.assertEqual(self.python('main.py'), (0, f'warning: {said}'))
+        self.write('main.py', "from job import stops\nassert stops.test('a') == ['a']")
+        self.assertEqual(self.python('main.py'), (0, ''))
+
+    def test_a_sink_without_run_is_reported(self):
+        self.write('job.py', "import rainstorm\nrainstorm.lines('stops.txt').to('out.txt')")
+        self.assertIn('never called run()', self.python('job.py')[1])
+
+    def test_options_are_not_taken_for_files(self):
+        self.write('job.py', JOB)
+        code, said = self.python('job.py', '--least', '5', 'stops.txt')
+        self.assertEqual(code, 1)
+        self.assertIn('run(*args.files)', said)
+
+    def test_a_plain_program_keeps_two_steps_of_one_name(self):
+        for file, expected in (('job.py', ['aaaa']), ('<string>', ['aaaa']), ('<cell>', ['aa'])):
+            names = {'words': rainstorm.lines()}
+            with contextlib.redirect_stderr(io.StringIO()):
+                for _ in range(2):
+                    exec(compile('@words.transform\ndef twice(word): return word * 2', file, 'exec'), names)
+            self.assertEqual(names['words'].test('a'), expected, file)
+
+    def test_collect_takes_paths_and_lists(self):
+        stops = rainstorm.lines()
+        self.assertEqual(stops.collect(self.path / 'stops.txt', ['mill'], [self.path / 'stops.txt']), ['pier', 'mill', 'pier'])
+        rows = rainstorm.csv('absent.csv').collect([{'a': 1, 'b': None}, {'c': 'x\n"y"'}])
+        self.assertEqual(rows, [{'a': '1', 'b': '', 'c': ''}, {'a': '', 'b': '', 'c': 'x\n"y"'}])
+        self.assertEqual(rainstorm.jsonl().collect([]), [])
+        with self.assertRaisesRegex(TypeError, r'collect\(\*names\)'):
+            rainstorm.csv().collect([str(self.path / 'stops.txt')])
+        with self.assertRaisesRegex(TypeError, 'not dict'):
+            stops.collect({'a': 1})
+
+
+if __name__ == '__main__':
+    unittest.main()
