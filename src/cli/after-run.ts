@@ -32,8 +32,13 @@ export async function runAfterHere(service: RunService, view: JobView, io: Io): 
 export async function awaitAfterRun(
   cluster: ClusterService,
   view: JobView,
-  { io, signal, hasSeenEnd }: { readonly io: Io; readonly signal: AbortSignal; readonly hasSeenEnd: boolean },
+  {
+    io,
+    signal,
+    hasSeenEnd,
+  }: { readonly io: Io; readonly signal: AbortSignal; readonly hasSeenEnd: boolean },
 ): Promise<void> {
   if (dueStages(view).length === 0) return;
-  while (!signal.aborted && !(await cluster.hasRunAfter(view.job, hasSeenEnd))) await sleep(io.clock, ASK_MS);
+  while (!signal.aborted && !(await cluster.hasRunAfter(view.job, hasSeenEnd)))
+    await sleep(io.clock, ASK_MS);
 }

@@ -19,13 +19,13 @@
 import { assert, type Fault, fault, type Timer } from '../core/index.ts';
 import { BLOCK_TUPLES_MAX, TEXT_TUPLES, type TextForm } from '../tuples/index.ts';
 import { WaitingProcess } from './batch/continuation.ts';
-import { removeSpillFolders } from './spill-folders.ts';
 import type { BatchTags } from './batch-tags.ts';
 import { operatorName } from './command/resolve-operator.ts';
 import { PendingBatch } from './pending-batch.ts';
 import { GroupsFile } from './process-groups.ts';
 import { ProcessSupervisor } from './process-supervisor.ts';
 import type { Protocol } from './protocol.ts';
+import { removeSpillFolders } from './spill-folders.ts';
 import { TaskLog } from './task-log.ts';
 import type {
   BatchAnswer,

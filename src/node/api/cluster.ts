@@ -115,7 +115,11 @@ export const clusterRequests = {
   control: answer('cluster.control'),
   points: answer('cluster.points'),
   history: list('cluster.history'),
-  hasRunAfter: answer('cluster.has-run-after', ['job', z.string().max(1024)], ['mayStart', z.boolean()]),
+  hasRunAfter: answer(
+    'cluster.has-run-after',
+    ['job', z.string().max(1024)],
+    ['mayStart', z.boolean()],
+  ),
   removeVoter: answer('cluster.remove-voter', ['address', z.string().max(1024)]),
   leave: answer('cluster.leave'),
 } satisfies Requests<ClusterService>;

@@ -62,7 +62,11 @@ async function runLogged(
 }
 
 /** A3. False while the code has not ended. @throws AFTER_RUN_FAILED, AFTER_RUN_LOST */
-export async function hasRunAfter(options: AfterRunOptions, job: string, mayStart: boolean): Promise<boolean> {
+export async function hasRunAfter(
+  options: AfterRunOptions,
+  job: string,
+  mayStart: boolean,
+): Promise<boolean> {
   const { continuations, jobs } = options;
   const view = await jobs.job(job);
   const plan = planJob(view.job, await jobs.spec(job));

@@ -122,7 +122,14 @@ async function openParts(
   const opened = new OwnerLink({ guest, find, receivers }, first);
   link = opened;
   await opened.current();
-  return runService({ owners, fs, operators, continuations, clock, close: () => closeAll(closers) });
+  return runService({
+    owners,
+    fs,
+    operators,
+    continuations,
+    clock,
+    close: () => closeAll(closers),
+  });
 }
 
 type SharedCommands = ReturnType<typeof sharedCommands>;
