@@ -20,8 +20,7 @@ class Notebook(unittest.TestCase):
         folder = tempfile.TemporaryDirectory()
         cls.addClassCleanup(folder.cleanup)
         cls.folder = Path(folder.name)
-        own = {name: folder.name for name in ('IPYTHONDIR', 'JUPYTER_RUNTIME_DIR', 'JUPYTER_DATA_DIR')}
-        os.environ.update(own)
+        os.environ.update(dict.fromkeys(('IPYTHONDIR', 'JUPYTER_RUNTIME_DIR', 'JUPYTER_DATA_DIR'), folder.name))
         manager, cls.client = start_new_kernel(startup_timeout=WAIT_SECONDS, cwd=folder.name)
         cls.addClassCleanup(manager.shutdown_kernel, now=True)
         cls.addClassCleanup(cls.client.stop_channels)
@@ -82,7 +81,7 @@ class Notebook(unittest.TestCase):
 
     def test_one_cell_may_use_a_function_twice(self):
         for _ in range(2):
-            self.cell("def twice(trip): return {'fare': trip['fare'] * 2}\ntrips.transform(twice)\ntrips.transform(twice)")
+            self.cell("def twice(trip): return {'fare': trip['fare'] * 2}" + '\ntrips.transform(twice)' * 2)
             self.assertEqual(self.cell(FARES), '[4, 16]')
 
     def test_branches_aggregates_and_joins_follow_a_replaced_step(self):
@@ -92,7 +91,7 @@ class Notebook(unittest.TestCase):
             self.cell(f"result = total.aggregate({{'fare': agg.{function}('fare')}})", 'c')
         self.cell("zones = rainstorm.jsonl('zones.jsonl')", 'd')
         for field in ('id', 'name'):
-            self.cell(f"@trips.join(zones, key='fare', other_key='id')\ndef named(t, zone): return zone['{field}']", 'e')
+            self.cell(f"@trips.join(zones, key='fare', other_key='id')\ndef named(t, z): return z['{field}']", 'e')
         self.scale(3, 'a')
         self.assertEqual(self.cell("result.collect([{'fare': 1}, {'fare': 4}])"), "[{'fare': 15}]")
         self.assertEqual(self.cell("trips.collect([{'fare': 1}], zones=[{'id': 3, 'name': 'Bay'}])"), "['Bay']")
@@ -118,10 +117,12 @@ class Notebook(unittest.TestCase):
         (self.folder / 'tags.csv').write_text('<i>\n<b>&\n<b>&\n')
         self.cell(
             "tags, seen, log = rainstorm.csv('tags.csv', header=True), set(), open('log.txt', 'w', buffering=1)\n"
-            '@tags.filter\ndef fresh(row):\n    print(row, file=log)\n    return row[0] not in seen and not seen.add(row[0])\n'
+            '@tags.filter\ndef fresh(row):\n    print(row, file=log)\n'
+            '    return row[0] not in seen and not seen.add(row[0])\n'
             "tags.to('tags.jsonl')"
         )
-        self.assertRegex(self.html, r'<b>tags</b>.*&rarr;.*<b>fresh</b>.*<th>&lt;i&gt;</th>.*<td>&lt;b&gt;&amp;</td>.*1 of 1')
+        self.assertRegex(self.html, r'<b>tags</b>.*&rarr;.*<b>fresh</b>')
+        self.assertRegex(self.html, r'<th>&lt;i&gt;</th>.*<td>&lt;b&gt;&amp;</td>.*1 of 1')
         self.assertEqual((self.cell('seen'), (self.folder / 'log.txt').read_text()), ('set()', ''))
         self.cell("tags.filter(lambda row: open('side.txt', 'w'))\ntags")
         self.assertIn('The steps write files', self.html)
@@ -132,6 +133,8 @@ class Notebook(unittest.TestCase):
         self.assertIn('Call collect() with an input for trips', self.html)
         self.cell("trips.collect([{'fare': n} for n in range(5000)])\ntrips")
         self.assertRegex(self.html, r'<td>9</td></tr></tbody>.*only the beginning of the input')
+        self.cell("rainstorm.sql('SELECT max(fare) AS most FROM trips', trips=trips)")
+        self.assertRegex(self.html, r'<th>most</th>.*<td>1000</td>')
 
 
 if __name__ == '__main__':

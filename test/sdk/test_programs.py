@@ -72,8 +72,8 @@ class Programs(unittest.TestCase):
             self.assertEqual(names['words'].test('a'), expected, file)
 
     def test_collect_takes_paths_and_lists(self):
-        stops = rainstorm.lines()
-        self.assertEqual(stops.collect(self.path / 'stops.txt', ['mill'], [self.path / 'stops.txt']), ['pier', 'mill', 'pier'])
+        stops, path = rainstorm.lines(), self.path / 'stops.txt'
+        self.assertEqual(stops.collect(path, ['mill'], [path]), ['pier', 'mill', 'pier'])
         rows = rainstorm.csv('absent.csv').collect([{'a': 1, 'b': None}, {'c': 'x\n"y"'}])
         self.assertEqual(rows, [{'a': '1', 'b': '', 'c': ''}, {'a': '', 'b': '', 'c': 'x\n"y"'}])
         self.assertEqual(rainstorm.jsonl().collect([]), [])

@@ -141,7 +141,7 @@ def check(nodes: Iterable[Node]) -> None:
     for node in nodes:
         timed = [one.is_timed for one in node.inputs]
         if node not in _removed and (any(map(is_replaced, node.inputs)) or _timed_inputs.get(node, timed) != timed):
-            raise node.error(f'the event time of the stream has changed since {node.label} was added; run its cell again')
+            raise node.error(f"the stream's event time has changed since {node.label} was added; run its cell again")
 
 
 def _earlier_steps(head: Head, run: CellRun) -> list[CellStep]:

@@ -22,6 +22,7 @@ from dataclasses import dataclass
 
 from ..formats.result_files import read_results
 from ..sql.locate import wheel_program
+from .unused import note_use
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -78,8 +79,8 @@ class _Command:
 
     def __init__(self, words: Sequence[str], folder: str) -> None:
         # Appending, because the child shares the file position with the readers here.
-        self.stdout: IO[bytes] = tempfile.TemporaryFile('a+b')  # noqa: SIM115
-        self._stderr: IO[bytes] = tempfile.TemporaryFile('a+b')  # noqa: SIM115
+        self.stdout: IO[bytes] = tempfile.TemporaryFile('a+b')
+        self._stderr: IO[bytes] = tempfile.TemporaryFile('a+b')
         for file in (self.stdout, self._stderr):
             weakref.finalize(self, file.close)
         try:
@@ -137,7 +138,7 @@ class Job:
     def __init__(self, program: str, words: Sequence[str], options: Mapping[str, Any]) -> None:
         self._program, self._folder, self._options = program, os.getcwd(), options
         self._command = command = _Command([program, 'run', *words], self._folder)
-        self._is_detached = bool(options.get('detach'))
+        self._is_detached = self._was_detached = bool(options.get('detach'))
         self._final: JobStatus | None = None
         try:
             while command.process.poll() is None and not _ACCEPTED.search(command.log()):
@@ -171,7 +172,7 @@ class Job:
             return self._final
         if self._is_detached:
             self._command = self._start('attach', self.id, '--quiet')
-            self._is_detached = False
+            self._is_detached, self._was_detached = False, True
         try:
             self._command.wait(timeout)
         except (JobError, TimeoutError):
@@ -227,9 +228,9 @@ class Job:
         if to == '-' and self._has_stdout():
             self._command.stdout.seek(0)
             return read_results(self._command.stdout, form, to)
-        if to == '-' or not os.path.isfile(path):
+        if to == '-' or self._was_detached or not os.path.isfile(path):
             where = 'the sinks that it names' if to == '-' else to
-            raise JobError(f'the job has written its results to {where}, not to stdout or a local file; read them there')
+            raise JobError(f"the job's results are in {where}, not on stdout or in a local file; read them there")
         with open(path, 'rb') as file:
             return read_results(file, form, to)
 
@@ -292,6 +293,7 @@ def submit(file: str | os.PathLike[str], /, *inputs: str | os.PathLike[str], **o
             'cannot find the rainstorm executable; install the wheel for Linux, which includes it, or put it on the '
             'PATH. The engine runs only on Linux; elsewhere, use collect() or test()'
         )
+    note_use()
     paths = [f'./{path}' if path.startswith('-') else path for path in map(os.fspath, (file, *inputs))]
     return Job(program, [*paths, *_option_words({'quiet': True, **options})], options)
 

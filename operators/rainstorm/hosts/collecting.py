@@ -108,6 +108,6 @@ def _as_rows(records: list[Any]) -> list[Any]:
         return '' if text == 'null' else text[1:-1] if text[0] == '"' else text
 
     writer = JsonWriter()
-    rows = [{str(name): cell(record[name]) for name in record.keys()} for record in records]  # noqa: SIM118
+    rows = [{str(name): cell(record[name]) for name in record.keys()} for record in records]
     empty = dict.fromkeys((name for row in rows for name in row), '')
     return [{**empty, **row} for row in rows]

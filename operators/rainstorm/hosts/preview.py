@@ -2,6 +2,7 @@
 
 Displaying must change nothing, whatever the steps do. So they run in a forked copy of this process, which has none of
 its open files or connections, and which ends as soon as it tries to write a file, connect or start a program.
+It may write only to a temporary folder of its own, which SQL needs.
 """
 
 from __future__ import annotations
@@ -11,6 +12,7 @@ import os
 import select
 import signal
 import sys
+import tempfile
 import warnings
 from time import monotonic
 
@@ -45,21 +47,26 @@ def preview(graph: Graph) -> tuple[list[dict[str, str] | str], str]:
             return [], obstacle
     if not hasattr(os, 'fork'):
         return [], 'Call collect() to see the results.'
+    with tempfile.TemporaryDirectory() as folder:
+        answer = _ask_copy(graph, folder)
+    records, remark = json.loads(answer) if answer else ([], 'The steps gave no quick answer; call collect().')
+    return records, remark
+
+
+def _ask_copy(graph: Graph, folder: str) -> bytes:
     reading, writing = os.pipe()
     with warnings.catch_warnings():
         warnings.simplefilter('ignore', DeprecationWarning)  # about threads; a copy that hangs is killed
         child = os.fork()
     if child == 0:
-        _run_copy(graph, writing)
+        _run_copy(graph, writing, folder)
     os.close(writing)
     try:
-        answer = _read_answer(reading)
+        return _read_answer(reading)
     finally:
         os.close(reading)
         os.kill(child, signal.SIGKILL)
         os.waitpid(child, 0)
-    records, remark = json.loads(answer) if answer else ([], 'The steps gave no quick answer; call collect().')
-    return records, remark
 
 
 def _obstacle(source: Source) -> str | None:
@@ -82,14 +89,14 @@ def _read_answer(descriptor: int) -> bytes:
     return answer
 
 
-def _run_copy(graph: Graph, descriptor: int) -> NoReturn:
+def _run_copy(graph: Graph, descriptor: int, folder: str) -> NoReturn:
     def answer(records: list[Any], remark: str) -> NoReturn:
         with open(descriptor, 'wb') as pipe:
             pipe.write(json.dumps([records, remark]).encode() + b'\n')
         os._exit(0)
 
     try:
-        _isolate(descriptor, lambda: answer([], 'The steps write files or use the network; call collect() to run them.'))
+        _isolate(descriptor, folder, lambda: answer([], 'The steps write files or use the network; call collect().'))
         answer(*_first_results(graph))
     except BaseException as error:
         answer([], f'{type(error).__name__}: {error}')
@@ -97,22 +104,28 @@ def _run_copy(graph: Graph, descriptor: int) -> NoReturn:
         os._exit(1)
 
 
-def _isolate(kept: int, refuse: Callable[[], NoReturn]) -> None:
+def _isolate(kept: int, folder: str, refuse: Callable[[], NoReturn]) -> None:
     from io import StringIO
 
     def audit(event: str, arguments: tuple[Any, ...]) -> None:
-        if event.startswith(_EFFECTS) or event == 'open' and arguments[0] != kept and arguments[2] & _WRITING:
-            refuse()
+        # An open descriptor is the pipe, the null device, or a file that has been allowed.
+        is_writing = event == 'open' and not isinstance(arguments[0], int) and arguments[2] & _WRITING
+        if is_writing or event.startswith(_EFFECTS):
+            path = next(iter(arguments), None)
+            if not (isinstance(path, str) and path.startswith(folder)):
+                refuse()
 
     nothing = os.open(os.devnull, os.O_RDWR)
     for descriptor in set(map(int, os.listdir('/dev/fd'))) - {kept, nothing}:
         os.dup2(nothing, descriptor)
     sys.stdin, sys.stdout, sys.stderr, sys.dont_write_bytecode = StringIO(), StringIO(), StringIO(), True
+    tempfile.tempdir = folder
     sys.addaudithook(audit)
 
 
 def _first_results(graph: Graph) -> tuple[list[Any], str]:
-    given = {one: [as_path(graph, one, each) for each in last_inputs[one]] for one in graph.sources if one in last_inputs}
+    known = [source for source in graph.sources if source in last_inputs]
+    given = {source: [as_path(graph, source, one) for one in last_inputs[source]] for source in known}
     counts = dict.fromkeys(graph.sources, 0)
     results = Collector()
     paths = [(source, _sampled(source, path, counts)) for source, path in source_paths(graph, (), given)]

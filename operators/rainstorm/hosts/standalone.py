@@ -69,7 +69,7 @@ def run(graph: Graph, files: Sequence[str]) -> None:
 def run_in_notebook(graph: Graph, files: Sequence[str]) -> None:
     """Errors are raised. The command line, stdin and stdout belong to the kernel, and are left alone."""
     if not files and any(source.path is None for source in graph.sources):
-        raise TypeError("in a notebook, run() needs the files to read, as in run('orders.csv'), or a source with a path")
+        raise TypeError("in a notebook, run() needs input files, as in run('orders.csv'), or a source with a path")
     printed = io.BytesIO()
     has_only_failed = _write(graph, files, printed)
     print(printed.getvalue().decode('utf-8', 'backslashreplace'), end='')
@@ -91,7 +91,7 @@ def _command_line_files(graph: Graph) -> list[str]:
     if option is not None or any(parser in sys.modules for parser in ('argparse', 'click', 'optparse')):
         return []
     paths = [node.path or '' for node in (*graph.sources, *graph.sinks)]
-    return [word for word in words if not any(word in path for path in paths)]
+    return [word for word in words if not any(word == path if os.path.isfile(word) else word in path for path in paths)]
 
 
 def _write(graph: Graph, files: Sequence[str], out: BinaryIO) -> bool:
