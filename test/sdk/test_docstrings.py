@@ -26,7 +26,7 @@ class Docstrings(unittest.TestCase):
 
     def test_each_parameter_and_return_value_is_described(self):
         methods = [value for name, value in vars(rainstorm.Job).items() if not name.startswith('_')]
-        for fn in {*public_functions(), *methods} - {rainstorm.count}:  # whose summary says it all
+        for fn in {*public_functions(), *methods, rainstorm.sql, rainstorm.submit} - {rainstorm.count}:
             with self.subTest(fn.__name__):
                 signature, text = inspect.signature(fn), inspect.getdoc(fn)
                 listed = ', '.join(re.findall(r'^    ([\w, ]+): ', text, re.M)).split(', ')
