@@ -9,9 +9,9 @@ import { fault } from '../core/index.ts';
 import {
   bundledOperators,
   findPython,
-  startsStream,
   projectRoot,
   pythonOf,
+  startsStream,
   withStartup,
 } from '../operator/index.ts';
 import type { ExitCode } from './command.ts';

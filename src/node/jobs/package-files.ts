@@ -23,10 +23,10 @@ import {
   importedModules,
   importFolders,
   isInside,
-  isStream,
   namedEntries,
   ownEnvironment,
   projectRoot,
+  startsStream,
 } from '../../operator/index.ts';
 import {
   PACKAGE_BYTES_MAX,
@@ -113,7 +113,7 @@ export async function streamOf(
   { run, protocol }: JobSpec['stages'][number],
 ): Promise<string | null> {
   const script = protocol === 'text' || protocol === 'none' ? null : await scriptOf(spec, run);
-  return script?.endsWith('.py') === true && isStream(script) ? script : null;
+  return script?.endsWith('.py') === true && (await startsStream(script)) ? script : null;
 }
 
 /** The variables that a local run would see, including those that it may load from a `.env` file. */

@@ -16,10 +16,10 @@ import { type JobPlan, writtenStage } from '../../job/index.ts';
 import {
   type BundledOperators,
   isInside,
-  isStream,
   type OperatorCommand,
   type PythonEnvironments,
   resolveOperator,
+  startsStream,
 } from '../../operator/index.ts';
 import { errorCode } from '../../storage/index.ts';
 import type { PackagedFile, PackageManifest } from '../api/index.ts';
@@ -79,7 +79,7 @@ export class PackagedOperators implements JobOperators {
       spec.requirements === '' &&
       protocol !== 'text' &&
       script?.endsWith('.py') === true &&
-      isStream(script);
+      (await startsStream(script));
     const hostEnv = hasDependencies
       ? await withDependencies(environments, { script, root }, environments.host)
       : await hostFor(spec, environments, {
