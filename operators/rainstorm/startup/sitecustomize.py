@@ -30,11 +30,12 @@ def add_import_folders(folders: list[str]) -> None:
 def is_library(frame: FrameType) -> bool:
     path = str(frame.f_globals.get('__file__'))
     is_ours = str(frame.f_globals.get('__name__')).partition('.')[0] == 'rainstorm'
-    return is_ours or path.startswith(STANDARD_LIBRARY + os.sep) or '/site-packages/' in path or '/dist-packages/' in path
+    is_installed = '/site-packages/' in path or '/dist-packages/' in path
+    return is_ours or is_installed or path.startswith(STANDARD_LIBRARY + os.sep)
 
 
 def is_read_by_job(name: str, frame: FrameType | None) -> bool:
-    """Whether the job's own code reads `name`, or passes it to a library that does. Libraries probe many other variables."""
+    """Whether the job's own code reads `name`, or passes it to a library that does. Libraries probe many others."""
     while frame is not None and frame.f_globals.get('__name__') in ACCESSORS:
         if frame.f_code.co_name == 'pop':
             return False
@@ -53,8 +54,8 @@ def refuse(name: str) -> NoReturn:
     import struct
 
     reason = (
-        f'it reads the environment variable {name}, which is set where the job was submitted but does not reach the cluster; '
-        f'pass --env {name}=VALUE, or --env {name} to read it on each node, or unset it'
+        f'it reads the environment variable {name}, which is set where the job was submitted '
+        f'but does not reach the cluster; pass --env {name}=VALUE, or --env {name} to read it on each node, or unset it'
     )
     head = json.dumps({'kind': 'refused', 'cause': 'graph', 'reason': reason}).encode()
     try:
