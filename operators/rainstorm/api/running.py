@@ -68,7 +68,7 @@ def start(
     caller: FrameType, sinks: Sequence[Sink], given: Sequence[str | PathLike[str]], expected: Sequence[Node] = ()
 ) -> None:
     unused.note_use()
-    files = list(map(os.fspath, given))
+    files = [os.fspath(path) for path in given]
     if ipython_shell():
         from ..hosts.standalone import run_in_notebook
 

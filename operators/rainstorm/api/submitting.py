@@ -294,7 +294,8 @@ def submit(file: str | os.PathLike[str], /, *inputs: str | os.PathLike[str], **o
             'PATH. The engine runs only on Linux; elsewhere, use collect() or test()'
         )
     note_use()
-    paths = [f'./{path}' if path.startswith('-') else path for path in map(os.fspath, (file, *inputs))]
+    given = [os.fspath(path) for path in (file, *inputs)]
+    paths = [f'./{path}' if path.startswith('-') else path for path in given]
     return Job(program, [*paths, *_option_words({'quiet': True, **options})], options)
 
 

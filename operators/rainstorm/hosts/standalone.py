@@ -90,7 +90,7 @@ def _command_line_files(graph: Graph) -> list[str]:
         return words
     if option is not None or any(parser in sys.modules for parser in ('argparse', 'click', 'optparse')):
         return []
-    paths = [node.path or '' for node in (*graph.sources, *graph.sinks)]
+    paths = [source.path or '' for source in graph.sources] + [sink.path or '' for sink in graph.sinks]
     return [word for word in words if not any(word == path if os.path.isfile(word) else word in path for path in paths)]
 
 
