@@ -23,8 +23,8 @@ export async function packageFor(
   // A stream of an earlier release keeps the rules by which it started, and nodes of that release may still run it.
   const hasStream = continued?.stages.some(({ protocol }) => protocol === 'batch') === true;
   if (hasStream && continued.dataFormat !== 4) return collectPackage(spec);
-  const { data, keyFile, passwordFile, passphraseFile, from } = flags;
-  const own = [data, keyFile, io.env.RAINSTORM_KEY_FILE, passwordFile, passphraseFile, from];
+  const { data, keyFile, passwordFile, passphraseFile, from, to } = flags;
+  const own = [data, keyFile, io.env.RAINSTORM_KEY_FILE, passwordFile, passphraseFile, from, to];
   const withheld = own.flatMap((path) => (path ? [resolve(io.cwd, path)] : []));
   return collectPackage(spec, { env: io.env, withheld });
 }
