@@ -206,7 +206,7 @@ async function followOnce(
       const warnings = [...ofStdout, ...(await publishedWarnings(fs, plan))];
       following.outputWarnings = () => warnings;
     }
-    await copy?.finish(service, hasEnded);
+    await (hasEnded ? copy?.finish(service, true) : copy?.stop());
     await following.conclude(view, first);
     const hasSeenEnd = !isResting(first.state);
     await awaitAfterRun(cluster, view, { io, signal: left.signal, hasSeenEnd });

@@ -7,10 +7,21 @@
  * C3  The copy of a followed job grows while the job runs. Any other appears when it is complete.
  * C4  A path that cannot be a HyDFS name can only mean the local file, so the command fails if that cannot be written.
  *     For any other name it warns, because the results are where earlier releases have put them.
+ * C5  The copy gets the creation time of the HyDFS file. By that, `fs get` knows that it may replace it, so a script
+ *     that fetches the results after the run still works.
  */
 import { createHash } from 'node:crypto';
 import { createReadStream } from 'node:fs';
-import { access, appendFile, constants, realpath, rename, rm, stat } from 'node:fs/promises';
+import {
+  access,
+  appendFile,
+  constants,
+  realpath,
+  rename,
+  rm,
+  stat,
+  utimes,
+} from 'node:fs/promises';
 import { basename, dirname, join, resolve } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { fault, isFault, randomId, reasonOf, sleep, systemRandom } from '../core/index.ts';
@@ -113,6 +124,8 @@ export class LocalCopy {
       await this.#guarded(async () => {
         let isCurrent = false;
         while (!isCurrent) isCurrent = await this.#update(service);
+        const time = this.#copied && new Date(this.#copied.createdAt);
+        if (time !== null) await this.#change(() => utimes(this.#path, time, time));
       });
     }
     const text =
@@ -199,6 +212,12 @@ export class LocalCopy {
       await write(io.stderr, `warning: no local copy is made: ${visible(reasonOf(problem))}\n`);
     }
   }
+}
+
+/** Whether `path` is a run's untouched copy of the HyDFS file that was created at `createdAt` (C5). */
+export async function isLocalCopy(path: string, createdAt: number): Promise<boolean> {
+  const found = await stat(path).catch(() => null); // reported when it is written
+  return found !== null && Math.round(found.mtimeMs) === createdAt;
 }
 
 async function stampOf(path: string): Promise<string | null> {

@@ -13,6 +13,8 @@ export interface LocalServiceOptions extends NodeServiceOptions {
   readonly here: NodeTasks;
   readonly readsStdin: RunService['readsStdin'];
   readonly continuations: Continuations;
+  /** Whether another process runs the job of this name, and so writes its results. */
+  readonly hasOwnRun: (name: string) => boolean;
 }
 
 /** What a run needs beside what any command may ask. */
@@ -49,7 +51,9 @@ export function localService(options: LocalServiceOptions): LocalService {
     fs,
     readsStdin,
     continuations,
-    completeExport: (job) => jobs.completeExport(job),
+    async completeExport(job) {
+      if (!options.hasOwnRun((await jobs.job(job)).name)) await jobs.completeExport(job);
+    },
     unfinished: (spec) => jobs.unfinished(spec),
   };
 }

@@ -255,6 +255,7 @@ async function openParts(
   const service = localService({
     continuations,
     readsStdin: (spec) => operators.readsStdin(spec, clock),
+    hasOwnRun: (name) => guests.hasHome(name),
     jobs,
     here,
     figures: here,

@@ -90,8 +90,10 @@ test.serial(
     place.write('in/words.txt', 'two\n');
     await place.done(t, words);
     t.is(place.text('upper.txt'), 'TWO\n', 'the copy of an earlier run is replaced');
+    await place.done(t, there('fs', 'get', 'upper.txt'));
 
     place.write('upper.txt', 'own\n');
+    t.is((await place.run(there('fs', 'get', 'upper.txt'))).code, 2);
     t.regex(
       await place.done(t, words),
       /not to the local file upper\.txt; fetch them with `rainstorm fs get upper\.txt FILE/,

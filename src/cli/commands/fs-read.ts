@@ -15,6 +15,7 @@ import type { Command, ExitCode } from '../command.ts';
 import type { CommandLine } from '../command-line.ts';
 import { humanCount, visible } from '../format/index.ts';
 import { type Io, write } from '../io.ts';
+import { isLocalCopy } from '../local-copy.ts';
 import { showTransfer, type Transfer } from '../transfer.ts';
 import { givenName } from './file-name.ts';
 import { printResult } from './print.ts';
@@ -136,11 +137,11 @@ async function bytesOf(service: Service, name: string, from: number, to: number)
 async function get(line: CommandLine, io: Io): Promise<ExitCode> {
   const name = givenName(line.words[2]);
   const local = line.words.at(3) ?? basename(name);
-  const { overwrite } = line.flags;
   const path = resolve(io.cwd, local);
-  await refuseExisting(path, overwrite);
   const bytes = await ask(line, io, async (service) => {
-    const { length, trimmedTo } = await service.stat(name);
+    const { length, trimmedTo, createdAt } = await service.stat(name);
+    const overwrite = line.flags.overwrite || (await isLocalCopy(path, createdAt));
+    await refuseExisting(path, overwrite);
     const shown = { io, quiet: line.flags.quiet, title: `fetching ${name}` };
     const total = length - trimmedTo;
     return fetchBytes(readOneFile(service, name), shown, { path, overwrite, total });

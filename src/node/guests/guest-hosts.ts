@@ -89,6 +89,10 @@ export class GuestHosts {
     return this.#homes.size > 0;
   }
 
+  hasHome(name: string): boolean {
+    return this.#homes.has(name);
+  }
+
   /** By job name, the tasks of its home. */
   tasks(): Map<string, GuestTasks> {
     const names = [...this.#homes.keys()];
