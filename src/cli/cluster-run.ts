@@ -26,7 +26,7 @@ import type { ExitCode } from './command.ts';
 import { Following } from './following.ts';
 import { Interrupts } from './interrupts.ts';
 import { type Io, write } from './io.ts';
-import { copyNames, LocalCopy, withCopiedSink } from './local-copy.ts';
+import { type CopyNames, copyNames, earlierCopy, LocalCopy, withCopiedSink } from './local-copy.ts';
 import type { Flags } from './options.ts';
 import { Printer } from './printed-results.ts';
 import { commandAt } from './reach-words.ts';
@@ -45,13 +45,20 @@ export async function runInCluster(run: ClusterRun): Promise<ExitCode> {
   const { target, io, flags } = run;
   const names = run.retry === undefined ? copyNames(run.spec, flags) : null;
   const spec = clusterSpec(withCopiedSink(run.spec, names));
-  const fetch = names && commandAt(target, flags.data, ['fs', 'get', names.name, 'FILE']);
-  const copy = names && fetch ? new LocalCopy({ ...names, io, fetch }) : null;
+  const copyOf = (of: CopyNames | null): LocalCopy | null =>
+    of &&
+    new LocalCopy({
+      ...of,
+      io,
+      fetch: commandAt(target, flags.data, ['fs', 'get', of.name, 'FILE']),
+    });
   printedSink({ id: '', spec }, flags); // refuses before the job starts
   const reached = await reachNode(target);
   const { service, close } = reached;
   let submitted: Submitted;
+  let copy: LocalCopy | null;
   try {
+    copy = copyOf(run.retry === undefined ? names : await earlierCopy(service, spec, io.cwd));
     await copy?.prepare(service, flags.overwrite);
     submitted = await submitJob(reached, spec, run);
   } finally {

@@ -54,6 +54,21 @@ export function copyNames({ name }: JobSpec, { to, detach }: Flags): CopyNames |
   return { to, name: validateFileName(to) === null ? to : `results/${name}/${basename(to)}` };
 }
 
+/** The untouched copy that the run of the job `spec` has left in `folder`, which a retry keeps up to date. */
+export async function earlierCopy(
+  service: Service,
+  spec: JobSpec,
+  folder: string,
+): Promise<CopyNames | null> {
+  for (const { file } of sinkSpecs(spec)) {
+    if (parseLocation(file).kind !== 'local') continue;
+    const stored = await service.stat(file).catch(unlessMissing);
+    const isCopy = stored !== null && (await isLocalCopy(resolve(folder, file), stored.createdAt));
+    if (isCopy) return { to: file, name: file };
+  }
+  return null;
+}
+
 /** `spec` with the HyDFS name in the place of the local path. */
 export function withCopiedSink(spec: JobSpec, names: CopyNames | null): JobSpec {
   if (names === null || names.name === names.to) return spec;

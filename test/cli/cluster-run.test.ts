@@ -9,7 +9,7 @@ import { until } from '../helpers/poll.ts';
 import { testUnless } from '../helpers/skip.ts';
 import { tmpDir } from '../helpers/tmp-dir.ts';
 import { whyNoVenv, writeWheel } from '../helpers/wheel.ts';
-import { command, shell } from './helpers.ts';
+import { command } from './helpers.ts';
 
 type Ended = Awaited<ReturnType<typeof command>>;
 
@@ -183,23 +183,6 @@ test('in the data directory of a node of a cluster, a job runs there; elsewhere 
   const alone = await command(cwd, ['run', 'job.yaml', '--data', 'other', '--detach']);
   t.is(alone.code, 2);
   t.regex(alone.stderr, /--detach only applies to cluster jobs/);
-});
-
-test('a source that is only here is named with the command that stores it, which works as it stands', async (t) => {
-  const { cwd, node } = await place(t);
-  const dir = join(cwd, "a folder's");
-  mkdirSync(dir);
-  writeScript(dir);
-  writeJob(dir);
-  writeFileSync(join(dir, 'in.txt'), 'one\n');
-  const run = `rainstorm run job.yaml --cluster ${node.address}`;
-  const { code, stderr } = await shell(t, dir, run);
-  t.is(code, 2);
-  t.deepEqual(await node.service.list(''), [], 'nothing was left behind');
-  const [, typed] = stderr.match(/upload it with `(.*)` and run the same command again/) ?? [];
-  t.regex(typed, /^rainstorm fs create in\.txt .* --cluster 127\.0\.0\.1:\d+$/, stderr);
-  const ended = await shell(t, dir, `${typed} && ${run} --print 2>/dev/null`);
-  t.regex(ended.stdout, /^ONE!$/m, ended.stderr);
 });
 
 test('what a job cannot bring or run is told, and a refused job leaves nothing in HyDFS', async (t) => {

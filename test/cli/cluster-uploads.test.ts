@@ -111,6 +111,25 @@ test.serial(
   },
 );
 
+test.serial('a retry reads the upload again, and brings the copy up to date', async (t) => {
+  const place = new Place(t);
+  const script = (parse: string): string => `import rainstorm
+lines = rainstorm.lines()
+lines.transform(${parse})
+@lines.aggregate()
+def total(n, total=0):
+    return total + n
+lines.run()
+`;
+  place.write('sum.py', script('lambda line: int(line)'));
+  place.write('sum.txt', '1\n#20\n');
+  await place.done(t, there('run', 'sum.py', 'sum.txt', '--to', 'sum.jsonl'));
+  t.is(place.text('sum.jsonl'), '{"total": 1}\n');
+  place.write('sum.py', script("lambda line: int(line.strip('#'))"));
+  await place.done(t, there('dlq', 'retry', 'sum'));
+  t.is(place.text('sum.jsonl'), '{"total": 21}\n');
+});
+
 test.serial('the copy of a followed job grows, and a local file cannot be followed', async (t) => {
   const place = new Place(t);
   place.write('live.py', UPPER);

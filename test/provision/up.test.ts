@@ -169,7 +169,6 @@ testUnless(
     t.timeout(LONG_MS);
     const program = scriptProgram(join(tmpDir(t), 'program'));
     const place = await Provisioned.make(t, 2);
-    writeFileSync(join(place.home, 'in.txt'), 'alpha\nbeta\n');
     writeFileSync(join(place.home, 'shout.py'), shout);
     const line = (to: string) => [
       ...['--hosts', 'hosts.yaml', program, '1', '2', 'shout.py', 'none', 'transform'],
@@ -179,12 +178,11 @@ testUnless(
     t.log(first.stderr);
     t.regex(first.stderr, /vm1: starting/);
     t.regex(first.stderr, /vm2: healthy/);
-    t.is(first.code, 2, 'the new cluster does not have the source yet');
-    const [, typed = ''] = first.stderr.match(/upload it with `(.*)` and run/) ?? [];
+    t.is(first.code, 2, 'the source is neither in the new cluster nor here');
+    const [, typed = ''] = first.stderr.match(/upload a local file with `(.*)`, or/) ?? [];
     const pids = place.pids();
     t.true(pids.every(isRunning));
-    const stored = await place.shell(typed);
-    t.is(stored.code, 0, stored.stderr);
+    writeFileSync(join(place.home, 'in.txt'), 'alpha\nbeta\n');
 
     const second = await place.run(...line('out.txt'));
     t.is(second.code, 0, second.stderr);
