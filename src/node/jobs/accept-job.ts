@@ -27,6 +27,7 @@ import { refuseOccupiedMirrors } from './resolve-mirror.ts';
 import { Restore } from './savepoints/restore.ts';
 import { storeScripts } from './script-versions.ts';
 import { seenBy } from './seen-by.ts';
+import { hasQuery } from './streams/limit-tasks.ts';
 import { refusePartialTables } from './streams/lookup-tables.ts';
 import { storedFacts } from './streams/plan-streams.ts';
 import { storeWritten, writtenOf } from './update/written-job.ts';
@@ -61,8 +62,6 @@ export async function acceptJob(
     });
   }
   if (spec.sources !== request.spec.sources) await checkSources(spec, fs);
-  if (request.savepoint === undefined)
-    refuseRedelivery(spec, await deliveredUrls(fs, known.newest(spec.name)));
   const accept = request.savepoint === undefined ? acceptNew : acceptRestored;
   const written = writtenOf(job); // it may throw, so it precedes the steps that must be awaited
   const steps = [
@@ -81,6 +80,10 @@ async function acceptNew(
 ): Promise<AcceptedJob> {
   const { fs, known } = options;
   const { spec } = job;
+  const delivered = await deliveredUrls(fs, known.newest(spec.name));
+  // Only its plan says whether a query replaces its earlier results.
+  const isQueried = job.streams.some((stream) => stream !== null && hasQuery(stream));
+  if (!isQueried) refuseRedelivery(spec, delivered);
   const accepted = await acceptSinks(fs, known, { id, spec }, request);
   await makePipedFiles(fs, id, spec);
   const seen = await seenBefore(options, request);
@@ -90,8 +93,8 @@ async function acceptNew(
   const stdinBytes = request.client?.stdinBytes;
   const resolved = await resolveJob(id, { ...job, stdinBytes }, listed.spec.sources, options);
   checkClient(request.client, resolved.spec);
-  if (!request.overwrite)
-    refuseOccupiedMirrors(resolved.spec, await deliveredUrls(fs, known.newest(spec.name)));
+  if (isQueried) refuseRedelivery(resolved.spec, delivered);
+  if (!request.overwrite) refuseOccupiedMirrors(resolved.spec, delivered);
   const fitted = await fitSinks(fs, { id, spec: resolved.spec }, accepted);
   checkSpec(fitted.spec, options.specBytesMax);
   const notes = [...warningsOfNewFiles(job), ...listed.notes, ...resolved.notes];

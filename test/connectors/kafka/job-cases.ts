@@ -194,7 +194,8 @@ kafkaTest(
     ]) {
       place.write('moves.jsonl', `{"shelf":${shelf}}\n`);
       const running = follow(t, place, words);
-      await untilRead(() => client.consume('stock'), messages);
+      const ended = running.ended.then(({ stderr }) => Promise.reject(new Error(stderr)));
+      await Promise.race([ended, untilRead(() => client.consume('stock'), messages)]);
       await running.suspend();
     }
     t.deepEqual(
