@@ -31,16 +31,18 @@ class Bounded(unittest.TestCase):
         days = datetime.date(2026, 3, 1), datetime.date(2026, 3, 2)
         self.assertEqual(found, [('south', Decimal('0.25'), days[0]), ('east', Decimal('0.30'), days[1])])
 
-    def test_steps_with_keys_or_times_get_records(self):
+    def test_steps_with_keys_or_times_get_records_and_none_is_late(self):
         def hours():
-            query = """SELECT date_trunc('hour', seen) AS hour, count(*) AS n FROM t GROUP BY 1 ORDER BY 1"""
+            query = """SELECT date_trunc('hour', seen) AS hour, count(*) AS n FROM t GROUP BY 1"""
             return rainstorm.sql(query, t=rainstorm.jsonl())
 
-        visits = [{'seen': f'2026-03-01T{hour}:30:00Z'} for hour in (10, 10, 11, 12)]
+        visits = [{'seen': f'2026-03-01T{hour}:30:00Z'} for hour in (12, 10, 10, 11)]
         windows = hours().timed('hour')
         windows.aggregate({'n': rainstorm.agg.sum('n')}, every='2h')
         self.assertEqual([one['n'] for one in windows.test(*visits)], [3, 1])
-        self.assertEqual([one['hour'].hour for one in hours().unique('n').test(*visits)], [10, 11])
+        self.assertEqual(sorted(one['n'] for one in hours().unique('n').test(*visits)), [1, 2])
+        total = rainstorm.sql('SELECT sum(n) AS n FROM timed(hours, hour)', hours=hours())
+        self.assertEqual(total.test(*visits), [{'n': 4}])
 
     def test_a_value_is_never_rounded(self):
         counts = rainstorm.sql('FROM t', types={'n': 'INTEGER'}, t=rainstorm.csv())

@@ -10,10 +10,14 @@ from ..formats.data_types import format_type, parse_type
 from ..formats.record import Record
 from ..formats.typed_values import MISFITS, converters
 from ..formats.values import Digits, JsonWriter
-from ..graph.query import OPTIONS
+from ..graph.graph import reachable
+from ..graph.query import OPTIONS, Query
+from ..graph.time import Timed
+from ..sql.api import find_tables
 from .chunk import CHUNK_RECORDS, Chunk
 from .context import UnsupportedError
 from .operator import Operator, StatefulOperator
+from .query_binding import TIME_TYPES
 from .sinks import LineSink
 
 TYPE_CHECKING = False
@@ -40,6 +44,7 @@ class Results:
         self._upserting = [one for one in sinks if not plan.append_only and not isinstance(one.key, str)]
         self._appending = [one for one in sinks if one not in self._upserting]
         self._atomic = _sinks_after(operator) if is_followed else []
+        self._times = _event_times(operator, plan)
         self._types = json.dumps(plan.columns)
         row = format_type(('struct', {name: parse_type(kind) for name, kind in plan.columns.items()}))
         self._change_types = json.dumps({'op': 'string', 'before': row, 'after': row})
@@ -67,7 +72,7 @@ class Results:
         emptied = [one for one in tables if is_first and self._terms(one)['replaces']]
         for sink in emptied:
             sink.push(0, Chunk([BEGIN, TRUNCATE]))
-        for lines in view.results(self._form):
+        for lines in view.results(self._form, self._times):
             for sink in () if total else self._atomic:
                 sink.push(0, Chunk([BEGIN]))
             total += lines.count
@@ -134,6 +139,21 @@ class Results:
 
 def _lines_in(blocks: Iterable[bytes]) -> Iterator[str]:
     return (line for data in blocks for line in data.decode().split('\n')[:-1])
+
+
+def _event_times(operator: Operator, plan: Plan) -> list[str]:
+    """The columns from which later steps take event time. A join or an aggregate has no order, so rows would be late."""
+    if not plan.statements:  # the rows keep the order of the input
+        return []
+    times: list[Any] = []
+    for node in reachable([operator.node], lambda one: [each for each, _ in operator.context.graph.consumers[one]]):
+        if isinstance(node, Timed):
+            times.append(node.time)
+        elif isinstance(node, Query) and node is not operator.node:
+            times += [table.time for table in find_tables(node.text) if table.time]
+    named = [one for one in times if isinstance(one, str) and one in plan.columns]
+    # A function or an earlier step computes the time, from a column that is not declared.
+    return named or [name for name, kind in plan.columns.items() if times and kind in TIME_TYPES]
 
 
 def _is_query(operator: Operator) -> bool:

@@ -91,7 +91,7 @@ def _object(fields: Sequence[tuple[str, str, DuckType]], depth: int = 0) -> str:
     return f'concat({commas([literal("{"), *parts, literal("}")])})'
 
 
-def lines_query(plan: Plan, form: str, rows: str) -> str:
+def lines_query(plan: Plan, form: str, rows: str, times: Sequence[str] = ()) -> str:
     """A query for the column `line`. In the form 'upserts', a minus sign precedes the key of a deleted row."""
     fields = [
         (name, f'c{n}', parse_duck(kind)) for n, (name, kind) in enumerate(zip(plan.columns, plan.stores[-1].types))
@@ -105,7 +105,8 @@ def lines_query(plan: Plan, form: str, rows: str) -> str:
         raise SqlError('the results of this query have no key, so they cannot be written as upserts')
     if plan.append_only:
         line = f"""'{{"op":"insert","before":null,"after":' || {row} || '}}'""" if form == 'changes' else row
-        return f'SELECT {line} AS line FROM ({rows}){f" ORDER BY {plan.order}" if plan.order else ""}'
+        order = plan.order or commas(f'c{list(plan.columns).index(name)}' for name in times)
+        return f'SELECT {line} AS line FROM ({rows}){f" ORDER BY {order}" if order else ""}'
     key = [field for name in plan.key or () for field in fields if field[0] == name]
     values = [value for _, value, _ in key]
     net = consolidated(f'SELECT {commas(values, f"{row} AS json", "w")} FROM ({rows})', [*values, 'json'])

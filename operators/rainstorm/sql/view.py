@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
 
@@ -181,16 +181,17 @@ class View:
             if not all(table.has_ended for table in progress.tables):
                 state.compact()
 
-    def results(self, form: str) -> Iterator[Lines]:
+    def results(self, form: str, times: Sequence[str] = ()) -> Iterator[Lines]:
         """Hands out what the flushes have produced since the last call. Read it to the end before any other call.
 
         Args:
             form: 'rows' for an append-only plan, 'changes' for objects with `op`, `before` and `after`, or for a
                 plan with a key 'upserts', which gives the keys of deleted rows and then the new rows.
+            times: The columns by which to sort the rows of an append-only plan that has no ORDER BY.
         """
         progress = self._state.progress
         rows = f'FROM {RESULT} WHERE step > {progress.released} AND step <= {progress.flushed}'
-        query = lines_query(self._plan, form, rows)
+        query = lines_query(self._plan, form, rows, times)
         is_sorting = self._plan.order and not all(table.had_ended for table in progress.tables)
         if is_sorting or not progress.unreleased or progress.released == progress.flushed:
             return
