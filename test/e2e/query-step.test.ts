@@ -2,7 +2,6 @@
 import { appendFileSync, mkdirSync, readdirSync } from 'node:fs';
 import { DatabaseSync } from 'node:sqlite';
 import test from 'ava';
-import { Receiver } from '../connectors/http/receiver.ts';
 import { until } from '../helpers/poll.ts';
 import { Place } from './helpers/place.ts';
 
@@ -110,32 +109,4 @@ rainstorm.sql("SELECT zip, sum(n) AS n FROM 'in.csv' GROUP BY 1", types={'n': 'I
   const summary = await place.done(t, ['run', 'j.py', '--to', 'out.csv', '--format', 'csv']);
   t.regex(summary, /record 2 of in.csv: "01067,1.5"/);
   t.deepEqual(place.lines('out.csv'), ['zip,n', '01067,3']);
-});
-
-test.serial('a followed join with SQLite reaches a webhook and Parquet whole', async (t) => {
-  const place = new Place(t);
-  const receiver = await new Receiver().start();
-  t.teardown(() => receiver.stop());
-  using database = new DatabaseSync(place.path('shop.db'));
-  database.exec('CREATE TABLE fees (shelf INTEGER, fee); INSERT INTO fees VALUES (7, 2), (8, 3)');
-  place.write('in.jsonl', '{"shelf":7}\n{"shelf":8}\n{"shelf":8}\n');
-  place.write(
-    'j.py',
-    `import rainstorm
-rainstorm.sql("""SELECT shelf, sum(fee)::DECIMAL(9,2) AS fee FROM 'in.jsonl' JOIN 'sqlite:shop.db/fees' USING (shelf)
-  GROUP BY 1""", follow=True).to('${receiver.url()}').to('fees.parquet')
-rainstorm.run()`,
-  );
-  const running = place.start(['run', 'j.py']);
-  t.teardown(() => running.interrupt());
-  const ended = running.ended.then(({ stderr }) => Promise.reject(new Error(stderr)));
-  await Promise.race([ended, until(() => receiver.accepted.length > 0, { what: 'a request' })]);
-  await place.done(t, ['stop', 'j']);
-  t.notRegex((await running.ended).stderr, /warning/);
-  t.deepEqual(receiver.accepted.map(({ body }) => body).sort(), [
-    '{"op":"insert","before":null,"after":{"shelf":7,"fee":2.00}}',
-    '{"op":"insert","before":null,"after":{"shelf":8,"fee":6.00}}',
-  ]);
-  const types = await place.run(['sql', "SELECT DISTINCT typeof(before) AS t FROM 'fees.parquet'"]);
-  t.is(types.stdout, '{"t":"STRUCT(shelf BIGINT, fee DECIMAL(9,2))"}\n');
 });

@@ -142,7 +142,7 @@ def _lines_in(blocks: Iterable[bytes]) -> Iterator[str]:
 
 
 def _event_times(operator: Operator, plan: Plan) -> list[str]:
-    """The columns from which later steps take event time. A join or an aggregate has no order, so rows would be late."""
+    """The columns from which later steps take event time. Unsorted, the rows of a join or aggregate would be late."""
     if not plan.statements:  # the rows keep the order of the input
         return []
     times: list[Any] = []

@@ -1,4 +1,5 @@
 import { truncate } from '../../core/index.ts';
+import type { SinkSpec } from '../../job/index.ts';
 import type { DeliveryBatch, Rejection } from '../destination.ts';
 import { failed } from './errors.ts';
 
@@ -6,7 +7,7 @@ const SHOWN_CHARS = 200;
 
 /** A mirror that left out a change would show half of a transaction, and differ from its source from then on. */
 export function changeRejected(
-  sink: { readonly url: string },
+  sink: { readonly url: string; readonly spec: Pick<SinkSpec, 'apply'> },
   { records }: DeliveryBatch,
   [{ index, reason }]: readonly Rejection[],
 ): Error {
@@ -14,6 +15,6 @@ export function changeRejected(
   const change = row === '' ? 'a change' : `the change of ${truncate(row, SHOWN_CHARS)}`;
   return failed(
     sink,
-    `cannot apply ${change}: ${reason}; a mirror leaves out no change, so make the sink accept it, and run the job again`,
+    `cannot apply ${change}: ${reason}; ${sink.spec.apply ? 'a mirror' : 'a changing query'} leaves out no change, so make the sink accept it, and run the job again`,
   );
 }

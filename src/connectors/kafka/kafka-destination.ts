@@ -124,7 +124,8 @@ export class KafkaDestination implements Destination {
     if (pending === null) this.#begunAt = this.#context.clock.now();
     const written = pending ?? (await this.#timed(() => this.#write(batch)));
     const rejected = 'manifest' in written ? written.rejections : written;
-    if (rejected.length > 0 && this.#context.spec.apply) {
+    const { apply, isMaintained } = this.#context.spec;
+    if (rejected.length > 0 && (apply || isMaintained)) {
       if ('manifest' in written) await this.#timed(() => this.#opened.producer.end('abort'));
       throw changeRejected(this.#context, batch, rejected);
     }

@@ -9,7 +9,8 @@
  * 5. Deferred constraints are checked by the commit. Only a batch without other rejections gets that far, so a bad row
  *    does not separate two rows that need each other.
  * 6. The progress row does not show every loss. The table must still exist, and pass `checkStorage`.
- * 7. A mirror rejects nothing: the job fails instead. Its constraints are deferred, as those of its source may be.
+ * 7. A mirror, like the table of a changing query, rejects nothing: the job fails instead. A mirror's constraints are
+ *    deferred, as those of its source may be.
  */
 import type { SinkSpec } from '../../job/index.ts';
 import type { ConnectorContext } from '../connector.ts';
@@ -110,7 +111,8 @@ class TableDestination implements Destination {
       if (!(error instanceof TransactionRejected)) throw error;
       return [{ index: null, reason: error.message }];
     });
-    if (rejections.length === 0 || !this.#context.spec.apply) return rejections;
+    const { apply, isMaintained } = this.#context.spec;
+    if (rejections.length === 0 || !(apply || isMaintained)) return rejections;
     throw changeRejected(this.#context, batch, rejections); // (7)
   }
 

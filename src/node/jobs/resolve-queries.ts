@@ -152,8 +152,7 @@ async function sampleText(job: SampledJob, index: number): Promise<Uint8Array> {
  * @throws GRAPH_UNSUPPORTED
  */
 export function sinkOfQuery(spec: JobSpec, sink: SinkSpec, plan: QueryPlan): SinkSpec {
-  const isTopic =
-    sink.connector?.kind === 'kafka' && (plan.key?.length ?? 0) + sink.keyBy.length > 0;
+  const isTopic = sink.connector?.kind === 'kafka' && (plan.key !== null || sink.keyBy.length > 0);
   const isKept = isUpsert(sink) || (!plan.appendOnly && (namesTable(sink.file) || isTopic));
   if (!isKept) return sink;
   const unknown = sink.keyBy.find((name) => !plan.columns.includes(String(name)));
