@@ -1,0 +1,121 @@
+"""A filter and a grouped sum in SQL, beside DuckDB's batch run and a plain Python loop.
+
+    test/servers/lake-tools.sh run bench/sql.py bin/rainstorm [CASE...] [--rows 10000000] [--rounds 3]
+
+Each variant is a fresh process that writes its results to a file, so start-up counts. The variants take turns, and
+their results must be equal. The input is in the page cache. Only RainStorm survives a kill, or reports a bad row.
+"""
+
+from __future__ import annotations
+
+import argparse
+import hashlib
+import json
+import os
+import resource
+import subprocess
+import sys
+import tempfile
+import time
+from collections.abc import Sequence
+from pathlib import Path
+from statistics import median
+
+KEYS = 50_000
+ORDERS = f"""
+    SELECT n AS id, TIMESTAMP '2026-01-01' + to_seconds(n) AS placed, 'c' || hash(n) % {KEYS} AS customer,
+           ['paid', 'paid', 'paid', 'open', 'void'][1 + (hash(n, 1) % 5)::INT] AS status,
+           (1 + hash(n, 2) % 9)::BIGINT AS items, (hash(n, 3) % 100000 / 100)::DOUBLE AS amount
+    FROM range({{rows}}) AS numbers(n)"""
+TOTALS = "SELECT customer, count(*) AS n, sum(amount) AS total FROM '{}' WHERE status = 'paid' GROUP BY 1"
+# Each change inserts, updates or deletes one of a fifth as many orders.
+CHANGES = f"""
+    SELECT CASE WHEN hash(n, 4) % 10 = 0 THEN 'd' ELSE 'u' END AS op, {{{{'id': id}}}} AS "before",
+           CASE WHEN op = 'u' THEN {{{{'id': id, 'customer': hash(n) % {KEYS}, 'cents': hash(n, 3) % 100000}}}} END
+           AS "after"
+    FROM (SELECT n, hash(n, 5) % ({{rows}} // 50) AS id FROM range({{rows}} // 10) AS numbers(n))"""
+CUSTOMERS = f"SELECT n AS id, 'region ' || n % 1000 AS region FROM range({KEYS}) AS numbers(n)"
+JOIN = """SELECT region, count(*) AS n, sum(cents) AS total
+    FROM {} AS o JOIN 'customers.csv' AS c ON o.customer = c.id GROUP BY 1"""
+LATEST = """(SELECT unnest("after") FROM (SELECT *, row_number() OVER () AS n FROM 'changes.jsonl')
+    QUALIFY n = max(n) OVER (PARTITION BY "before".id))"""
+LOOP = """
+import csv, json, sys
+totals = {}
+with open(sys.argv[1], newline='') as file:
+    if sys.argv[1].endswith('csv'):
+        rows = csv.reader(file)
+    else:
+        rows = (row.values() for row in map(json.loads, file))
+    for _, _, customer, status, _, amount in rows:
+        if status == 'paid':
+            total = totals.setdefault(customer, [0, 0.0])
+            total[0] += 1
+            total[1] += float(amount)
+with open('out.jsonl', 'w') as out:
+    for customer, (n, total) in totals.items():
+        print(json.dumps({'customer': customer, 'n': n, 'total': total}), file=out)
+"""
+CASES = ('csv', 'jsonl', 'parquet', 'changes')
+
+
+def duckdb_copy(query: str, path: str) -> list[str]:
+    return [sys.executable, '-c', 'import duckdb, sys; duckdb.execute(sys.argv[1])', f"COPY ({query}) TO '{path}'"]
+
+
+def prepare(case: str, folder: Path, executable: str, rows: int) -> dict[str, list[str]]:
+    """Writes the input, and returns the command of each variant."""
+    name = f'orders.{case}'
+    inputs, query, batch_query, options = {name: ORDERS}, TOTALS.format(name), TOTALS.format(name), []
+    if case == 'changes':
+        inputs = {'changes.jsonl': CHANGES, 'customers.csv': CUSTOMERS}
+        query, batch_query = JOIN.format("'changes.jsonl'"), JOIN.format(LATEST)
+        options = ['--changes', 'changes.jsonl', '--key', 'changes.jsonl=id']
+    for path, content in inputs.items():
+        subprocess.run(duckdb_copy(content.format(rows=rows), path), cwd=folder, check=True)
+    commands = {
+        'RainStorm': [executable, 'sql', query, *options, '--to', 'out.jsonl', '--data', 'data', '--quiet'],
+        'DuckDB': duckdb_copy(batch_query, 'out.jsonl'),
+    }
+    return {**commands, 'loop': [sys.executable, '-c', LOOP, name]} if case in ('csv', 'jsonl') else commands
+
+
+def measure(command: Sequence[str], folder: Path) -> tuple[float, float, str]:
+    """Wall seconds, processor seconds, and a hash of the results in which sums are rounded to cents."""
+    began, before = time.perf_counter(), sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2])
+    subprocess.run(command, cwd=folder, check=True, stdin=subprocess.DEVNULL)
+    wall, processor = time.perf_counter() - began, sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2]) - before
+    rows = map(json.loads, (folder / 'out.jsonl').read_text().splitlines())
+    lines = sorted(str({**row, 'total': round(row['total'] * 100)}) for row in rows)
+    subprocess.run(['rm', '-rf', 'out.jsonl', 'data'], cwd=folder, check=True)
+    return wall, processor, hashlib.sha256('\n'.join(lines).encode()).hexdigest()[:12]
+
+
+def compare(case: str, executable: str, rows: int, rounds: int) -> None:
+    with tempfile.TemporaryDirectory(prefix='rainstorm-sql-') as name:
+        commands = prepare(case, Path(name), executable, rows)
+        runs = [{who: measure(command, Path(name)) for who, command in commands.items()} for _ in range(rounds)]
+    hashes = {one[2] for run in runs for one in run.values()}
+    if len(hashes) > 1:
+        raise SystemExit(f'{case}: the results differ: {runs}')
+    print(f'{case}, {rows // 10 if case == "changes" else rows:,} rows, results {hashes.pop()}')
+    for who in commands:
+        wall, processor = (median(run[who][n] for run in runs) for n in (0, 1))
+        speed = median(run[who][0] / run['RainStorm'][0] for run in runs)
+        ratio = '' if who == 'RainStorm' else f'   RainStorm has {speed:.2f} of its speed'
+        print(f'  {who:10} {wall:6.2f} s wall {processor:6.2f} s CPU{ratio}', flush=True)
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument('executable', type=os.path.abspath)
+    parser.add_argument('cases', nargs='*', default=CASES, help=f'of {", ".join(CASES)} (default: all)')
+    parser.add_argument('--rows', type=int, default=10_000_000, help='the case `changes` has a tenth as many')
+    parser.add_argument('--rounds', type=int, default=3)
+    options = parser.parse_args()
+    for case in options.cases:
+        compare(case, options.executable, options.rows, options.rounds)
+
+
+if __name__ == '__main__':
+    main()
