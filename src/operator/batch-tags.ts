@@ -25,6 +25,8 @@ export interface BatchTags {
   readonly ended?: true;
   /** With `marker`: it is from no producer, and only lets a restored process emit what it has postponed. */
   readonly restored?: true;
+  /** The frame has only some records of its batch, so its answer must cover no other frame. */
+  readonly partial?: true;
   readonly slots?: PartSlots;
   /** The records are retry payloads of dead letters. */
   readonly retry?: true;

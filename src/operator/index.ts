@@ -95,6 +95,7 @@ export { isStream, startsStream } from './command/streams.ts';
 export { type NamedEntry, namedEntries } from './command/surroundings.ts';
 export { checkSyntax } from './command/syntax.ts';
 export { openOperator } from './open-operator.ts';
+export { IN_FLIGHT_BYTES_MAX } from './pool.ts';
 export { reapOrphans, signalGroup } from './process-groups.ts';
 export { removeSpillFolders } from './spill-folders.ts';
 export { TaskLog } from './task-log.ts';

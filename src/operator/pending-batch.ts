@@ -36,6 +36,7 @@ export class PendingBatch {
   #feedback: InputFeedback | undefined;
   #hasOwnState = false;
   #overheadMs = 0;
+  #isContinued: boolean | undefined;
   #dead: DeadInput[] = [];
   /** The input whose offset was asked for last. */
   #found = { index: 0, offset: 0 };
@@ -66,9 +67,10 @@ export class PendingBatch {
     return this.tags?.retry === true || this.tags?.retried === true;
   }
 
-  /** The tags of the inputs that are sent next. */
-  get nextTags(): BatchTags | undefined {
-    return tagsAfter(this.tags, this.sent);
+  /** The tags of the `n` inputs that are sent next. */
+  nextTags(n: number): BatchTags | undefined {
+    const tags = tagsAfter(this.tags, this.sent);
+    return tags === undefined || n === this.count ? tags : { ...tags, partial: true };
   }
 
   /** The text of the next `n` inputs, which count as sent from then on. */
@@ -86,6 +88,7 @@ export class PendingBatch {
   accept(taken: Omit<TakenAnswers, 'dead'>, n: number): void {
     const { answers, changes = [], counted = [], hasOwnState = false } = taken;
     this.#hasOwnState ||= hasOwnState;
+    this.#isContinued = taken.isContinued ?? this.#isContinued;
     this.#overheadMs += taken.overheadMs ?? 0;
     this.#lineLengths = this.#parts.length === 0 ? taken.lineLengths : undefined;
     this.#parts.push(answers);
@@ -150,10 +153,11 @@ export class PendingBatch {
     const feedback = this.#feedback === undefined ? {} : { feedback: this.#feedback };
     const more = { ...changes, ...counted, ...ownState, ...overhead, ...detached, ...feedback };
     const lines = this.#lineLengths && { lineLengths: this.#lineLengths };
+    const continued = this.#isContinued !== undefined && { isContinued: this.#isContinued };
     this.#overheadMs = 0;
     this.#forgetAnswers();
     this.#delivered = this.answered;
-    return { count, answers, dead, ...lines, ...more, rest };
+    return { count, answers, dead, ...lines, ...more, ...continued, rest };
   }
 
   /** Some answers were not handed over. */
@@ -168,6 +172,7 @@ export class PendingBatch {
     this.#counted = [];
     this.#detached = [];
     this.#feedback = undefined;
+    this.#isContinued = undefined;
   }
 
   #cut(from: number, until: number): Buffer {

@@ -42,7 +42,7 @@ import type {
 const DEADLINE_MS = 60_000;
 const START_DEADLINE_MS = 120_000;
 /** Room for the batch that a process works on and for the next, so that it never waits for the engine. */
-const IN_FLIGHT_BYTES_MAX = 8 * 1024 * 1024;
+export const IN_FLIGHT_BYTES_MAX = 8 * 1024 * 1024;
 const CRASH_LIMIT = 3;
 /** Dispatched and not delivered, as a multiple of what the processes may hold (2, 3). */
 const UNDELIVERED_FACTOR = 2;

@@ -272,8 +272,8 @@ export class ProcessSupervisor {
       const n = Math.min(job.aliveFrom(job.sent), allowed);
       if (n === 0 || !session.process.canWrite) return;
       if (session.outstanding === 0) this.#watch.progress();
-      const { nextTags } = job;
-      session.send(job.send(n), n, nextTags);
+      const tags = job.nextTags(n);
+      session.send(job.send(n), n, tags);
     }
   }
 

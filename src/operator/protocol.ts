@@ -102,6 +102,8 @@ export interface TakenAnswers {
   readonly counted?: readonly NamedCount[];
   readonly hasOwnState?: boolean;
   readonly overheadMs?: number;
+  /** See `BatchAnswer`. */
+  readonly isContinued?: boolean;
 }
 
 /** The session of one process, as the protocol sees it. */

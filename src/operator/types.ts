@@ -91,6 +91,11 @@ export interface BatchAnswer {
   readonly hasOwnState?: boolean;
   /** Time that the operator would have needed for fewer inputs as well. */
   readonly overheadMs?: number;
+  /**
+   * True if one answer covered these inputs and those of later batches. It must then commit together with the next
+   * answer that has false here, which has the results and state changes. Absent if no process saw the inputs.
+   */
+  readonly isContinued?: boolean;
   /** A name may occur more than once. */
   readonly counted?: readonly NamedCount[];
   /** The answers of the inputs behind these; null when the batch has no more. */

@@ -14,6 +14,7 @@ from channel import data_of
 from harness import opens_many_workers
 from local_process import LocalProcess
 from rainstorm.api import query as api
+from rainstorm.hosts import combining
 from rainstorm.runtime import query, query_binding
 from rainstorm.runtime.query import QueryOperator
 from rainstorm.runtime.query_state import ViewState
@@ -37,6 +38,7 @@ class Task:
         self.script = f'DECLARED = {is_declared}\n{SCRIPT}'
         self.sums: list[Any] = []
         self.log: list[bytes] = []
+        self.answered: list[tuple[int, list[int]]] = []  # for each answer, its records and those that failed
         self.position = 0
         self.restart()
 
@@ -53,12 +55,13 @@ class Task:
         self.process.ask({'kind': 'confirm', 'last': True})
         return self
 
-    def send(self, *numbers: int, is_busy: bool = False, **tags: Any) -> Task:
+    def send(self, *numbers: float | str, is_busy: bool = False, **tags: Any) -> Task:
         """Without numbers, the batch is a marker. With `is_busy`, another batch is waiting."""
         self.process.has_batch = lambda seconds: is_busy
         head = {'kind': 'batch', 'records': len(numbers) or 1, 'position': self.position, 'marker': not numbers, **tags}
         self.position += len(numbers)
-        for answer, data in self.process.ask(head, data_of([b'{"n":%d}' % n for n in numbers])):
+        for answer, data in self.process.ask(head, data_of([f'{{"n":{n}}}'.encode() for n in numbers])):
+            self.answered.append((answer['records'], [one['record'] for one in answer.get('failed', ())]))
             split = len(data) - answer.get('state', 0)
             self.sums += [json.loads(line)['after']['n'] for line in data[:split].splitlines()]
             self.log += [data[split:]] if data[split:] else []
@@ -80,13 +83,18 @@ def kill_inside_a_transaction() -> list[Any]:
 
 
 def postponed_flush() -> list[Any]:
-    task = Task().send(1).send(2, is_busy=True)
+    task = Task().send(1).send(2, is_busy=True, partial=True)
     assert task.sums == [1], 'the flush was postponed'
     return task.restart().send(restored=True).restart().send(restored=True).send(4).sums
 
 
 def kill_before_the_columns_are_known() -> list[Any]:
     return Task(False).send(1, is_busy=True).restart().send(restored=True).restart().send(2).send(4).sums
+
+
+def kill_after_combined_batches() -> list[Any]:
+    task = Task().send(1).send(1, is_busy=True).send(1).restart()
+    return task.send(4).sums
 
 
 def unlogged_causes(self: State, *given: Any, apply: Any = State._apply) -> None:
@@ -107,6 +115,12 @@ def always_busy(self: QueryOperator, _: Any, settle: Any = QueryOperator.settle)
     settle(self, lambda seconds: True)
 
 
+def only_the_last(self: QueryOperator, absorb: Any = QueryOperator._absorb_queues) -> None:
+    for queue in self._queues.values():
+        del queue.batches[:-1]
+    absorb(self)
+
+
 BUGS = [
     ('an entry that the snapshot has is applied', replay_after_a_snapshot, State, '_is_next', lambda *_: True),
     ('a snapshot lacks the view', replay_after_a_snapshot, View, 'snapshot', lambda _: iter(())),
@@ -114,6 +128,7 @@ BUGS = [
     ('an open transaction is forgotten', kill_inside_a_transaction, QueryOperator, 'rebuild', unlogged_transaction),
     ('a postponed flush is forgotten', postponed_flush, State, '_apply', unlogged_causes),
     ('a flush is postponed without a waiting batch', postponed_flush, QueryOperator, 'settle', always_busy),
+    ('queued batches are left over', kill_after_combined_batches, QueryOperator, '_absorb_queues', only_the_last),
     ('an entry lacks its rows', postponed_flush, StoredRows, 'export', lambda *_: b''),
     ('the sampled records are not logged', kill_before_the_columns_are_known, ViewState, 'changes', unlogged_samples),
 ]
@@ -134,6 +149,18 @@ class Guards(unittest.TestCase):
         for scenario in dict.fromkeys(bug[1] for bug in BUGS):
             with self.subTest(scenario.__name__):
                 self.assertEqual(scenario(), [1, 3, 7])
+
+    @mock.patch.object(combining, 'monotonic', lambda: 1.0)
+    def test_waiting_batches_share_an_answer_that_locates_their_failures(self) -> None:
+        for bad in (1.5, '}'):
+            task = Task().send(1).send(2, bad, is_busy=True, notice={'transaction': 'open'})
+            task.send(is_busy=True, notice={'transaction': 'end'}).send(bad, 4, is_busy=True).send(8, bad)
+            self.assertEqual((task.sums, task.answered[1:]), ([1, 15], [(7, [1, 3, 6])]))
+
+    @mock.patch.object(combining, 'monotonic', lambda: 1.0)
+    def test_a_part_of_a_batch_gets_an_answer_of_its_own(self) -> None:
+        task = Task().send(1).send(2, 1.5, is_busy=True).send(1.5, is_busy=True, partial=True).send(4)
+        self.assertEqual((task.sums[-1], task.answered[1:]), (7, [(2, [1]), (1, [0]), (1, [])]))
 
     def test_planted_bugs_are_detected(self) -> None:
         for title, scenario, *bug in BUGS:

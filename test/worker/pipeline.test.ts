@@ -58,3 +58,46 @@ test('a process has enough to do with two batches until it has answered one whol
   await durable.promise;
   t.false(pipeline.isSupplied);
 });
+
+test('batches that the operator answered together are one log entry', async (t) => {
+  // No process saw the third batch, because all its records were dead.
+  const flags = [true, true, undefined, false, false];
+  const entries: object[] = [];
+  const durable = Promise.withResolvers<void>();
+  const pipeline = new Pipeline({
+    work: {
+      prepare: async ({ tuples }) => ({ text: new Uint8Array(1), tuples }),
+      stage: async (_prepared, { changes }, _from, inputs) => ({ ...staged, inputs, changes }),
+      release: () => {},
+    },
+    operator: {
+      submit: async () => {
+        const isContinued = flags.shift();
+        const changes = isContinued === false ? ['state'] : undefined;
+        return { count: 1, answers: new Uint8Array(0), dead: [], isContinued, changes, rest: null };
+      },
+    },
+    processes: 1,
+    clock: stillClock,
+    strategy: {
+      pendingBytes: 0,
+      commit: async ({ inputs, changes, tuplesIn }) => {
+        entries.push({ seqs: inputs.map(({ lastSeq }) => lastSeq), changes, tuplesIn });
+      },
+    },
+    committed: () => {
+      if (pipeline.idle) durable.resolve();
+    },
+    answered: () => {},
+    broken: (error) => durable.reject(error),
+  });
+  for (const lastSeq of [1, 2, 3, 4, 5]) {
+    pipeline.run({ blocks: [], inputs: [{ lastSeq, tuples: 1 }], tuples: 1, bytes: 1 });
+  }
+  await durable.promise;
+  await pipeline.whenGivenIsDurable();
+  t.deepEqual(entries, [
+    { seqs: [1, 2, 3, 4], changes: ['state'], tuplesIn: 4 },
+    { seqs: [5], changes: ['state'], tuplesIn: 1 },
+  ]);
+});

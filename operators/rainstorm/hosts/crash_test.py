@@ -85,6 +85,7 @@ class CrashTestWorker(Worker):
         super().on_open(head, data)
         self.context.tap = Tap(self._observe)
         self._kills = [kill for kill in self._settings['kills'] if kill['part'] == self.built.part.name]
+        self._combination.is_allowed = False  # each kill needs an answer of its own
         if self._kills:
             self.built.frame_readers.clear()  # they take a batch as a whole
         if self._settings['findsCalls']:

@@ -27,6 +27,7 @@ from ..runtime.runner import Runner
 from ..runtime.sinks import LineSink
 from ..state.codec import Codec
 from ..variables.watch import CHEAP_CHECK_REFERENCES, Watch
+from .combining import Combination
 from .end_progress import EndProgress
 from .letters import Letters
 from .migration import Migration
@@ -89,7 +90,7 @@ class Worker:
         self._is_restoring = False
         self._stored: StoredState | None = None
         self._slice_records = 1
-        self._answered = 0  # records of the batch that earlier answers covered
+        self._answered = 0  # records of the batch that earlier answers covered; negative: those of earlier batches
         self._marks = 0
         self._is_opaque = False
         self._blanks: Collection[int] = ()  # the indexes of the batch's blank rows
@@ -154,6 +155,7 @@ class Worker:
         keeping = {node.label for node in graph.steps if isinstance(node, Aggregate) and node.has_windows}
         self._letters = Letters(keeping, is_current)
         self.runner = Runner(builder)
+        self._combination = Combination(bool(builder.queries) and not graph.user_steps())
         self._migration = Migration(self.runner)
 
     def on_compile(self, head: Head, data: bytes) -> None:
@@ -233,7 +235,12 @@ class Worker:
         return self.codec.slot_of(self.built.routed(key))
 
     def on_batch(self, head: Head, data: bytes) -> None:
-        self._answered, self._blanks, self._is_opaque = 0, (), False
+        combination, is_combinable = self._combination, self._combination.accepts(head)
+        if combination.records and not is_combinable:
+            self._settle(is_whole=True)
+            self._answer(combination.records)
+        self._answered, self._blanks, self._is_opaque = -combination.records, (), False
+        self.context.unanswered = combination.records
         self.built.route(head)
         if self._sampler or 'sample' in head:
             self._sample(head.get('sample'))
@@ -253,8 +260,12 @@ class Worker:
             self.runner.notify(index, notice, True)
         if head.get('ended'):
             self.runner.end_input(index)
-        self._settle(is_whole=True)
-        self._answer(records - self._answered)
+        has_room = combination.add(len(data)) and is_combinable and self._answered <= 0 and not self._blanks
+        if has_room and not self.runner.is_flush_overdue and self.connection.has_batch(0):
+            combination.records += records
+        else:
+            self._settle(is_whole=True)
+            self._answer(records - self._answered)
         self.done = None
         self._blanks_at_end = self._blanks_before(records)
 
@@ -329,7 +340,7 @@ class Worker:
             fitting = int((before - after) * SLICE_SECONDS * self._stretch() / max(now - begin, 1e-6))
             self._slice_records = max(1, min(fitting, GROWTH * max(before - after, self._slice_records)))
             begin, before = now, after
-            if now - part >= PART_SECONDS * self._stretch() and after:
+            if now - part >= PART_SECONDS * self._stretch() and after and self._answered >= 0:
                 self._settle(is_whole=False)
                 self._answer(records - after - self._answered)
                 part = begin = self._busy_time()  # logging a large state must not make the slices shrink
@@ -442,6 +453,7 @@ class Worker:
         }
         members.update((name, value) for name, value in optional.items() if value)
         self.connection.write('results', b''.join(data), **members)
+        self._combination.answered(sum(map(len, data)))
         self._answered += records
         self._marks = 0
         context.late.clear()

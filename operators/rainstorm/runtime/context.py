@@ -96,6 +96,7 @@ class Context:
         self.inliner: Inliner | None = None
         self.watch: Watch | None = None
         self.tap: Tap | None = None
+        self.unanswered = 0  # records of earlier batches that will be answered with the present one
         self.least_records = 1  # a smaller slice would leave concurrent calls idle
         self.chunk_records: int | None = CACHED_RECORDS  # None if a step works better on long lists
         self.undo: str | None = None  # the least effort that undoing needs; None unless the host handles `Rollback`

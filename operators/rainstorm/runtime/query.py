@@ -4,6 +4,7 @@
 2. A flush is postponed only while another batch is waiting, so that none is left over when the input pauses.
 3. Flushes take at most half of the time. Until the next one is due, the host waits for more input.
 4. Until the columns of all tables are known, their records wait in the store.
+5. The text of batches that are answered together is queued, and absorbed at once before anything that follows it.
 """
 
 from __future__ import annotations
@@ -15,12 +16,13 @@ from .._rows import Row
 from .._warnings import warn
 from ..graph.nodes import Source
 from ..graph.query import ROWS, Query
-from ..sql.api import CHANGES, JSON_LINES, Csv, SqlError
+from ..sql.api import CHANGES, JSON_LINES, Csv, Format, MalformedError, SqlError
 from ..state.store import IncompatibleJobError
 from .chunk import FOREVER, Chunk
 from .context import Failure, UnsupportedError
 from .operator import StatefulOperator
 from .query_binding import SAMPLE_BYTES, Binding, Schema, compile_final, compile_known
+from .query_queue import Queue, QueuedBatch
 from .query_results import Results
 from .query_rows import is_plain_csv, is_plain_json, rows_of
 from .query_state import ViewState
@@ -65,6 +67,7 @@ class QueryOperator(StatefulOperator):
         self.state = ViewState(context.store, self.state.name, signature, binding, stored.get('threads', 1))
         context.store.steps[self.state.name] = self.state
         self._held = self.state.table('held')  # (4)
+        self._queues: dict[int, Queue] = {}  # (5)
         self._results: Results | None = None
         self._sources = set(context.graph.upstream(node))
         self._pending_since: float | None = None
@@ -89,17 +92,17 @@ class QueryOperator(StatefulOperator):
     # Input.
 
     def take_text(self, side: int, data: bytes, count: int, form: Mapping[str, Any], read: Callable[[], Piece]) -> bool:
-        """Absorb a batch of a source without creating its records. False if they must be read one by one."""
+        """Queue a batch of a source without creating its records. False if they must be read one by one."""
         if self.state.binding.plan is None or self.node.inputs[side].form.kind == 'lines':  # type: ignore[attr-defined]
             return False
         schema = self.state.binding.schemas[side]
-        layout: Any
+        layout: Format
         if form['format'] == 'columns':
             piece = read()
             self.push(side, Chunk([piece.original(at) for at in range(count)]), is_batch=True)
             return True
         if form['format'] == 'csv':
-            if b'"' not in data:
+            if b'\r' in data and b'"' not in data:
                 data = data.replace(b'\r\n', b'\n')
             if schema.form != ROWS or not is_plain_csv(data, count, form):
                 return False
@@ -108,13 +111,32 @@ class QueryOperator(StatefulOperator):
             return False
         else:
             layout = JSON_LINES if schema.form == ROWS else CHANGES
-        rejected = self._absorb(side, data, layout)
-        self.count(self.node, count, 0)
-        records = (read().origins if form['format'] == 'csv' else data.split(b'\n')) if rejected else ()
-        for index, error in rejected:
-            record = records[index]
-            self._reject(index, error, record.decode() if isinstance(record, bytes) else record)
+        records = (lambda: read().origins) if form['format'] == 'csv' else (lambda: data.decode().split('\n'))
+        self._queue(side, layout, QueuedBatch(data, count, self.context.unanswered, records))
         return True
+
+    def _queue(self, side: int, layout: Format, batch: QueuedBatch) -> None:
+        queue, is_ordered = self._queues.get(side), self._is_ordered(side)
+        if queue is not None and (queue.format, queue.is_ordered) != (layout, is_ordered):
+            self._absorb_queues()
+        self._queues.setdefault(side, Queue(layout, is_ordered)).batches.append(batch)
+        self.count(self.node, batch.count, 0)
+
+    def _absorb_queues(self) -> None:
+        queues, self._queues = self._queues, {}
+        for side, queue in queues.items():
+            self._absorb_queue(side, queue)
+
+    def _absorb_queue(self, side: int, queue: Queue) -> None:
+        data = b''.join(batch.data for batch in queue.batches)
+        try:
+            rejected = self._absorb(side, data, queue.format, queue.is_ordered, repairs=len(queue.batches) == 1)
+        except MalformedError:  # finding such rows is slow, so it is done only in the batches that have one
+            for batch in queue.batches:
+                self._absorb_queue(side, Queue(queue.format, queue.is_ordered, [batch]))
+            return
+        for place, error, record in queue.located(rejected):
+            self._reject(place - self.context.unanswered, error, record)
 
     def _reject(self, line: int | None, error: Exception, record: Any) -> None:
         failure = Failure(error, record, {0: self.node.label})
@@ -125,6 +147,7 @@ class QueryOperator(StatefulOperator):
         """With `is_batch`, the chunk has exactly the records of the engine's batch."""
         if side >= len(self.node.tables):
             return
+        self._absorb_queues()
         records = chunk.values
         table, schema = self.node.tables[side], self.state.binding.schemas[side]
         self.count(self.node, len(records), 0)
@@ -139,7 +162,7 @@ class QueryOperator(StatefulOperator):
             self._held.put(len(self._held.data), (side, rows.data, schema.is_csv, rows.types))
             self._bind()
         elif rows.data:
-            rejected = self._absorb(side, rows.data, JSON_LINES if schema.form == ROWS else CHANGES)
+            rejected = self._absorb_lines(side, rows.data)
             rows.failed += [(rows.picks[at], error, records[rows.picks[at]]) for at, error in rejected]
         if is_batch:
             for index, problem, record in rows.failed:
@@ -155,11 +178,19 @@ class QueryOperator(StatefulOperator):
             return 'a change cannot be retried, because its row may have changed again; write the row again'
         return f'{table.name} has been read to its end; run the job again' if side in self._task('ended') else None
 
-    def _absorb(self, side: int, data: bytes, layout: Any) -> list[tuple[int, Exception]]:
+    def _is_ordered(self, side: int) -> bool:
+        return self.context.graph.names[self.node.tables[side].origin] not in self._task('snapshot')
+
+    def _absorb_lines(self, side: int, data: bytes) -> list[tuple[int, Exception]]:
+        layout = JSON_LINES if self.state.binding.schemas[side].form == ROWS else CHANGES
+        return self._absorb(side, data, layout, self._is_ordered(side))
+
+    def _absorb(
+        self, side: int, data: bytes, layout: Format, is_ordered: bool, repairs: bool = True
+    ) -> list[tuple[int, Exception]]:
         table = self.node.tables[side]
-        is_ordered = self.context.graph.names[table.origin] not in self._task('snapshot')
         with _refusing():
-            absorbed = self.state.view.absorb(table.name, data, layout, is_ordered=is_ordered)
+            absorbed = self.state.view.absorb(table.name, data, layout, is_ordered=is_ordered, repairs=repairs)
         if absorbed.is_truncating and self.state.binding.schemas[side].is_partitioned:
             raise UnsupportedError(
                 f'{table.name} has a truncate event, which has no order among the changes in its other partitions; '
@@ -170,6 +201,7 @@ class QueryOperator(StatefulOperator):
         return [(index, RowError(message)) for index, message in absorbed.rejected]
 
     def advance(self, side: int, watermark: int) -> None:
+        self._absorb_queues()
         if watermark == FOREVER:
             self.state.task.put('ended', self._task('ended') | {side})
         if self.state.binding.plan is None:
@@ -228,7 +260,7 @@ class QueryOperator(StatefulOperator):
         for number, message in enumerate(binding.plan.warnings):
             warn(f'{self.name} {number}', message)
         for _, (side, data, *_) in sorted(self._held.clear().items()):
-            for index, error in self._absorb(side, data, JSON_LINES if binding.schemas[side].form == ROWS else CHANGES):
+            for index, error in self._absorb_lines(side, data):
                 self._reject_held(side, error, data.split(b'\n', index + 1)[index].decode())
         for side in ended:
             self._advance_view(side, FOREVER)
@@ -253,18 +285,27 @@ class QueryOperator(StatefulOperator):
 
     def settle(self, has_batch: Callable[[float], bool] | None = None) -> None:
         """Call this after a batch. `has_batch` waits up to some seconds for the next; without it, flush now."""
-        if self._task('open') or self.watermark == FOREVER:  # (1)
+        self._absorb_queues()
+        if self.watermark == FOREVER:
             return
-        if self.state.binding.plan is None and self._held.data:
+        if self.state.binding.plan is None and self._held.data and not self._task('open'):
             self._bind(is_due=has_batch is None or not has_batch(0))
         if self.state.binding.plan is None or not self.state.view.needs_flush:
             return
         now = monotonic()
         self._pending_since = self._pending_since or now
-        is_due = now >= max(self._pending_since + FLUSH_SECONDS, self._rests_until)
+        if self._task('open'):  # (1)
+            return
         is_free = not self.state.binding.plan.statements  # its results are ready, and would be logged as state
-        if has_batch is None or is_free or is_due or not has_batch(max(0, self._rests_until - now)):  # (2), (3)
-            self.flush()
+        if has_batch is None or is_free or self.is_overdue or not has_batch(max(0, self._rests_until - now)):
+            self.flush()  # (2), (3)
+
+    @property
+    def is_overdue(self) -> bool:
+        """Whether a flush is possible, and has been postponed for long enough."""
+        if self._pending_since is None or self._task('open'):
+            return False
+        return monotonic() >= max(self._pending_since + FLUSH_SECONDS, self._rests_until)
 
     def flush(self) -> None:
         binding, began = self.state.binding, monotonic()

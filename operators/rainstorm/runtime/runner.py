@@ -214,6 +214,10 @@ class Runner:
             if index in inlet.producers:
                 inlet.advance(inlet.producers.index(index), FOREVER)
 
+    @property
+    def is_flush_overdue(self) -> bool:
+        return any(query.is_overdue for query in self.built.queries)
+
     def settle(self, has_batch: Callable[[float], bool] | None = None) -> None:
         """Let the queries emit their results after a batch; see `QueryOperator.settle`."""
         for query in self.built.queries:

@@ -12,7 +12,7 @@ entry = view.checkpoint()  # View(plan).restore(entry) continues from here
 """
 
 from .compiler import compile_query, find_tables
-from .errors import LibraryError, SqlError
+from .errors import LibraryError, MalformedError, SqlError
 from .inference import infer_columns, parse_sql_type
 from .input_formats import CHANGES, CSV_OBJECTS, JSON_LINES, PARQUET, Csv, Format
 from .library import LIBRARY_VERSION
@@ -34,6 +34,7 @@ __all__ = [
     'Format',
     'LibraryError',
     'Lines',
+    'MalformedError',
     'Operator',
     'Plan',
     'Reference',

@@ -5,7 +5,7 @@ from __future__ import annotations
 from ..formats.data_types import parse_type
 from .conversion import MISSING, converted
 from .database import Database
-from .errors import DuckError, SqlError
+from .errors import DuckError, MalformedError, SqlError
 from .input_formats import Changes, Format, Parquet, Raw
 from .new_fields import warn_of_new_fields
 from .plan import Input
@@ -20,7 +20,7 @@ _TRUNCATIONS = "('t', 'truncate')"
 class Batch:
     """A staged batch, without the rows that do not fit."""
 
-    def __init__(self, database: Database, spec: Input, data: bytes, input_format: Format) -> None:
+    def __init__(self, database: Database, spec: Input, data: bytes, input_format: Format, repairs: bool) -> None:
         self._database, self._spec, self._data, self._format = database, spec, data, input_format
         self._types = {name: parse_type(kind) for name, kind in spec.columns.items()}
         self._problems: dict[int, str] = {}
@@ -35,6 +35,8 @@ class Batch:
                 raise SqlError(f'cannot read the Parquet data of {spec.name}: {error.summary}') from None
             if not error.is_about_data:
                 raise
+            if not repairs:
+                raise MalformedError from None
             self.count = self._stage(self._repaired())
         warn_of_new_fields(database, spec, input_format)
         if isinstance(input_format, Changes):

@@ -52,3 +52,7 @@ def at_place(message: str, sql: str, offset: int | None) -> SqlError:
     label = f'LINE {len(before)}: {"..." if start else ""}'
     shown = line[start : start + 100] + ('...' if len(line) > start + 100 else '')
     return SqlError(f'{message}\n\n{label}{shown}\n{" " * (len(label) + len(before[-1]) - start)}^')
+
+
+class MalformedError(Exception):
+    """A batch has a row that DuckDB cannot parse, and the caller has not asked for it to be found."""

@@ -81,7 +81,13 @@ class View:
         self._database.close()
 
     def absorb(
-        self, table: str, data: bytes, format: Format, split: str | None = None, is_ordered: bool = True
+        self,
+        table: str,
+        data: bytes,
+        format: Format,
+        split: str | None = None,
+        is_ordered: bool = True,
+        repairs: bool = True,
     ) -> Absorbed:
         """Takes a batch of rows or changes. They reach the result in the next flush.
 
@@ -92,6 +98,7 @@ class View:
             split: The file or partition. A row is late if it is too far behind an earlier one of its split. With a
                 split, the caller advances the table's watermark, since only it knows which splits are to come.
             is_ordered: False for rows without an order, such as a table's snapshot. They do not make each other late.
+            repairs: Whether to reject malformed rows. Otherwise they raise `MalformedError`, and nothing is absorbed.
         """
         index = self._indexes[table]
         spec, progress = self._plan.inputs[index], self._state.progress.tables[index]
@@ -100,7 +107,7 @@ class View:
         if not data:
             return Absorbed(0, 0, [], None)
         with _reported():
-            batch = Batch(self._database, spec, data, format)
+            batch = Batch(self._database, spec, data, format, repairs)
             if batch.is_truncating:
                 self.truncate(table)
             if isinstance(format, Changes):

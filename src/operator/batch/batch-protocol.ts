@@ -4,6 +4,7 @@
  *
  *   B1  A process answers its batches in order, each in one part or several. So a part belongs to the
  *       oldest inputs that have no answer. Results that answer no record belong to the next part.
+ *       One part may cover several whole batches, which then commit together.
  *   B2  Records that raise an exception cost no restart: the process names them in its answer.
  *   B3  A process works as long as it says that it gets on: by results, or by the number of records that it
  *       has done of a slow part.
@@ -14,8 +15,8 @@
  */
 import { assert, reasonOf, spareBytes } from '../../core/index.ts';
 import { columnsAsJson, cutColumns, decodeColumns, Messages } from '../../tuples/index.ts';
-import { type BatchTags, type InputFeedback, mergeFeedback } from '../batch-tags.ts';
 import type { Exit, ProcessOwner } from '../operator-process.ts';
+import type { BatchTags } from '../batch-tags.ts';
 import type {
   AnswerBreach,
   ProcessInput,
@@ -26,7 +27,6 @@ import type {
 } from '../protocol.ts';
 import { removeSpillFolders } from '../spill-folders.ts';
 import type {
-  DeadInput,
   DetachedFailure,
   LastOutputs,
   LastWords,
@@ -51,6 +51,7 @@ import {
 } from './messages.ts';
 import { outputPieces } from './output-pieces.ts';
 import { formatOf, hasMessages, hasSections, isOpaque } from './part-opening.ts';
+import { type PartialAnswer, takeAnswers } from './partial-answers.ts';
 import { skipRecords } from './records.ts';
 
 /** Failures in a row after which a stream is broken: dirty data has its stretches. */
@@ -115,19 +116,6 @@ export function batchProtocol(options: OperatorPoolOptions): Protocol {
   };
 }
 
-/** Answers of some inputs in a row (B1). */
-interface PartialAnswer {
-  readonly records: number;
-  readonly results: Buffer;
-  readonly dead: readonly DeadInput[];
-  readonly detached: readonly DetachedFailure[];
-  readonly feedback: InputFeedback;
-  readonly changes: Uint8Array;
-  readonly counted: readonly NamedCount[];
-  readonly hasOwnState: boolean;
-  readonly overheadMs: number;
-}
-
 interface SessionOptions {
   /** The members of the `open` frame. */
   readonly open: { undo: string | undefined };
@@ -142,7 +130,7 @@ class BatchSession implements ProtocolSession {
   readonly #process: ProcessInput;
   readonly #options: SessionOptions;
   readonly #frames = new FrameReader();
-  #parts: PartialAnswer[] = [];
+  readonly #parts: PartialAnswer[] = [];
   readonly #snapshots: ((part: SnapshotPart) => void)[] = [];
   readonly #confirmations: (() => void)[] = [];
   readonly #releases: ((part: ReleasedStates) => void)[] = [];
@@ -220,30 +208,7 @@ class BatchSession implements ProtocolSession {
   }
 
   take(n: number): TakenAnswers {
-    const parts: PartialAnswer[] = [];
-    for (let records = 0; records < n; records += parts[parts.length - 1].records) {
-      const part = this.#parts.shift();
-      assert(part !== undefined && records + part.records <= n, 'parts are taken as they came');
-      parts.push(part);
-    }
-    const dead: DeadInput[] = [];
-    let from = 0;
-    for (const part of parts) {
-      for (const each of part.dead) dead.push({ ...each, index: each.index + from });
-      from += part.records;
-    }
-    const [first] = parts;
-    const answers =
-      parts.length === 1 ? first.results : Buffer.concat(parts.map(({ results }) => results));
-    const changes = parts.map((part) => part.changes).filter(({ length }) => length > 0);
-    const counted = parts.flatMap((part) => part.counted);
-    const hasOwnState = parts.some((part) => part.hasOwnState);
-    const overheadMs = parts.reduce((sum, part) => sum + part.overheadMs, 0);
-    const detached = parts.flatMap((part) => part.detached);
-    const feedback = parts
-      .map((part): InputFeedback | undefined => part.feedback)
-      .reduce(mergeFeedback, undefined);
-    return { answers, dead, detached, feedback, changes, counted, hasOwnState, overheadMs };
+    return takeAnswers(this.#parts, n);
   }
 
   faultAtEnd({ code, how }: Exit): string | null {

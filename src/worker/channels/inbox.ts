@@ -56,6 +56,8 @@ export interface InboxOptions {
   /** per producer, the lowest epoch that is accepted; default: any */
   readonly leastEpochs?: readonly number[];
   readonly rules?: InputRules;
+  /** multiplies `INBOX_BYTES`; see `window-scale.ts` */
+  readonly windowScale?: number;
   /** producers that send nothing (I5) */
   readonly unread?: readonly number[];
   /** called when there may be something to take */
@@ -93,9 +95,10 @@ export class Inbox {
       link: null,
       ackDue: false,
     }));
+    const bytes = (options.windowScale ?? 1) * INBOX_BYTES;
     this.#credit = Math.max(
       CREDIT_BYTES_MIN,
-      Math.floor(INBOX_BYTES / Math.max(1, this.#producers.length - this.#unread.length)),
+      Math.floor(bytes / Math.max(1, this.#producers.length - this.#unread.length)),
     );
     this.#arrived = options.arrived;
     this.broken = options.broken;

@@ -1,4 +1,5 @@
 /** The result of running a batch through the operator, before it is committed. */
+import { assert } from '../../core/index.ts';
 import type { Resend } from '../../job/index.ts';
 import type { NamedCount } from '../../operator/index.ts';
 
@@ -57,4 +58,27 @@ export interface StagedBatch {
   readonly missing?: readonly number[];
   /** The last batch of the task: what its operator answered after the end of its input. */
   readonly isLast?: boolean;
+}
+
+/** One batch for several that the operator answered together. None of them keeps its input. */
+export function combineStaged(batches: readonly StagedBatch[]): StagedBatch {
+  if (batches.length === 1) return batches[0];
+  assert(
+    batches.every(({ keep }) => keep === null),
+    'an operator that is rebuilt from its input answers each batch by itself',
+  );
+  const sum = (of: (batch: StagedBatch) => number): number =>
+    batches.reduce((total, batch) => total + of(batch), 0);
+  const changes = batches.flatMap((batch) => batch.changes ?? []);
+  return {
+    ...batches[batches.length - 1],
+    inputs: batches.flatMap(({ inputs }) => inputs),
+    outputs: batches.flatMap(({ outputs }) => outputs),
+    deaths: batches.flatMap(({ deaths }) => deaths),
+    ...(changes.length > 0 && { changes }),
+    counted: batches.flatMap(({ counted = [] }) => counted),
+    tuplesIn: sum(({ tuplesIn }) => tuplesIn),
+    tuplesOut: sum(({ tuplesOut }) => tuplesOut),
+    filtered: sum(({ filtered }) => filtered),
+  };
 }

@@ -26,8 +26,10 @@
  * F9  A stop, a pause or a hold first reads the rest of a transaction that a sink waits for.
  */
 import { type Fault, failpoint, type Timer } from '../../core/index.ts';
+import { sourceReaders } from '../../job/index.ts';
 import { feedsElastic, type SlotChange } from '../channels/output-slots.ts';
 import { QueuePace, sentTo } from '../channels/queue-pace.ts';
+import { windowScale } from '../channels/window-scale.ts';
 import {
   addMissing,
   countsFrom,
@@ -82,6 +84,7 @@ export class SourceTask implements Task {
   /** Null if no downstream stage can scale out. */
   readonly #pace: QueuePace | null;
   readonly #time: TimeSpent;
+  readonly #queueBytesMax: number;
   #unread = 0;
   #lag: Pick<TaskCounts, 'unreadRecords'> = {};
   #lookedAt = Number.NEGATIVE_INFINITY;
@@ -92,6 +95,10 @@ export class SourceTask implements Task {
     this.#pace = feedsElastic(context) ? new QueuePace() : null;
     this.#time = new TimeSpent(context.services.clock);
     this.#life = new TaskLife(context);
+    const { plan, attempt } = context;
+    const readers = sourceReaders(plan.spec.stages, attempt.index);
+    const scale = Math.max(1, ...readers.map((stage) => windowScale(plan, stage)));
+    this.#queueBytesMax = scale * SOURCE_QUEUE_BYTES;
   }
 
   get state(): TaskState {
@@ -251,7 +258,7 @@ export class SourceTask implements Task {
     if (this.#hasEnded) return this.#endStream(live);
     if (this.#life.isHeld && this.#hasCaughtUp(live) && !live.isInTransaction) return;
     if (this.#isReading || this.#isWaiting || this.#timer !== null) return;
-    if (live.queuedBytes > SOURCE_QUEUE_BYTES) return; // the channels are full (F4)
+    if (live.queuedBytes > this.#queueBytesMax) return; // the channels are full (F4)
     if (live.notices?.isBlocked === true) return;
     const room = this.#pace?.room(sentTo(ports), now) ?? Number.MAX_SAFE_INTEGER;
     if (room === 0) return; // enough work is queued downstream (F7)

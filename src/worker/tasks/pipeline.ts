@@ -12,6 +12,8 @@
  *     not yet durable also count toward `full`.
  * P5  A part of an answer counts as pending from the moment the operator returns it. Rebuilding the
  *     operator's state waits until all such parts are durable.
+ * P6  Batches that the operator answered together are one log entry, because only the last one
+ *     has their results and state changes.
  */
 import { assert, type Clock } from '../../core/index.ts';
 import type {
@@ -24,7 +26,12 @@ import type {
 import type { InboxBatch } from '../channels/input-queue.ts';
 import type { CommitStrategy } from '../commits/commit-strategy.ts';
 import { ConsumedInputs } from '../commits/consumed-inputs.ts';
-import type { ConsumedInput, StagedBatch, StagedOutput } from '../commits/staged-batch.ts';
+import {
+  type ConsumedInput,
+  combineStaged,
+  type StagedBatch,
+  type StagedOutput,
+} from '../commits/staged-batch.ts';
 import type { InputLog } from '../state/input-log.ts';
 import type { BatchWork, PreparedBatch } from './batch-work.ts';
 import { OperatorPace } from './operator-pace.ts';
@@ -45,6 +52,8 @@ export interface PipelineOptions {
   readonly operator: Operator;
   /** how many processes the operator has */
   readonly processes: number;
+  /** multiplies `PIPELINE_BYTES`; see `window-scale.ts` */
+  readonly windowScale?: number;
   readonly clock: Clock;
   readonly strategy: CommitStrategy;
   /** for an operator that may turn out to keep state of its own */
@@ -58,6 +67,15 @@ export interface PipelineOptions {
   readonly broken: (error: unknown) => void;
 }
 
+/** A staged batch, or part of one, on its way to the log. */
+interface Placement {
+  readonly staged: StagedBatch;
+  /** the batch, if this is its last part */
+  readonly finished: InboxBatch | null;
+  /** null for a producer's end that the operator has not seen */
+  readonly answer: BatchAnswer | null;
+}
+
 export class Pipeline {
   readonly #options: PipelineOptions;
   readonly #pace: OperatorPace;
@@ -69,6 +87,9 @@ export class Pipeline {
   #unanswered = 0;
   /** bytes of answers per input, by the batches so far */
   #answerBytes = 0;
+  /** Inputs, and then staged batches, whose answer continues in a later batch (P6). */
+  #continuedInputs = 0;
+  readonly #continued: Placement[] = [];
   #broken = false;
   /** Parts that the operator has returned and that are not durable yet (P5). */
   #givenNotDurable = 0;
@@ -83,9 +104,9 @@ export class Pipeline {
 
   /** No room for another batch now (P2). */
   get full(): boolean {
-    const { strategy } = this.#options;
-    const isLarge = this.#bytes >= PIPELINE_BYTES || strategy.pendingBytes >= STAGED_BYTES_MAX;
-    return isLarge || this.#pace.full;
+    const { strategy, windowScale = 1 } = this.#options;
+    if (this.#bytes >= windowScale * PIPELINE_BYTES) return true;
+    return strategy.pendingBytes >= STAGED_BYTES_MAX || this.#pace.full;
   }
 
   /**
@@ -170,7 +191,8 @@ export class Pipeline {
     const { inputs } = batch;
     const counts = { tuplesIn: 0, tuplesOut: 0, filtered: 0 };
     await before;
-    this.#commit({ inputs, outputs: [], deaths: [], keep: null, ...counts }, batch, false);
+    const staged = { inputs, outputs: [], deaths: [], keep: null, ...counts };
+    this.#commit({ staged, finished: batch, answer: null });
   }
 
   async #operate(
@@ -194,7 +216,7 @@ export class Pipeline {
         const block = (): Promise<Uint8Array> => work.cut(prepared.block, from, from + count);
         staged = await inputLog.log(staged, { block, first: from, answer, tags: prepared.tags });
       }
-      this.#commit(staged, rest === null ? batch : null, true);
+      this.#commit({ staged, finished: rest === null ? batch : null, answer });
       from += count;
       if (rest === null) break;
       part = rest;
@@ -225,12 +247,15 @@ export class Pipeline {
   #take(given: Promise<BatchAnswer>, tags: BatchTags | undefined): Promise<BatchAnswer> {
     const taken = given.then((part): BatchAnswer => {
       this.#givenNotDurable += 1;
-      const { answers, count, rest } = part;
+      const { answers, rest } = part;
+      if (rest === null) this.#unanswered -= 1;
+      const count = this.#continuedInputs + part.count;
+      this.#continuedInputs = part.isContinued === true ? count : 0;
+      if (part.isContinued === true) return part;
       // What a marker releases says nothing about the size of other answers.
       if (tags?.marker !== true)
         this.#answerBytes = Math.max(answers.length / Math.max(1, count), this.#answerBytes / 2);
       this.#pace.answered(count, part.overheadMs);
-      if (rest === null) this.#unanswered -= 1;
       this.#options.answered(part.feedback);
       return rest === null ? part : { ...part, rest: this.#take(rest, tags) };
     });
@@ -238,18 +263,23 @@ export class Pipeline {
     return taken;
   }
 
-  /** @param finished the batch, if this is its last part */
-  #commit(staged: StagedBatch, finished: InboxBatch | null, isAnswer: boolean): void {
+  #commit(placement: Placement): void {
     if (this.#broken) throw new StoppedPipeline();
+    const isContinued = placement.answer?.isContinued ?? this.#continued.length > 0;
+    this.#continued.push(placement);
+    if (isContinued) return; // the rest of its answer follows (P6)
+    const placements = this.#continued.splice(0);
+    const staged = combineStaged(placements.map((each) => each.staged));
     this.#options.strategy.commit(staged).then(
-      () => this.#durable(staged, finished, isAnswer),
+      () => this.#durable(staged, placements),
       (error: unknown) => this.#fail(error),
     );
   }
 
-  #durable({ inputs, outputs }: StagedBatch, finished: InboxBatch | null, isAnswer: boolean): void {
-    if (isAnswer) this.#givenNotDurable -= 1;
-    if (finished !== null) {
+  #durable({ inputs, outputs }: StagedBatch, placements: readonly Placement[]): void {
+    for (const { answer, finished } of placements) {
+      if (answer !== null) this.#givenNotDurable -= 1;
+      if (finished === null) continue;
       this.#running -= 1;
       this.#bytes -= finished.bytes;
     }

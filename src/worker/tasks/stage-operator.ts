@@ -4,10 +4,12 @@ import { producersOf, stageOf, stageSpecOf } from '../../job/index.ts';
 import { formerOpening } from '../../old-formats/index.ts';
 import {
   type Continuation,
+  IN_FLIGHT_BYTES_MAX,
   type Operator,
   type OperatorCommand,
   openOperator,
 } from '../../operator/index.ts';
+import { windowScale } from '../channels/window-scale.ts';
 import type { OperatorRecovery } from '../state/operator-recovery.ts';
 import { keepsProcess } from './continuations.ts';
 import { LateOperator } from './late-operator.ts';
@@ -49,6 +51,7 @@ function makeOperator(context: TaskContext, { command, memory }: StageOperatorOp
     ...records,
     ...formerOpening(stage),
     processes,
+    maxInFlightBytes: windowScale(plan, attempt.stage) * IN_FLIGHT_BYTES_MAX,
     deadlineMs,
     anyOrder,
     followsStreams,

@@ -28,6 +28,7 @@ import { type InboxBatch, RESTORED } from '../channels/input-queue.ts';
 import { feedsElastic, type SlotChange } from '../channels/output-slots.ts';
 import { QueuePace, sentTo } from '../channels/queue-pace.ts';
 import { SlotDrain } from '../channels/slot-drain.ts';
+import { windowScale } from '../channels/window-scale.ts';
 import { countsFrom, type Doing, noCounts, type TaskCounts } from '../counts.ts';
 import { ExternalSink } from '../delivery/external-sink.ts';
 import { InputLog } from '../state/input-log.ts';
@@ -298,6 +299,7 @@ export class StageTask implements Task {
       work: new BatchWork(this.#context, outputs, operator.form),
       operator,
       processes: processesOf(plan, attempt.stage),
+      windowScale: windowScale(plan, attempt.stage),
       clock: services.clock,
       strategy: outputs.strategy,
       inputLog,
@@ -353,6 +355,7 @@ export class StageTask implements Task {
       committedSeqs: outputs.recovered.committedSeqs,
       ended: outputs.recovered.ended,
       rules: inputRules(this.#context.plan, this.#context.attempt.stage),
+      windowScale: windowScale(this.#context.plan, this.#context.attempt.stage),
       unread: unreadProducers(this.#context.plan, this.#context.attempt.stage),
       restartOnNewEpoch: !this.#context.plan.spec.exactlyOnce,
       leastEpochs: leastEpochs(this.#context, this.#retries),

@@ -50,7 +50,7 @@ test('the remainder of a batch keeps the position and line of each record', (t) 
   t.is(batch.send(1).toString(), '"a\nb"\n', 'records are cut in the format of their producer');
   batch.bury({ index: 1, reason: 'exited with 1', trace: '' });
   batch.skipDeadToSend();
-  t.deepEqual(batch.nextTags, { ...tags, position: 12, line: 102 });
+  t.deepEqual(batch.nextTags(1), { ...tags, position: 12, line: 102, partial: true });
 });
 
 test('suspects from another part are sent as ranges of their messages', (t) => {
@@ -110,4 +110,19 @@ test('with event time, only two records are blamed while the watermark stands st
   t.deepEqual([isBlamed(), isBlamed()], [true, true]);
   answer({ watermark: { at: 5, heldBy: 'other' } });
   t.false(isBlamed());
+});
+
+test('an answer for several batches gives each its dead letters, and the last one the rest', (t) => {
+  const { session, answer } = started();
+  const failed = [1, 2, 5].map((record) => ({ record, reason: 'bad', trace: '' }));
+  answer({ records: 6, results: 1, state: 2, failed }, 'row\nST');
+  const taken = [2, 3, 1].map((n) => {
+    const { dead, answers, changes = [], isContinued } = session.take(n);
+    return [dead.map(({ index }) => index), `${Buffer.concat([answers, ...changes])}`, isContinued];
+  });
+  t.deepEqual(taken, [
+    [[1], '', true],
+    [[0], '', true],
+    [[0], 'row\nST', false],
+  ]);
 });

@@ -1,0 +1,42 @@
+"""Decides which waiting batches share an answer. A query's cost for each statement and commit is then paid once."""
+
+from __future__ import annotations
+
+from time import monotonic
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from typing import Any
+
+# The most input of one answer, and about the most output.
+BYTES_MAX = 16 << 20
+# Batches that have to be read record by record fill those slowly.
+SECONDS_MAX = 0.5
+
+
+class Combination:
+    """The batches that have been taken and not answered.
+
+    Only a file without Python functions combines batches, because a function may be slow or have state of its own.
+    """
+
+    def __init__(self, is_allowed: bool) -> None:
+        self.is_allowed = is_allowed
+        self.records = 0
+        self._bytes = 0
+        self._since = 0.0
+        self._bytes_max = 0  # the first answer shows how much the query enlarges its input
+
+    def accepts(self, head: dict[str, Any]) -> bool:
+        return self.is_allowed and not (head.get('partial') or head.get('retry') or head.get('retried'))
+
+    def add(self, size: int) -> bool:
+        """Count the bytes of a batch. True if there is room for another."""
+        self._since = self._since if self.records else monotonic()
+        self._bytes += size
+        return self._bytes < self._bytes_max and monotonic() < self._since + SECONDS_MAX
+
+    def answered(self, size: int) -> None:
+        if self._bytes:
+            self._bytes_max = min(BYTES_MAX, BYTES_MAX * self._bytes // max(size, 1))
+        self.records = self._bytes = 0
