@@ -60,7 +60,8 @@ CASES = ('csv', 'jsonl', 'parquet', 'changes')
 
 
 def duckdb_copy(query: str, path: str) -> list[str]:
-    return [sys.executable, '-c', 'import duckdb, sys; duckdb.execute(sys.argv[1])', f"COPY ({query}) TO '{path}'"]
+    statements = f"SET enable_progress_bar = false; COPY ({query}) TO '{path}'"
+    return [sys.executable, '-c', 'import duckdb, sys; duckdb.execute(sys.argv[1])', statements]
 
 
 def prepare(case: str, folder: Path, executable: str, rows: int) -> dict[str, list[str]]:
@@ -83,8 +84,10 @@ def prepare(case: str, folder: Path, executable: str, rows: int) -> dict[str, li
 def measure(command: Sequence[str], folder: Path) -> tuple[float, float, str]:
     """Wall seconds, processor seconds, and a hash of the results in which sums are rounded to cents."""
     began, before = time.perf_counter(), sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2])
-    subprocess.run(command, cwd=folder, check=True, stdin=subprocess.DEVNULL)
+    done = subprocess.run(command, cwd=folder, stdin=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True)
     wall, processor = time.perf_counter() - began, sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2]) - before
+    if done.returncode != 0:
+        raise SystemExit(done.stderr)
     rows = map(json.loads, (folder / 'out.jsonl').read_text().splitlines())
     lines = sorted(str({**row, 'total': round(row['total'] * 100)}) for row in rows)
     subprocess.run(['rm', '-rf', 'out.jsonl', 'data'], cwd=folder, check=True)
@@ -100,7 +103,7 @@ def compare(case: str, executable: str, rows: int, rounds: int) -> None:
         raise SystemExit(f'{case}: the results differ: {runs}')
     print(f'{case}, {rows // 10 if case == "changes" else rows:,} rows, results {hashes.pop()}')
     for who in commands:
-        wall, processor = (median(run[who][n] for run in runs) for n in (0, 1))
+        wall, processor = median(run[who][0] for run in runs), median(run[who][1] for run in runs)
         speed = median(run[who][0] / run['RainStorm'][0] for run in runs)
         ratio = '' if who == 'RainStorm' else f'   RainStorm has {speed:.2f} of its speed'
         print(f'  {who:10} {wall:6.2f} s wall {processor:6.2f} s CPU{ratio}', flush=True)

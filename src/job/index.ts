@@ -240,6 +240,7 @@ export {
   queriesOf,
   type StoredQuery,
 } from './queries.ts';
+export { projectionOf } from './query-projection.ts';
 export { INLINE_QUERY, isQuery, isQueryJob } from './query-stage.ts';
 export { recordTypes } from './record-types.ts';
 export {

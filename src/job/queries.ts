@@ -29,6 +29,8 @@ export const compiledQuery = z.strictObject({
   binding: z.string(),
   /** By the name of each source upstream, the declared columns that it reads directly, with their types. */
   reads: z.record(z.string(), z.record(z.string(), z.string())),
+  /** By the name of each source whose rows only this query reads, the columns that it needs. */
+  projections: z.record(z.string(), texts),
   /** Null if the columns of a table are known only from its first records. */
   plan: queryPlan.nullable(),
 });

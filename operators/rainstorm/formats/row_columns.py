@@ -82,7 +82,7 @@ class ColumnPiece(Piece):
         self.origins = range(1, count + 1)
         self.size, self.cursor, self.line_of = count, iter(self.origins), int
         self.delimiter, self.blanks = '', ()
-        self.stored = _stored_columns(data)
+        self.stored = stored_columns(data)
         self.names = tuple(self.stored)
         self.made = lambda numbers: (self.original(number - 1) for number in numbers)
         self.errors: dict[int, Exception] = {}  # of the columns that have been decoded
@@ -164,7 +164,7 @@ class ColumnPiece(Piece):
         return record
 
 
-def _stored_columns(data: bytes) -> dict[str, StoredColumn]:
+def stored_columns(data: bytes | memoryview) -> dict[str, StoredColumn]:
     view, at = memoryview(data), _LENGTH_BYTES + int.from_bytes(data[:_LENGTH_BYTES], 'little')
     columns = {}
     for name, kind, nulls, values in json.loads(bytes(view[_LENGTH_BYTES:at])):

@@ -47,6 +47,7 @@ def compile_queries(graph: Graph, head: Head, samples: bytes) -> Head:
                 'digest': node.digest,
                 'binding': binding.encode(),
                 'reads': _reads(graph, node, binding),
+                'projections': _projections(graph, node, binding),
                 'plan': binding.plan and summary_of(binding.plan),
             }
             for node, binding in bindings.items()
@@ -62,6 +63,16 @@ def _reads(graph: Graph, node: Query, binding: Binding) -> dict[str, dict[str, s
             used = binding.plan.used[table.name] if binding.plan else schema.columns
             reads[graph.names[table.origin]].update(item for item in schema.columns.items() if item[0] in used)
     return reads
+
+
+def _projections(graph: Graph, node: Query, binding: Binding) -> dict[str, list[str]]:
+    """For each source whose rows only this query reads, the columns that it needs. A record has at least one."""
+    return {
+        graph.names[table.node]: binding.plan.used[table.name] or list(schema.columns)[:1]
+        for table, schema in zip(node.tables, binding.schemas)
+        if binding.plan and schema.columns and schema.form == ROWS
+        if isinstance(table.node, Source) and graph.sole_consumer(table.node) is node
+    }
 
 
 def _schema(graph: Graph, table: TableInput, sources: Mapping[str, Head], samples: bytes) -> Schema:

@@ -16,7 +16,7 @@ from .._rows import Row
 from .._warnings import warn
 from ..graph.nodes import Source
 from ..graph.query import ROWS, Query
-from ..sql.api import CHANGES, JSON_LINES, Csv, Format, MalformedError, SqlError
+from ..sql.api import CHANGES, JSON_LINES, ColumnBlocks, Csv, Format, MalformedError, SqlError
 from ..state.store import IncompatibleJobError
 from .chunk import FOREVER, Chunk
 from .context import Failure, UnsupportedError
@@ -98,8 +98,7 @@ class QueryOperator(StatefulOperator):
         schema = self.state.binding.schemas[side]
         layout: Format
         if form['format'] == 'columns':
-            piece = read()
-            self.push(side, Chunk([piece.original(at) for at in range(count)]), is_batch=True)
+            self._take_columns(side, data, count, read())
             return True
         if form['format'] == 'csv':
             if b'\r' in data and b'"' not in data:
@@ -111,9 +110,23 @@ class QueryOperator(StatefulOperator):
             return False
         else:
             layout = JSON_LINES if schema.form == ROWS else CHANGES
-        records = (lambda: read().origins) if form['format'] == 'csv' else (lambda: data.decode().split('\n'))
-        self._queue(side, layout, QueuedBatch(data, count, self.context.unanswered, records))
+
+        def open_records() -> Callable[[int], Any]:
+            return (read().origins if form['format'] == 'csv' else data.decode().split('\n')).__getitem__
+
+        self._queue(side, layout, QueuedBatch(data, count, self.context.unanswered, open_records))
         return True
+
+    def _take_columns(self, side: int, block: bytes, count: int, piece: Piece) -> None:
+        plan, schema = self.state.binding.plan, self.state.binding.schemas[side]
+        assert plan is not None
+        wanted = next(one.columns for one in plan.inputs if one.name == self.node.tables[side].name)
+        layout = ColumnBlocks.of(block, wanted) if schema.form == ROWS and not schema.is_csv else None
+        if layout is None:
+            self.push(side, Chunk([piece.original(at) for at in range(count)]), is_batch=True)
+        else:
+            data = layout.framed(block, count)
+            self._queue(side, layout, QueuedBatch(data, count, self.context.unanswered, lambda: piece.original))
 
     def _queue(self, side: int, layout: Format, batch: QueuedBatch) -> None:
         queue, is_ordered = self._queues.get(side), self._is_ordered(side)

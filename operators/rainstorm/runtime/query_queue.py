@@ -8,7 +8,7 @@ from itertools import accumulate
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Sequence
+    from collections.abc import Callable, Iterator
     from typing import Any
 
     from ..sql.api import Format
@@ -19,7 +19,7 @@ class QueuedBatch:
     data: bytes
     count: int
     start: int  # the place of its first record among all that wait for an answer
-    records: Callable[[], Sequence[Any]]  # for dead letters
+    open_records: Callable[[], Callable[[int], Any]]  # for dead letters: what gives the record at an index
 
 
 @dataclass
@@ -31,10 +31,10 @@ class Queue:
     def located(self, rejected: list[tuple[int, Exception]]) -> Iterator[tuple[int, Exception, Any]]:
         """For each rejected row of the joined batches: its place as in `QueuedBatch.start`, its error and record."""
         firsts = [0, *accumulate(batch.count for batch in self.batches)]
-        records: dict[int, Sequence[Any]] = {}
+        readers: dict[int, Callable[[int], Any]] = {}
         for row, error in rejected:
             number = bisect_right(firsts, row) - 1
             batch, index = self.batches[number], row - firsts[number]
-            if number not in records:
-                records[number] = batch.records()
-            yield batch.start + index, error, records[number][index]
+            if number not in readers:
+                readers[number] = batch.open_records()
+            yield batch.start + index, error, readers[number](index)

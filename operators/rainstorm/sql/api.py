@@ -11,6 +11,7 @@ for lines in view.results('upserts'):
 entry = view.checkpoint()  # View(plan).restore(entry) continues from here
 """
 
+from .column_blocks import ColumnBlocks
 from .compiler import compile_query, find_tables
 from .errors import LibraryError, MalformedError, SqlError
 from .inference import infer_columns, parse_sql_type
@@ -30,6 +31,7 @@ __all__ = [
     'LIBRARY_VERSION',
     'PARQUET',
     'Absorbed',
+    'ColumnBlocks',
     'Csv',
     'Format',
     'LibraryError',

@@ -2,15 +2,24 @@
 
 from __future__ import annotations
 
+import os
+from contextlib import nullcontext
+
 from ..formats.data_types import parse_type
 from .conversion import MISSING, converted
 from .database import Database
 from .errors import DuckError, MalformedError, SqlError
-from .input_formats import Changes, Format, Parquet, Raw
+from .input_formats import PART_BYTES, Changes, Format, Parquet, Raw
 from .new_fields import warn_of_new_fields
+from .optimizers import keeping_order
 from .plan import Input
 from .text import columns, commas, identifier, literal
-from .types import to_duck
+from .types import INTEGERS, to_duck
+
+# Below this size, planning the statement that stages a batch takes longer than running it.
+SMALL_BYTES = 64 << 10
+# Staging keeps the order of the rows, so it uses several cores even if the query has a single thread.
+THREADS_MAX = 4
 
 _PUTS = "('c', 'u', 'r', 'insert', 'update', 'snapshot')"
 _DELETES = "('d', 'delete')"
@@ -27,7 +36,10 @@ class Batch:
         self._malformed: list[tuple[int, str]] = []
         # The position in `data` of each staged row, if that has been worked out.
         self._positions: list[int] | None = None
+        self._last_truncation: int | None = None
         self.is_truncating = False
+        # A short statement, which accepts only values in their usual spelling and explains nothing, is tried first.
+        self._is_brief = len(data) < SMALL_BYTES
         try:
             self.count = self._stage(data)
         except DuckError as error:
@@ -39,10 +51,9 @@ class Batch:
                 raise MalformedError from None
             self.count = self._stage(self._repaired())
         warn_of_new_fields(database, spec, input_format)
+        self._reject_problems()
         if isinstance(input_format, Changes):
             self._split_changes()
-        else:
-            self._reject_problems()
         self._table, self._number = ('changes', 'n') if isinstance(input_format, Changes) else ('staged', 'rowid')
         self.rows = (
             'changes' if isinstance(input_format, Changes) else '(SELECT rowid AS n, *, true AS is_put FROM staged)'
@@ -56,10 +67,15 @@ class Batch:
         return b''.join(row + b'\n' for _, row in rows if isinstance(row, bytes))
 
     def _typed(self, name: str, raw: str) -> str:
+        duck = to_duck(self._types[name])
+        if self._is_brief and (duck in INTEGERS or self._types[name][0] == 'decimal'):
+            return f'CASE WHEN TRY_CAST({raw} AS {duck})::VARCHAR = {raw} THEN TRY_CAST({raw} AS {duck}) END'
         return converted(raw, self._types[name], name in self._spec.inferred)
 
     def _misfit(self, name: str, raw: str, value: str) -> str:
         """A WHEN clause for the problem of a value that does not fit."""
+        if self._is_brief:
+            return f"WHEN {value} IS NULL AND {raw} IS NOT NULL THEN ''"
         message = f'{literal(f"column {name}: ")} || to_json(left({raw}::VARCHAR, 80)) || '
         data_type = self._types[name]
         shown = to_duck(data_type).lower() if data_type[0] == 'decimal' else self._spec.columns[name]
@@ -68,6 +84,20 @@ class Batch:
         return f'WHEN {value} IS NULL AND {raw}::VARCHAR NOT IN ({commas(map(literal, MISSING))}) THEN {message}'
 
     def _stage(self, data: bytes) -> int:
+        threads = min(_cores(), THREADS_MAX, len(data) // PART_BYTES + 1)
+        order = nullcontext() if self._is_brief else keeping_order(self._database)
+        with order, self._database.at_least(threads):
+            count = self._database.run(self._staging(data))
+        truncation = f'problem IS NULL AND op IN {_TRUNCATIONS}' if isinstance(self._format, Changes) else 'false'
+        found = self._database.rows(f'SELECT rowid, problem FROM staged WHERE problem IS NOT NULL OR {truncation}')
+        self._problems = {n: problem.decode() for n, problem in found if problem is not None}
+        self._last_truncation = max((n for n, problem in found if problem is None), default=None)
+        if self._problems and self._is_brief:
+            self._is_brief = False
+            return self._stage(data)
+        return count
+
+    def _staging(self, data: bytes) -> str:
         spec, names = self._spec, list(self._types)
         raw = self._format.read(self._database, data, self._types)
         raws = [f'{one} AS r{n}' for n, one in enumerate(raw.values)]
@@ -85,9 +115,7 @@ class Batch:
             self._add_change_fields(raws, values, problems, kept)
         problem = f'CASE {" ".join(problems)} END' if problems else 'NULL::VARCHAR'
         rows = f'SELECT {commas("*", values)} FROM (SELECT {commas(raws, "true")} FROM {raw.table})'
-        return self._database.run(
-            f'CREATE OR REPLACE TEMP TABLE staged AS SELECT {commas(kept, f"{problem} AS problem")} FROM ({rows})'
-        )
+        return f'CREATE OR REPLACE TEMP TABLE staged AS SELECT {commas(kept, f"{problem} AS problem")} FROM ({rows})'
 
     def _can_misfit(self, raw: Raw, index: int) -> bool:
         return index not in raw.typed and to_duck(list(self._types.values())[index]) != 'VARCHAR'
@@ -119,8 +147,7 @@ class Batch:
     def _split_changes(self) -> None:
         """Makes a delete of the old key and a put of each change. What precedes a truncation is dropped."""
         database, key = self._database, self._spec.key
-        self._reject_problems()
-        last = database.value(f'SELECT max(rowid) FROM staged WHERE op IN {_TRUNCATIONS}')
+        last = self._last_truncation
         self.is_truncating = last is not None
         rows = f'FROM staged WHERE rowid > {-1 if last is None else last}'
         is_delete = f'coalesce(op IN {_DELETES}, false)'
@@ -134,9 +161,7 @@ class Batch:
         )
 
     def _reject_problems(self) -> None:
-        found = self._database.rows('SELECT rowid, problem FROM staged WHERE problem IS NOT NULL')
-        if found:
-            self._problems.update((n, problem.decode()) for n, problem in found)
+        if self._problems:
             self._database.run('DELETE FROM staged WHERE problem IS NOT NULL')
 
     def remove(self, numbers: str) -> None:
@@ -160,3 +185,7 @@ class Batch:
                 self._positions = [n for n, row in enumerate(self._format.repair(self._data)) if row is not None]
         found = [(n if self._positions is None else self._positions[n], text) for n, text in self._problems.items()]
         return sorted(found + self._malformed)
+
+
+def _cores() -> int:
+    return len(os.sched_getaffinity(0)) if hasattr(os, 'sched_getaffinity') else os.cpu_count() or 1

@@ -6,17 +6,29 @@ import ctypes
 import os
 import struct
 import tempfile
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
 from ctypes import byref, c_char_p, c_void_p
 from typing import Any
 
 from .errors import DuckError
 from .library import Result, load_library
-from .text import literal
+from .text import commas, literal
 
 _BIGINT, _VARCHAR, _BLOB = 5, 17, 18
 _STRING = struct.Struct('<I4xQ')  # the length, a prefix and a pointer
 _INLINED_BYTES_MAX = 12
+_VECTOR_ROWS = 2048
+# The number by which the C interface knows each type, and the bytes of a value.
+_FIXED_TYPES = {
+    'BOOLEAN': (1, 1),
+    'INTEGER': (4, 4),
+    'BIGINT': (5, 8),
+    'UINTEGER': (8, 4),
+    'UBIGINT': (9, 8),
+    'FLOAT': (10, 4),
+    'DOUBLE': (11, 8),
+}
 
 
 class MemoryFile:
@@ -55,7 +67,7 @@ class Database:
     """One connection. Selected columns must be BIGINT, VARCHAR or BLOB; the latter two arrive as bytes."""
 
     def __init__(self, threads: int = 1, memory_limit: int | None = None, spill_directory: str | None = None) -> None:
-        self._library = load_library()
+        self._library, self._threads = load_library(), threads
         self._database, self._connection = c_void_p(), c_void_p()
         settings = {
             'threads': str(threads),
@@ -91,6 +103,48 @@ class Database:
         self._library.duckdb_disconnect(byref(self._connection))
         self._library.duckdb_close(byref(self._database))
         self.file.close()
+
+    @contextmanager
+    def at_least(self, threads: int) -> Iterator[None]:
+        """More threads for a statement whose result does not depend on their number."""
+        if threads <= self._threads:
+            yield
+            return
+        self.run(f'SET threads = {threads}')
+        try:
+            yield
+        finally:
+            self.run(f'SET threads = {self._threads}')
+
+    def load_columns(self, table: str, columns: Mapping[str, tuple[str, bytes]], count: int) -> None:
+        """Replaces a table. Each column has a type of fixed width, and `count` values as they are in memory."""
+        library, appender = self._library, c_void_p()
+        if any(len(data) != count * _FIXED_TYPES[kind][1] for kind, data in columns.values()):
+            raise ValueError(f'a column does not have {count} values')
+        self.run(f'CREATE OR REPLACE TABLE {table} ({commas(f"{name} {one[0]}" for name, one in columns.items())})')
+        types = [c_void_p(library.duckdb_create_logical_type(_FIXED_TYPES[kind][0])) for kind, _ in columns.values()]
+        chunk = c_void_p(library.duckdb_create_data_chunk((c_void_p * len(types))(*types), len(types)))
+        try:
+            has_failed = library.duckdb_appender_create(self._connection, None, table.encode(), byref(appender))
+            for start in range(0, count, _VECTOR_ROWS):
+                self._fill(chunk, columns, start, min(start + _VECTOR_ROWS, count))
+                has_failed = has_failed or library.duckdb_append_data_chunk(appender, chunk)
+            if has_failed or library.duckdb_appender_flush(appender):
+                raise DuckError((library.duckdb_appender_error(appender) or b'cannot append').decode(errors='replace'))
+        finally:
+            library.duckdb_appender_destroy(byref(appender))
+            library.duckdb_destroy_data_chunk(byref(chunk))
+            for one in types:
+                library.duckdb_destroy_logical_type(byref(one))
+
+    def _fill(self, chunk: c_void_p, columns: Mapping[str, tuple[str, bytes]], start: int, end: int) -> None:
+        library = self._library
+        library.duckdb_data_chunk_reset(chunk)
+        for index, (kind, data) in enumerate(columns.values()):
+            values = data[start * _FIXED_TYPES[kind][1] : end * _FIXED_TYPES[kind][1]]
+            vector = library.duckdb_data_chunk_get_vector(chunk, index)
+            ctypes.memmove(library.duckdb_vector_get_data(vector), values, len(values))
+        library.duckdb_data_chunk_set_size(chunk, end - start)
 
     def run(self, sql: str) -> int:
         """Runs statements, and returns the number of rows that the last one wrote."""

@@ -23,6 +23,8 @@ Columns = Mapping[str, DataType]
 # A row as valid input, or why it is malformed, or None for a blank line.
 Repaired = Union[bytes, ValueError, None]
 _BUFFER_BYTES_MIN = 1 << 16
+# Threads share a batch in parts of this size, which no row may exceed.
+PART_BYTES = 2 << 20
 
 
 @dataclass(frozen=True)
@@ -46,11 +48,13 @@ class Csv:
     def read(self, database: Database, data: bytes, wanted: Columns) -> Raw:
         database.file.write(data)
         fields = commas(f"f{n}: 'VARCHAR'" for n in range(len(self.columns)))
-        size = max(len(data) + 1, _BUFFER_BYTES_MIN)
+        # DuckDB would have to guess whether a part begins inside quotes.
+        is_parallel = self.quote.encode() not in data and _has_parts(data)
+        size = PART_BYTES if is_parallel else max(len(data) + 1, _BUFFER_BYTES_MIN)
         table = (
             f'read_csv({literal(database.file.path)}, columns = {{{fields}}}, header = false, auto_detect = false, '
             f'delim = {literal(self.delimiter)}, quote = {literal(self.quote)}, escape = {literal(self.quote)}, '
-            f'strict_mode = true, max_line_size = {size}, buffer_size = {size}, parallel = false)'
+            f'strict_mode = true, max_line_size = {size}, buffer_size = {size}, parallel = {is_parallel})'
         )
         return Raw(
             table, [f'f{self.columns.index(name)}' if name in self.columns else 'NULL::VARCHAR' for name in wanted]
@@ -106,11 +110,13 @@ class JsonLines:
         prefix: str,
         has_records: bool = True,
     ) -> tuple[str, list[str]]:
-        database.file.write(mark_lines(data, wanted))
+        data = mark_lines(data, wanted)
+        database.file.write(data)
+        size = PART_BYTES if _has_parts(data) else max(len(data) * 2, _BUFFER_BYTES_MIN)
         listed = commas(f'{literal(name)}: {literal(kind)}' for name, kind in (fields or {'_': 'JSON'}).items())
         table = (
             f"read_json({literal(database.file.path)}, columns = {{{listed}}}, format = 'newline_delimited', "
-            f'records = {has_records}, maximum_object_size = {max(len(data) * 2, _BUFFER_BYTES_MIN)}) AS raw'
+            f'records = {has_records}, maximum_object_size = {size}) AS raw'
         )
         return table, [self.value(f'raw.{prefix}{identifier(name)}', kind) for name, kind in wanted.items()]
 
@@ -184,6 +190,12 @@ JSON_LINES = JsonLines()
 CSV_OBJECTS = JsonLines(is_empty_null=True)
 CHANGES = Changes()
 PARQUET = Parquet()
+
+
+def _has_parts(data: bytes) -> bool:
+    """Whether a batch is large, and each of its lines takes less than half of a part."""
+    step = PART_BYTES // 4
+    return len(data) > PART_BYTES and all(data.find(b'\n', at, at + step) >= 0 for at in range(0, len(data), step))
 
 
 def _fields(wanted: Columns) -> dict[str, str]:

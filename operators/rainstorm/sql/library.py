@@ -32,6 +32,10 @@ _SIGNATURES = {
     'data_chunk_get_size': (c_uint64, [c_void_p]),
     'data_chunk_get_vector': (c_void_p, [c_void_p, c_uint64]),
     'vector_get_data': (c_void_p, [c_void_p]),
+    'create_logical_type': (c_void_p, [c_int]),
+    'create_data_chunk': (c_void_p, [c_void_p, c_uint64]),
+    'data_chunk_set_size': (None, [c_void_p, c_uint64]),
+    'appender_error': (c_char_p, [c_void_p]),
     'vector_get_validity': (c_void_p, [c_void_p]),
 }
 

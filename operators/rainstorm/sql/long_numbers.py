@@ -17,6 +17,7 @@ _LONG = r'-?(?:\d[\d.]{16,}(?:[eE][+-]?\d+)?|\d{16}[eE][+-]?\d+)'
 _IN_DATA = re.compile(rb'(?<=[:,\[])\s*(%b)(?=\s*[,\]}])' % _LONG.encode())
 _ZEROS = bytes.maketrans(b'123456789E', b'000000000e')
 _ZEROS_AND_POINTS = bytes.maketrans(b'.e', b'00')
+_ZEROS_FOR_DIGITS_AND_POINTS = bytes.maketrans(b'123456789.', b'0000000000')
 _NEVER_EXACT = ('float', 'double', 'boolean', 'null')
 
 
@@ -50,7 +51,7 @@ def _is_number(text: bytes) -> bool:
 def _may_be_rounded(data: bytes, wanted: Mapping[str, DataType]) -> bool:
     """A quick test, because long numbers are common in fields that are doubles anyway."""
     fields = _exact_fields(wanted)
-    if not fields:
+    if not fields or b'0' * 16 not in data.translate(_ZEROS_FOR_DIGITS_AND_POINTS):
         return False
     shape = data.translate(_ZEROS, b' \t\r-')
     if not any(one in shape for one in (b'00000000.', b'.00000000', b'0' * 16 + b'e')):

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Collection, Iterator
+from contextlib import contextmanager
 
 from .database import Database
 from .text import literal
@@ -41,3 +42,13 @@ def allow_optimizers(database: Database, names: Collection[str] | None) -> None:
     known = [] if names is None else database.texts('SELECT name FROM duckdb_optimizers()')
     disabled = ','.join(name for (name,) in known if name not in (names or ()))
     database.run(f'SET disabled_optimizers = {literal(disabled)}')
+
+
+@contextmanager
+def keeping_order(database: Database) -> Iterator[None]:
+    """Keeps a long IN list from becoming a join, after which several threads would insert rows in any order."""
+    allow_optimizers(database, set(FOR_CHANGES) - {'in_clause'})
+    try:
+        yield
+    finally:
+        allow_optimizers(database, FOR_CHANGES)

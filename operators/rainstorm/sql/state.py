@@ -20,7 +20,7 @@ from typing import Any
 from .database import Database
 from .errors import SqlError
 from .event_time import BEFORE, NOW
-from .plan import START, Plan
+from .plan import RESULT, START, Plan
 from .stores import StoredRows
 
 PIECE_BYTES = 4 << 20
@@ -94,7 +94,7 @@ class State:
         if not any(getattr(one, 'gi_frame', None) for one in self._snapshots):
             values = progress.parameters()
             for store in self.stores.values():
-                store.compact_if_doubled(self._slack, {progress.flushed, progress.logged, progress.step}, values)
+                store.compact_if_due(self._slack, {progress.flushed, progress.logged, progress.step}, values)
 
     def _has_unlogged_changes(self) -> bool:
         return bool(self._unlogged) or self.progress != self._logged_progress
@@ -103,10 +103,17 @@ class State:
         if not self._has_unlogged_changes():
             return b''
         progress, since, values = self.progress, self.progress.logged, self.progress.parameters()
-        files = {name: self.stores[name].export(f'step > {since}', values) for name in sorted(self._unlogged)}
+        names = [name for name in sorted(self._unlogged) if not self._is_spent(name)]
+        files = {name: self.stores[name].export(f'step > {since}', values) for name in names}
         progress.logged, progress.step = progress.step, progress.step + 1
         self._unlogged, self._logged_progress = set(), copy.deepcopy(progress)
         return self._framed({'since': since, 'progress': asdict(progress)}, files)
+
+    def _is_spent(self, store: str) -> bool:
+        """Whether it is known without a statement that all rows of a store are dead."""
+        if store == RESULT:
+            return not self.progress.unreleased
+        return self.stores[store].is_transient and store not in self.progress.causes
 
     def snapshot(self) -> Iterator[bytes]:
         if self._has_unlogged_changes():

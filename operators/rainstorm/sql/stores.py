@@ -9,6 +9,11 @@ from .plan import StoreLayout
 from .text import bind, commas, literal, parameter, union_all
 from .types import parquet_safe, parse_duck
 
+# A lookup reads all rows that have been added since a store was sorted: about 7 ms for each million.
+UNSORTED_ROWS_MIN = 200_000
+# Insertions of at most this many rows show that the query has caught up with its input.
+FEW_ROWS = 1000
+
 
 def create_store(database: Database, layout: StoreLayout) -> None:
     fields = commas('h UBIGINT', [f'c{n} {kind}' for n, kind in enumerate(layout.types)], 'w BIGINT', 'step BIGINT')
@@ -22,7 +27,9 @@ class StoredRows:
         create_store(database, layout)
         self._database, self._layout = database, layout
         self.count = 0
+        self.is_transient = layout.dead == 'true'  # each row dies in its flush
         self._count_after_compaction = 0
+        self._last_inserted = 0
         self._is_live = f'NOT (step <= {parameter("flushed")} AND {layout.dead})' if layout.dead else 'true'
         exact = [
             f'c{n}::{parquet_safe(parse_duck(kind))} AS c{n}' if _is_inexact(kind) else f'c{n}'
@@ -31,7 +38,8 @@ class StoredRows:
         self._exported = commas('h', exact, 'w', 'step')
 
     def insert(self, query: str, step: int) -> int:
-        return self._database.run(f'INSERT INTO {self._layout.name} SELECT *, {step} FROM ({query})')
+        self._last_inserted = self._database.run(f'INSERT INTO {self._layout.name} SELECT *, {step} FROM ({query})')
+        return self._last_inserted
 
     def live_count(self, values: Mapping[str, str]) -> int:
         if not self._layout.dead or not self.count:
@@ -53,12 +61,17 @@ class StoredRows:
             f'INSERT INTO {self._layout.name} FROM read_parquet({literal(self._database.file.path)})'
         )
 
-    def compact_if_doubled(self, slack: int, boundaries: set[int], values: Mapping[str, str]) -> None:
+    def _is_due(self, slack: int) -> bool:
+        layout, kept = self._layout, self._count_after_compaction
+        if layout.is_sorted and 0 < self._last_inserted <= FEW_ROWS:
+            if self.count - kept > max(kept // 8, UNSORTED_ROWS_MIN, slack):
+                return True
+        return self.count > 2 * kept + slack and bool(layout.merge or layout.dead or layout.is_sorted)
+
+    def compact_if_due(self, slack: int, boundaries: set[int], values: Mapping[str, str]) -> None:
         """Drops dead rows and merges the others. Rows on different sides of a step in `boundaries` stay apart."""
         layout = self._layout
-        if self.count <= 2 * self._count_after_compaction + slack or not (
-            layout.merge or layout.dead or layout.is_sorted
-        ):
+        if not self._is_due(slack):
             return
         rows = bind(f'FROM {layout.name} WHERE {self._is_live}', values)
         if layout.merge:

@@ -110,7 +110,7 @@ class View:
             batch = Batch(self._database, spec, data, format, repairs)
             if batch.is_truncating:
                 self.truncate(table)
-            if isinstance(format, Changes):
+            if isinstance(format, Changes) and (b'unchanged' in data or b'\\u' in data):
                 batch.reject(fill_unchanged(self._database, spec, bind(spec.known, self._state.progress.parameters())))
             late, highest = 0, None
             if spec.time is not None:

@@ -8,7 +8,12 @@
  *       line is incomplete, and the stream ends before it.
  */
 import { crc32, fault, isFault, type Timer, unsetBytes } from '../../core/index.ts';
-import { type FileLocation, type SourceSpec, sourceReaders } from '../../job/index.ts';
+import {
+  type FileLocation,
+  projectionOf,
+  type SourceSpec,
+  sourceReaders,
+} from '../../job/index.ts';
 import {
   type RecordFormat,
   recordFormatOf,
@@ -170,7 +175,7 @@ export class TextSource implements Source {
       const records = (await countsRows(source, input))
         ? await ParquetRecords.open({
             ...cutting,
-            source,
+            source: { ...source, columns: source.columns ?? projectionOf(plan.spec, index) },
             input: parquetFile(input, await extent.findEnd()),
             takesColumns: takesColumns(plan.spec, index),
             readBytes: readBytesFor(

@@ -30,9 +30,7 @@ ROUNDS_MAX = 20
 
 def canonical(values):
     """Numbers keep twelve digits, because the last ones of a floating-point quotient may differ."""
-    return tuple(
-        str(one) if one is None or isinstance(one, (str, date)) else f'{float(one):.12g}' for one in values
-    )
+    return tuple(str(one) if one is None or isinstance(one, (str, date)) else f'{float(one):.12g}' for one in values)
 
 
 def with_sources(query, url):
@@ -47,7 +45,7 @@ def with_sources(query, url):
 
     json.loads(tree, object_hook=visit)
     for start, table in sorted(set(places), reverse=True):
-        query = f"{query[:start]}'{url}/{table}'{query[start + len(table):]}"
+        query = f"{query[:start]}'{url}/{table}'{query[start + len(table) :]}"
     return query, sorted({table for _, table in places})
 
 
@@ -119,8 +117,8 @@ def trial(options, server, name, folder, rng):
         is_table = not re.search(r'^ +key +none', plan.stdout, re.MULTILINE)
     changes = ResultFile(folder / 'changes.jsonl', lambda row: canonical(row.values()))
     rows = partial(tables.result_rows, len(names) == 1) if is_table else changes.rows
-
-    with tables.postgres, Job(options.executable, folder, name, f'{url}/result' if is_table else 'changes.jsonl') as job:
+    sink = f'{url}/result' if is_table else 'changes.jsonl'
+    with tables.postgres, Job(options.executable, folder, name, sink) as job:
         job.start()
         job.wait_until(tables.has_slot, 'a replication slot')
         time.sleep(rng.uniform(0, 1))
@@ -140,8 +138,8 @@ def trial(options, server, name, folder, rng):
         job.stop()
         if rows() != expected:
             raise Mismatch(f'after the job was stopped, {difference(rows(), expected)}')
-    sink = 'a table' if is_table else 'changes'
-    return job.kills, f'{sum(expected.values())} rows as {sink}, {tables.commits} transactions'
+    form = 'a table' if is_table else 'changes'
+    return job.kills, f'{sum(expected.values())} rows as {form}, {tables.commits} transactions'
 
 
 def free_port():

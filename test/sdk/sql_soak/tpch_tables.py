@@ -68,6 +68,8 @@ def transactions(tables, rng):
         found += [[f'UPDATE {table} SET {change} {some(every)}'] for change in UPDATES[table]]
         gone, back = some(every), some(2)
         found.append([f'INSERT INTO {table}_deleted SELECT * FROM {table} {gone}', f'DELETE FROM {table} {gone}'])
-        found.append([f'INSERT INTO {table} SELECT * FROM {table}_deleted {back}', f'DELETE FROM {table}_deleted {back}'])
+        found.append(
+            [f'INSERT INTO {table} SELECT * FROM {table}_deleted {back}', f'DELETE FROM {table}_deleted {back}']
+        )
     rng.shuffle(found)
     return found

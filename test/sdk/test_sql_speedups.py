@@ -1,0 +1,82 @@
+"""The shortcuts for large batches, small batches and Parquet columns give the results of the general path."""
+
+import json
+import struct
+import unittest
+from contextlib import closing
+from unittest import mock
+
+from rainstorm.sql import batch, input_formats, stores
+from rainstorm.sql.api import JSON_LINES, ColumnBlocks, Csv, Table, View, compile_query
+
+
+def outcome(plan, data, layout):
+    with closing(View(plan)) as view:
+        rejected = view.absorb('t', data, layout).rejected
+        view.flush()
+        return [json.loads(line) for lines in view.results('rows') for line in lines.data.splitlines()], rejected
+
+
+def block_of(columns):
+    """`columns` has the name, kind, null flags and values of each."""
+    head = json.dumps([[name, kind, len(nulls), len(values)] for name, kind, nulls, values in columns]).encode()
+    return struct.pack('<I', len(head)) + head + b''.join(nulls + values for _, _, nulls, values in columns)
+
+
+class Speedups(unittest.TestCase):
+    @mock.patch.object(batch, '_cores', lambda: 3)
+    @mock.patch.object(batch, 'PART_BYTES', 1 << 15)
+    @mock.patch.object(input_formats, 'PART_BYTES', 1 << 15)
+    def test_threads_keep_the_order_of_rows_and_the_places_of_rejected_ones(self):
+        plan = compile_query('SELECT n, length(s) AS s FROM t', {'t': Table({'n': 'int64', 's': 'string'}, True)})
+        for longest in (9, 1 << 16):
+            rows = [(n + 0.5 if n % 4000 == 7 else n, 'x' * (longest if n == 5000 else 9)) for n in range(12_000)]
+            expected = [{'n': n, 's': len(text)} for n, text in rows if isinstance(n, int)]
+            for line, layout in (('%s,%s\n', Csv(['n', 's'])), ('{"n":%s,"s":"%s"}\n', JSON_LINES)):
+                found, rejected = outcome(plan, ''.join(line % row for row in rows).encode(), layout)
+                self.assertTrue(found == expected, (longest, layout))
+                self.assertEqual([place for place, _ in rejected], [7, 4007, 8007])
+
+    def test_blocks_of_columns_keep_their_values_and_nulls(self):
+        types = {'id': 'int64', 'km': 'int32', 'load': 'double', 'name': 'string', 'day': 'date', 'year': 'int64'}
+        plan = compile_query('FROM t', {'t': Table(types, followed=True)})
+
+        def block(ids, nulls, names):
+            count = len(ids)
+            return block_of(
+                [
+                    ('year', 'json', b'', b'2026\n' * count),
+                    ('id', 'int64', b'', struct.pack(f'<{count}q', *ids)),
+                    ('km', 'double', nulls, struct.pack(f'<{count}d', *(1.5 if n == -3 else 7 for n in ids))),
+                    ('load', 'float', b'', struct.pack('<f', 0.1) * count),
+                    ('name', 'text', nulls, ''.join(f'{name}\n' for name in names).encode()),
+                    ('day', 'text', b'', b'2026-03-01\n' * count),
+                ]
+            )
+
+        names = ['\ufeffä,"b"\r', '', 'left out', '']
+        blocks = [(block([-1, -2, -3, -4], b'\0\0\0\1', names), 4), (block(range(3000), b'', range(3000)), 3000)]
+        layout = ColumnBlocks.of(blocks[0][0], types)
+        found, rejected = outcome(plan, b''.join(layout.framed(*one) for one in blocks), layout)
+        same = {'load': 0.10000000149011612, 'day': '2026-03-01', 'year': 2026}
+        rows = [(-1, 7, names[0]), (-2, 7, ''), (-4, None, None), *((n, 7, str(n)) for n in range(3000))]
+        self.assertTrue(found == [{'id': n, 'km': km, 'name': name, **same} for n, km, name in rows], found[:4])
+        self.assertEqual([place for place, _ in rejected], [2])
+        self.assertIsNone(ColumnBlocks.of(blocks[0][0], {'year': 'decimal(30,20)'}))
+
+    @mock.patch.object(stores, 'UNSORTED_ROWS_MIN', 100)
+    def test_a_store_is_sorted_when_small_changes_follow_a_load(self):
+        plan = compile_query('SELECT k, count(*) AS n FROM t GROUP BY k', {'t': Table({'k': 'int64'}, True)})
+        with closing(View(plan, slack=0)) as view:
+            counts = []
+            for keys in (range(4000), range(1500), range(1)):
+                view.absorb('t', b''.join(b'%d\n' % key for key in keys), Csv(['k']))
+                view.flush()
+                last = b''.join(lines.data for lines in view.results('upserts'))
+                view.checkpoint()
+                counts.append(view._state.stores['store0'].count)
+            self.assertEqual((counts, last), ([4000, 5500, 4001], b'{"k":0,"n":3}\n'))
+
+
+if __name__ == '__main__':
+    unittest.main()
