@@ -42,12 +42,12 @@ def is_plain_csv(data: bytes, count: int, layout: Mapping[str, Any]) -> bool:
     delimiter, header = layout['delimiter'].encode(), layout.get('repeated')
     if len(delimiter) > 1 or layout.get('decimals') or b'\r' in data or not is_utf8(data):
         return False
-    if header and max(header, key=len).partition('"')[0].encode() in data:
+    if header and all(name.partition('"')[0].encode() in data for name in sorted(header, key=len, reverse=True)):
         return False
     if re.search(b'\n[ %s]*\n' % re.escape(delimiter), b'\n' + data):
         return False
     if b'"' in data:
-        field = b'(?<![^%s\n])"[^"]*(?:""[^"]*)*"(?![^%s\n])' % (re.escape(delimiter), re.escape(delimiter))
+        field = b'"(?<![^%s\n]")[^"]*(?:""[^"]*)*"(?![^%s\n])' % (re.escape(delimiter), re.escape(delimiter))
         data = re.sub(field, b'', data)
     row: bytes = delimiter * (len(layout['names']) - 1) + b'\n'
     return data.translate(None, bytes(set(range(256)) - {delimiter[0], *b'"\n'})) == row * count
