@@ -49,9 +49,14 @@ function cutFormat(spec: Sources, index: number, source: SourceSpec): RecordForm
   return takesLines(spec, index) ? { ...format, asText: true } : format;
 }
 
-/** Whether the rows of a Parquet file can be given to the reader of source `index` as columns. */
-export function takesColumns(spec: Sources, index: number): boolean {
-  return spec.sources[index].readAs !== undefined && isCutByStage(spec, index);
+/**
+ * Whether the rows of a Parquet file can be given to the reader of source `index` as columns.
+ * @param queried the columns of the query that reads it, which takes nested values faster as JSON Lines
+ */
+export function takesColumns(spec: Sources, index: number, queried?: readonly string[]): boolean {
+  const { readAs, types = {} } = spec.sources[index];
+  const isFlat = (name: string): boolean => !/^(list|map|struct|json)/.test(types[name] ?? '');
+  return (queried?.every(isFlat) ?? readAs !== undefined) && isCutByStage(spec, index);
 }
 
 /**

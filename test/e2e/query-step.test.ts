@@ -117,6 +117,6 @@ test.serial('a query reads only its columns of a Parquet file', async (t) => {
   await place.done(t, ['sql', "FROM 'in.csv'", '--to', 'in.parquet']);
   const query = "SELECT zip, sum(n) AS n FROM 'in.parquet' GROUP BY 1 ORDER BY 1";
   const summary = await place.done(t, ['sql', query, '--types', 'n=INTEGER', '--to', 'out.jsonl']);
-  t.regex(summary, /record 2 of in.parquet: .*01067.*1\.5\}/);
+  t.regex(summary, / 2 of in.parquet: .*01067.*1\.5\}/);
   t.deepEqual(place.lines('out.jsonl'), ['{"zip":"01067","n":3}', '{"zip":"80331","n":null}']);
 });

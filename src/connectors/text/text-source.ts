@@ -172,16 +172,15 @@ export class TextSource implements Source {
         sourceIndex: index,
         routes,
       };
+      const queried = projectionOf(plan.spec, index);
+      const asColumns = takesColumns(plan.spec, index, queried);
       const records = (await countsRows(source, input))
         ? await ParquetRecords.open({
             ...cutting,
-            source: { ...source, columns: source.columns ?? projectionOf(plan.spec, index) },
+            source: { ...source, columns: source.columns ?? queried },
             input: parquetFile(input, await extent.findEnd()),
-            takesColumns: takesColumns(plan.spec, index),
-            readBytes: readBytesFor(
-              { kind: takesColumns(plan.spec, index) ? 'text' : 'lines' },
-              options,
-            ),
+            takesColumns: asColumns,
+            readBytes: readBytesFor({ kind: asColumns ? 'text' : 'lines' }, options),
           })
         : new RecordCutter(cutting);
       const otherCutter = (withBlanks: boolean): RecordCutter | null => {

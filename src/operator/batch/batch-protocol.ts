@@ -15,8 +15,8 @@
  */
 import { assert, reasonOf, spareBytes } from '../../core/index.ts';
 import { columnsAsJson, cutColumns, decodeColumns, Messages } from '../../tuples/index.ts';
-import type { Exit, ProcessOwner } from '../operator-process.ts';
 import type { BatchTags } from '../batch-tags.ts';
+import type { Exit, ProcessOwner } from '../operator-process.ts';
 import type {
   AnswerBreach,
   ProcessInput,

@@ -60,7 +60,11 @@ class Tables:
             self._duck.execute(f"COPY {name} FROM '{data / name}.csv' (HEADER)")
             with self.postgres.cursor().copy(f'COPY {name} FROM STDIN (FORMAT csv, HEADER)') as copy:
                 copy.write((data / f'{name}.csv').read_bytes())
-            self.postgres.execute(f'ALTER TABLE {name} ADD PRIMARY KEY ({KEYS[name]})')
+            key = KEYS[name]
+            if name == 'partsupp':  # with few suppliers, the generator repeats some
+                repeated = f'SELECT {key} FROM {name} GROUP BY {key} HAVING count(*) > 1'
+                self._both([f'DELETE FROM {name} WHERE ({key}) IN ({repeated})'])
+            self.postgres.execute(f'ALTER TABLE {name} ADD PRIMARY KEY ({key})')
         self.commits = 0
         self.answers = [self._answer()]
 
