@@ -58,3 +58,13 @@ test.serial('a table that rejects a change gets no part of it until it is fixed'
   second.interrupt();
   await second.ended;
 });
+
+test.serial('a query reads only its columns of a Parquet file', async (t) => {
+  const place = new Place(t);
+  place.write('in.csv', 'zip,n,note\n01067,1,a\n01067,1.5,b\n80331,,c\n01067,2,d\n');
+  await place.done(t, ['sql', "FROM 'in.csv'", '--to', 'in.parquet']);
+  const query = "SELECT zip, sum(n) AS n FROM 'in.parquet' GROUP BY 1 ORDER BY 1";
+  const summary = await place.done(t, ['sql', query, '--types', 'n=INTEGER', '--to', 'out.jsonl']);
+  t.regex(summary, / 2 of in.parquet: .*01067.*1\.5\}/);
+  t.deepEqual(place.lines('out.jsonl'), ['{"zip":"01067","n":3}', '{"zip":"80331","n":null}']);
+});

@@ -266,8 +266,7 @@ class Worker:
         else:
             self._settle(is_whole=True)
             self._answer(records - self._answered)
-        self.done = None
-        self._blanks_at_end = self._blanks_before(records)
+        self.done, self._blanks_at_end = None, self._blanks_before(records)
 
     def _settle(self, is_whole: bool) -> None:
         """Flush the queries that are due. Input that will be replayed must leave none pending, then or now."""
