@@ -115,6 +115,11 @@ class Views(unittest.TestCase):
                 self.assertEqual(sorted(json.loads(line)['n'] for line in output(view).splitlines()), counts)
             self.assertLess(view.state_rows, 10)
 
+    def test_a_statement_that_cannot_spill_gets_more_memory_only_for_itself(self):
+        with closing(Database(memory_limit=16 << 20)) as database:
+            self.assertEqual(database.value('SELECT len(list(i)) FROM range(3000000) t(i)'), 3_000_000)
+            self.assertEqual(database.text("SELECT current_setting('memory_limit')"), '16.0 MiB')
+
     def test_state_may_exceed_the_memory_limit(self):
         with tempfile.TemporaryDirectory() as folder:
             tables = {'t': Table({'n': 'int64'})}

@@ -15,6 +15,8 @@ from .errors import DuckError
 from .library import Result, load_library
 from .text import commas, literal
 
+# DuckDB cannot spill all that a statement works on. One that runs out of memory is repeated with this much more.
+_HEADROOM_BYTES = 1 << 30
 _BIGINT, _VARCHAR, _BLOB = 5, 17, 18
 _STRING = struct.Struct('<I4xQ')  # the length, a prefix and a pointer
 _INLINED_BYTES_MAX = 12
@@ -75,6 +77,7 @@ class Database:
             'autoload_known_extensions': 'false',
             'temp_directory': spill_directory or '',
         }
+        self._memory_limit = memory_limit
         if memory_limit is not None:
             settings['memory_limit'] = f'{memory_limit}B'
         self._open(settings)
@@ -162,6 +165,21 @@ class Database:
         return [tuple(cell.decode() for cell in row) for row in self.rows(sql)]
 
     def rows(self, sql: str) -> list[tuple[Any, ...]]:
+        try:
+            return self._rows(sql)
+        except DuckError as error:
+            # Only a single statement is undone completely, and only outside a transaction can it be repeated.
+            if self._memory_limit is None or not str(error).startswith('Out of Memory') or ';' in sql:
+                raise
+            try:
+                self._rows(f"SET memory_limit = '{self._memory_limit + _HEADROOM_BYTES}B'")
+            except DuckError:
+                raise error from None
+        rows = self._rows(sql)
+        self._rows(f"SET memory_limit = '{self._memory_limit}B'")
+        return rows
+
+    def _rows(self, sql: str) -> list[tuple[Any, ...]]:
         library, result = self._library, Result()
         try:
             if library.duckdb_query(self._connection, sql.encode(), byref(result)):
