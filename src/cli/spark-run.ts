@@ -51,7 +51,7 @@ export async function runOnSpark(line: CommandLine, io: Io): Promise<ExitCode> {
     const startup = { script: path, root: projectRoot(path), unpassed: [], packages };
     const child = spawn(python.path, ['-B', path, ...options, '--', ...inputs], {
       cwd: io.cwd,
-      env: { ...io.env, ...withStartup(own, startup), RAINSTORM_SPARK: master },
+      env: { ...io.env, ...(await withStartup(own, startup)), RAINSTORM_SPARK: master },
       stdio: ['ignore', 'pipe', 'pipe'],
     });
     child.stdout.pipe(io.stdout, { end: false });

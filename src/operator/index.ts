@@ -94,6 +94,7 @@ export { sqlLibrary } from './command/sql-library.ts';
 export { isStream, startsStream } from './command/streams.ts';
 export { type NamedEntry, namedEntries } from './command/surroundings.ts';
 export { checkSyntax } from './command/syntax.ts';
+export { writtenNames } from './command/written-names.ts';
 export { openOperator } from './open-operator.ts';
 export { IN_FLIGHT_BYTES_MAX } from './pool.ts';
 export { reapOrphans, signalGroup } from './process-groups.ts';

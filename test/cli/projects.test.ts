@@ -137,6 +137,40 @@ test('a cluster job fails if it reads a variable that only its submitter has', a
   t.is(resultOf(t, await onCluster(cwd, ['run', 'early.py', 'in.txt'], { OTHER: 'a' })), 'none');
 });
 
+test('a cluster job fails if it looks for a file that was not uploaded', async (t) => {
+  const files = {
+    'app/pyproject.toml': '[tool.rainstorm]\nexclude = ["spare/"]',
+    'app/.gitignore': '*.local\nlogs/\nspare/\n',
+    'app/in.txt': '7\n',
+    ...Object.fromEntries(
+      'site.ini app/.site.ini app/fees/a.txt app/fees/b.local app/logs/old app/spare/c'
+        .split(' ')
+        .map((name) => [name, '']),
+    ),
+  };
+  const cwd = join(folderWith(t, files), 'app');
+  mkdirSync(join(cwd, 'empty'));
+  const run = (value: string) => {
+    const head =
+      'import configparser, glob, os, sys\nfrom os import listdir\nfrom pathlib import Path';
+    writeFileSync(join(cwd, 'look.py'), job(head, value));
+    return onCluster(cwd, ['run', 'look.py', 'in.txt', '--restart', '--args=../site.ini']);
+  };
+  for (const [value, name] of [
+    ["configparser.ConfigParser().read('.site.ini')", '.site.ini'],
+    ['Path(sys.argv[1]).exists()', '../site.ini'],
+    ["[one.name for one in Path('fees').glob('*.local')]", 'fees/b.local'],
+    ["listdir('logs')", 'logs/old'],
+  ]) {
+    const { code, stdout, stderr } = await run(value);
+    t.deepEqual([code, stdout], [1, '']);
+    t.true(stderr.includes(`it looks for ${name}, which was not uploaded`), stderr);
+  }
+  const harmless = `[glob.glob('*/*.txt'), len(list(Path().rglob('a.txt'))), glob.glob('spare/*'),
+    listdir('empty'), os.path.exists('none'), open('logs/new', 'w').write('a')]`;
+  t.deepEqual(resultOf(t, await run(harmless)), [['fees/a.txt'], 1, [], [], false, 1]);
+});
+
 test('a variable by name is read on the node and never stored', async (t) => {
   const cwd = folderWith(t, {
     'signed.py': job('import os', "[len(os.environ['DEPOT_TOKEN']), os.environ['ZONE']]"),

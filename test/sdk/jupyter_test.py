@@ -68,6 +68,16 @@ class Notebook(unittest.TestCase):
         self.cell('pass', 'a')
         self.assertEqual(self.cell(FARES), '[104, 107]')
 
+    def test_a_step_whose_function_was_edited_in_another_cell_warns(self):
+        for factor in (2, 3):
+            self.cell(f"def raised(trip): return {{'fare': trip['fare'] * {factor}}}", 'a')
+            if factor == 2:
+                self.cell('trips.transform(raised)', 'b')
+        self.cell(FARES)
+        self.assertIn('earlier definition of raised()', self.printed)
+        self.cell('trips.transform(raised)', 'b')
+        self.assertEqual((self.cell(FARES), self.printed), ('[3, 12]', ''))
+
     def test_without_cell_ids_names_and_unchanged_cells_are_recognized(self):
         self.scale(2)
         for _ in range(2):

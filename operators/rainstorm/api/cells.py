@@ -5,10 +5,12 @@
 2. Without ids, a step also replaces an earlier run's step of the same name, and says so. Lambdas are named by their
    code. A step that matches nothing is appended, with a warning if it may be an edited one.
 3. Whatever read a replaced step reads the new one. A reader that no longer fits is refused by `check`.
+4. A step keeps its function if another cell defines that again, so `check` warns.
 """
 
 from __future__ import annotations
 
+from types import FunctionType
 from weakref import WeakKeyDictionary, WeakSet
 
 from .._callables import Inspection
@@ -46,6 +48,7 @@ class CellStep:
 
     def __init__(self, run: CellRun, name: object, before: Node, node: Node) -> None:
         self.run, self.name, self.before, self.node = run, name, before, node
+        self.given: object = None
         self.readers: list[Node] = []
         self.heads: list[Head] = []
 
@@ -102,6 +105,7 @@ def place(head: Head, run: CellRun, given: object, make: Callable[[Node], Node])
     old = repeated or (namesakes[:1] if run.cell_id is None else [])
     before = old[0].before if old else position(head, run)
     new = CellStep(run, name, before, make(before))
+    new.given = given
     for step in (head, *steps):  # an earlier run may have forgotten its function
         step.node.undecorated[:] = [one for one in step.node.undecorated if one.label != new.node.kind or own]
     if not old and before is head.node:
@@ -138,10 +142,24 @@ def is_replaced(node: Node) -> bool:
 
 def check(nodes: Iterable[Node]) -> None:
     """Raise GraphError for a step that was made for an input which a cell has changed since (3)."""
+    steps = [step for head in live_heads() for step in head.cell_steps]
     for node in nodes:
+        for step in steps:
+            if step.node is node and _is_redefined(step.given, steps):
+                say(f'warning: {node.label} uses an earlier definition of {step.name}(); add the step again')
         timed = [one.is_timed for one in node.inputs]
         if node not in _removed and (any(map(is_replaced, node.inputs)) or _timed_inputs.get(node, timed) != timed):
             raise node.error(f"the stream's event time has changed since {node.label} was added; run its cell again")
+
+
+def _is_redefined(function: object, steps: list[CellStep]) -> bool:
+    """Whether the name of `function` now means other code, which is no step itself (4)."""
+    if not isinstance(function, FunctionType) or function.__globals__.get('__name__') != '__main__':
+        return False
+    newest = function.__globals__.get(function.__qualname__)
+    if not isinstance(newest, FunctionType) or any(step.given is newest for step in steps):
+        return False
+    return newest.__code__ != function.__code__
 
 
 def _earlier_steps(head: Head, run: CellRun) -> list[CellStep]:

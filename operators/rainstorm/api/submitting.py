@@ -283,6 +283,8 @@ def submit(file: str | os.PathLike[str], /, *inputs: str | os.PathLike[str], **o
         >>> job.results()  # doctest: +SKIP
         [{'country': 'FR', 'revenue': 5}]
     """
+    if not isinstance(file, (str, os.PathLike)):
+        raise TypeError('submit() takes the path of a file; save the stream in one, or call its run() or collect()')
     if 'RAINSTORM_FD' in os.environ:
         raise JobError('submit() was called while the engine loads a job; call it from another program, or after run()')
     if options.get('spark') or options.get('hosts'):

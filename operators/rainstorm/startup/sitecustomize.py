@@ -1,6 +1,7 @@
 """Prepares the process of a job before its first line runs. The engine puts this folder on PYTHONPATH.
 
 RAINSTORM_IMPORT_PATH  the project's folders; they follow the standard library and precede installed packages
+RAINSTORM_OMITTED      on a cluster, as JSON: the folder of the job's files, and the files that were not uploaded
 RAINSTORM_PACKAGE      the package that holds the job file, for its relative imports
 RAINSTORM_UNPASSED     on a cluster, the variables that were set where the job was submitted
 """
@@ -48,15 +49,11 @@ def is_read_by_job(name: str, frame: FrameType | None) -> bool:
     return False
 
 
-def refuse(name: str) -> NoReturn:
+def fail(reason: str) -> NoReturn:
     """Fails the job. An exception could be caught by the job, or would only send records to the dead-letter queue."""
     import json
     import struct
 
-    reason = (
-        f'it reads the environment variable {name}, which is set where the job was submitted '
-        f'but does not reach the cluster; pass --env {name}=VALUE, or --env {name} to read it on each node, or unset it'
-    )
     head = json.dumps({'kind': 'refused', 'cause': 'graph', 'reason': reason}).encode()
     try:
         os.write(SOCKET, struct.pack('<II', len(head), 0) + head)
@@ -68,7 +65,11 @@ def watch_variables(unpassed: set[str]) -> None:
     class Environment(type(os.environ)):  # type: ignore[misc]
         def __getitem__(self, name: str) -> Any:
             if name in unpassed and is_read_by_job(name, sys._getframe(1)):
-                refuse(name)
+                fail(
+                    f'it reads the environment variable {name}, which is set where the job was submitted but does '
+                    f'not reach the cluster; pass --env {name}=VALUE, or --env {name} to read it on each node, '
+                    'or unset it'
+                )
             return super().__getitem__(name)
 
         def __setitem__(self, name: str, value: str) -> None:
@@ -96,6 +97,11 @@ if __name__ == 'sitecustomize':
         add_import_folders(folders.split(os.pathsep))
     if package := os.environ.pop('RAINSTORM_PACKAGE', None):
         sys.modules['__main__'].__package__ = package
+    if omitted := os.environ.pop('RAINSTORM_OMITTED', None):
+        import json
+
+        top, places = json.loads(omitted)
+        __import__('rainstorm_omitted').watch(top, places, is_library, fail)
     if names := os.environ.pop('RAINSTORM_UNPASSED', None):
         watch_variables(set(names.split()).difference(os.environ))
     run_hidden_sitecustomize()

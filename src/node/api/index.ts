@@ -59,6 +59,7 @@ export {
 export { type FoundLines, type LogSearch, ownLogRequests } from './log-search.ts';
 export {
   manifestSchema,
+  OMITTED_BYTES_MAX,
   PACKAGE_BYTES_MAX,
   PACKAGE_FILES_MAX,
   type PackagedFile,

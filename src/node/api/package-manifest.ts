@@ -8,6 +8,8 @@ export const PACKAGE_FILES_MAX = 512;
 export const PACKAGE_BYTES_MAX = 64 * 1024 * 1024;
 
 export const VARIABLES_MAX = 4096;
+/** The names of omitted files reach the job in one environment variable. */
+export const OMITTED_BYTES_MAX = 48 * 1024;
 
 /** Relative, and never a way out of the package. */
 const path = z.string().refine((text) => validateFileName(text) === null);
@@ -36,6 +38,11 @@ export const manifestSchema = z.strictObject({
     .strictObject({
       /** The names of the submitter's variables; never their values. */
       variables: z.array(z.string().regex(/^\w{1,255}$/)).max(VARIABLES_MAX),
+      /** Files that exist where the job was submitted but are not in the package, relative to its top. */
+      omitted: z
+        .array(z.string().regex(/^[^\0]+$/))
+        .refine((all) => Buffer.byteLength(JSON.stringify(all)) <= OMITTED_BYTES_MAX)
+        .optional(),
       /** Where the project's root and the job's working directory are in the package; '' is its top. */
       project: z.strictObject({ root: folder, home: folder }).optional(),
     })

@@ -12,7 +12,7 @@
  */
 
 import { access, constants, readdir, readFile, stat } from 'node:fs/promises';
-import { basename, dirname, join, relative, resolve, sep } from 'node:path';
+import { basename, dirname, isAbsolute, join, relative, resolve, sep } from 'node:path';
 import { secretFiles } from '../../connectors/index.ts';
 import { fault, reasonOf } from '../../core/index.ts';
 import { isQuery, type JobSpec, operatorCandidates, writtenStage } from '../../job/index.ts';
@@ -36,6 +36,7 @@ import {
   VARIABLES_MAX,
 } from '../api/index.ts';
 import { digestOf, type LocalPackage, sha256Of } from './job-package.ts';
+import { filesInArguments, fitting } from './omitted-files.ts';
 import { ARCHIVE, type ArchivedFile, packArchive } from './project-archive.ts';
 import { type ProjectFiles, projectFiles, projectPath } from './project-files.ts';
 import { sourceTree } from './source-tree.ts';
@@ -95,6 +96,7 @@ export async function collectPackage(spec: JobSpec, submitter?: Submitter): Prom
   const python = submitter !== undefined &&
     streams.length > 0 && {
       variables: await variableNames(submitter.env, [spec.baseDir, root ?? spec.baseDir]),
+      omitted: fitting([...collected.omitted]),
       ...(places && { project: places }),
     };
   const { files, contents, left } = collected;
@@ -209,6 +211,8 @@ class Collection {
   readonly contents = new Map<string, Uint8Array>();
   /** what the scripts may need, but is not uploaded */
   readonly left = new Set<string>();
+  /** the places of files that exist here, but are not uploaded */
+  readonly omitted = new Set<string>();
   readonly #baseDir: string;
   readonly #root: string | null;
   /** the folder that the top of the package stands for */
@@ -280,16 +284,26 @@ class Collection {
       if (project !== null && this.#root !== null && isInside(this.#root, path)) {
         const isTaken =
           this.files.has(this.#placeOf(path)) ||
-          project.files.some((file) => file.path === path || file.path.startsWith(path + sep));
+          project.files.some((file) => file.path === path || file.path.startsWith(path + sep)) ||
+          project.readable.includes(path + sep);
         if (!isTaken && !project.isWithheld(path)) this.left.add(name);
-      } else if (isHidden(name)) this.left.add(name);
-      else await this.#addIfSmall(path, this.#insidePath(path) ?? join(beside, name), name);
+        continue;
+      }
+      const place = this.#insidePath(path) ?? join(beside, name);
+      if (isHidden(name)) this.left.add(name);
+      else await this.#addIfSmall(path, place, name);
+      if (this.left.has(name) && (await isFile(path))) this.omitted.add(place);
+    }
+    for (const name of await filesInArguments(args, this.#baseDir)) {
+      const path = resolve(this.#baseDir, name);
+      if (isAbsolute(name)) this.omitted.add(path);
+      else if (!isInside(this.#top, path)) this.omitted.add(relative(this.#top, path));
     }
   }
 
   /** Adds the files of the project that have no place yet, as one archive (4). */
   async addProject(
-    { files }: ProjectFiles,
+    { files, readable }: ProjectFiles,
     scripts: readonly string[],
   ): Promise<{ root: string; home: string }> {
     const root = this.#root ?? this.#baseDir;
@@ -301,7 +315,10 @@ class Collection {
     this.#put({ path: ARCHIVE, executable: false, contents: packArchive(archived) });
     // A package that loads its modules by itself would silently lack those that git ignores.
     const taken = new Set(files.map(({ path }) => path));
-    const folders = [...scripts.map(dirname), ...importFolders(root)];
+    for (const path of readable.filter((each) => !taken.has(each))) {
+      this.omitted.add(this.#placeOf(path) + (path.endsWith(sep) ? sep : ''));
+    }
+    const folders = [...scripts.map(dirname), ...(await importFolders(root))];
     for (const folder of (await followImports(scripts, folders)).packages) {
       for (const { path } of await sourceTree(folder, { usesGitignore: false })) {
         if (path.endsWith('.py') && !taken.has(path)) this.left.add(relative(root, path));

@@ -24,6 +24,7 @@ import {
 import { errorCode } from '../../storage/index.ts';
 import type { PackagedFile, PackageManifest } from '../api/index.ts';
 import { digestOf, packagedBytes, readManifest, sha256Of } from './job-package.ts';
+import { createFolders } from './omitted-files.ts';
 import { filesRead, hostFor, type JobOperators } from './operators.ts';
 import { modulesOf } from './package-files.ts';
 import { ARCHIVE, type ArchivedFile, unpackArchive } from './project-archive.ts';
@@ -102,7 +103,9 @@ export class PackagedOperators implements JobOperators {
       project: root,
       unpassed: python?.variables ?? [],
     });
-    return { ...command, isBrought: true };
+    const omitted = python?.omitted ?? [];
+    const watched = omitted.length > 0 && { RAINSTORM_OMITTED: JSON.stringify([folder, omitted]) };
+    return { ...command, env: { ...command.env, ...watched }, isBrought: true };
   }
 
   /** Removes the local copies of a job's packages (O3). */
@@ -141,6 +144,7 @@ export class PackagedOperators implements JobOperators {
         for (const each of await this.#read(job, file)) await write(fresh, job, each);
       }
       await mkdir(join(fresh, manifest.python?.project?.home ?? ''), { recursive: true });
+      await createFolders(fresh, manifest.python?.omitted ?? []);
       await rename(fresh, folder);
     } catch (error) {
       // what failed first is what is told

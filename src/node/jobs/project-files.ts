@@ -20,6 +20,7 @@ import {
   projectSettings,
 } from '../../operator/index.ts';
 import { PACKAGE_BYTES_MAX } from '../api/index.ts';
+import { readableFiles } from './omitted-files.ts';
 import { sourceTree, type TreeFile } from './source-tree.ts';
 
 export const PROJECT_FILES_MAX = 10_000;
@@ -46,6 +47,8 @@ export interface ProjectJob {
 
 export interface ProjectFiles {
   readonly files: readonly TreeFile[];
+  /** What the job could read here, uploaded or not, unless it is excluded or withheld. */
+  readonly readable: readonly string[];
   /** Whether a path is left out as data or as a secret, which needs no warning. */
   isWithheld(path: string): boolean;
 }
@@ -81,7 +84,8 @@ export async function projectFiles(job: ProjectJob): Promise<ProjectFiles> {
   }
   const distinct = [...new Map(files.map((file) => [file.path, file])).values()];
   checkSize(root, distinct);
-  return { files: distinct, isWithheld };
+  const readable = await readableFiles(root, modules, { exclude, skips: isWithheld });
+  return { files: distinct, readable, isWithheld };
 }
 
 /** Tests whether a path is one of `names`, lies in one of them, or matches one. */
@@ -101,7 +105,9 @@ function coverOf(
 }
 
 async function installedFrom({ spec, root, scripts }: ProjectJob): Promise<string[]> {
-  const paths = [PROJECT_FILE, 'uv.lock'].map((name) => join(root, name)).filter(existsSync);
+  const paths = [PROJECT_FILE, 'uv.lock', 'poetry.lock']
+    .map((name) => join(root, name))
+    .filter(existsSync);
   for (const script of spec.requirements === '' ? scripts : []) {
     const { folder = root, paths: own = [] } = (await declaredDependencies(script, root)) ?? {};
     paths.push(...own.map((name) => projectPath(root, folder, name)));

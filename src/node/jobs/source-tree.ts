@@ -25,6 +25,8 @@ export interface TreeOptions {
   readonly exclude?: readonly string[];
   /** Default true. */
   readonly usesGitignore?: boolean;
+  /** Also lists hidden entries and, with a final `/`, empty folders; unreadable folders count as empty. */
+  readonly isSurvey?: boolean;
   readonly skips?: (path: string) => boolean;
 }
 
@@ -35,7 +37,7 @@ interface Rules {
 
 /** @throws PROJECT_FILE_UNREADABLE */
 export async function sourceTree(top: string, options: TreeOptions = {}): Promise<TreeFile[]> {
-  const { exclude = [], usesGitignore = true, skips } = options;
+  const { exclude = [], usesGitignore = true, isSurvey = false, skips } = options;
   const excluded = [await rulesOf(top, exclude.join('\n'))];
   const files: TreeFile[] = [];
   const visit = async (path: string, rules: readonly Rules[], above: readonly string[]) => {
@@ -48,15 +50,17 @@ export async function sourceTree(top: string, options: TreeOptions = {}): Promis
     if (found.isFile()) files.push({ path, bytes: found.size });
     if (!isFolder) return;
     const real = await realpath(path);
-    const names = await readdir(path).catch((error: unknown) => {
+    const names = await readdir(path).catch((error: unknown): string[] => {
+      if (isSurvey) return [];
       throw fault('PROJECT_FILE_UNREADABLE', { path, reason: reasonOf(error) }, error);
     });
     const isMarked = MARKERS.some((marker) => marker.every((name) => names.includes(name)));
     const isLoop = above.some((folder) => isInside(real, folder));
     if (isLoop || (isMarked && path !== top)) return;
+    if (isSurvey && names.length === 0) files.push({ path: `${path}/`, bytes: 0 });
     const inner = usesGitignore ? [...rules, ...(await rulesIn(path))] : rules;
     for (const name of names.sort()) {
-      if (name.startsWith('.') || name === '__pycache__') continue;
+      if ((name.startsWith('.') && !isSurvey) || name === '__pycache__') continue;
       await visit(join(path, name), inner, [...above, real]);
     }
   };

@@ -5,6 +5,7 @@ import { basename, dirname, isAbsolute, join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { z } from 'zod';
 import { fault, reasonOf } from '../../core/index.ts';
+import { poetryIndexes, poetryRequirements, poetrySchema, poetrySources } from './poetry.ts';
 import { PROJECT_FILE } from './project.ts';
 
 const BLOCK = /^\ufeff?# \/\/\/ script\r?\n((?:#(?: .*)?\r?\n)*?)# \/\/\/\r?$/m;
@@ -17,7 +18,7 @@ export interface Dependencies {
   /** What relative paths start from. */
   readonly folder: string;
   readonly packages: readonly string[];
-  /** The versions of `uv.lock`. */
+  /** The versions of `uv.lock` or `poetry.lock`. */
   readonly constraints: readonly string[];
   /** Options that pip and uv share. */
   readonly options: readonly string[];
@@ -62,6 +63,7 @@ function metadataSchema() {
         uv: uv.prefault({}),
         rainstorm: rainstorm.prefault({}),
         setuptools: setuptools.prefault({}),
+        poetry: poetrySchema().prefault({}),
       })
       .prefault({}),
   });
@@ -117,10 +119,19 @@ export async function declaredDependencies(
   const file = join(root, PROJECT_FILE);
   const { project, tool } = await parsed(file, metadataSchema());
   const own = tool.rainstorm.dependencies;
-  if (own !== undefined) return resolved(file, own, { ...tool.uv, sources: {} });
+  const uv = {
+    ...tool.uv,
+    index: [...tool.uv.index, ...poetryIndexes(tool.poetry)],
+    sources: { ...poetrySources(tool.poetry), ...tool.uv.sources },
+  };
+  if (own !== undefined) return resolved(file, own, { ...uv, sources: {} });
   const lists = [tool.setuptools.dynamic?.dependencies?.file ?? []].flat();
   const listed = await Promise.all(lists.map((list) => requirementLines(join(root, list))));
-  const found = resolved(file, project.dependencies ?? listed.flat(), tool.uv);
+  const found = resolved(
+    file,
+    project.dependencies ?? [...listed.flat(), ...poetryRequirements(tool.poetry)],
+    uv,
+  );
   if (found === null) return null;
   return { ...found, constraints: await lockedVersions(root), paths: [...found.paths, ...lists] };
 }
@@ -135,13 +146,16 @@ async function requirementLines(file: string): Promise<string[]> {
 
 /** A package that is locked at several versions, for different platforms, is left to the installer. */
 async function lockedVersions(root: string): Promise<string[]> {
-  const file = join(root, 'uv.lock');
-  if (!existsSync(file)) return [];
-  const source = z.object({ registry: z.string().optional() });
+  const file = ['uv.lock', 'poetry.lock'].map((name) => join(root, name)).find(existsSync);
+  if (file === undefined) return [];
+  // Poetry gives no source for PyPI, and calls any other index `legacy`.
+  const source = z
+    .object({ registry: z.string().optional(), type: z.string().optional() })
+    .default({ type: 'legacy' });
   const locked = z.object({ name: z.string(), version: z.string().optional(), source });
   const { package: all } = await parsed(file, z.object({ package: z.array(locked).default([]) }));
   return all
-    .filter(({ source }) => source.registry !== undefined)
+    .filter(({ source }) => source.registry !== undefined || source.type === 'legacy')
     .filter(({ name }) => all.filter((other) => other.name === name).length === 1)
     .map(({ name, version }) => `${name}==${version}`);
 }

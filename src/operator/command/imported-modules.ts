@@ -20,9 +20,10 @@ const MODULES_MAX = 500;
 /** The paths of these modules, in the order in which they are found. */
 export async function importedModules(
   script: string,
-  folders: readonly string[] = importFolders(projectRoot(script)),
+  given?: readonly string[],
 ): Promise<readonly string[]> {
   if (!PYTHON.test(script)) return [];
+  const folders = given ?? (await importFolders(projectRoot(script)));
   return (await followImports([script], [...new Set([dirname(script), ...folders])])).modules;
 }
 

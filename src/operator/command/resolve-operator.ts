@@ -102,7 +102,7 @@ export async function resolveOperator(options: ResolveOptions): Promise<Operator
   if (isBatch) {
     const { bundled, hostEnv, project: root = projectRoot(path), unpassed = [] } = options;
     const startup = { script: path, root, unpassed, packages: bundled.packages() };
-    const env = withStartup(streamEnvironment(common.env, bundled, hostEnv), startup);
+    const env = await withStartup(streamEnvironment(common.env, bundled, hostEnv), startup);
     const data = options.args.length === 0 ? (options.data ?? []) : [];
     const argv = [python.path, '-B', ...script, ...data];
     return { ...common, protocol: 'batch', env, argv, kind: 'python', shim: false };

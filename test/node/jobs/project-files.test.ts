@@ -6,7 +6,7 @@ import { streamJob } from '../../../src/cli/stream-job.ts';
 import { manifestSchema } from '../../../src/node/api/index.ts';
 import { collectPackage } from '../../../src/node/jobs/package-files.ts';
 import { ARCHIVE, packArchive, unpackArchive } from '../../../src/node/jobs/project-archive.ts';
-import { declaredDependencies } from '../../../src/operator/index.ts';
+import { declaredDependencies, importFolders } from '../../../src/operator/index.ts';
 import { tmpDir } from '../../helpers/tmp-dir.ts';
 
 function folderWith(t: ExecutionContext, files: Readonly<Record<string, string>>): string {
@@ -123,4 +123,57 @@ my-lib = { path = "libs/mine" }`,
   });
   t.like(await of('own.py'), { name: 'own.py', packages: ['two'] });
   await t.throwsAsync(of('bad.py'), { message: /bad\.py \(dependencies: .*expected array/ });
+});
+
+test("Poetry's dependencies become requirements, pinned by its lock file", async (t) => {
+  const root = folderWith(t, {
+    'pyproject.toml': `[tool.poetry.dependencies]
+python = "^3.9"
+a = "^1.2.3"
+b = "^0.2"
+c = "~1.2"
+d = "*"
+e = "1.4.*"
+f = { version = ">= 1, != 1.5", extras = ["x"], python = "<3.11" }
+g = { version = "1", optional = true }
+h = { path = "libs/h", develop = true }
+[tool.poetry.group.dev.dependencies]
+i = "*"
+[[tool.poetry.source]]
+name = "own"
+url = "https://index.example.test/simple"`,
+    'poetry.lock': `[[package]]
+name = "a"
+version = "1.3"
+[[package]]
+name = "h"
+version = "2"
+source = { type = "directory", url = "libs/h" }`,
+    'job.py': '',
+  });
+  t.like(await declaredDependencies(join(root, 'job.py'), root), {
+    packages: [
+      'a>=1.2.3,<2',
+      'b>=0.2,<0.3',
+      'c>=1.2,<1.3',
+      'd',
+      'e==1.4.*',
+      "f[x]>=1,!=1.5; (python_version < '3.11')",
+      `h @ file://${root}/libs/h`,
+    ],
+    constraints: ['a==1.3'],
+    options: ['--index-url=https://index.example.test/simple'],
+  });
+});
+
+test('packages are imported from the folders that the build backend is given', async (t) => {
+  for (const settings of [
+    '[tool.setuptools.packages.find]\nwhere = ["lib", ".", ".."]',
+    '[tool.setuptools]\npackage-dir = { "" = "lib" }',
+    '[tool.poetry]\npackages = [{ include = "depot", from = "lib" }]',
+    '[tool.hatch.build.targets.wheel]\npackages = ["lib/depot"]',
+  ]) {
+    const root = folderWith(t, { 'pyproject.toml': settings, 'lib/depot/a.py': '' });
+    t.deepEqual(await importFolders(root), [join(root, 'lib'), root]);
+  }
 });
