@@ -66,6 +66,8 @@ def is_wanted(name: str, calls: list[FrameType]) -> bool:
     """Whether a listing of its folder would return `name` to the job. Hidden files do not count."""
     from fnmatch import fnmatchcase
 
+    if calls and calls[0].f_code.co_name == 'select_recursive_step':
+        return False  # `**` in Python 3.13 only finds the folders, and lists each again
     for frame in reversed(calls):
         module, variables = str(frame.f_globals.get('__name__')).partition('.')[0], frame.f_locals
         if module == 'pkgutil':
