@@ -53,7 +53,7 @@ export async function acceptJob(
   options: AcceptJobOptions,
   { id, request, job }: Submission,
 ): Promise<AcceptedJob> {
-  const { fs, known } = options;
+  const { fs } = options;
   const { spec } = job;
   if (spec.names === 'hydfs' && spec.sources.some(({ file }) => isPipe(file))) {
     throw fault('STDIN_IN_CLUSTER', {
