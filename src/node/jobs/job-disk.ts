@@ -45,6 +45,7 @@ import {
   WRITTEN,
   walFileName,
 } from '../../job/index.ts';
+import { AFTER_RUN } from '../../operator/index.ts';
 import type { JobSize } from '../api/index.ts';
 import { isMadeFromOutput } from '../results/open-results.ts';
 import { jobLogName } from './job-log.ts';
@@ -127,7 +128,9 @@ export class JobDisk {
       await removeFile(fs, statesFileName(task));
       await removeFile(fs, movedStatesFileName(task));
     }
-    if (plan.spec.names === 'hydfs' && isOver()) await removePackage(fs, job);
+    // The code after `run()` is yet to run, on another node if its own is lost. Such scripts go with the logs.
+    const runsMore = [...record.tasks.values()].some(({ done }) => (done?.[AFTER_RUN] ?? 0) > 0);
+    if (plan.spec.names === 'hydfs' && !runsMore && isOver()) await removePackage(fs, job);
   }
 
   /** Cleans the jobs that ended longer ago than their logs are kept, and `least` milliseconds ago. */

@@ -117,6 +117,27 @@ test('an ended job keeps its files until its results are in place, then what ano
   t.true(await disk.isCleaned(JOB));
 });
 
+test('the scripts of an ended job stay only if they have code after run()', async (t) => {
+  for (const afterRun of [0, 1]) {
+    const world = await open(t);
+    const { control, clock, disk, fs } = world;
+    await job(world, 'finishing', { ...specOf(1, [1]), names: 'hydfs' });
+    await fs.create(`jobs/${JOB}/package`);
+    const common = { term: control.term, job: JOB, at: clock.wall() };
+    const node = { node: 'vm1', address: 'vm1:7070', cores: 1 };
+    await control.propose({ kind: 'node-admit', term: control.term, at: clock.wall(), ...node });
+    for (const stage of [0, 1]) {
+      const task = { ...common, stage, index: 0 };
+      await control.propose({ kind: 'assign', ...task, node: 'vm1' });
+      const counts = { afterRun: stage * afterRun };
+      await control.propose({ kind: 'task-done', ...task, epoch: 1, counts });
+    }
+    await control.propose({ kind: 'job-state', ...common, to: 'finished' });
+    await disk.release(JOB);
+    t.is((await filesOf(world)).includes('package'), afterRun > 0);
+  }
+});
+
 test('logs go when their time is over, and not before', async (t) => {
   const world = await open(t);
   const { disk, clock } = world;
