@@ -3,7 +3,8 @@ import { resolve } from 'node:path';
 import { isLive } from '../control/index.ts';
 import { type JobSpec, specFingerprint } from '../job/index.ts';
 import { collectPackage, type LocalPackage, type Service } from '../node/index.ts';
-import type { Io } from './io.ts';
+import { visible } from './format/index.ts';
+import { type Io, write } from './io.ts';
 import type { Flags } from './options.ts';
 
 interface Upload {
@@ -26,7 +27,9 @@ export async function packageFor(
   const { data, keyFile, passwordFile, passphraseFile, from, to } = flags;
   const own = [data, keyFile, io.env.RAINSTORM_KEY_FILE, passwordFile, passphraseFile, from, to];
   const withheld = own.flatMap((path) => (path ? [resolve(io.cwd, path)] : []));
-  return collectPackage(spec, { env: io.env, withheld });
+  const local = await collectPackage(spec, { env: io.env, withheld });
+  for (const text of local.warnings ?? []) await write(io.stderr, `warning: ${visible(text)}\n`);
+  return local;
 }
 
 /** The stored spec of the unfinished job that `spec` resumes; null if there is none. */

@@ -12,6 +12,9 @@ version = "0.1.0"
 requires-python = ">=3.9"
 dependencies = []
 
+[tool.rainstorm]
+exclude = []
+
 [tool.pytest.ini_options]
 pythonpath = [".", "src"]
 testpaths = ["tests"]

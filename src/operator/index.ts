@@ -80,6 +80,7 @@ export {
 export { followImports, importedModules } from './command/imported-modules.ts';
 export {
   importFolders,
+  isDeclaredProject,
   isInside,
   PROJECT_FILE,
   projectRoot,

@@ -39,6 +39,8 @@ export interface LocalPackage {
   readonly contents: ReadonlyMap<string, Uint8Array>;
   /** what scripts name, and stays because it is large, hidden or cannot be read */
   readonly left?: readonly string[];
+  /** why it has less than it should have */
+  readonly warnings?: readonly string[];
 }
 
 export function sha256Of(bytes: Uint8Array): string {

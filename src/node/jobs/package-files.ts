@@ -9,12 +9,13 @@
  * 6. Outside a project, what a script or its arguments name comes too, if it is small and there is room: a script may
  *    name a file without opening it. Hidden files stay, since they often hold secrets.
  * 7. The secret files of connectors never come along.
+ * 8. If an undeclared project (4) or whole packages (5) cannot be uploaded, the job gets a warning and goes without.
  */
 
 import { access, constants, readdir, readFile, stat } from 'node:fs/promises';
 import { basename, dirname, isAbsolute, join, relative, resolve, sep } from 'node:path';
 import { secretFiles } from '../../connectors/index.ts';
-import { fault, reasonOf } from '../../core/index.ts';
+import { fault, isFault, reasonOf } from '../../core/index.ts';
 import { isQuery, type JobSpec, operatorCandidates, writtenStage } from '../../job/index.ts';
 import {
   declaredDependencies,
@@ -22,6 +23,7 @@ import {
   type HostEnvironment,
   importedModules,
   importFolders,
+  isDeclaredProject,
   isInside,
   namedEntries,
   ownEnvironment,
@@ -63,6 +65,41 @@ export interface Submitter {
 export async function collectPackage(spec: JobSpec, submitter?: Submitter): Promise<LocalPackage> {
   const streams = submitter === undefined ? [] : await streamsOf(spec);
   const root = streams.map(projectRoot).find((each) => each !== null) ?? null;
+  const warnings: string[] = [];
+  const without = (error: unknown, warning: string): null => {
+    if (!isFault(error)) throw error;
+    warnings.push(`${warning}: ${reasonOf(error)}`);
+    return null;
+  };
+  const scope = { streams, root: null, hasWholePackages: submitter !== undefined };
+  if (root !== null) {
+    const whole = await collect(spec, submitter, { ...scope, root }).catch((error: unknown) => {
+      if (isDeclaredProject(root)) throw error;
+      return without(
+        error,
+        'the job runs without the other files and the dependencies of its project',
+      );
+    });
+    if (whole !== null) return whole;
+  }
+  const found = await collect(spec, submitter, scope).catch((error: unknown) => {
+    without(error, 'of its packages, the job gets only the modules that it imports by name');
+    return collect(spec, submitter, { ...scope, hasWholePackages: false });
+  });
+  return { ...found, warnings };
+}
+
+interface Scope {
+  readonly streams: readonly string[];
+  readonly root: string | null;
+  readonly hasWholePackages: boolean;
+}
+
+async function collect(
+  spec: JobSpec,
+  submitter: Submitter | undefined,
+  { streams, root, hasWholePackages }: Scope,
+): Promise<LocalPackage> {
   const members = streams.filter((script) => root !== null && projectRoot(script) === root);
   const collected = new Collection(spec.baseDir, root, secretFiles(spec));
   const scripts: Record<string, string> = {};
@@ -70,7 +107,7 @@ export async function collectPackage(spec: JobSpec, submitter?: Submitter): Prom
     const script = await scriptOf(spec, stage.run);
     if (script !== null) {
       scripts[String(writtenStage(spec.stages, i + 1))] = await collected.add(script);
-      if (!members.includes(script)) await collected.addImports(script, submitter !== undefined);
+      if (!members.includes(script)) await collected.addImports(script, hasWholePackages);
     }
     for (const listed of stage.files) await collected.addListed(listed, `stage ${stage.name}`);
   }

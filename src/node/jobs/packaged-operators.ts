@@ -7,6 +7,8 @@
  *   O2  A folder under its final name is complete. What an earlier process fetched is not trusted: it
  *       is fetched again.
  *   O3  A copy goes with its job; of one that could not be fetched nothing is left.
+ *   O4  A job goes without the dependencies of an undeclared project if they cannot be installed, and warns. The
+ *       process tries to install them once per job.
  */
 import { chmod, mkdir, rename, rm, writeFile } from 'node:fs/promises';
 import { dirname, join, relative, resolve } from 'node:path';
@@ -15,6 +17,9 @@ import type { FileSystem } from '../../hydfs/index.ts';
 import { type JobPlan, writtenStage } from '../../job/index.ts';
 import {
   type BundledOperators,
+  type HostEnvironment,
+  hasScriptBlock,
+  isDeclaredProject,
   isInside,
   type OperatorCommand,
   type PythonEnvironments,
@@ -48,6 +53,8 @@ export class PackagedOperators implements JobOperators {
   readonly #options: PackagedOperatorsOptions;
   /** by job and manifest */
   readonly #fetched = new Map<string, Promise<string>>();
+  /** by the job's script: why its dependencies are not installed (O4) */
+  readonly #uninstalled = new Map<string, string>();
   readonly #emptied: Promise<void>;
 
   constructor(options: PackagedOperatorsOptions) {
@@ -82,7 +89,7 @@ export class PackagedOperators implements JobOperators {
       script?.endsWith('.py') === true &&
       (await startsStream(script));
     const hostEnv = hasDependencies
-      ? await withDependencies(environments, { script, root }, environments.host)
+      ? await this.#withDependencies(script, root)
       : await hostFor(spec, environments, {
           path: join(home, relative(spec.baseDir, resolve(spec.baseDir, spec.requirements))),
           folder: home,
@@ -105,7 +112,9 @@ export class PackagedOperators implements JobOperators {
     });
     const omitted = python?.omitted ?? [];
     const watched = omitted.length > 0 && { RAINSTORM_OMITTED: JSON.stringify([folder, omitted]) };
-    return { ...command, env: { ...command.env, ...watched }, isBrought: true };
+    const warning = this.#uninstalled.get(script ?? '');
+    const told = warning !== undefined && { RAINSTORM_UNINSTALLED: warning };
+    return { ...command, env: { ...command.env, ...watched, ...told }, isBrought: true };
   }
 
   /** Removes the local copies of a job's packages (O3). */
@@ -114,7 +123,25 @@ export class PackagedOperators implements JobOperators {
       if (!key.startsWith(`${job}-`)) continue;
       this.#fetched.delete(key);
       const folder = await fetched.catch(() => null); // then nothing was left
-      if (folder !== null) await rm(folder, { recursive: true, force: true });
+      if (folder === null) continue;
+      for (const script of this.#uninstalled.keys()) {
+        if (isInside(folder, script)) this.#uninstalled.delete(script);
+      }
+      await rm(folder, { recursive: true, force: true });
+    }
+  }
+
+  /** O4. A script's own block is a declaration too. */
+  async #withDependencies(script: string, root: string | null): Promise<HostEnvironment> {
+    const { environments } = this.#options;
+    if (this.#uninstalled.has(script)) return environments.host;
+    try {
+      return await withDependencies(environments, { script, root }, environments.host);
+    } catch (error) {
+      const isRequired = root === null || isDeclaredProject(root) || (await hasScriptBlock(script));
+      if (isRequired || !isFault(error, 'DEPENDENCIES_FAILED')) throw error;
+      this.#uninstalled.set(script, `the job has only the node's own packages: ${reasonOf(error)}`);
+      return environments.host;
     }
   }
 

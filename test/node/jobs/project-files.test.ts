@@ -25,12 +25,12 @@ function empty(names: string): Record<string, string> {
 async function uploaded(cwd: string, script = 'job.py', env = {}) {
   const spec = streamJob({ script, data: ['in/*.csv'], to: 'out.jsonl', cwd });
   const withheld = [join(cwd, 'cluster.key')];
-  const { manifest, contents, left } = await collectPackage(spec, { env, withheld });
+  const { manifest, contents, left, warnings } = await collectPackage(spec, { env, withheld });
   const paths = manifestSchema.parse(manifest).files.flatMap(({ path, sha256 }) => {
     const bytes = contents.get(sha256) ?? new Uint8Array();
     return path === ARCHIVE ? (unpackArchive(bytes) ?? []).map((file) => file.path) : [path];
   });
-  return { paths: paths.sort(), left, python: manifest.python };
+  return { paths: paths.sort(), left, warnings, python: manifest.python };
 }
 
 test('a project leaves out ignored files, data, environments and secrets', async (t) => {
@@ -85,7 +85,11 @@ test('a project keeps its layout wherever the command runs', async (t) => {
 });
 
 test('a project that is too large is refused with its largest files', async (t) => {
-  const root = folderWith(t, { 'job.py': 'import rainstorm', ...empty('pyproject.toml a b/c') });
+  const root = folderWith(t, {
+    'job.py': 'import rainstorm',
+    'pyproject.toml': '[tool.rainstorm]',
+    ...empty('a b/c'),
+  });
   truncateSync(join(root, 'a'), 30 * 2 ** 20);
   truncateSync(join(root, 'b/c'), 40 * 2 ** 20);
   await t.throwsAsync(uploaded(root), {
@@ -94,6 +98,35 @@ test('a project that is too large is refused with its largest files', async (t) 
   const spec = streamJob({ script: 'job.py', data: [], to: undefined, cwd: root });
   const { manifest } = await collectPackage(spec);
   t.deepEqual(Object.keys(manifest), ['files', 'scripts'], 'a released job has no project');
+});
+
+test('a job goes without an undeclared project that cannot be uploaded', async (t) => {
+  for (const [settings, size, cause] of [
+    ['', 65, /exceeds 64 MiB.* model\.bin/],
+    ['[project', 0, /pyproject\.toml/],
+    ['[project]\ndependencies = ["a"]\n[tool.uv.sources]\na = { path = "../a" }', 0, /\.\.\/a/],
+  ] as const) {
+    const root = folderWith(t, {
+      'job.py': "import rainstorm, rates\nopen('rates.csv')",
+      'pyproject.toml': settings,
+      ...empty('rates.py rates.csv model.bin'),
+    });
+    truncateSync(join(root, 'model.bin'), size * 2 ** 20);
+    const { paths, python, warnings } = await uploaded(root);
+    t.deepEqual([paths, python?.project], [['job.py', 'rates.csv', 'rates.py'], undefined]);
+    t.regex(String(warnings), cause);
+  }
+});
+
+test('of a package with too many files, a job gets what it imports and a warning', async (t) => {
+  const modules = Array.from({ length: 520 }, (_, i) => `company/m${i}.py`);
+  const root = folderWith(t, {
+    'job.py': 'import rainstorm, company.m7',
+    ...empty(`company/__init__.py ${modules.join(' ')}`),
+  });
+  const { paths, warnings } = await uploaded(root);
+  t.deepEqual(paths, ['company/__init__.py', 'company/m7.py', 'job.py']);
+  t.regex(String(warnings), /only the modules that it imports.*512/);
 });
 
 test('an archive with a path that leaves its folder, or a wrong length, is invalid', (t) => {
