@@ -61,8 +61,8 @@ class Process:
                     head.setdefault(name, {})[key] = head.get(name, {}).get(key, 0) + number
             if 'warnings' in part:
                 head['warnings'] = {**head.get('warnings', {}), **part['warnings']}
-            if 'marks' in part:
-                head['marks'] = head.get('marks', 0) + part['marks']
+            for name in {'marks', 'texts'} & part.keys():
+                head[name] = head.get(name, 0) + part[name]
             head['records'] += part['records']
             head['results'] += part['results']
             data += more

@@ -1,5 +1,6 @@
 """`rainstorm.submit` with the real engine, which is `rainstorm` on the PATH. CLUSTER is the address of a node."""
 
+import io
 import os
 import signal
 import tempfile
@@ -9,6 +10,7 @@ from pathlib import Path
 from unittest import mock
 
 import rainstorm
+from rainstorm.formats.result_files import read_results
 
 FARES = """import rainstorm
 trips = rainstorm.jsonl()
@@ -39,6 +41,27 @@ class Submit(unittest.TestCase):
         Path('total.sql').write_text("SELECT sum(fare) AS total, 'a,b' AS text FROM 'trips.jsonl'")
         job = rainstorm.submit('total.sql', to='total.csv', format='csv')
         self.assertEqual(job.results(), [{'total': '5', 'text': 'a,b'}])
+
+    def test_strings_stay_strings_and_a_foreign_local_file_is_not_read(self):
+        codes = ['1067', '1e3', 'null', '"a"', '{"a": 1}']
+        Path('codes.txt').write_text('\n'.join(codes))
+        Path('codes.py').write_text('import rainstorm\ncodes = rainstorm.lines()\ncodes.filter(len)\ncodes.run()')
+        Path('codes.out').write_text('older\n')
+        job = rainstorm.submit('codes.py', 'codes.txt', to='codes.out', cluster=os.environ['CLUSTER'], tasks=2)
+        with self.assertWarnsRegex(UserWarning, 'no local copy') as caught:
+            self.assertCountEqual(job.results(), codes)
+        self.assertEqual(caught.filename, __file__)
+
+    def test_the_number_of_strings_decides_what_a_line_is(self):
+        def read(texts):
+            return read_results(io.BytesIO(b'a\n"b\\nc"\n12\n[1]\n{"d": 1}\n'), 'json', '-', texts)
+
+        self.assertEqual(read(2), ['a', 'b\nc', 12, [1], {'d': 1}])
+        self.assertEqual(read(4), ['a', 'b\nc', '12', '[1]', {'d': 1}])
+        self.assertEqual(read(5), ['a', 'b\nc', '12', '[1]', '{"d": 1}'])
+        self.assertEqual(read(None), ['a', '"b\\nc"', '12', '[1]', {'d': 1}])
+        with self.assertRaisesRegex(ValueError, 'return dictionaries'):
+            read(3)
 
     def test_failures_carry_the_message_of_the_engine(self):
         with self.assertRaisesRegex(rainstorm.JobError, r'^unknown option --task \(did you mean --tasks'):

@@ -36,6 +36,8 @@ LOG_BYTES_MAX = 1 << 20
 # The options that say where a job is; `jobs`, `stop` and `attach` need them too.
 _PLACE = ('data', 'cluster', 'key_file')
 _ACCEPTED = re.compile(r'^job .+ \(([0-9a-f]{8})\) (?:starts|resumed|is already running|has already finished)', re.M)
+_NOT_COPIED = re.compile(r'^warning: the results are written to the HyDFS file ', re.M)
+_WARNING = re.compile(r'^warning: (.+)', re.M)
 _ERROR = re.compile(r'^rainstorm: ', re.M)
 
 
@@ -74,6 +76,14 @@ class JobStatus:
         return f'JobStatus(state={self.state!r}, records_in={self.records_in}, dead_letters={self.dead_letters})'
 
 
+def _warn(message: str) -> None:
+    """Attribute the warning to the caller of this module."""
+    level, frame = 1, sys._getframe()
+    while frame.f_globals is globals() and frame.f_back is not None:
+        level, frame = level + 1, frame.f_back
+    warnings.warn(message, stacklevel=level)
+
+
 class _Command:
     """One `rainstorm` process (1, 2)."""
 
@@ -81,6 +91,7 @@ class _Command:
         # Appending, because the child shares the file position with the readers here.
         self.stdout: IO[bytes] = tempfile.TemporaryFile('a+b')
         self._stderr: IO[bytes] = tempfile.TemporaryFile('a+b')
+        self._has_warned = False
         for file in (self.stdout, self._stderr):
             weakref.finalize(self, file.close)
         try:
@@ -109,8 +120,12 @@ class _Command:
         except BaseException:
             self.end()
             raise
+        log = self.log()
+        if not self._has_warned:
+            self._has_warned = True
+            for warning in _WARNING.findall(log):
+                _warn(warning)
         if code != 0:
-            log = self.log()
             ended = f'was killed by signal {-code}' if code < 0 else f'exited with {code}'
             _, *said = _ERROR.split(log)
             message = said[-1] if said and code > 0 else f'rainstorm {ended}; submit the job again to resume it'
@@ -139,6 +154,7 @@ class Job:
         self._program, self._folder, self._options = program, os.getcwd(), options
         self._command = command = _Command([program, 'run', *words], self._folder)
         self._is_detached = self._was_detached = bool(options.get('detach'))
+        self._is_stream = words[0].endswith(('.py', '.sql'))
         self._final: JobStatus | None = None
         try:
             while command.process.poll() is None and not _ACCEPTED.search(command.log()):
@@ -186,10 +202,9 @@ class Job:
             raise JobError(f'the job {status.details["name"]} is {status.state}{remedy}', None, self._command.log())
         self._final = status
         if status.dead_letters:
-            warnings.warn(
+            _warn(
                 f'{status.dead_letters} of the records failed and are left out of the results; '
-                f'see `{shlex.join(["rainstorm", "dlq", "ls", self.id, *self._place()])}`',
-                stacklevel=2,
+                f'see `{shlex.join(["rainstorm", "dlq", "ls", self.id, *self._place()])}`'
             )
         return status
 
@@ -218,21 +233,27 @@ class Job:
             timeout: As for `wait`.
 
         Returns:
-            The records: JSON values, strings for lines that are not JSON, or dictionaries for CSV and Parquet rows.
+            The records: JSON values and strings, or dictionaries for CSV and Parquet rows.
         """
-        self.wait(timeout)
+        texts = self._texts(self.wait(timeout))
         to = os.fspath(self._options.get('to') or '-')
         path = os.path.join(self._folder, to)
         is_csv = self._options.get('columns') or self._options.get('spreadsheet')
         form = self._options.get('format') or ('parquet' if to.endswith('.parquet') else 'csv' if is_csv else 'json')
         if to == '-' and self._has_stdout():
             self._command.stdout.seek(0)
-            return read_results(self._command.stdout, form, to)
-        if to == '-' or self._was_detached or not os.path.isfile(path):
+            return read_results(self._command.stdout, form, to, texts)
+        is_stored = self._was_detached or _NOT_COPIED.search(self._command.log())
+        if to != '-' and is_stored and '://' not in to:  # a local file of that name is not this job's
+            command = self._start('fs', 'cat', to.removeprefix('hydfs:'))
+            command.wait()
+            command.stdout.seek(0)
+            return read_results(command.stdout, form, to, texts)
+        if to == '-' or not os.path.isfile(path):
             where = 'the sinks that it names' if to == '-' else to
             raise JobError(f"the job's results are in {where}, not on stdout or in a local file; read them there")
         with open(path, 'rb') as file:
-            return read_results(file, form, to)
+            return read_results(file, form, to, texts)
 
     def stop(self, now: bool = False) -> JobStatus:
         """Stop the job for good, after it has processed all that it has read. A job that has ended stays as it is.
@@ -250,6 +271,15 @@ class Job:
                 raise
         self._command.process.wait()
         return self.status()
+
+    def _texts(self, status: JobStatus) -> int | None:
+        """How many results the job has counted as strings; None unless a Python file or a query has written them."""
+        stages = status.details['stages']
+        if not self._is_stream:
+            if (last := stages[-1].get('part')) is None:
+                return None
+            stages = [stage for stage in stages if stage.get('part', {}).get('of') == last['of']]
+        return sum(int(stage['counts'].get('texts', 0)) for stage in stages)
 
     def _has_stdout(self) -> bool:
         """Without results, only the summary says whether stdout is an output of the job."""

@@ -14,8 +14,8 @@ if TYPE_CHECKING:
     from typing import IO, Any
 
 
-def read_results(file: IO[bytes], form: str, name: str) -> list[Any]:
-    """`form` is that of `--format`."""
+def read_results(file: IO[bytes], form: str, name: str, texts: int | None) -> list[Any]:
+    """`form` is that of `--format`. `texts` results were strings; None: an operator of lines has written them."""
     if form == 'parquet':
         try:
             return list(map(Record, import_module('pyarrow.parquet').read_table(file).to_pylist()))
@@ -23,7 +23,7 @@ def read_results(file: IO[bytes], form: str, name: str) -> list[Any]:
             raise ImportError(f'reading {name} needs PyArrow; run `{sys.executable} -m pip install pyarrow`') from None
     lines = (line.decode('utf-8', 'surrogateescape') for line in file)
     if form != 'csv':
-        return _values([line.removesuffix('\n') for line in lines])
+        return _values([line.removesuffix('\n') for line in lines], texts)
     limit = csv.field_size_limit(2**31 - 1)
     try:
         return list(map(Record, csv.DictReader(lines)))
@@ -31,18 +31,32 @@ def read_results(file: IO[bytes], form: str, name: str) -> list[Any]:
         csv.field_size_limit(limit)
 
 
-def _values(lines: list[str]) -> list[Any]:
-    """Strings are written without quotes. So among lines that are not JSON, `12` is taken for a string too."""
-    values, has_text = [], False
-    for line in lines:
+def _values(lines: list[str], texts: int | None) -> list[Any]:
+    """Strings are written without quotes, so only their number tells whether the line `12` is one."""
+    values: list[Any] = []
+    scalars: list[int] = []  # the lines that are JSON, but no objects
+    objects: list[int] = []
+    for index, line in enumerate(lines):
         try:
-            values.append(json.loads(line, object_pairs_hook=Record, parse_constant=_refuse))
-        except ValueError:
-            values.append(line)
-            has_text = True
-    if not has_text:
+            value = json.loads(line, object_pairs_hook=Record, parse_constant=_refuse)
+        except (ValueError, RecursionError):
+            value = line
+        else:
+            is_quoted_text = texts is not None and line[:1] == '"' and '\\n' in line  # as `text_of` writes it
+            if not is_quoted_text:
+                (objects if isinstance(value, dict) else scalars).append(index)
+        values.append(value)
+    hidden = len(scalars) if texts is None else texts - (len(lines) - len(scalars) - len(objects))
+    if hidden <= 0:
         return values
-    return [value if isinstance(value, (dict, list, str)) else line for value, line in zip(values, lines)]
+    if hidden not in (len(scalars), len(scalars) + len(objects)):
+        raise ValueError(
+            'cannot decode the results: they mix strings that look like JSON with other values, and the output does '
+            'not show which is which; let the job return dictionaries'
+        )
+    for index in scalars if hidden == len(scalars) else scalars + objects:
+        values[index] = lines[index]
+    return values
 
 
 def _refuse(constant: str) -> None:

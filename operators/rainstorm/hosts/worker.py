@@ -8,6 +8,7 @@
 
 from __future__ import annotations
 
+import os
 from _thread import start_new_thread
 from _weakref import ref
 from itertools import accumulate
@@ -16,7 +17,7 @@ from time import monotonic, sleep
 from .._batch import Batch, WholeBatch
 from .._bytecode import kept_bytecode
 from .._report import counters, silent_steps
-from .._warnings import take_warnings
+from .._warnings import take_warnings, warn
 from ..graph.aggregate import Aggregate
 from ..graph.description import describe_parts
 from ..graph.planner import Part, plan
@@ -92,6 +93,8 @@ class Worker:
         self._slice_records = 1
         self._answered = 0  # records of the batch that earlier answers covered; negative: those of earlier batches
         self._marks = 0
+        if uninstalled := os.environ.get('RAINSTORM_UNINSTALLED'):
+            warn('dependencies', uninstalled)
         self._is_opaque = False
         self._blanks: Collection[int] = ()  # the indexes of the batch's blank rows
         self._blanks_at_end = 0  # of the previous batch
@@ -382,6 +385,7 @@ class Worker:
 
         sink = self.line_sink(context, node, write)
         sink.write_array = None if self._arrays is None else write_array
+        sink.counts_texts = node.path in (None, '-')
         if feed := self._feeds.get(self.graph.names[node]):
             sink.key, sink.has_controls, sink.is_forwarded = feed['key'], feed['controls'], feed['forwarded']
             sink.keeps_infinity = feed.get('infinite', False)
@@ -446,6 +450,7 @@ class Worker:
             'failed': self._letters.take(),
             'late': {names[node]: number for node, number in context.late.items()},
             'counters': dict(counters),
+            'texts': context.texts,
             'warnings': take_warnings(),
             'samples': self._sampler and self._sampler.take(),
             **(self._event_time() if self.built.has_hints and not self._is_ending else {}),
@@ -454,7 +459,7 @@ class Worker:
         self.connection.write('results', b''.join(data), **members)
         self._combination.answered(sum(map(len, data)))
         self._answered += records
-        self._marks = 0
+        self._marks = context.texts = 0
         context.late.clear()
         counters.clear()
         if not self._is_ending:

@@ -93,6 +93,7 @@ class Context:
         self.keeps_arrival_order = False  # for jobs stored in format 2
         self.counts: dict[Node, list[int]] = {node: [0, 0] for node in graph.nodes}
         self.late: Counter[Node] = Counter()
+        self.texts = 0  # results of the job's own output that are strings, and so are written without quotes
         self.inliner: Inliner | None = None
         self.watch: Watch | None = None
         self.tap: Tap | None = None

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import sys
+from operator import countOf
 
 from .._results import lines_of, typed_lines_of
 from .operator import Operator
@@ -53,6 +54,7 @@ class LineSink(Operator):
         self.keeps_infinity = False
         self.is_forwarded = False
         self.default_types = ''  # of results that declare none
+        self.counts_texts = False
         self.name = f'sink {self.name}'
         self.write = write
         self.write_array: Callable[[int, bytes], None] | None = None  # takes a JSON array instead of lines
@@ -74,6 +76,8 @@ class LineSink(Operator):
             if kept is not None:
                 results = [results[index] for index in sorted({*kept, *_boundaries_in(results)})]
             count, data = self._lines([one for one in results if id(one) not in errors], _reraise)
+        if self.counts_texts:
+            self.context.texts += countOf(map(type, results), str)
         if data:
             self.write(count, data)
 

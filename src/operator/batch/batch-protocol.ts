@@ -326,7 +326,7 @@ class BatchSession implements ProtocolSession {
   }
 
   #countsIn(message: ReportedCounts): NamedCount[] {
-    const { counts, late, counters, checksums, marks, warnings } = message;
+    const { counts, late, counters, checksums, marks, texts, warnings } = message;
     const steps = counts.flatMap(([inputs, outputs], i): NamedCount[] => {
       const step = this.#steps[i] ?? String(i);
       return inputs === 0 && outputs === 0
@@ -338,7 +338,7 @@ class BatchSession implements ProtocolSession {
     });
     const lates = Object.entries(late).map(([name, by]): NamedCount => [`${name}.late`, by]);
     const own = Object.entries(counters).map(([name, by]): NamedCount => [`counted.${name}`, by]);
-    const reported: NamedCount[] = marks > 0 ? [['marks', marks]] : [];
+    const reported = Object.entries({ marks, texts }).filter(([, by]) => by > 0);
     const warned = Object.entries(warnings).map(
       ([topic, message]): NamedCount => ['warnings', 1, { topic, message }],
     );

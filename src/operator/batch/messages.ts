@@ -42,6 +42,8 @@ const results = z.object({
   late: z.record(text, count).default({}),
   /** How many of the records were none: blank rows, repeated headers, markers and watermarks. */
   marks: count.default(0),
+  /** How many results of the job's own output were strings, which their lines do not show. */
+  texts: count.default(0),
   /** The producers from which it wants nothing for now. */
   paused: z.array(count).default([]),
   /** By producer and split, the newest event time in microseconds. */
@@ -129,7 +131,7 @@ export type ProcessMessage = z.output<typeof message>;
 export type ResultsMessage = z.output<typeof results>;
 export type ReportedCounts = Pick<
   ResultsMessage,
-  'counts' | 'late' | 'counters' | 'checksums' | 'marks' | 'warnings'
+  'counts' | 'late' | 'counters' | 'checksums' | 'marks' | 'texts' | 'warnings'
 >;
 
 /** @throws ZodError for anything that is no message */
