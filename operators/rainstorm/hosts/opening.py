@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import os
+
+from .._warnings import warn
 from ..graph.description import describe_outputs
 from ..graph.keyed import Join
 from ..graph.lookups import reload_obstacle
@@ -25,6 +28,8 @@ if TYPE_CHECKING:
 
 def open_part(graph: Graph, head: dict[str, Any], failed: Callable[[Failure], None], sink: MakeSink) -> Builder:
     """Raises IncompatibleJobError if the file has been edited so that the job's stages no longer fit it."""
+    if uninstalled := os.environ.get('RAINSTORM_UNINSTALLED'):
+        warn('dependencies', uninstalled)
     wanted = head['part']
     graph.is_per_file = wanted['plan'].get('perFile', False)
     sources = _sources_by_name(graph, head)

@@ -8,7 +8,6 @@
 
 from __future__ import annotations
 
-import os
 from _thread import start_new_thread
 from _weakref import ref
 from itertools import accumulate
@@ -17,7 +16,7 @@ from time import monotonic, sleep
 from .._batch import Batch, WholeBatch
 from .._bytecode import kept_bytecode
 from .._report import counters, silent_steps
-from .._warnings import take_warnings, warn
+from .._warnings import take_warnings
 from ..graph.aggregate import Aggregate
 from ..graph.description import describe_parts
 from ..graph.planner import Part, plan
@@ -93,8 +92,6 @@ class Worker:
         self._slice_records = 1
         self._answered = 0  # records of the batch that earlier answers covered; negative: those of earlier batches
         self._marks = 0
-        if uninstalled := os.environ.get('RAINSTORM_UNINSTALLED'):
-            warn('dependencies', uninstalled)
         self._is_opaque = False
         self._blanks: Collection[int] = ()  # the indexes of the batch's blank rows
         self._blanks_at_end = 0  # of the previous batch
@@ -385,11 +382,9 @@ class Worker:
 
         sink = self.line_sink(context, node, write)
         sink.write_array = None if self._arrays is None else write_array
-        sink.counts_texts = node.path in (None, '-')
         if feed := self._feeds.get(self.graph.names[node]):
             sink.key, sink.has_controls, sink.is_forwarded = feed['key'], feed['controls'], feed['forwarded']
-            sink.keeps_infinity = feed.get('infinite', False)
-            sink.is_typed = feed['typed']
+            sink.is_typed, sink.keeps_infinity = feed['typed'], feed.get('infinite', False)
         return sink
 
     def _failed(self, failure: Failure) -> None:

@@ -13,7 +13,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
     from typing import Any
 
-    from ..graph.nodes import Node
+    from ..graph.nodes import Node, Sink
     from .chunk import Chunk
     from .context import Context
 
@@ -46,7 +46,7 @@ class LineSink(Operator):
 
     only_reads = True
 
-    def __init__(self, context: Context, node: Node, write: Callable[[int, bytes], None]) -> None:
+    def __init__(self, context: Context, node: Sink, write: Callable[[int, bytes], None]) -> None:
         super().__init__(context, node)
         self.key: Sequence[str | int] | str = APPENDS_ONLY
         self.has_controls = False
@@ -54,7 +54,7 @@ class LineSink(Operator):
         self.keeps_infinity = False
         self.is_forwarded = False
         self.default_types = ''  # of results that declare none
-        self.counts_texts = False
+        self._counts_texts = node.path in (None, '-')
         self.name = f'sink {self.name}'
         self.write = write
         self.write_array: Callable[[int, bytes], None] | None = None  # takes a JSON array instead of lines
@@ -76,7 +76,7 @@ class LineSink(Operator):
             if kept is not None:
                 results = [results[index] for index in sorted({*kept, *_boundaries_in(results)})]
             count, data = self._lines([one for one in results if id(one) not in errors], _reraise)
-        if self.counts_texts:
+        if self._counts_texts:
             self.context.texts += countOf(map(type, results), str)
         if data:
             self.write(count, data)
