@@ -23,8 +23,10 @@ export interface BatchTags {
   readonly marker?: true;
   /** With `marker`: the producer has ended. */
   readonly ended?: true;
-  /** With `marker`: it is from no producer, and only lets a restored process emit what it has postponed. */
+  /** With `marker`: it is from no producer, and only lets a process emit what it has postponed. */
   readonly restored?: true;
+  /** With `restored`: all producers have ended. */
+  readonly closing?: true;
   /** The frame has only some records of its batch, so its answer must cover no other frame. */
   readonly partial?: true;
   readonly slots?: PartSlots;
@@ -64,6 +66,8 @@ export interface InputFeedback {
   readonly paused: readonly number[];
   /** By producer and split, the newest event time in microseconds. */
   readonly newest: Readonly<Record<string, Readonly<Record<string, number>>>>;
+  /** A query has more parts of a large flush, and wants a marker for each. */
+  readonly postponed?: boolean | undefined;
   /** Absent if it has not changed. */
   readonly watermark?: Watermark | undefined;
   /** How many entries its state has; absent if that has not changed. */
@@ -84,6 +88,7 @@ export function mergeFeedback(
   }
   return {
     paused: later.paused,
+    postponed: later.postponed,
     newest,
     watermark: later.watermark ?? earlier.watermark,
     keys: later.keys ?? earlier.keys,

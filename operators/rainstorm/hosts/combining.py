@@ -28,7 +28,7 @@ class Combination:
         self._bytes_max = 0  # the first answer shows how much the query enlarges its input
 
     def accepts(self, head: dict[str, Any]) -> bool:
-        return self.is_allowed and not (head.get('partial') or head.get('retry') or head.get('retried'))
+        return self.is_allowed and not any(map(head.get, ('partial', 'retry', 'retried', 'closing')))
 
     def add(self, size: int) -> bool:
         """Count the bytes of a batch. True if there is room for another."""

@@ -29,6 +29,7 @@ from ..state.codec import Codec
 from ..variables.watch import CHEAP_CHECK_REFERENCES, Watch
 from .combining import Combination
 from .end_progress import EndProgress
+from .flushing import settle
 from .letters import Letters
 from .migration import Migration
 from .opening import open_part
@@ -156,6 +157,7 @@ class Worker:
         self._letters = Letters(keeping, is_current)
         self.runner = Runner(builder)
         self._combination = Combination(bool(builder.queries) and not graph.user_steps())
+        self.context.commits_parts = store.is_logged and bool(builder.queries)
         self._migration = Migration(self.runner)
 
     def on_compile(self, head: Head, data: bytes) -> None:
@@ -264,24 +266,19 @@ class Worker:
         if has_room and not self.runner.is_flush_overdue and self.connection.has_batch(0):
             combination.records += records
         else:
-            self._settle(is_whole=True)
+            self._settle(is_whole=True, is_closing=head.get('closing', False))
             self._answer(records - self._answered)
         self.done, self._blanks_at_end = None, self._blanks_before(records)
 
-    def _settle(self, is_whole: bool) -> None:
-        """Flush the queries that are due. Input that will be replayed must leave none pending, then or now."""
-        if not self.built.queries:
-            return
-        done, self.done = self.done, lambda: int(monotonic())  # a flush takes as long as DuckDB needs
-        if self._guard.state():
-            self.runner.settle()
-        elif is_whole:
-            self.runner.settle(self.connection.has_batch)
-        self.done = done
+    def _settle(self, is_whole: bool, is_closing: bool = False) -> None:
+        if self.built.queries:
+            done, self.done = self.done, lambda: int(monotonic())  # a flush takes as long as DuckDB needs
+            settle(self.runner, self._guard, self.connection.has_batch if is_whole else None, is_closing)
+            self.done = done
 
     def on_end(self, head: Head, _: bytes) -> None:
         self.built.route(head)
-        self._is_ending, self._answered, self._blanks = True, 0, ()
+        self._is_ending, self._answered, self._blanks, self.context.commits_parts = True, 0, (), False
         self.context.position, self.context.store.has_ended = LAST_POSITION, True
         self.done = EndProgress(self.runner.done)
         self.runner.finish()
@@ -427,6 +424,8 @@ class Worker:
         data, members = self._output()
         members.update(records=records, counts=[context.counts[node] for node in self.graph.steps])
         context.counts = {node: [0, 0] for node in self.graph.nodes}
+        if self.built.queries and self.runner.has_parts:
+            members['postponed'] = True
         if own_state := self._guard.state():
             members['ownState'] = own_state
             context.store.memory = None  # the variables may share objects with the state of keys

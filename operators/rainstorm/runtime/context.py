@@ -97,6 +97,7 @@ class Context:
         self.inliner: Inliner | None = None
         self.watch: Watch | None = None
         self.tap: Tap | None = None
+        self.commits_parts = False  # the host can spread a large flush of a query over several commits
         self.unanswered = 0  # records of earlier batches that will be answered with the present one
         self.least_records = 1  # a smaller slice would leave concurrent calls idle
         self.chunk_records: int | None = CACHED_RECORDS  # None if a step works better on long lists

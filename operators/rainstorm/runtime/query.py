@@ -5,6 +5,7 @@
 3. Flushes take at most half of the time. Until the next one is due, the host waits for more input.
 4. Until the columns of all tables are known, their records wait in the store.
 5. The text of batches that are answered together is queued, and absorbed at once before anything that follows it.
+6. A large flush is logged, and then emitted, one part with each answer. Input is only absorbed meanwhile.
 """
 
 from __future__ import annotations
@@ -221,8 +222,17 @@ class QueryOperator(StatefulOperator):
             self._bind()
         else:
             self._advance_view(side, watermark)
-        if len(self._task('ended')) == len(self.node.inputs):
+        if self._has_ended:
+            self._finish()
+
+    @property
+    def _has_ended(self) -> bool:
+        return len(self._task('ended')) == len(self.node.inputs)
+
+    def _finish(self) -> None:
+        if self._continue_flush():
             self.flush()
+        if not self.has_parts:
             self.forward(FOREVER)
             if not self.state.is_logged:
                 self.state.close_view()
@@ -301,6 +311,11 @@ class QueryOperator(StatefulOperator):
         self._absorb_queues()
         if self.watermark == FOREVER:
             return
+        if self._has_ended:
+            self._finish()
+            return
+        if not self._continue_flush():
+            return
         if self.state.binding.plan is None and self._held.data and not self._task('open'):
             self._bind(is_due=has_batch is None or not has_batch(0))
         if self.state.binding.plan is None or not self.state.view.needs_flush:
@@ -316,18 +331,45 @@ class QueryOperator(StatefulOperator):
     @property
     def is_overdue(self) -> bool:
         """Whether a flush is possible, and has been postponed for long enough."""
-        if self._pending_since is None or self._task('open'):
+        if self._pending_since is None or self._task('open') or self.has_parts:
             return False
         return monotonic() >= max(self._pending_since + FLUSH_SECONDS, self._rests_until)
 
+    @property
+    def has_parts(self) -> bool:
+        """Whether a large flush needs further answers (6)."""
+        return self.watermark < FOREVER and self.state.binding.plan is not None and self.state.view.has_parts
+
+    @property
+    def has_final_rows(self) -> bool:
+        """Whether the end of its input may release any number of results."""
+        plan, schemas = self.state.binding.plan, self.state.binding.schemas
+        return plan is not None and bool(plan.statements or plan.order) and not any(one.followed for one in schemas)
+
     def flush(self) -> None:
-        binding, began = self.state.binding, monotonic()
+        began = monotonic()
+        with _refusing():
+            self.state.view.flush(in_parts=self.context.commits_parts)
+        if not self.has_parts:
+            self._drain()
+        self._pending_since, self._rests_until = None, 2 * monotonic() - began
+
+    def _continue_flush(self) -> bool:
+        """Emit the next part of a large flush, or the rest if no later commit can take it. True once it is over."""
+        if self.has_parts and not self.context.commits_parts:
+            self.state.view.stop_logging_flush()
+            while self.has_parts:
+                self._drain()
+        elif self.has_parts and not self.state.view.is_logging_flush:
+            self._drain()
+        return not self.has_parts
+
+    def _drain(self) -> None:
+        binding = self.state.binding
         assert binding.plan is not None
         self._results = self._results or Results(self, binding.plan, any(one.followed for one in binding.schemas))
+        is_first = 'has flushed' not in self.state.task.data
         with _refusing():
-            self.state.view.flush()
-            is_first = 'has flushed' not in self.state.task.data
             self.count(self.node, 0, self._results.drain(self.state.view, is_first))
-        if is_first:
+        if is_first and not self.has_parts:
             self.state.task.put('has flushed', True)
-        self._pending_since, self._rests_until = None, 2 * monotonic() - began

@@ -56,7 +56,9 @@ class Results:
                     f'the results of {operator.name} change, and their key was unknown when the job started; declare '
                     f'the columns that the query reads with {OPTIONS["types"]}, or give the table a key'
                 )
-        is_keyed = plan.key is not None and all(set(one.key) == set(plan.key) for one in self._upserting)
+        # A row may take over the key of one in a later part, so these get the deletions of all parts first.
+        self._rekeyed = [one for one in self._upserting if plan.key is None or set(one.key) != set(plan.key)]
+        is_keyed = plan.key is not None and not self._rekeyed
         is_upserted = is_keyed and len(self._upserting) == len(consumers)
         self._form = 'rows' if plan.append_only else 'upserts' if is_upserted else 'changes'
 
@@ -65,16 +67,24 @@ class Results:
         return context.transactions.get(context.graph.names[sink.node], {})
 
     def drain(self, view: View, is_first: bool) -> int:
-        """Return the number of results. The first flush empties the tables that hold only these results."""
-        total = 0
+        """Return the number of results. The first flush empties the tables that hold only these results.
+
+        A large flush takes several calls, whose results form one transaction.
+        """
+        total, is_in_parts = 0, view.has_parts
         changes: list[bytes] = []
         tables = [one for one in (*self._upserting, *self._appending) if self._terms(one).get('isMaintained')]
         emptied = [one for one in tables if is_first and self._terms(one)['replaces']]
         for sink in emptied:
-            sink.push(0, Chunk([BEGIN, TRUNCATE]))
-        for lines in view.results(self._form, self._times):
-            for sink in () if total else self._atomic:
+            sink.push(0, Chunk([BEGIN] if view.has_begun_results else [BEGIN, TRUNCATE]))
+        has_begun = False
+        for lines in view.results(self._form, self._times, previews=bool(self._rekeyed)):
+            for sink in () if has_begun else self._atomic:
                 sink.push(0, Chunk([BEGIN]))
+            has_begun = True
+            if lines.kind == 'preview':
+                self._apply(self._rekeyed, [lines.data], puts=False)
+                continue
             total += lines.count
             if self._form == 'upserts':
                 self._write(self._upserting, lines.count, lines.data, lines.kind == 'delete')
@@ -84,8 +94,8 @@ class Results:
             self._emit(lines)
             changes += [lines.data] if self._upserting else []
         if changes:
-            self._apply([_decode_digits(line) for line in _lines_in(changes)])
-        for sink in dict.fromkeys([*emptied, *(self._atomic if total else ())]):
+            self._apply(self._upserting, changes, previewed=self._rekeyed if is_in_parts else ())
+        for sink in () if view.has_parts else dict.fromkeys([*emptied, *(self._atomic if total else ())]):
             sink.push(0, Chunk([END]))
         return total
 
@@ -95,18 +105,20 @@ class Results:
         for sink in sinks:
             sink.write_lines(count, data, self._types)
 
-    def _apply(self, changes: Sequence[dict[str, Any]]) -> None:
+    def _apply(
+        self, sinks: Sequence[LineSink], blocks: list[bytes], puts: bool = True, previewed: Sequence[LineSink] = ()
+    ) -> None:
         """For sinks whose key is not the plan's, or that share the results with others. Deletions go first."""
-        text = JsonWriter().text
-        puts = [change['after'] for change in changes if change['after'] is not None]
-        for sink in self._upserting:
+        text, changes = JsonWriter().text, [_decode_digits(line) for line in _lines_in(blocks)]
+        news = [change['after'] for change in changes if change['after'] is not None]
+        for sink in sinks:
             missing = [name for name in sink.key if name not in self._plan.columns]
             if missing:
                 raise UnsupportedError(f'the key of a sink is {missing[0]!r}, which is no column of the query')
-            olds = [change['before'] for change in changes if change['before'] is not None]
-            kept = {text({name: row[name] for name in sink.key}) for row in puts}
+            olds = [change['before'] for change in changes if change['before'] is not None and sink not in previewed]
+            kept = {text({name: row[name] for name in sink.key}) for row in news}
             gone = [key for row in olds if (key := text({name: row[name] for name in sink.key})) not in kept]
-            for lines, is_delete in ((gone, True), (list(map(text, puts)), False)):
+            for lines, is_delete in ((gone, True), (list(map(text, news)) if puts else [], False)):
                 if lines:
                     self._write([sink], len(lines), '\n'.join([*lines, '']).encode(), is_delete)
 

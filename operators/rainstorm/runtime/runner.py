@@ -224,6 +224,20 @@ class Runner:
             self._prepare(self.context.input)
             self.context.is_retried = False
             query.settle(has_batch)
+            if query.has_parts:  # a later query must not flush a part of these results
+                return
+
+    @property
+    def has_parts(self) -> bool:
+        return any(query.has_parts for query in self.built.queries)
+
+    def close_queries(self) -> None:
+        """No input follows. End the inputs of the queries whose final rows may need several commits."""
+        for query in self.built.queries:
+            sources = self.context.graph.upstream(query.node) if query.has_final_rows else ()
+            for index, producer in enumerate(self.context.inputs):
+                if producer.source in sources:
+                    self.end_input(index)
 
     def finish(self) -> None:
         for index in range(len(self.context.inputs)):
@@ -231,6 +245,7 @@ class Runner:
         for entry in self.built.entries.values():
             if not entry.producers:
                 entry.forward(FOREVER)
+        self.settle()
 
     def paused(self, limit: int) -> set[int]:
         """The inputs to stop reading, because more than `limit` of their records wait for other inputs."""

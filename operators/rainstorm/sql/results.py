@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from .database import Database
 from .errors import SqlError
 from .long_numbers import has_long_number, minified
-from .plan import Plan
+from .plan import RESULT, Plan
 from .text import commas, consolidated, expanded, literal
 from .types import INTEGERS, DuckType, parse_duck
 
@@ -20,7 +20,10 @@ ROWS_AT_ONCE = 100_000
 
 @dataclass(frozen=True)
 class Lines:
-    """`count` JSON objects, each followed by a line feed. For the `kind` 'delete' they are keys, and otherwise rows."""
+    """`count` JSON objects, each followed by a line feed. For the `kind` 'delete' they are keys, and otherwise rows.
+
+    The kind 'preview' has changes that will come again; see `View.results`.
+    """
 
     kind: str
     count: int
@@ -91,8 +94,12 @@ def _object(fields: Sequence[tuple[str, str, DuckType]], depth: int = 0) -> str:
     return f'concat({commas([literal("{"), *parts, literal("}")])})'
 
 
-def lines_query(plan: Plan, form: str, rows: str, times: Sequence[str] = ()) -> str:
-    """A query for the column `line`. In the form 'upserts', a minus sign precedes the key of a deleted row."""
+def lines_query(plan: Plan, form: str, condition: str, times: Sequence[str], is_repeatable: bool) -> str:
+    """A query for the column `line`. In the form 'upserts', a minus sign precedes the key of a deleted row.
+
+    With `is_repeatable`, a restored view gets the lines in the same order.
+    """
+    rows = f'FROM {RESULT} WHERE {condition}'
     fields = [
         (name, f'c{n}', parse_duck(kind)) for n, (name, kind) in enumerate(zip(plan.columns, plan.stores[-1].types))
     ]
@@ -106,7 +113,8 @@ def lines_query(plan: Plan, form: str, rows: str, times: Sequence[str] = ()) -> 
     if plan.append_only:
         line = f"""'{{"op":"insert","before":null,"after":' || {row} || '}}'""" if form == 'changes' else row
         order = plan.order or commas(f'c{list(plan.columns).index(name)}' for name in times)
-        return f'SELECT {line} AS line FROM ({rows}){f" ORDER BY {order}" if order else ""}'
+        order += ', rowid' if order and is_repeatable else ''
+        return f'SELECT {line} AS line {rows}{f" ORDER BY {order}" if order else ""}'
     key = [field for name in plan.key or () for field in fields if field[0] == name]
     values = [value for _, value, _ in key]
     net = consolidated(f'SELECT {commas(values, f"{row} AS json", "w")} FROM ({rows})', [*values, 'json'])
@@ -122,7 +130,8 @@ def lines_query(plan: Plan, form: str, rows: str, times: Sequence[str] = ()) -> 
         op = "CASE WHEN old IS NULL THEN 'insert' WHEN new IS NULL THEN 'delete' ELSE 'update' END"
         images = """'","before":', coalesce(old, 'null'), ',"after":', coalesce(new, 'null')"""
         line = f"""concat('{{"op":"', {op}, {images}, '}}')"""
-    return f'SELECT {line} AS line FROM ({pairs}) ORDER BY new IS NOT NULL'
+    ties = (['old', 'new'] if plan.key is None else values) if is_repeatable else []
+    return f'SELECT {line} AS line FROM ({pairs}) ORDER BY {commas("new IS NOT NULL", ties)}'
 
 
 def read_lines(database: Database, query: str, rows_max: int) -> Iterator[Lines]:
@@ -134,6 +143,28 @@ def read_lines(database: Database, query: str, rows_max: int) -> Iterator[Lines]
     for start in range(0, count, ROWS_AT_ONCE):
         yield from _pieces(_copied(database, f'FROM lines WHERE rowid >= {start} AND rowid < {start + ROWS_AT_ONCE}'))
     database.run('DROP TABLE lines')
+
+
+class NumberedLines:
+    """The lines of a query, for reading them in parts."""
+
+    def __init__(self, database: Database, query: str) -> None:
+        self._database = database
+        self.count = database.run(f'CREATE OR REPLACE TEMP TABLE lines AS {query}')
+        self._bytes = int(database.value('SELECT coalesce(sum(strlen(line)), 1)::BIGINT FROM lines'))
+
+    def part(self, start: int, size: int) -> Iterator[Lines]:
+        """About `size` bytes from line `start` on."""
+        end = start + 1 + size * self.count // self._bytes
+        left = 2 * size
+        for lines in _pieces(_copied(self._database, f'FROM lines WHERE rowid >= {start} AND rowid < {end}')):
+            yield lines
+            left -= len(lines.data)
+            if left <= 0:
+                return
+
+    def close(self) -> None:
+        self._database.run('DROP TABLE lines')
 
 
 def _copied(database: Database, query: str) -> bytes:

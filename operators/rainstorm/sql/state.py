@@ -4,6 +4,8 @@
 2. Weights must not be added twice, so `restore` skips an entry whose steps it has, and refuses a gap.
 3. Dropping dead rows and merging never change what a store means, so neither is logged.
 4. Stores are only appended to between compactions. A snapshot therefore postpones compaction, and copies nothing.
+5. The rows of a large flush are logged in parts, one with each entry. Until the last, entries and snapshots describe
+   the state as if the flush had not run, and `restore` keeps its rows aside. After a crash it simply runs again.
 
 An entry or piece is the length of its header (4 bytes, little-endian), the header as JSON, and Parquet files.
 """
@@ -14,7 +16,7 @@ import copy
 import json
 import weakref
 from collections.abc import Generator, Iterator
-from dataclasses import asdict, dataclass, field
+from dataclasses import asdict, dataclass, field, replace
 from typing import Any
 
 from .database import Database
@@ -25,6 +27,8 @@ from .stores import StoredRows
 
 PIECE_BYTES = 4 << 20
 _FIRST_PIECE_ROWS = 4096
+# Precedes the name of a store for the rows of a large flush (5).
+_STAGED = '+'
 
 
 @dataclass
@@ -57,6 +61,9 @@ class Progress:
     causes: list[str] = field(default_factory=lambda: [START])
     # Rows added to the result's store and not handed out.
     unreleased: int = 0
+    # While the results are handed out in parts: how many lines have gone, and how many as a preview.
+    sent: int | None = None
+    previewed: int = 0
 
     def parameters(self) -> dict[str, str]:
         values = {'flushed': str(self.flushed), 'released': str(self.released)}
@@ -69,6 +76,31 @@ class Progress:
         return values
 
 
+@dataclass
+class FlushedRows:
+    """What a large flush has added to a store, by row id. Those before `logged` are in the changelog."""
+
+    start: int
+    logged: int
+    end: int
+    rows_per_part: int
+
+
+@dataclass
+class LargeFlush:
+    before: Progress
+    rows: dict[str, FlushedRows]
+
+    def undone(self, now: Progress) -> Progress:
+        """The progress with all input so far, but without this flush."""
+        tables = [
+            replace(new, flushed_watermark=old.flushed_watermark, had_ended=old.had_ended, cut=max(old.cut, new.cut))
+            for old, new in zip(self.before.tables, now.tables)
+        ]
+        causes = list(dict.fromkeys(self.before.causes + now.causes))
+        return replace(now, tables=tables, flushed=self.before.flushed, causes=causes, sent=None)
+
+
 class State:
     def __init__(self, database: Database, plan: Plan, slack: int) -> None:
         self.stores = {layout.name: StoredRows(database, layout) for layout in plan.stores}
@@ -78,6 +110,8 @@ class State:
         self._unlogged: set[str] = set()
         self._snapshots: weakref.WeakSet[Generator[bytes, None, None]] = weakref.WeakSet()
         self._restored_pieces = 0
+        self.large_flush: LargeFlush | None = None  # until it is logged (5)
+        self._staged_step: int | None = None  # of the large flush whose rows `restore` has kept aside
 
     def added(self, store: str, count: int) -> None:
         if count:
@@ -91,53 +125,94 @@ class State:
 
     def compact(self) -> None:
         progress = self.progress
-        if not any(getattr(one, 'gi_frame', None) for one in self._snapshots):
+        is_in_parts = self.large_flush or self._staged_step is not None or progress.sent is not None
+        if not is_in_parts and not any(getattr(one, 'gi_frame', None) for one in self._snapshots):
             values = progress.parameters()
             for store in self.stores.values():
                 store.compact_if_due(self._slack, {progress.flushed, progress.logged, progress.step}, values)
+
+    def discard_staged(self) -> None:
+        for store in self.stores.values():
+            store.end_staging(keeps_rows=False)
+        self._staged_step = None
+
+    def _durable_progress(self) -> Progress:
+        return self.large_flush.undone(self.progress) if self.large_flush else self.progress
 
     def _has_unlogged_changes(self) -> bool:
         return bool(self._unlogged) or self.progress != self._logged_progress
 
     def checkpoint(self) -> bytes:
-        if not self._has_unlogged_changes():
+        flush = self.large_flush
+        if not flush and not self._has_unlogged_changes():
             return b''
-        progress, since, values = self.progress, self.progress.logged, self.progress.parameters()
-        names = [name for name in sorted(self._unlogged) if not self._is_spent(name)]
-        files = {name: self.stores[name].export(f'step > {since}', values) for name in names}
-        progress.logged, progress.step = progress.step, progress.step + 1
-        self._unlogged, self._logged_progress = set(), copy.deepcopy(progress)
-        return self._framed({'since': since, 'progress': asdict(progress)}, files)
+        files = self._next_part(flush) if flush else {}
+        header = {'since': self.progress.logged, **({'flush': self.progress.flushed} if flush else {})}
+        durable = self._durable_progress()
+        for name in sorted(self._unlogged):
+            if not self.is_spent(name, durable):
+                rows = f'step > {durable.logged} AND {_apart_from(flush, name)}'
+                files[name] = self.stores[name].export(rows, durable.parameters())
+        self.progress.logged, self.progress.step = self.progress.step, self.progress.step + 1
+        self._unlogged, self._logged_progress = set(), copy.deepcopy(self.progress)
+        return self._framed({**header, 'progress': asdict(self._durable_progress())}, files)
 
-    def _is_spent(self, store: str) -> bool:
-        """Whether it is known without a statement that all rows of a store are dead."""
+    def _next_part(self, flush: LargeFlush) -> dict[str, bytes]:
+        files = {}
+        for name, rows in flush.rows.items():
+            if rows.logged < rows.end:
+                start, rows.logged = rows.logged, min(rows.end, rows.logged + rows.rows_per_part)
+                data = self.stores[name].export(_between(start, rows.logged), self.progress.parameters())
+                files[_STAGED + name] = data
+                break
+        if all(rows.logged == rows.end for rows in flush.rows.values()):
+            self.large_flush = None
+        return files
+
+    def is_spent(self, store: str, progress: Progress) -> bool:
+        """Whether it is known without a statement that no row of a store is needed any more."""
         if store == RESULT:
-            return not self.progress.unreleased
-        return self.stores[store].is_transient and store not in self.progress.causes
+            return not progress.unreleased
+        if all(table.had_ended for table in progress.tables) and not progress.causes:
+            return True
+        return self.stores[store].is_transient and store not in progress.causes
 
     def snapshot(self) -> Iterator[bytes]:
         if self._has_unlogged_changes():
             raise RuntimeError('a snapshot must directly follow a checkpoint')
-        counts = {name: store.count for name, store in self.stores.items()}
-        pieces = self._pieces(asdict(self.progress), counts, self.progress.parameters())
+        flush, progress = self.large_flush, self._durable_progress()
+        ranges = [
+            (name, 0, store.count, _apart_from(flush, name))
+            for name, store in self.stores.items()
+            if not self.is_spent(name, progress)
+        ]
+        header: dict[str, Any] = {}
+        if flush:
+            header['flush'] = self.progress.flushed
+            ranges += [(_STAGED + name, rows.start, rows.logged, 'true') for name, rows in flush.rows.items()]
+        pieces = self._pieces(header, asdict(progress), ranges, progress.parameters())
         self._snapshots.add(pieces)
         return pieces
 
     def _pieces(
-        self, progress: dict[str, Any], counts: dict[str, int], values: dict[str, str]
+        self,
+        header: dict[str, Any],
+        progress: dict[str, Any],
+        ranges: list[tuple[str, int, int, str]],
+        values: dict[str, str],
     ) -> Generator[bytes, None, None]:
         number = 0
-        for name, count in counts.items():
-            start, rows = 0, _FIRST_PIECE_ROWS
+        for name, start, count, condition in ranges:
+            store, rows = self.stores[name.removeprefix(_STAGED)], _FIRST_PIECE_ROWS
             while start < count:
                 end = min(count, start + rows)
-                data = self.stores[name].export(f'rowid >= {start} AND rowid < {end}', values)
+                data = store.export(f'{_between(start, end)} AND {condition}', values)
                 start, rows = end, max(1, min(4 * rows, rows * PIECE_BYTES // max(len(data), 1), 1 << 20))
                 if data:
-                    yield self._framed({'piece': number}, {name: data})
+                    yield self._framed({**header, 'piece': number}, {name: data})
                     number += 1
         # The progress comes last, so that no entry can be applied to half of a snapshot.
-        yield self._framed({'piece': number, 'progress': progress}, {})
+        yield self._framed({**header, 'piece': number, 'progress': progress}, {})
 
     def _framed(self, header: dict[str, Any], files: dict[str, bytes]) -> bytes:
         sizes = {name: len(data) for name, data in files.items() if data}
@@ -171,10 +246,27 @@ class State:
         return bool(header['progress']['logged'] > self.progress.logged)
 
     def _apply(self, header: dict[str, Any], files: memoryview) -> None:
+        if header.get('flush') != self._staged_step:
+            self.discard_staged()
+            self._staged_step = header.get('flush')
         for name, size in header['sizes'].items():
-            self.stores[name].load(files[:size])
+            store = self.stores[name.removeprefix(_STAGED)]
+            (store.stage if name.startswith(_STAGED) else store.load)(files[:size])
             files = files[size:]
         if progress := header.get('progress'):
             self.progress = Progress(**{**progress, 'tables': [TableProgress(**one) for one in progress['tables']]})
             self._logged_progress = copy.deepcopy(self.progress)
+            if self._staged_step == self.progress.flushed:
+                for store in self.stores.values():
+                    store.end_staging(keeps_rows=True)
+                self._staged_step = None
             self.compact()
+
+
+def _between(start: int, end: int) -> str:
+    return f'rowid >= {start} AND rowid < {end}'
+
+
+def _apart_from(flush: LargeFlush | None, store: str) -> str:
+    rows = flush.rows.get(store) if flush else None
+    return f'NOT ({_between(rows.start, rows.end)})' if rows else 'true'

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping
 
 from .database import Database
@@ -13,6 +14,7 @@ from .types import parquet_safe, parse_duck
 UNSORTED_ROWS_MIN = 200_000
 # Insertions of at most this many rows show that the query has caught up with its input.
 FEW_ROWS = 1000
+_FIXED_SIZE = re.compile(r'(U?(TINY|SMALL|BIG|HUGE)?INT(EGER)?|BOOLEAN|DOUBLE|FLOAT|DECIMAL|DATE|TIME)[^[]*')
 
 
 def create_store(database: Database, layout: StoreLayout) -> None:
@@ -30,6 +32,7 @@ class StoredRows:
         self.is_transient = layout.dead == 'true'  # each row dies in its flush
         self._count_after_compaction = 0
         self._last_inserted = 0
+        self._has_staged = False
         self._is_live = f'NOT (step <= {parameter("flushed")} AND {layout.dead})' if layout.dead else 'true'
         exact = [
             f'c{n}::{parquet_safe(parse_duck(kind))} AS c{n}' if _is_inexact(kind) else f'c{n}'
@@ -48,6 +51,14 @@ class StoredRows:
             self._database.value(bind(f'SELECT count(*) FROM {self._layout.name} WHERE {self._is_live}', values))
         )
 
+    def size(self, condition: str, values: Mapping[str, str], row_bytes: int = 0) -> int:
+        """Estimates the bytes of the rows that meet a condition and are still needed. Each has `row_bytes` more."""
+        types = self._layout.types
+        texts = [f'coalesce(strlen(c{n}::VARCHAR), 0)' for n, one in enumerate(types) if not _FIXED_SIZE.fullmatch(one)]
+        size = ' + '.join([f'{row_bytes + 8 * len(types) + 1}::BIGINT', *texts])
+        rows = f'FROM {self._layout.name} WHERE {condition} AND {self._is_live}'
+        return int(self._database.value(bind(f'SELECT coalesce(sum({size}), 0)::BIGINT {rows}', values)))
+
     def export(self, condition: str, values: Mapping[str, str]) -> bytes:
         """The rows that meet a condition and are still needed, as Parquet, or nothing if there are none."""
         rows = bind(f'SELECT {self._exported} FROM {self._layout.name} WHERE {condition} AND {self._is_live}', values)
@@ -60,6 +71,20 @@ class StoredRows:
         self.count += self._database.run(
             f'INSERT INTO {self._layout.name} FROM read_parquet({literal(self._database.file.path)})'
         )
+
+    def stage(self, data: memoryview) -> None:
+        """Keeps restored rows aside, until it is known whether their flush was logged to its end."""
+        name, file = self._layout.name, self._database.file
+        file.write(data)
+        self._database.run(f'CREATE TABLE IF NOT EXISTS staged_{name} AS FROM {name} LIMIT 0')
+        self._database.run(f'INSERT INTO staged_{name} FROM read_parquet({literal(file.path)})')
+        self._has_staged = True
+
+    def end_staging(self, keeps_rows: bool) -> None:
+        if self._has_staged:
+            name, self._has_staged = self._layout.name, False
+            self.count += self._database.run(f'INSERT INTO {name} FROM staged_{name}') if keeps_rows else 0
+            self._database.run(f'DROP TABLE staged_{name}')
 
     def _is_due(self, slack: int) -> bool:
         layout, kept = self._layout, self._count_after_compaction

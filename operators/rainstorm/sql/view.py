@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+import copy
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from .absorbing import Insertion, drop_late
 from .batch import Batch
@@ -14,9 +15,9 @@ from .input_formats import Changes, Format
 from .library import LIBRARY_VERSION
 from .optimizers import FOR_CHANGES, allow_optimizers
 from .plan import RESULT, START, TIME, Plan
-from .results import Lines, lines_query, read_lines
+from .results import Lines, NumberedLines, lines_query, read_lines
 from .sources import truncation
-from .state import State
+from .state import FlushedRows, LargeFlush, Progress, State
 from .text import bind
 from .unchanged import fill_unchanged
 
@@ -24,6 +25,10 @@ from .unchanged import fill_unchanged
 SLACK_ROWS = 20_000
 # Until the first flush nothing looks up rows, so only memory limits the slack.
 SLACK_ROWS_WHILE_LOADING = 500_000
+# A flush that adds more than twice as much is logged and handed out in parts of about this size.
+PART_BYTES = 16 << 20
+# Fewer rows are not worth measuring.
+MEASURED_ROWS_MIN = 64
 
 
 @dataclass(frozen=True)
@@ -70,6 +75,7 @@ class View:
                 'Resume it with the release that started it, or start it again as a new job.'
             )
         self._plan, self._indexes = plan, {one.name: n for n, one in enumerate(plan.inputs)}
+        self._lines: NumberedLines | None = None
         if slack is None:
             slack = SLACK_ROWS_WHILE_LOADING if len(plan.waits_for) == len(plan.inputs) else SLACK_ROWS
         with _reported():
@@ -159,8 +165,16 @@ class View:
             tables[self._indexes[one]].has_ended for one in self._plan.waits_for
         )
 
-    def flush(self) -> None:
-        """Brings the result up to date.
+    @property
+    def has_parts(self) -> bool:
+        """Whether a large flush needs more calls of `checkpoint` and `results`. Input may come between them."""
+        return self._state.large_flush is not None or self._state.progress.sent is not None
+
+    def flush(self, in_parts: bool = False) -> None:
+        """Brings the result up to date. Do not call it while the view `has_parts`.
+
+        Args:
+            in_parts: Whether a large flush may be spread over several entries of the changelog.
 
         Raises:
             SqlError: An expression failed, and no single input row is to blame.
@@ -169,9 +183,11 @@ class View:
             return
         state, progress = self._state, self._state.progress
         values = progress.parameters()
+        before, counts = copy.deepcopy(progress), {name: store.count for name, store in state.stores.items()}
         # In the first flush no side of a join is known to be small.
         is_large = self._plan.is_whole or (START in progress.causes and bool(self._plan.statements))
         with _reported():
+            state.discard_staged()
             if is_large:
                 allow_optimizers(self._database, None)
             for statement in self._plan.statements:
@@ -185,25 +201,84 @@ class View:
             progress.flushed, progress.step, progress.causes = progress.step, progress.step + 1, []
             for table in progress.tables:
                 table.flushed_watermark, table.had_ended, table.cut = table.watermark, table.has_ended, -1
+            if in_parts:
+                self._divide_if_large(before, counts)
             if not all(table.has_ended for table in progress.tables):
                 state.compact()
 
-    def results(self, form: str, times: Sequence[str] = ()) -> Iterator[Lines]:
+    def _divide_if_large(self, before: Progress, counts: dict[str, int]) -> None:
+        """`counts` has the rows of each store before the flush."""
+        state, progress = self._state, self._state.progress
+        stores = {name: store for name, store in state.stores.items() if not state.is_spent(name, progress)}
+        added = {name: store.count - counts[name] for name, store in stores.items() if store.count > counts[name]}
+        if sum(added.values()) + progress.unreleased < MEASURED_ROWS_MIN:
+            return
+        values = progress.parameters()
+        sizes = {name: stores[name].size(f'rowid >= {counts[name]}', values) for name in added}
+        results = stores[RESULT].size('true', values, sum(map(len, self._plan.columns))) if self._has_results else 0
+        if max(sum(sizes.values()), results) <= 2 * PART_BYTES:
+            return
+        rows = {
+            name: FlushedRows(counts[name], counts[name], stores[name].count, 1 + added[name] * PART_BYTES // size)
+            for name, size in sizes.items()
+            if size
+        }
+        state.large_flush = LargeFlush(before, rows)
+        progress.sent = 0
+
+    @property
+    def _has_results(self) -> bool:
+        progress = self._state.progress
+        is_sorting = self._plan.order and not all(table.had_ended for table in progress.tables)
+        return not is_sorting and progress.unreleased > 0 and progress.released != progress.flushed
+
+    @property
+    def has_begun_results(self) -> bool:
+        """Whether only some of the results of the last flush have been handed out."""
+        return bool(self._state.progress.sent or self._state.progress.previewed)
+
+    @property
+    def is_logging_flush(self) -> bool:
+        return self._state.large_flush is not None
+
+    def stop_logging_flush(self) -> None:
+        """For a caller that will store no more of the changelog."""
+        self._state.large_flush = None
+
+    def results(self, form: str, times: Sequence[str] = (), previews: bool = False) -> Iterator[Lines]:
         """Hands out what the flushes have produced since the last call. Read it to the end before any other call.
+
+        After a large flush, each call gives one part. Do not call it while the view `is_logging_flush`.
 
         Args:
             form: 'rows' for an append-only plan, 'changes' for objects with `op`, `before` and `after`, or for a
                 plan with a key 'upserts', which gives the keys of deleted rows and then the new rows.
             times: The columns by which to sort the rows of an append-only plan that has no ORDER BY.
+            previews: Whether results that come in parts first come once with the kind 'preview'.
         """
         progress = self._state.progress
-        rows = f'FROM {RESULT} WHERE step > {progress.released} AND step <= {progress.flushed}'
-        query = lines_query(self._plan, form, rows, times)
-        is_sorting = self._plan.order and not all(table.had_ended for table in progress.tables)
-        if is_sorting or not progress.unreleased or progress.released == progress.flushed:
+        rows = f'step > {progress.released} AND step <= {progress.flushed}'
+        query = lines_query(self._plan, form, rows, times, is_repeatable=progress.sent is not None)
+        if not self._has_results:
+            progress.sent = None
             return
         with _reported():
-            yield from read_lines(self._database, query, progress.unreleased)
+            if progress.sent is None:
+                yield from read_lines(self._database, query, progress.unreleased)
+            else:
+                numbered = self._lines = self._lines or NumberedLines(self._database, query)
+                if previews and progress.previewed < numbered.count:
+                    for lines in numbered.part(progress.previewed, PART_BYTES):
+                        progress.previewed += lines.count
+                        yield replace(lines, kind='preview')
+                    return
+                for lines in numbered.part(progress.sent, PART_BYTES):
+                    progress.sent += lines.count
+                    yield lines
+                if progress.sent < numbered.count:
+                    return
+                numbered.close()
+                self._lines, progress.sent, progress.previewed = None, None, 0
         progress.released = progress.flushed
         if RESULT not in progress.causes:
             progress.unreleased = 0

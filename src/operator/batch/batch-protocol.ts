@@ -316,7 +316,7 @@ class BatchSession implements ProtocolSession {
       records,
       results: lines,
       ...failuresIn(message),
-      feedback: { paused, newest, watermark, keys, samples },
+      feedback: { paused, newest, watermark, keys, samples, postponed: message.postponed },
       changes,
       counted,
       hasOwnState: ownState !== undefined,

@@ -46,6 +46,8 @@ const results = z.object({
   texts: count.default(0),
   /** The producers from which it wants nothing for now. */
   paused: z.array(count).default([]),
+  /** A query has more parts of a large flush. */
+  postponed: z.boolean().optional(),
   /** By producer and split, the newest event time in microseconds. */
   newest: z.record(text, z.record(text, z.number())).default({}),
   watermark: z

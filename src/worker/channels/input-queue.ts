@@ -39,6 +39,8 @@ export interface InboxBatch {
   readonly bytes: number;
   /** The batch is only the end of a producer, and the operator is to be notified of it. */
   readonly isEndMarker?: boolean;
+  /** It is the marker of no producer, and all producers have ended. */
+  readonly isClosing?: true;
   readonly retried?: RetriedFrom | undefined;
 }
 
@@ -50,6 +52,9 @@ export const RESTORED: InboxBatch = {
   bytes: 0,
   isEndMarker: true,
 };
+
+/** Lets a query emit its final rows while they can still be spread over several commits. */
+export const CLOSING: InboxBatch = { ...RESTORED, isClosing: true };
 
 export interface QueuedBlock {
   readonly kind: 'block';

@@ -36,6 +36,8 @@ export interface BatchLettersOptions {
   readonly opening: PartOpening | undefined;
   /** How many of the task's producers are sources; they come first. */
   readonly sources: number;
+  /** How many dead letters earlier attempts have committed. */
+  readonly dead: number;
 }
 
 /** The batch that failures were reported for. */
@@ -49,9 +51,12 @@ const NO_KEY = new Uint8Array(0);
 
 export class BatchLetters {
   readonly #options: BatchLettersOptions;
+  /** Distinguishes the letters of a query's markers, which may all have one position. */
+  #markerLetters: number;
 
   constructor(options: BatchLettersOptions) {
     this.#options = options;
+    this.#markerLetters = options.dead;
   }
 
   /** One letter for each dead input, in order. */
@@ -70,7 +75,8 @@ export class BatchLetters {
     // An end marker has the position of the record after it.
     const marker = tags.ended === true ? [tags.input ?? 0] : [];
     const letters = failed.map((failure, i) => {
-      const id = taskLetterId(stageName, index, [position + from, ...marker, i]);
+      const place = tags.restored === true ? [0, 0, this.#markerLetters++] : [...marker, i];
+      const id = taskLetterId(stageName, index, [position + from, ...place]);
       return this.#detached(failure, id, tags.input ?? 0);
     });
     return Promise.all(letters);

@@ -32,8 +32,10 @@ export class BatchTagger {
   tags(batch: InboxBatch, position: number, routes: TupleRoutes | null): BatchTags | undefined {
     const { stage, outputs, generation } = this.#options;
     if (outputs === null) return formerMarks(stage, routes);
-    if (batch.inputs.length === 0)
-      return { position, ...this.end(routes), marker: true, restored: true };
+    if (batch.inputs.length === 0) {
+      const closing = batch.isClosing && { closing: batch.isClosing };
+      return { position, ...this.end(routes), marker: true, restored: true, ...closing };
+    }
     const { retried, inputs, blocks, isEndMarker } = batch;
     const tags = {
       input: retried?.input ?? inputs[0].producer,

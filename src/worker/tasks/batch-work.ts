@@ -137,6 +137,7 @@ export class BatchWork {
       stage: attempt.stage,
       index: attempt.index,
       sources,
+      dead: outputs.strategy.counts.dead,
     });
   }
 

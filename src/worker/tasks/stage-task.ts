@@ -19,12 +19,13 @@
  * T8  Where state moves with the keys, a batch waits for the state it needs, and the end waits for
  *     pending handovers and imports (`state-moves.ts`).
  * T9  Each process that restores a query gets a batch, even if no input follows.
+ * T10 A query's large flush takes one marker and one commit for each part. Input and the end wait.
  */
 import { type Fault, failpoint, fault } from '../../core/index.ts';
 import { queriesOf, stageSpecOf, type TaskRetries, taskName } from '../../job/index.ts';
 import type { InputFeedback, Operator, OperatorCommand, Watermark } from '../../operator/index.ts';
 import { Inbox } from '../channels/inbox.ts';
-import { type InboxBatch, RESTORED } from '../channels/input-queue.ts';
+import { CLOSING, type InboxBatch, RESTORED } from '../channels/input-queue.ts';
 import { feedsElastic, type SlotChange } from '../channels/output-slots.ts';
 import { QueuePace, sentTo } from '../channels/queue-pace.ts';
 import { SlotDrain } from '../channels/slot-drain.ts';
@@ -91,6 +92,10 @@ export class StageTask implements Task {
   #external: ExternalSink | null = null;
   /** The operator's restarts when its process last had nothing postponed (T9); null without a query. */
   #flushedAt: number | null = null;
+  /** The operator has more parts of a large flush (T10). */
+  #hasParts = false;
+  /** The operator's restarts when it was told that no input follows. */
+  #closedAt = -1;
   operator = '';
   /** The newest watermark that the operator has reported in this attempt. */
   watermark: Watermark | null = null;
@@ -306,6 +311,7 @@ export class StageTask implements Task {
       ...(hasSteps && { sampleRound: () => this.#samples.round }),
       answered: (feedback) => {
         if (feedback !== undefined) this.#hear(feedback, opened);
+        this.#hasParts = feedback?.postponed === true;
         this.#resume();
       },
       committed: (inputs, staged) => {
@@ -396,9 +402,9 @@ export class StageTask implements Task {
     if (phase.kind === 'running' && pipeline !== null) slots.takeNewest(pipeline);
     inbox.pause(slots.isTurning || this.#life.isHeld ? [] : this.#paused);
     const takes = this.#pause === 'none' || this.#pause === 'draining';
-    if (takes && phase.kind === 'running') this.#flushRestored(phase.live);
+    if (takes && phase.kind === 'running') this.#sendMarker(phase.live);
     while (takes && pipeline !== null && !pipeline.full && !this.#isBackpressured(outputs)) {
-      if (pipeline.isSupplied && !inbox.hasLargeBatch) break;
+      if (this.#hasParts || (pipeline.isSupplied && !inbox.hasLargeBatch)) break;
       const batch = inbox.take(pipeline.tuplesMax);
       if (batch === null) break;
       failpoint('task.first-block');
@@ -408,8 +414,9 @@ export class StageTask implements Task {
     this.#time.enter(this.#doing(phase.live));
     const worked = (inbox.empty || !takes) && (pipeline?.idle ?? true);
     const isOver = inbox.finished && slots.isOver;
-    if (phase.kind === 'running' && takes && worked && isOver) this.#end(phase.live);
-    else if (phase.kind === 'ending') {
+    if (phase.kind === 'running' && takes && worked && isOver) {
+      if (!this.#hasParts && !this.#close(phase.live)) this.#end(phase.live);
+    } else if (phase.kind === 'ending') {
       if (!this.#endsGiven || !outputs.isFlushed || this.#external?.end() === false) return;
       this.#life.enter({ kind: 'finished', counts: this.counts });
     } else if (this.#pause !== 'none' && worked && outputs.isFlushed) {
@@ -417,11 +424,22 @@ export class StageTask implements Task {
     }
   }
 
-  #flushRestored({ operator, pipeline }: Live): void {
-    if (this.#flushedAt === null || operator === null || operator.restarts === this.#flushedAt)
-      return;
+  /** Lets a query emit what it has postponed (T9, T10). */
+  #sendMarker({ operator, pipeline, outputs }: Live): void {
+    if (this.#flushedAt === null || operator === null || pipeline === null) return;
+    const isPartDue = this.#hasParts && pipeline.idle && !this.#isBackpressured(outputs);
+    if (!isPartDue && operator.restarts === this.#flushedAt) return;
     this.#flushedAt = operator.restarts;
-    pipeline?.run(RESTORED);
+    pipeline.run(RESTORED);
+  }
+
+  /** Tells a query that no input follows. False if that is done, or there is none. */
+  #close({ operator, pipeline }: Live): boolean {
+    if (this.#flushedAt === null || operator === null || operator.restarts === this.#closedAt)
+      return false;
+    this.#closedAt = operator.restarts;
+    pipeline?.run(CLOSING);
+    return true;
   }
 
   #doing({ inbox, outputs, pipeline }: Live): Doing {

@@ -72,11 +72,17 @@ class Trial:
 
     def flush(self):
         self.view.flush()
+        self.take_results()
+        self.check()
+
+    def take_results(self):
         for lines in self.view.results('changes'):
             for change in map(json.loads, lines.data.splitlines()):
                 for side, weight in (('before', -1), ('after', 1)):
                     if change[side] is not None:
                         self.result[tuple(change[side].values())] += weight
+
+    def check(self):
         assert not -self.result, 'a row was retracted that had not been emitted'
         if self.plan.key is not None:
             positions = [list(self.plan.columns).index(name) for name in self.plan.key]

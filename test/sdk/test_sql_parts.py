@@ -1,0 +1,104 @@
+"""A large flush is logged and handed out in parts, with input, snapshots and crashes between them."""
+
+import json
+import unittest
+from unittest import mock
+
+from rainstorm.sql import state, view
+from rainstorm.sql.api import JSON_LINES, Table, View, compile_query
+from sql_model.trial import Trial
+
+JOIN = 'SELECT a.id, b.v FROM a JOIN b USING (k)'
+COUNTS = 'SELECT id, sum(v) FROM a GROUP BY 1'
+
+
+class PartsTrial(Trial):
+    """The results of a part count together with the entry that follows it, as in one commit."""
+
+    crashes = 0
+
+    def steps(self):
+        for step in range(3):
+            self.feed_all(step)
+            self.view.flush(in_parts=True)
+            self.commit()
+            if self.rng.random() < 0.7:
+                self.feed_all(step)
+            self.flush()
+        for name in self.rows:
+            self.view.end(name)
+            self.ended.add(name)
+        self.flush()
+
+    def feed_all(self, step):
+        for name in sorted(self.rows):
+            self.feed(name, step)
+
+    def flush(self):
+        while self.view.has_parts or self.view.needs_flush:
+            if not self.view.has_parts:
+                self.view.flush(in_parts=True)
+            self.commit()
+        self.check()
+
+    def commit(self):
+        if not self.view.is_logging_flush:
+            self.take_results()
+        self.log.append(self.view.checkpoint())
+        if self.rng.random() < 0.2:
+            self.snapshot, self.log = list(self.view.snapshot()), []
+        if self.view.has_parts and self.crashes < 4 and self.rng.random() < 0.25:
+            self.crashes += 1
+            self.view.close()
+            self.view = View(self.plan, slack=0)
+            for data in self.snapshot + self.log:
+                self.view.restore(data)
+
+
+class Parts(unittest.TestCase):
+    def setUp(self):
+        small = mock.patch.multiple(view, PART_BYTES=60, MEASURED_ROWS_MIN=0)
+        small.start()
+        self.addCleanup(small.stop)
+
+    def test_results_equal_the_batch_answer(self):
+        for seed, (sql, mode) in enumerate([(JOIN, 'changing'), (JOIN, 'bounded'), (COUNTS, 'changing')]):
+            trial = PartsTrial(sql, [mode] * 2, seed)
+            trial.run()
+            self.assertGreater(trial.crashes, 0)
+
+    def test_sorted_rows_with_ties_continue_after_each_restore(self):
+        plan = compile_query('FROM t ORDER BY n % 3', {'t': Table({'n': 'int64'})})
+        current, found = View(plan), []
+        current.absorb('t', b''.join(b'{"n":%d}\n' % n for n in range(30)), JSON_LINES)
+        current.end('t')
+        current.flush(in_parts=True)
+        log = [current.checkpoint()]
+        while current.is_logging_flush:
+            log.append(current.checkpoint())
+        while current.has_parts:
+            current.close()
+            current = View(plan)
+            current.restore(b''.join(log))
+            part = [json.loads(line)['n'] for lines in current.results('rows') for line in lines.data.splitlines()]
+            self.assertLess(len(part), 10)
+            found += part
+            log.append(current.checkpoint())
+        current.close()
+        self.assertEqual(sorted(found), list(range(30)))
+        self.assertEqual([n % 3 for n in found], [0] * 10 + [1] * 10 + [2] * 10)
+
+    def detects(self, bug):
+        with bug, self.assertRaises(AssertionError):
+            for seed in range(8):
+                PartsTrial(JOIN, ['appending'] * 2, seed).run()
+
+    def test_planted_bug_logging_a_flush_as_done_before_its_rows(self):
+        self.detects(mock.patch.object(state.LargeFlush, 'undone', lambda _, now: now))
+
+    def test_planted_bug_keeping_the_rows_of_an_abandoned_flush(self):
+        self.detects(mock.patch.object(state.State, 'discard_staged', lambda _: None))
+
+
+if __name__ == '__main__':
+    unittest.main()
