@@ -33,6 +33,8 @@ export const compiledQuery = z.strictObject({
   projections: z.record(z.string(), texts),
   /** Null if the columns of a table are known only from its first records. */
   plan: queryPlan.nullable(),
+  /** It has no plan yet, and may turn out to retract results. */
+  mayChange: z.literal(true).optional(),
 });
 
 /** `of` is the written stage of its Python file. */

@@ -59,6 +59,14 @@ test.serial('a table that rejects a change gets no part of it until it is fixed'
   await second.ended;
 });
 
+test.serial('a changing query over an empty source needs types to fill a table', async (t) => {
+  const place = new Place(t);
+  place.write('in.jsonl', '');
+  const query = "SELECT shelf, count(*) AS n FROM 'in.jsonl' GROUP BY 1";
+  const { stderr } = await place.run(['sql', query, '--follow', '--to', 'sqlite:shop.db/stock']);
+  t.regex(stderr.replace(/\s+/g, ' '), /needs the key of the query's results.*--types/);
+});
+
 test.serial('a query reads only its columns of a Parquet file', async (t) => {
   const place = new Place(t);
   place.write('in.csv', 'zip,n,note\n01067,1,a\n01067,1.5,b\n80331,,c\n01067,2,d\n');

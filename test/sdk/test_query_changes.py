@@ -8,6 +8,7 @@ from decimal import Decimal
 
 import rainstorm
 from rainstorm.formats.connect import is_placeholder
+from rainstorm.hosts.compiling import compile_queries
 from rainstorm.runtime.query_rows import is_plain_json
 
 UNAVAILABLE = '__debezium_unavailable_value'
@@ -98,6 +99,33 @@ class Upserts(unittest.TestCase):
     def test_a_value_may_have_a_schema(self):
         value = {'schema': struct(id={'type': 'int32'}, fee=DECIMAL), 'payload': {'id': 1, 'fee': 'ZA=='}}
         self.assertEqual(upserts(('1', value)), [{'id': 1, 'fee': Decimal(1)}])
+
+
+class Submission(unittest.TestCase):
+    def compiled(self, query, is_partitioned=False, **options):
+        stream = rainstorm.sql(query, follow=True, **options)
+        graph = stream._graph({})
+        facts = {'follow': True, 'connector': 'kafka', 'envelope': graph.sources[0].envelope, 'partitions': []}
+        sources = {graph.names[graph.sources[0]]: {**facts, 'isPartitioned': is_partitioned}}
+        return compile_queries(graph, {'stored': {}, 'sources': sources}, b'')
+
+    def test_changes_in_several_partitions_have_no_common_watermark(self):
+        query = "SELECT seen::DATE, count(id) FROM timed('kafka://broker/stock', 'seen') GROUP BY 1"
+        types, keys = {'id': 'INTEGER', 'seen': 'TIMESTAMP'}, {'stock': 'id'}
+        for options in ({'keys': keys}, {'keys': keys, 'changes': ['stock']}):
+            self.assertIn('a watermark for each partition', self.compiled(query, True, types=types, **options)['error'])
+            self.assertNotIn('error', self.compiled(query, False, types=types, **options))
+        self.assertNotIn('error', self.compiled(query, True, types=types))
+
+    def test_without_a_sample_only_a_plain_select_is_known_not_to_change(self):
+        def may_change(query, **options):
+            answer = self.compiled(query.replace('TOPIC', "'kafka://broker/stock'"), **options)
+            return 'mayChange' in answer['queries'][0]
+
+        self.assertFalse(may_change('SELECT *, upper(item) FROM TOPIC WHERE n > 1'))
+        self.assertTrue(may_change('FROM TOPIC', keys={'stock': 'id'}))
+        for selected in ('max(n)', 'DISTINCT n', 'rank() OVER ()', 'n IN (SELECT m FROM TOPIC)', 'geomean(n)'):
+            self.assertTrue(may_change(f'SELECT {selected} FROM TOPIC'), selected)
 
 
 if __name__ == '__main__':

@@ -12,7 +12,7 @@ from ..graph.nodes import Source
 from ..graph.query import CHANGES, MESSAGES, OPTIONS, ROWS, Query
 from ..runtime.query_binding import Binding, Schema, compile_known, summary_of
 from ..runtime.query_rows import rows_of
-from ..sql.api import SqlError
+from ..sql.api import SqlError, find_tables, is_row_by_row
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -37,6 +37,7 @@ def compile_queries(graph: Graph, head: Head, samples: bytes) -> Head:
             for table, schema in zip(node.tables, schemas):
                 if table.origin in bindings and (plan := bindings[table.origin].plan):
                     schema.follow(plan, table.name)
+            _check_watermarks(node, schemas)
             bindings[node] = Binding(schemas, compile_known(node, schemas))
     except SqlError as error:
         return {'queries': [], 'error': str(error)}
@@ -49,10 +50,33 @@ def compile_queries(graph: Graph, head: Head, samples: bytes) -> Head:
                 'reads': _reads(graph, node, binding),
                 'projections': _projections(graph, node, binding),
                 'plan': binding.plan and summary_of(binding.plan),
+                **({'mayChange': True} if binding.plan is None and _may_change(node, binding) else {}),
             }
             for node, binding in bindings.items()
         ]
     }
+
+
+def _check_watermarks(node: Query, schemas: list[Schema]) -> None:
+    """Only a `Timed` node has a watermark for each partition, and it takes no changes."""
+    names = [one.name for one, schema in zip(node.tables, schemas) if schema.is_partitioned and not one.node.is_timed]
+    for table in find_tables(node.text) if names else ():
+        if table.time is not None and table.name in names:
+            raise SqlError(
+                f'timed() cannot give the changes in {table.name} a watermark for each partition, so rows of a slower '
+                'partition would be dropped as late. Remove timed(), and the query updates its results instead.'
+            )
+
+
+def _may_change(node: Query, binding: Binding) -> bool:
+    """Whether a query that has no plan yet may retract results."""
+    if not any(schema.followed for schema in binding.schemas):
+        return False
+    is_changing = (
+        schema.form != ROWS or table.key or (isinstance(table.origin, Query) and schema.columns is None)
+        for table, schema in zip(node.tables, binding.schemas)
+    )
+    return any(is_changing) or not is_row_by_row(node.text)
 
 
 def _reads(graph: Graph, node: Query, binding: Binding) -> dict[str, dict[str, str]]:

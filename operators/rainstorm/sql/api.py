@@ -12,7 +12,7 @@ entry = view.checkpoint()  # View(plan).restore(entry) continues from here
 """
 
 from .column_blocks import ColumnBlocks
-from .compiler import compile_query, find_tables
+from .compiler import compile_query, find_tables, is_row_by_row
 from .errors import LibraryError, MalformedError, SqlError
 from .inference import infer_columns, parse_sql_type
 from .input_formats import CHANGES, CSV_OBJECTS, JSON_LINES, PARQUET, Csv, Format
@@ -47,5 +47,6 @@ __all__ = [
     'default_alias',
     'find_tables',
     'infer_columns',
+    'is_row_by_row',
     'parse_sql_type',
 ]

@@ -38,6 +38,12 @@ def find_tables(sql: str) -> list[Reference]:
         return list(Query(Syntax(database), sql).references.values())
 
 
+def is_row_by_row(sql: str) -> bool:
+    """Whether the query is certain to retract a result only if its table retracts a row."""
+    with closing(Database()) as database:
+        return Query(Syntax(database), sql).is_row_by_row()
+
+
 def compile_query(sql: str, tables: Mapping[str, Table]) -> Plan:
     """Compiles a query over `tables`, whose names are those that `find_tables` returns.
 

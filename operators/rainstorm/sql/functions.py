@@ -12,6 +12,14 @@ AGGREGATES = frozenset(
     """.split()
 )
 
+# Macros that call an aggregate.
+AGGREGATE_MACROS = frozenset(
+    """
+    geomean geometric_mean json_group_array json_group_object json_group_structure variant_group_array wavg
+    weighted_avg
+    """.split()
+)
+
 # Aggregates whose result depends on the order of their input.
 ORDER_SENSITIVE = frozenset('any_value arbitrary array_agg first group_concat last list listagg string_agg'.split())
 

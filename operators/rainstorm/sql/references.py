@@ -9,7 +9,7 @@ from typing import Any
 
 from .csv_options import csv_arguments
 from .errors import SqlError, at_place
-from .functions import CLOCK_KEYWORDS, TABLE_FUNCTIONS, VOLATILE
+from .functions import AGGREGATE_MACROS, AGGREGATES, CLOCK_KEYWORDS, TABLE_FUNCTIONS, VOLATILE
 from .syntax import Syntax, Tree, arguments, columns_in, function_name, walk
 
 _QUERY_NODES = ('SELECT_NODE', 'SET_OPERATION_NODE', 'RECURSIVE_CTE_NODE', 'CTE_NODE')
@@ -56,6 +56,16 @@ class Query:
             if node.get('sample'):
                 return 'sampling', node
         return None
+
+    def is_row_by_row(self) -> bool:
+        """Whether it only filters and converts the rows of one table, whatever their columns are."""
+        node = self.node
+        if node['type'] != 'SELECT_NODE' or node['from_table']['type'] != 'BASE_TABLE' or node['cte_map']['map']:
+            return False
+        is_grouped = node['aggregate_handling'] != 'STANDARD_HANDLING' or node['group_expressions'] or node['having']
+        names = AGGREGATES | AGGREGATE_MACROS
+        combines = (one.get('class') in ('SUBQUERY', 'WINDOW') or function_name(one) in names for one in walk(node))
+        return not (is_grouped or node['modifiers'] or any(combines))
 
     def collated_key(self) -> Tree | None:
         """The first COLLATE outside of filters and sort orders. Even in a select list it may reach a key."""

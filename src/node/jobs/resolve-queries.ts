@@ -2,6 +2,7 @@
 import { boundSource, type ConnectorHost, peekAt } from '../../connectors/index.ts';
 import type { Clock } from '../../core/index.ts';
 import {
+  isQueryJob,
   isUpsert,
   type JobSpec,
   NO_FIELD,
@@ -175,6 +176,16 @@ export function sinkOfQuery(spec: JobSpec, sink: SinkSpec, plan: QueryPlan): Sin
   throw unsupported(
     spec,
     `${sink.file} needs a key, but no columns of the query identify its rows; select the keys of its tables or the columns of GROUP BY, or write the changes to a file`,
+  );
+}
+
+/** Only a plan says whether a table or a topic gets rows or upserts, and by which key. @throws GRAPH_UNSUPPORTED */
+export function checkSinkWithoutPlan(spec: JobSpec, sink: SinkSpec): void {
+  if (isUpsert(sink) || !(namesTable(sink.file) || sink.connector?.kind === 'kafka')) return;
+  const option = isQueryJob(spec) ? '--types' : 'types=';
+  throw unsupported(
+    spec,
+    `${sink.file} needs the key of the query's results, but the columns of its input are unknown until rows arrive; name the columns that the query reads and declare them with ${option}, or, if a source is empty, start the job once it has rows`,
   );
 }
 

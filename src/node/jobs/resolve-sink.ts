@@ -22,7 +22,7 @@ import {
 } from '../../job/index.ts';
 import type { StreamDescription } from '../../operator/index.ts';
 import { resolveMirror } from './resolve-mirror.ts';
-import { fieldsOfQuery, sinkOfQuery } from './resolve-queries.ts';
+import { checkSinkWithoutPlan, fieldsOfQuery, sinkOfQuery } from './resolve-queries.ts';
 import { type Streams, unsupported } from './streams/connect-streams.ts';
 
 /** Column names of input files that the stored job may hold; they only order the output columns. */
@@ -94,7 +94,9 @@ function makersOf({ spec, stage: writer }: JobSink, streams: Streams): Maker[] {
 function withQuery({ spec, sink }: JobSink, { stage, stream }: Maker): [SinkSpec, Stream] | null {
   const last = stream?.steps.at(-1);
   if (last?.kind !== 'sql') return null;
-  const plan = queriesOf(spec, spec.stages[stage - 1]).find(({ step }) => step === last.name)?.plan;
+  const query = queriesOf(spec, spec.stages[stage - 1]).find(({ step }) => step === last.name);
+  if (query?.mayChange === true) checkSinkWithoutPlan(spec, sink);
+  const plan = query?.plan;
   if (!plan) return null;
   const keyed = sinkOfQuery(spec, sink, plan);
   return [
