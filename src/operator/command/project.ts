@@ -30,7 +30,7 @@ export async function importFolders(root: string | null): Promise<string[]> {
   return [...new Set(inner), root].filter((folder) => existsSync(folder));
 }
 
-/** Where setuptools, Poetry or Hatch is told to find the packages. */
+/** The package folders in the settings of setuptools, Poetry or Hatch. */
 async function declaredFolders(root: string): Promise<string[]> {
   // An unusable file is reported when the dependencies are needed; a job that needs none still runs.
   const text = await readFile(join(root, PROJECT_FILE), 'utf8').catch(() => '');
