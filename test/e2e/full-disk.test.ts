@@ -44,7 +44,7 @@ testUnless(
       .map((word) => `'${word}'`)
       .join(' ');
     const script = [
-      'mount -t tmpfs -o size=2m tmpfs small',
+      'mount -t tmpfs -o size=4m tmpfs small',
       `${run}; echo "first: $?"`,
       // by both names: with one, mount repeats options that only root may give
       'mount -o remount,size=100m tmpfs small',

@@ -75,7 +75,7 @@ class Once(unittest.TestCase):
             steps = [make_step(kind, depth, bad, calls) for depth, kind in enumerate(kinds)]
             stream = lines()
             for step in steps:
-                stream._append(Map(stream._node, step))
+                stream._append(None, lambda before, step=step: Map(before, step))
             chain = Pipeline(stream, failures.append)
             results = chain.take(Piece([[number] for number in range(RECORDS)], int))
 
