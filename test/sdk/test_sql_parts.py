@@ -2,6 +2,7 @@
 
 import json
 import unittest
+from contextlib import closing
 from unittest import mock
 
 from rainstorm.sql import state, view
@@ -87,6 +88,18 @@ class Parts(unittest.TestCase):
         current.close()
         self.assertEqual(sorted(found), list(range(30)))
         self.assertEqual([n % 3 for n in found], [0] * 10 + [1] * 10 + [2] * 10)
+
+    def test_an_abandoned_flush_leaves_none_of_its_intermediate_rows(self):
+        sums = '(SELECT n, count(*) AS c FROM t GROUP BY 1)'
+        plan = compile_query(f'FROM {sums} a JOIN {sums} b USING (n)', {'t': Table({'n': 'int64'}, followed=True)})
+        with closing(View(plan)) as first, closing(View(plan)) as second:
+            first.absorb('t', b''.join(b'{"n":%d}\n' % n for n in range(30)), JSON_LINES)
+            first.end('t')
+            absorbed = first.state_rows
+            first.flush(in_parts=True)
+            second.restore(first.checkpoint())
+            self.assertTrue(first.is_logging_flush)
+            self.assertEqual(second.state_rows, absorbed)
 
     def detects(self, bug):
         with bug, self.assertRaises(AssertionError):

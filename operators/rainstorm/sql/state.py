@@ -83,7 +83,11 @@ class FlushedRows:
     start: int
     logged: int
     end: int
-    rows_per_part: int
+    rows_per_part: int  # 0 if no later flush needs them
+
+    @property
+    def has_parts(self) -> bool:
+        return self.rows_per_part > 0 and self.logged < self.end
 
 
 @dataclass
@@ -160,12 +164,12 @@ class State:
     def _next_part(self, flush: LargeFlush) -> dict[str, bytes]:
         files = {}
         for name, rows in flush.rows.items():
-            if rows.logged < rows.end:
+            if rows.has_parts:
                 start, rows.logged = rows.logged, min(rows.end, rows.logged + rows.rows_per_part)
                 data = self.stores[name].export(_between(start, rows.logged), self.progress.parameters())
                 files[_STAGED + name] = data
                 break
-        if all(rows.logged == rows.end for rows in flush.rows.values()):
+        if not any(rows.has_parts for rows in flush.rows.values()):
             self.large_flush = None
         return files
 

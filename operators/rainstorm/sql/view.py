@@ -218,10 +218,10 @@ class View:
         results = stores[RESULT].size('true', values, sum(map(len, self._plan.columns))) if self._has_results else 0
         if max(sum(sizes.values()), results) <= 2 * PART_BYTES:
             return
+        per_part = {name: 1 + added[name] * PART_BYTES // size for name, size in sizes.items() if size}
         rows = {
-            name: FlushedRows(counts[name], counts[name], stores[name].count, 1 + added[name] * PART_BYTES // size)
-            for name, size in sizes.items()
-            if size
+            name: FlushedRows(counts[name], counts[name], store.count, per_part.get(name, 0))
+            for name, store in state.stores.items()
         }
         state.large_flush = LargeFlush(before, rows)
         progress.sent = 0
