@@ -5,8 +5,9 @@
 const NAMES = {
   cli: 'cluster-uploads projects',
   cluster: 'addresses format-1 format-2 format-3 jobs-cut jobs-killed loss nexmark points',
-  crash: `csv-kills daily-kills folder-kills followed-folder own-state-kills planted random-kills
-    results retry-kills rotation split-kills stream-kills table-kills`,
+  'connectors/postgres': 'postgres-mirror',
+  crash: `csv-kills daily-kills faults folder-kills followed-folder own-state-kills planted
+    random-kills results retry-kills rotation split-kills stream-kills table-kills`,
   e2e: 'after-run format-2 format-3 query-parts query-sinks random-graphs',
   node: 'guest-files',
   sdk: 'from-python',
