@@ -11,8 +11,10 @@ test.serial('a followed join with SQLite reaches a webhook and Parquet whole', a
   const receiver = await new Receiver().start();
   t.teardown(() => receiver.stop());
   using database = new DatabaseSync(place.path('shop.db'));
-  database.exec('CREATE TABLE fees (shelf INTEGER, fee); INSERT INTO fees VALUES (7, 2), (8, 3)');
-  place.write('in.jsonl', '{"shelf":7}\n{"shelf":8}\n{"shelf":8}\n');
+  database.exec(
+    'CREATE TABLE fees (shelf INTEGER, fee); INSERT INTO fees VALUES (7, 2), (8, 3), (8, 3)',
+  );
+  place.write('in.jsonl', '{"shelf":7}\n{"shelf":8}\n');
   place.write(
     'j.py',
     `import rainstorm
