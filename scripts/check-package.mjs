@@ -282,7 +282,10 @@ async function pageIsInside() {
 
 async function manualIsInside() {
   const { stdout } = await succeed(place, ['help', 'python']);
-  insist(/^Python jobs\n[\s\S]*Aggregates/.test(stdout), `help python prints ${stdout.slice(0, 500)}`);
+  insist(
+    /^Python jobs\n[\s\S]*Aggregates/.test(stdout),
+    `help python prints ${stdout.slice(0, 500)}`,
+  );
 }
 
 /** A followed source, so that only the signal ends the program. */

@@ -67,14 +67,26 @@ test('results that answer no record commit with the next part, and the newest fe
   const watermark = { at: 5, heldBy: 's' };
   const kept = { watermark, keys: 7, samples: { parse: ['a'] } };
   answer(
-    { records: 0, results: 1, paused: [0], ...kept, newest: { 0: { x: 1, y: 1 } } },
+    {
+      records: 0,
+      results: 1,
+      paused: [0],
+      postponed: true,
+      ...kept,
+      newest: { 0: { x: 1, y: 1 } },
+    },
     '0 0 1 2\na\n',
   );
   t.is(session.answered, 0);
   answer({ results: 1, newest: { 0: { x: 2 } } }, '0 1 1 2\nb\n');
   const { answers, feedback } = session.take(1);
   t.is(Buffer.from(answers).toString(), '0 0 1 2\na\n0 1 1 2\nb\n');
-  t.deepEqual(feedback, { paused: [], ...kept, newest: { 0: { x: 2, y: 1 } } });
+  t.deepEqual(feedback, {
+    paused: [],
+    postponed: undefined,
+    ...kept,
+    newest: { 0: { x: 2, y: 1 } },
+  });
   t.deepEqual(session.lastWords().outputs, []);
 });
 
