@@ -95,7 +95,7 @@ class Submit(unittest.TestCase):
         script = FARES.replace('trips = rainstorm.jsonl()', f'{source}trips = rainstorm.source(counted, bounded=True)')
         Path('fares.py').write_text(f'{script}open({os.path.abspath("after.txt")!r}, "a").write("once")\n')
         job = rainstorm.submit('fares.py', cluster=[os.environ['CLUSTER']], detach=True, tasks=2)
-        self.assertEqual([one.fare for one in job.results()], [0, 2])
+        self.assertCountEqual([one.fare for one in job.results()], [0, 2])  # two tasks keep no order
         self.assertEqual(Path('after.txt').read_text(), 'once')
         Path('fares.py').write_text(f'{script}1 / 0\n')
         with self.assertRaisesRegex(rainstorm.JobError, r'(?s)the code after run\(\) in fares.py .*ZeroDivisionError'):
