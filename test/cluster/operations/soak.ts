@@ -11,10 +11,11 @@ import { seededRandom, sleep, systemClock } from '../../../src/core/index.ts';
 import { command } from '../../cli/helpers.ts';
 import { Brokers } from '../../connectors/kafka/brokers.ts';
 import { PASSWORD, PostgresServer } from '../../connectors/postgres/server.ts';
+import { LiveMemoryProbe } from '../../helpers/live-memory.ts';
 import { until } from '../../helpers/poll.ts';
 import { descendantsOf, signal } from '../../helpers/process-tree.ts';
 import { Cluster, type ClusterProcess, LONG_MS } from '../cluster.ts';
-import { trends, type Usage, usageOf } from './usage.ts';
+import { medians, trends, type Usage, usageOf } from './usage.ts';
 import { PARTITIONS, script, TABLES, Workload } from './workload.ts';
 
 const [minutes = 30, seed = 1] = process.argv.slice(2).map(Number);
@@ -34,7 +35,10 @@ const SMALL_SEGMENTS = {
   from: 'SEGMENT_BYTES = 16 * 1024 * 1024',
   to: 'SEGMENT_BYTES = 1024 * 1024',
 };
-const SAMPLE_MS = 5000;
+/** Each sample forces a collection. V8 starts one about as often by itself. */
+const SAMPLE_MS = Math.min(20_000, minutes * 1000);
+/** Each printed point of the curve is the median of so many samples. */
+const POINT_SAMPLES = 6;
 const COMMAND_MS = 240_000;
 
 class Soak {
@@ -152,11 +156,14 @@ class Soak {
   }
 
   async #sample(): Promise<void> {
-    for (let count = 1; !this.#isOver; count++) {
-      const usage = await usageOf(this.#survivor, this.#cluster.living);
+    const point: Usage[] = [];
+    while (!this.#isOver) {
+      const usage = await usageOf(this.#survivor, this.#cluster.living, probe);
       if (this.#share >= JUDGED_FROM) this.#samples.push(usage);
-      const figures = Object.entries(usage).map(([what, mib]) => `${what} ${Math.round(mib)}`);
-      if (count % 12 === 0) this.#say(`MiB: ${figures.join(', ')}`);
+      if (point.push(usage) === POINT_SAMPLES) {
+        const figures = Object.entries(medians(point.splice(0)));
+        this.#say(`MiB: ${figures.map(([what, mib]) => `${what} ${mib.toFixed(1)}`).join(', ')}`);
+      }
       await sleep(systemClock, SAMPLE_MS);
     }
   }
@@ -231,10 +238,12 @@ class Soak {
   }
 }
 
+const probe = new LiveMemoryProbe();
 const server = new PostgresServer();
 const brokers = await Brokers.start(1);
 const cluster = await Cluster.make([], null, {
-  env: { PGPASSWORD: PASSWORD },
+  // The huge pages that speed up other tests would inflate resident memory.
+  env: { PGPASSWORD: PASSWORD, GLIBC_TUNABLES: '', ...probe.env },
   patches: [SMALL_SEGMENTS],
   hasConnectors: true,
 });
@@ -255,5 +264,6 @@ try {
   await cluster.close();
   await brokers.close();
   await server.remove();
+  probe.close();
 }
 console.log(`${minutes} minutes passed`);
