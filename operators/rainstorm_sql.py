@@ -8,7 +8,7 @@ from __future__ import annotations
 import json
 import sys
 
-import rainstorm
+from rainstorm import Stream, sql  # first, because it starts loading DuckDB
 from rainstorm.graph.nodes import GraphError
 from rainstorm.graph.query import OPTIONS
 from rainstorm.sql.api import LibraryError, SqlError
@@ -26,13 +26,13 @@ def _read(path: str) -> str:
         raise SqlError(f'byte {error.start} is not valid UTF-8; save the file as UTF-8') from None
 
 
-def _stream(words: list[str]) -> rainstorm.Stream:
+def _stream(words: list[str]) -> Stream:
     query, rest = (_read(words[1]), words[2:]) if words[0] == '--file' else (words[-1], words[1:-1])
     try:
         options = dict(json.loads(rest[0])) if rest else {}
     except (ValueError, TypeError):
         raise SqlError('the argument of a query must be a JSON object, such as {"follow": true}') from None
-    return rainstorm.sql(query, **options)
+    return sql(query, **options)
 
 
 if __name__ == '__main__':

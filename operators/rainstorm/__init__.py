@@ -85,6 +85,10 @@ def __getattr__(name: str) -> Any:
         return Delete
     if name == 'sql':
         with kept_bytecode():
+            if IS_STARTED:
+                from .sql.instances import open_ahead
+
+                open_ahead()
             from .api.query import sql
 
         globals()['sql'] = sql

@@ -5,15 +5,18 @@ from __future__ import annotations
 import ctypes
 import os
 import struct
-import tempfile
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
-from ctypes import byref, c_char_p, c_void_p
-from typing import Any
+from ctypes import byref, c_void_p
+from typing import TYPE_CHECKING, Any
 
 from .errors import DuckError
+from .instances import take_instance
 from .library import Result, load_library
 from .text import commas, literal
+
+if TYPE_CHECKING:
+    from tempfile import TemporaryDirectory
 
 # DuckDB cannot spill all that a statement works on. One that runs out of memory is repeated with this much more.
 _HEADROOM_BYTES = 1 << 30
@@ -37,11 +40,13 @@ class MemoryFile:
     """A nameless file through which bytes enter and leave DuckDB."""
 
     def __init__(self) -> None:
-        self._folder: tempfile.TemporaryDirectory[str] | None = None
+        self._folder: TemporaryDirectory[str] | None = None
         if hasattr(os, 'memfd_create'):
             self._file: Any = open(os.memfd_create('sql'), 'r+b', buffering=0)
             self.path = f'/proc/self/fd/{self._file.fileno()}'
         else:
+            import tempfile
+
             # On Windows, DuckDB could not open a NamedTemporaryFile.
             self._folder = tempfile.TemporaryDirectory(prefix='rainstorm-sql-')
             self.path = os.path.join(self._folder.name, 'batch')
@@ -69,38 +74,22 @@ class Database:
     """One connection. Selected columns must be BIGINT, VARCHAR or BLOB; the latter two arrive as bytes."""
 
     def __init__(self, threads: int = 1, memory_limit: int | None = None, spill_directory: str | None = None) -> None:
-        self._library, self._threads = load_library(), threads
-        self._database, self._connection = c_void_p(), c_void_p()
-        settings = {
-            'threads': str(threads),
-            'autoinstall_known_extensions': 'false',
-            'autoload_known_extensions': 'false',
-            'temp_directory': spill_directory or '',
-        }
-        self._memory_limit = memory_limit
-        if memory_limit is not None:
-            settings['memory_limit'] = f'{memory_limit}B'
-        self._open(settings)
+        self._database, self._connection = take_instance(), c_void_p()
+        self._library, self._threads, self._memory_limit = load_library(), threads, memory_limit
+        if self._library.duckdb_connect(self._database, byref(self._connection)):
+            raise DuckError('cannot connect to DuckDB')
         self.file = MemoryFile()
+        if threads != 1:
+            self.run(f'SET threads = {threads}')
+        if spill_directory:
+            self.run(f'SET temp_directory = {literal(spill_directory)}')
         # The file is reused, so DuckDB must not cache it. Results must not depend on the machine's time zone.
         self.run(
             f'SET allowed_paths = [{literal(self.file.path)}]; SET enable_external_access = false;'
             "SET enable_external_file_cache = false; SET TimeZone = 'UTC'; SET Calendar = 'gregorian'"
         )
-
-    def _open(self, settings: dict[str, str]) -> None:
-        library, config, error = self._library, c_void_p(), c_char_p()
-        library.duckdb_create_config(byref(config))
-        try:
-            for name, value in settings.items():
-                if library.duckdb_set_config(config, name.encode(), value.encode()):
-                    raise DuckError(f'DuckDB does not accept {value!r} for {name}')
-            if library.duckdb_open_ext(None, byref(self._database), config, byref(error)):
-                raise DuckError((error.value or b'cannot open DuckDB').decode(errors='replace'))
-            if library.duckdb_connect(self._database, byref(self._connection)):
-                raise DuckError('cannot connect to DuckDB')
-        finally:
-            library.duckdb_destroy_config(byref(config))
+        if memory_limit is not None:
+            self.run(f"SET memory_limit = '{memory_limit}B'")
 
     def close(self) -> None:
         self._library.duckdb_disconnect(byref(self._connection))

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import json
+from collections.abc import Iterator, Sequence
 from contextlib import closing
+from itertools import compress
 from typing import Any
 
 from ..formats.data_types import format_type
@@ -39,6 +41,8 @@ _LOOKS_ORDERED = (
     r"[\s(+\-−\p{Sc}]*\p{Nd}[\p{Nd}.．,'’\p{Zs}]*[\s)\-%\p{Sc}]*"
     r'|\d{1,4}[/.-]\d\d?[/.-]\d{1,4}([T ].*)?|\d\d?\.?[ -]\pL{3,9}\.?[ -]\d{2,4}.*|\pL{3,9}\.? \d\d?,? \d{4}.*'
 )
+# Compiling the class of all letters takes longer than the rest of the inference, so ASCII text does without it.
+_ASCII_LOOKS_ORDERED = _LOOKS_ORDERED.replace(r'\pL', '[A-Za-z]')
 
 
 def parse_sql_type(text: str) -> str:
@@ -82,37 +86,53 @@ def infer_columns(data: bytes, format: Format) -> tuple[dict[str, str], dict[str
         if rows and strings:
             raw = format.read(database, b'\n'.join(rows) + b'\n', strings)
             database.run(f'CREATE TABLE sample AS SELECT {commas(as_columns(raw.values))} FROM {raw.table}')
-            types.update({name: _text_type(database, f'c{n}', patterns) for n, name in enumerate(strings)})
-            texts = ((name, f'c{n}') for n, name in enumerate(strings) if types[name] == ('string',))
-            doubts = {name: example for name, column in texts if (example := _doubt(database, column)) is not None}
+            names = list(strings)
+            types.update((names[n], kind) for n, kind in _text_types(database, len(names), patterns))
+            texts = [n for n, name in enumerate(names) if types[name] == ('string',)]
+            doubts = {names[n]: example for n, example in _doubts(database, texts).items() if example is not None}
         return {name: format_type(kind) for name, kind in types.items()}, doubts
 
 
-def _values(column: str) -> str:
-    return f'FROM sample WHERE {column} NOT IN ({commas(map(literal, ("", *MISSING)))})'
+def _values(columns: Sequence[int]) -> str:
+    """Each value `c` with the number `n` of its column. One statement for all columns compiles a pattern only once."""
+    cells = f'unnest([{commas(map(str, columns))}])::BIGINT AS n, unnest([{commas(f"c{n}" for n in columns)}]) AS c'
+    missing = commas(map(literal, ('', *MISSING)))
+    return f'FROM (SELECT {cells}, rowid AS place FROM sample) WHERE c NOT IN ({missing})'
 
 
-def _doubt(database: Database, column: str) -> str | None:
+def _holds(condition: str) -> str:
+    return f'coalesce(bool_and({condition}), false)::BIGINT'
+
+
+def _doubts(database: Database, columns: Sequence[int]) -> dict[int, str | None]:
     """A value that shows why numbers or times are text; '' without values; None for text, or codes of one length."""
-    looks_ordered = f'regexp_full_match({column}, {literal(_LOOKS_ORDERED)})'
-    is_code = f"bool_and(regexp_full_match({column}, '\\d+')) AND min(length({column})) = max(length({column}))"
-    is_readable = f'coalesce(TRY_CAST({column} AS DOUBLE)::VARCHAR, TRY_CAST({column} AS DATE)::VARCHAR) IS NOT NULL'
-    example = f'left(arg_min({column}, ({is_readable}, rowid)), 40)'
-    cases = f"WHEN count(*) = 0 THEN '' WHEN avg({looks_ordered}::INTEGER) >= 0.5 AND NOT ({is_code}) THEN {example}"
-    found = database.value(f'SELECT CASE {cases} END {_values(column)}')
-    return None if found is None else str(found.decode())
+    doubts: dict[int, str | None] = dict.fromkeys(columns, '')
+    if not columns:
+        return doubts
+    values = _values(columns)
+    # A value that matches by its letters also has a digit.
+    is_ascii = not database.value(f"SELECT count(*) {values} AND strlen(c) > length(c) AND regexp_matches(c, '\\d')")
+    looks_ordered = f'regexp_full_match(c, {literal(_ASCII_LOOKS_ORDERED if is_ascii else _LOOKS_ORDERED)})'
+    is_code = "bool_and(regexp_full_match(c, '\\d+')) AND min(length(c)) = max(length(c))"
+    is_readable = 'coalesce(TRY_CAST(c AS DOUBLE)::VARCHAR, TRY_CAST(c AS DATE)::VARCHAR) IS NOT NULL'
+    example = f'left(arg_min(c, ({is_readable}, place)), 40)'
+    case = f'CASE WHEN avg({looks_ordered}::INTEGER) >= 0.5 AND NOT ({is_code}) THEN {example} END'
+    for n, found in database.rows(f'SELECT n, {case} {values} GROUP BY n'):
+        doubts[n] = None if found is None else found.decode()
+    return doubts
 
 
-def _text_type(database: Database, column: str, patterns: dict[str, str]) -> DataType:
-    def holds(condition: str) -> str:
-        return f'coalesce(bool_and({condition}), false)::BIGINT'
-
-    values = _values(column)
-    matches = commas(holds(f'regexp_full_match({column}, {literal(one)})') for one in patterns.values())
-    for kind, is_match in zip(patterns, database.rows(f'SELECT {matches} {values}')[0]):
-        if is_match and database.value(f'SELECT {holds(f"({converted(column, (kind,), True)}) IS NOT NULL")} {values}'):
-            return (kind,)
-    return ('string',)
+def _text_types(database: Database, count: int, patterns: dict[str, str]) -> Iterator[tuple[int, DataType]]:
+    """The columns that are not strings, by number."""
+    matches = commas(_holds(f'regexp_full_match(c, {literal(one)})') for one in patterns.values())
+    rows = database.rows(f'SELECT n, {matches} {_values(range(count))} GROUP BY n')
+    matching = {n: set(compress(patterns, found)) for n, *found in rows}
+    for kind in patterns:
+        if columns := [n for n, kinds in matching.items() if kind in kinds]:
+            converts = _holds(f'({converted("c", (kind,), True)}) IS NOT NULL')
+            for (n,) in database.rows(f'SELECT n {_values(columns)} GROUP BY n HAVING {converts} = 1'):
+                del matching[n]
+                yield n, (kind,)
 
 
 def _json_columns(rows: list[dict[str, Any]]) -> dict[str, DataType]:

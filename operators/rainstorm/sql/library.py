@@ -8,6 +8,8 @@ from __future__ import annotations
 
 import ctypes
 import functools
+import os
+import sys
 from ctypes import c_char_p, c_int, c_uint64, c_void_p
 
 from .errors import LibraryError
@@ -48,6 +50,8 @@ def load_library() -> ctypes.CDLL:
     if path is None:
         raise LibraryError(f'SQL needs DuckDB {LIBRARY_VERSION}, which is not installed. {remedy}')
     try:
+        if sys.platform == 'linux':
+            ctypes.CDLL(None).dlopen(os.fsencode(path), os.RTLD_NOW)  # unlike the next line, this releases the GIL
         library = ctypes.CDLL(path)
         for name, (result, arguments) in _SIGNATURES.items():
             function = getattr(library, f'duckdb_{name}')

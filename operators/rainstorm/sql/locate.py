@@ -2,17 +2,14 @@
 
 from __future__ import annotations
 
-import importlib.util
 import json
 import os
-import shutil
-import subprocess
 import sys
 
 from .errors import LibraryError
 
 LIBRARY_VARIABLE = 'RAINSTORM_DUCKDB'
-# Set by the engine: the command that extracts the library (src/operator/command/sql-library.ts).
+# Set by the engine: the command that extracts the library, and where to (src/operator/command/sql-library.ts).
 _EXTRACT_VARIABLE = 'RAINSTORM_EXTRACT_DUCKDB'
 
 
@@ -22,9 +19,19 @@ def find_library(version: str) -> str | None:
         return os.environ[LIBRARY_VARIABLE]
     if _EXTRACT_VARIABLE in os.environ:
         engine = json.loads(os.environ[_EXTRACT_VARIABLE])
-        return _extract(engine['command'], engine.get('cache'))
+        return _complete(engine.get('extracted')) or _extract(engine['command'], engine.get('cache'))
+    import shutil
+
     found = _in_checkout() or _from_program(wheel_program()) or _in_module(version)
     return found or _from_program(shutil.which('rainstorm'))
+
+
+def _complete(extracted: tuple[str, int] | None) -> str | None:
+    """The path of an earlier extraction, which saves starting the program."""
+    if extracted is None:
+        return None
+    path, size = extracted
+    return path if os.access(path, os.X_OK) and os.path.getsize(path) == size else None
 
 
 def _in_checkout() -> str | None:
@@ -49,10 +56,10 @@ def wheel_program() -> str | None:
 
 
 def _in_module(version: str) -> str | None:
-    from importlib import metadata
+    from importlib import metadata, util
 
     try:
-        module = importlib.util.find_spec('_duckdb') if metadata.version('duckdb') == version else None
+        module = util.find_spec('_duckdb') if metadata.version('duckdb') == version else None
     except metadata.PackageNotFoundError:
         return None
     return module.origin if module else None
@@ -63,6 +70,8 @@ def _from_program(program: str | None) -> str | None:
 
 
 def _extract(command: list[str], cache: str | None) -> str:
+    import subprocess
+
     environment = {**os.environ, 'XDG_CACHE_HOME': cache} if cache else None
     try:
         done = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, env=environment, check=False)

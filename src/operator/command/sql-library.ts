@@ -37,7 +37,28 @@ export function sqlEnvironment(fallback: string, host: HostEnvironment): Record<
   if (embedded === null) return {};
   const { XDG_CACHE_HOME: cache } = host;
   const command = [...ownCommand(), 'op', 'duckdb', fallback];
-  return { RAINSTORM_EXTRACT_DUCKDB: JSON.stringify({ command, cache }) };
+  const extracted = isSea() ? cachedLibrary(Buffer.from(getRawAsset(ASSET)), host) : null;
+  return { RAINSTORM_EXTRACT_DUCKDB: JSON.stringify({ command, cache, extracted }) };
+}
+
+/** The path and size that `asset` has in the user's cache once it is extracted (Q1). Null without a usable cache. */
+export function cachedLibrary(asset: Buffer, host: HostEnvironment): [string, number] | null {
+  const library = readAsset(asset);
+  try {
+    const cache = privateCache(host);
+    return cache === null ? null : [join(folderOf(cache, library), FILE), library.bytes];
+  } catch {
+    return null; // extracting reports why, if its fallback fails too
+  }
+}
+
+function readAsset(asset: Buffer): LibraryAsset {
+  const end = asset.indexOf('\n');
+  return { ...JSON.parse(asset.toString('utf8', 0, end)), compressed: asset.subarray(end + 1) };
+}
+
+function folderOf(place: string, { sha256 }: LibraryAsset): string {
+  return join(place, `duckdb-${sha256.slice(0, 16)}`);
 }
 
 /**
@@ -68,16 +89,14 @@ export async function extractLibrary(
   host: HostEnvironment,
   fallback?: string,
 ): Promise<string> {
-  const end = asset.indexOf('\n');
-  const head = JSON.parse(asset.toString('utf8', 0, end));
-  const library: LibraryAsset = { ...head, compressed: asset.subarray(end + 1) };
+  const library = readAsset(asset);
   const problems: string[] = [];
   for (const place of fallback === undefined ? [null] : [null, fallback]) {
     let folder = place;
     try {
       folder ??= privateCache(host);
       if (folder === null) throw new Error('it is missing, or others can write to it');
-      return await extractInto(join(folder, `duckdb-${library.sha256.slice(0, 16)}`), library);
+      return await extractInto(folderOf(folder, library), library);
     } catch (error) {
       // skip a folder that is full, read-only or noexec (Q3)
       problems.push(`${folder ?? 'the cache folder'}: ${reasonOf(error)}`);

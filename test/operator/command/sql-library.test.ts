@@ -10,7 +10,7 @@ import {
 import { dirname, join } from 'node:path';
 import test from 'ava';
 import { pack } from '../../../scripts/packaging/sql-library.mjs';
-import { extractLibrary } from '../../../src/operator/command/sql-library.ts';
+import { cachedLibrary, extractLibrary } from '../../../src/operator/command/sql-library.ts';
 import { tmpDir } from '../../helpers/tmp-dir.ts';
 
 const library = Buffer.concat([randomBytes(1000), Buffer.alloc(3_000_000)]);
@@ -26,6 +26,7 @@ test('concurrent extracting leaves one complete library, which is then reused', 
   t.is(new Set(paths).size, 1);
   t.true(readFileSync(path).equals(library));
   t.deepEqual(readdirSync(dirname(path)), ['libduckdb.so']);
+  t.deepEqual(cachedLibrary(asset, host), [path, library.length]);
   const { ino } = statSync(path);
   t.is(statSync(await extractLibrary(asset, host)).ino, ino);
 });
