@@ -6,7 +6,7 @@ import unittest
 from contextlib import closing
 from unittest import mock
 
-from rainstorm.sql import batch, input_formats, stores
+from rainstorm.sql import input_formats, stores
 from rainstorm.sql.api import JSON_LINES, ColumnBlocks, Csv, Table, View, compile_query
 
 
@@ -24,8 +24,7 @@ def block_of(columns):
 
 
 class Speedups(unittest.TestCase):
-    @mock.patch.object(batch, '_cores', lambda: 3)
-    @mock.patch.object(batch, 'PART_BYTES', 1 << 15)
+    @mock.patch.object(input_formats, '_cores', lambda: 3)
     @mock.patch.object(input_formats, 'PART_BYTES', 1 << 15)
     def test_threads_keep_the_order_of_rows_and_the_places_of_rejected_ones(self):
         plan = compile_query('SELECT n, length(s) AS s FROM t', {'t': Table({'n': 'int64', 's': 'string'}, True)})
@@ -36,6 +35,28 @@ class Speedups(unittest.TestCase):
                 found, rejected = outcome(plan, ''.join(line % row for row in rows).encode(), layout)
                 self.assertTrue(found == expected, (longest, layout))
                 self.assertEqual([place for place, _ in rejected], [7, 4007, 8007])
+
+    def test_a_row_that_the_query_filters_out_is_still_checked(self):
+        table = Table({'n': 'int64', 's': 'string'}, True)
+        for condition in ("s = 'a'", "s IN ('a', 'c', 'd', 'e', 'f', 'g', 'h', 'i')"):
+            plan = compile_query(f'SELECT n FROM t WHERE {condition}', {'t': table})
+            found, rejected = outcome(plan, b'1,a\n2.5,b\n3.0,a\nNA,a\n', Csv(['n', 's']))
+            self.assertEqual((found, [place for place, _ in rejected]), ([{'n': 1}, {'n': 3}, {'n': None}], [1]))
+
+    def test_long_numbers_keep_their_digits_in_text_and_do_not_pass_for_integers(self):
+        plan = compile_query('FROM t', {'t': Table({'n': 'int64', 's': 'string'}, True)})
+        for number in ('0.10000000000000000001', '-1.0000000000000000001e300', '1234567890123456789012', '2.5'):
+            line = f'{{"n":1,"s":{number}}}\n'.encode()
+            self.assertEqual(outcome(plan, line, JSON_LINES), ([{'n': 1, 's': number}], []))
+        found, rejected = outcome(plan, b'{"n":1.0000000000000000001,"s":"10.0.0.1"}\n', JSON_LINES)
+        self.assertEqual((found, len(rejected)), ([], 1))
+
+    def test_a_null_line_is_rejected_while_blank_lines_and_empty_objects_are_not(self):
+        plan = compile_query('FROM t', {'t': Table({'n': 'int64'}, True)})
+        found, rejected = outcome(plan, b'{"n":1}\n\n \r\n{}\nnull\n{"n":0.5}\n', JSON_LINES)
+        self.assertEqual((found, [place for place, _ in rejected]), ([{'n': 1}, {'n': None}], [4, 5]))
+        found, rejected = outcome(plan, b'{"n":1}\n\n \t\r\n{"n":0.5}\n\n', JSON_LINES)
+        self.assertEqual((found, [place for place, _ in rejected]), ([{'n': 1}], [3]))
 
     def test_blocks_of_columns_keep_their_values_and_nulls(self):
         types = {'id': 'int64', 'km': 'int32', 'load': 'double', 'name': 'string', 'day': 'date', 'year': 'int64'}

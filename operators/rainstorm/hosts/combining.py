@@ -8,8 +8,10 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from typing import Any
 
-# The most input of one answer, and about the most output.
-BYTES_MAX = 16 << 20
+# About the most output of one answer.
+OUTPUT_BYTES_MAX = 16 << 20
+# The most input. With one more batch, it still fits into a block of malloc's heap.
+INPUT_BYTES_MAX = 28 << 20
 # Batches that have to be read record by record fill those slowly.
 SECONDS_MAX = 0.5
 
@@ -38,5 +40,5 @@ class Combination:
 
     def answered(self, size: int) -> None:
         if self._bytes:
-            self._bytes_max = min(BYTES_MAX, BYTES_MAX * self._bytes // max(size, 1))
+            self._bytes_max = min(INPUT_BYTES_MAX, OUTPUT_BYTES_MAX * self._bytes // max(size, 1))
         self.records = self._bytes = 0

@@ -20,7 +20,6 @@ if TYPE_CHECKING:
 
 # Control characters, and bytes that are not UTF-8.
 _BINARY = re.compile('[\x00-\x08\udc80-\udcff]')
-_BLANK_LINE = re.compile(rb'\n[ \t\r]*\n')
 
 
 def is_utf8(data: bytes) -> bool:
@@ -34,7 +33,7 @@ def is_plain_json(data: bytes, form: str) -> bool:
     """Whether each line of a batch can go to DuckDB as it is."""
     if form == CHANGES and (b'"payload"' in data or b'\nnull' in data or may_have_placeholder(data)):
         return False
-    return form != MESSAGES and data[:1] == b'{' and not _BLANK_LINE.search(data) and is_utf8(data)
+    return form != MESSAGES and data[:1] == b'{' and is_utf8(data)
 
 
 def is_plain_csv(data: bytes, count: int, layout: Mapping[str, Any]) -> bool:

@@ -72,8 +72,8 @@ class ColumnBlocks(Parquet):
             database.load_columns('numbers', numbers, total)
             tables.append('numbers')
         if texts:
-            database.file.write(b''.join(texts))
-            lines = f'SELECT string_split(content, chr(10)) AS lines FROM read_text({literal(database.file.path)})'
+            database.input.write(b''.join(texts))
+            lines = f'SELECT string_split(content, chr(10)) AS lines FROM read_text({literal(database.input.path)})'
             tables.append(f'(SELECT {commas(selected)} FROM ({lines}))')
         return Raw(' POSITIONAL JOIN '.join(tables) or f'range({total})', values, frozenset(typed))
 

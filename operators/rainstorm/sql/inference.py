@@ -69,9 +69,9 @@ def infer_columns(data: bytes, format: Format) -> tuple[dict[str, str], dict[str
     """
     with closing(Database()) as database:
         if isinstance(format, Parquet):
-            database.file.write(data)
+            database.input.write(data)
             try:
-                found = database.describe(f'FROM read_parquet({literal(database.file.path)})')
+                found = database.describe(f'FROM read_parquet({literal(database.input.path)})')
             except DuckError as error:
                 raise SqlError(f'cannot read the Parquet data: {error.summary}') from None
             return {name: format_type(from_duck(parse_duck(kind))) for name, kind in found}, {}

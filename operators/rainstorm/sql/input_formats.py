@@ -8,13 +8,14 @@ from __future__ import annotations
 import csv
 import io
 import json
+import os
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Union
 
 from .conversion import is_nested
 from .database import Database
-from .long_numbers import mark_lines, unmarked
+from .long_numbers import mark_lines, shows_rounding, unmarked
 from .results import json_text
 from .text import commas, distinct_names, identifier, json_pointer, literal
 from .types import DataType, parse_duck, to_duck
@@ -25,6 +26,8 @@ Repaired = Union[bytes, ValueError, None]
 _BUFFER_BYTES_MIN = 1 << 16
 # Threads share a batch in parts of this size, which no row may exceed.
 PART_BYTES = 2 << 20
+# Reading keeps the order of the rows, so it uses several cores even if the query has a single thread.
+THREADS_MAX = 4
 
 
 @dataclass(frozen=True)
@@ -46,13 +49,13 @@ class Csv:
     quote: str = '"'
 
     def read(self, database: Database, data: bytes, wanted: Columns) -> Raw:
-        database.file.write(data)
+        database.input.write(data)
         fields = commas(f"f{n}: 'VARCHAR'" for n in range(len(self.columns)))
         # DuckDB would have to guess whether a part begins inside quotes.
         is_parallel = self.quote.encode() not in data and _has_parts(data)
         size = PART_BYTES if is_parallel else max(len(data) + 1, _BUFFER_BYTES_MIN)
         table = (
-            f'read_csv({literal(database.file.path)}, columns = {{{fields}}}, header = false, auto_detect = false, '
+            f'read_csv({literal(database.input.path)}, columns = {{{fields}}}, header = false, auto_detect = false, '
             f'delim = {literal(self.delimiter)}, quote = {literal(self.quote)}, escape = {literal(self.quote)}, '
             f'strict_mode = true, max_line_size = {size}, buffer_size = {size}, parallel = {is_parallel})'
         )
@@ -83,8 +86,10 @@ class JsonLines:
 
     is_empty_null: bool = False
 
-    def read(self, database: Database, data: bytes, wanted: Columns) -> Raw:
-        if b'\nnull' in data or data.startswith(b'null'):
+    def read(self, database: Database, data: bytes, wanted: Columns, is_strict: bool = False) -> Raw:
+        """With `is_strict`, the caller refuses rows of nulls, and values that may have been rounded."""
+        data = _marked(data, wanted, is_strict)
+        if not (is_strict and wanted) and (b'\nnull' in data or data.startswith(b'null')):
             data = b'[]'  # DuckDB would read a row of nulls. This makes it fail, so that `repair` is asked.
         if distinct_names(wanted) != list(wanted):
             return self._read_by_exact_name(database, data, wanted)
@@ -110,12 +115,11 @@ class JsonLines:
         prefix: str,
         has_records: bool = True,
     ) -> tuple[str, list[str]]:
-        data = mark_lines(data, wanted)
-        database.file.write(data)
+        database.input.write(data)
         size = PART_BYTES if _has_parts(data) else max(len(data) * 2, _BUFFER_BYTES_MIN)
         listed = commas(f'{literal(name)}: {literal(kind)}' for name, kind in (fields or {'_': 'JSON'}).items())
         table = (
-            f"read_json({literal(database.file.path)}, columns = {{{listed}}}, format = 'newline_delimited', "
+            f"read_json({literal(database.input.path)}, columns = {{{listed}}}, format = 'newline_delimited', "
             f'records = {has_records}, maximum_object_size = {size}) AS raw'
         )
         return table, [self.value(f'raw.{prefix}{identifier(name)}', kind) for name, kind in wanted.items()]
@@ -152,7 +156,8 @@ class JsonLines:
 class Changes(JsonLines):
     """JSON Lines with the fields `op`, `before`, `after` and `unchanged`."""
 
-    def read(self, database: Database, data: bytes, wanted: Columns) -> Raw:
+    def read(self, database: Database, data: bytes, wanted: Columns, is_strict: bool = False) -> Raw:
+        data = _marked(data, wanted, is_strict)
         row = f'STRUCT({commas(f"{identifier(name)} {kind}" for name, kind in _fields(wanted).items())})'
         fields = {'op': 'VARCHAR', 'before': row, 'after': row, 'unchanged': 'VARCHAR[]'}
         return Raw(*self._read(database, data, wanted, fields, '"after".'))
@@ -168,8 +173,8 @@ class Parquet:
     """A whole Parquet file. A column that it lacks is null."""
 
     def read(self, database: Database, data: bytes, wanted: Columns) -> Raw:
-        database.file.write(data)
-        table = f'read_parquet({literal(database.file.path)})'
+        database.input.write(data)
+        table = f'read_parquet({literal(database.input.path)})'
         found = {name: parse_duck(kind) for name, kind in database.describe(f'FROM {table}')}
         values, typed = [], set()
         for n, (name, data_type) in enumerate(wanted.items()):
@@ -190,6 +195,19 @@ JSON_LINES = JsonLines()
 CSV_OBJECTS = JsonLines(is_empty_null=True)
 CHANGES = Changes()
 PARQUET = Parquet()
+
+
+def threads_for(data: bytes) -> int:
+    """How many threads can share a batch."""
+    return min(_cores(), THREADS_MAX, len(data) // PART_BYTES + 1)
+
+
+def _cores() -> int:
+    return len(os.sched_getaffinity(0)) if hasattr(os, 'sched_getaffinity') else os.cpu_count() or 1
+
+
+def _marked(data: bytes, wanted: Columns, is_strict: bool) -> bytes:
+    return mark_lines(data, {name: kind for name, kind in wanted.items() if not (is_strict and shows_rounding(kind))})
 
 
 def _has_parts(data: bytes) -> bool:

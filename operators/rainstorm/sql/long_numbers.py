@@ -9,7 +9,7 @@ import json
 import re
 from collections.abc import Mapping
 
-from .types import DataType
+from .types import INTEGERS, DataType, to_duck
 
 _MARK = '\ufdd0'
 # A double keeps any 15 digits.
@@ -26,6 +26,17 @@ def has_exact_numbers(data_type: DataType) -> bool:
     if data_type[0] == 'struct':
         return not data_type[1] or any(map(has_exact_numbers, data_type[1].values()))
     return has_exact_numbers(data_type[-1]) if data_type[0] in ('list', 'map') else data_type[0] not in _NEVER_EXACT
+
+
+def shows_rounding(data_type: DataType) -> bool:
+    """Whether a number that DuckDB has read as a double is recognizable in a column of this type, by its spelling."""
+    return to_duck(data_type) in ('VARCHAR', *INTEGERS) or data_type[0].startswith(('date', 'timestamp'))
+
+
+def may_be_rounded_text(text: str) -> str:
+    """A condition for text that DuckDB may have made from a double."""
+    is_double = rf"regexp_full_match({text}, '-?\d+(\.\d+|(\.\d+)?e[+-]?\d+)')"
+    return f"CASE WHEN {text} < ':' THEN (contains({text}, '.') OR contains({text}, 'e')) AND {is_double} END"
 
 
 def mark_lines(data: bytes, wanted: Mapping[str, DataType]) -> bytes:

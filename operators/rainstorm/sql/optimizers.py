@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager
 
 from .database import Database
 from .text import literal
@@ -35,19 +35,30 @@ FOR_CHANGES = (
     'common_subexpressions',
     'in_clause',
 )
+_known: list[str] = []
 
 
 def allow_optimizers(database: Database, names: Collection[str] | None) -> None:
     """Enables only these optimizers, or with None all of them."""
-    known = [] if names is None else database.texts('SELECT name FROM duckdb_optimizers()')
-    disabled = ','.join(name for (name,) in known if name not in (names or ()))
+    if names is not None and not _known:
+        _known.extend(name for (name,) in database.texts('SELECT name FROM duckdb_optimizers()'))
+    disabled = '' if names is None else ','.join(name for name in _known if name not in names)
     database.run(f'SET disabled_optimizers = {literal(disabled)}')
 
 
-@contextmanager
-def keeping_order(database: Database) -> Iterator[None]:
+def keeping_order(database: Database) -> AbstractContextManager[None]:
     """Keeps a long IN list from becoming a join, after which several threads would insert rows in any order."""
-    allow_optimizers(database, set(FOR_CHANGES) - {'in_clause'})
+    return _without(database, 'in_clause')
+
+
+def checking_every_row(database: Database) -> AbstractContextManager[None]:
+    """Keeps a query's own filter from dropping rows before their values have been checked."""
+    return _without(database, 'filter_pushdown')
+
+
+@contextmanager
+def _without(database: Database, name: str) -> Iterator[None]:
+    allow_optimizers(database, set(FOR_CHANGES) - {name})
     try:
         yield
     finally:

@@ -12,6 +12,7 @@ from .batch import Batch
 from .database import Database
 from .errors import DuckError, SqlError
 from .input_formats import Changes, Format
+from .intake import Intake
 from .library import LIBRARY_VERSION
 from .optimizers import FOR_CHANGES, allow_optimizers
 from .plan import RESULT, START, TIME, Plan
@@ -36,14 +37,12 @@ class Absorbed:
     """What became of a batch.
 
     Attributes:
-        rows: The number of its rows, including the late and rejected ones.
         late: The number of rows that were dropped for being below the watermark.
         rejected: The position in the batch and the problem of each row that was left out. Blank lines count.
         max_time: The highest event time, in microseconds since 1970.
         is_truncating: It has emptied the table.
     """
 
-    rows: int
     late: int
     rejected: list[tuple[int, str]]
     max_time: int | None
@@ -82,6 +81,7 @@ class View:
             self._database = Database(threads, memory_limit, spill_directory)
             self._state = State(self._database, plan, slack)
             allow_optimizers(self._database, FOR_CHANGES)
+        self._intakes = [Intake(self._database, self._state, spec, index) for index, spec in enumerate(plan.inputs)]
 
     def close(self) -> None:
         self._database.close()
@@ -111,9 +111,14 @@ class View:
         if progress.has_ended or (isinstance(format, Changes) and not spec.changing):
             raise ValueError(f'{table} {"has ended" if progress.has_ended else "is not a changing table"}')
         if not data:
-            return Absorbed(0, 0, [], None)
-        with _reported():
-            batch = Batch(self._database, spec, data, format, repairs)
+            return Absorbed(0, [], None)
+        with _reported(), self._intakes[index].threads_for(data):
+            is_direct = self._intakes[index].is_direct
+            if is_direct and (added := self._intakes[index].insert_directly(data, format)):
+                self._added(*added)
+                self._state.compact()
+                return Absorbed(0, [], None)
+            batch = Batch(self._database, spec, data, format, repairs, is_unusual=is_direct)
             if batch.is_truncating:
                 self.truncate(table)
             if isinstance(format, Changes) and (b'unchanged' in data or b'\\u' in data):
@@ -127,7 +132,7 @@ class View:
             if spec.late is not None and split is None and is_ordered and highest is not None:
                 self.advance(table, progress.highest[''] - spec.late)
             self._state.compact()
-        return Absorbed(batch.total, late, batch.rejected(), highest, batch.is_truncating)
+        return Absorbed(late, batch.rejected(), highest, batch.is_truncating)
 
     def _added(self, store: str, count: int) -> None:
         self._state.added(store, count)

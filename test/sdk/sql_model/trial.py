@@ -68,7 +68,7 @@ class Trial:
                 rows[row['id']] = row
             lines.append(json.dumps(line) + '\n')
         absorbed = self.view.absorb(name, ''.join(lines).encode(), CHANGES if is_changing else JSON_LINES)
-        assert (absorbed.rows, absorbed.late, absorbed.rejected) == (len(lines), 0, []), absorbed
+        assert (absorbed.late, absorbed.rejected) == (0, []), absorbed
 
     def flush(self):
         self.view.flush()

@@ -1,0 +1,67 @@
+"""Chooses how the large batches of a table reach its first stores: on how many threads, and with or without staging."""
+
+from __future__ import annotations
+
+from contextlib import AbstractContextManager
+from functools import cached_property
+
+from ..formats.data_types import parse_type
+from .database import Database
+from .errors import DuckError
+from .input_formats import Format, Parquet, threads_for
+from .libc import reuse_freed_memory
+from .new_fields import warn_of_new_fields
+from .optimizers import checking_every_row
+from .plan import Input
+from .state import State
+from .text import bind, commas
+from .typed_rows import TypedRows
+from .types import to_duck
+
+
+class Intake:
+    def __init__(self, database: Database, state: State, spec: Input, index: int) -> None:
+        self._database, self._state, self._spec, self._index = database, state, spec, index
+
+    def _values(self, rows: str) -> dict[str, str]:
+        return {**self._state.progress.parameters(), f'batch{self._index}': rows}
+
+    @cached_property
+    def _has_join(self) -> bool:
+        """Whether an insertion joins, as for a long IN list. Several threads then insert its rows in any order."""
+        nulls = (f'NULL::{to_duck(parse_type(kind))} AS c{n}' for n, kind in enumerate(self._spec.columns.values()))
+        self._database.run(f'CREATE OR REPLACE TEMP TABLE shape AS SELECT {commas(nulls, "0 AS n, true AS is_put")}')
+        plans = (
+            cell
+            for _, query in self._spec.inserts
+            for row in self._database.texts(f'EXPLAIN (FORMAT json) {bind(query, self._values("shape"))}')
+            for cell in row
+        )
+        return any('_JOIN' in plan or 'CROSS_PRODUCT' in plan for plan in plans)
+
+    def threads_for(self, data: bytes) -> AbstractContextManager[None]:
+        threads = threads_for(data)
+        if threads > 1:
+            reuse_freed_memory()
+        return self._database.at_least(1 if threads == 1 or self._has_join else threads)
+
+    @property
+    def is_direct(self) -> bool:
+        """Whether one statement can read a batch and insert it, since nothing else needs its rows."""
+        spec = self._spec
+        return len(spec.inserts) == 1 and spec.time is None and not spec.changing and not self._has_join
+
+    def insert_directly(self, data: bytes, input_format: Format) -> tuple[str, int] | None:
+        """Returns the store and the number of its new rows. None if a row is unusual; nothing is inserted then."""
+        database, ((store, query),) = self._database, self._spec.inserts
+        try:
+            typed = TypedRows(self._spec, input_format, is_strict=True).read(database, data)
+            statement = bind(query, self._values(f'(FROM ({typed}) WHERE problem IS NULL)'))
+            with checking_every_row(database):
+                count = self._state.stores[store].insert(statement, self._state.progress.step)
+        except DuckError as error:
+            if error.is_about_data or isinstance(input_format, Parquet):
+                return None
+            raise
+        warn_of_new_fields(database, self._spec, input_format)
+        return store, count

@@ -1,0 +1,102 @@
+"""Builds the query that reads a batch as the typed columns `c0, c1, ...`, with the `problem` of each row."""
+
+from __future__ import annotations
+
+from ..formats.data_types import parse_type
+from .conversion import MISSING, converted
+from .database import Database
+from .input_formats import Changes, Format, JsonLines
+from .long_numbers import may_be_rounded_text
+from .plan import Input
+from .text import columns, commas, identifier, literal
+from .types import INTEGERS, to_duck
+
+DELETES = "('d', 'delete')"
+TRUNCATIONS = "('t', 'truncate')"
+_PUTS = "('c', 'u', 'r', 'insert', 'update', 'snapshot')"
+
+
+class TypedRows:
+    """A strict query fails at the first row that has a problem, or a value in an unusual spelling.
+
+    It is quicker to plan and to run than the other, which accepts all spellings and explains each problem.
+    """
+
+    def __init__(self, spec: Input, input_format: Format, is_strict: bool) -> None:
+        self._spec, self._format, self._is_strict = spec, input_format, is_strict
+        self._types = {name: parse_type(kind) for name, kind in spec.columns.items()}
+
+    def read(self, database: Database, data: bytes) -> str:
+        """Puts the batch into the database's input file, and returns the query."""
+        spec, names = self._spec, list(self._types)
+        if self._is_strict and isinstance(self._format, JsonLines):
+            raw = self._format.read(database, data, self._types, is_strict=True)
+        else:
+            raw = self._format.read(database, data, self._types)
+        raws = [f'{one} AS r{n}' for n, one in enumerate(raw.values)]
+        values = [
+            f'{f"r{n}" if n in raw.typed else self._typed(name, f"r{n}")} AS c{n}' for n, name in enumerate(names)
+        ]
+        problems = [self._misfit(name, f'r{n}', f'c{n}') for n, name in enumerate(names) if n not in raw.typed]
+        for n in spec.key if spec.changing else ():
+            problems.append(f'WHEN c{n} IS NULL THEN {literal(f"the key column {names[n]} has no value")}')
+        if spec.time is not None:
+            missing = f'{literal(f"the event time {names[spec.time]} has no finite value")}'
+            problems.append(f'WHEN NOT coalesce(isfinite(c{spec.time}), false) THEN {missing}')
+        kept = columns(len(names))
+        if isinstance(self._format, Changes):
+            self._add_change_fields(raws, values, problems, kept)
+        elif self._is_strict and isinstance(self._format, JsonLines) and names:
+            problems.append(f"WHEN {' AND '.join(f'r{n} IS NULL' for n in range(len(names)))} THEN ''")
+        rows = f'SELECT {commas("*", values)} FROM (SELECT {commas(raws, "true")} FROM {raw.table})'
+        return f'SELECT {commas(kept, f"{self._first_of(problems)} AS problem")} FROM ({rows})'
+
+    def _first_of(self, problems: list[str]) -> str:
+        if not any(problems):
+            return 'NULL::VARCHAR'
+        problem = f'CASE {" ".join(problems)} END'
+        return f"CASE WHEN {problem} IS NOT NULL THEN error('unusual row') END::VARCHAR" if self._is_strict else problem
+
+    def _typed(self, name: str, raw: str) -> str:
+        duck = to_duck(self._types[name])
+        if self._is_strict and (duck in INTEGERS or self._types[name][0] == 'decimal'):
+            return f'CASE WHEN TRY_CAST({raw} AS {duck})::VARCHAR = {raw} THEN TRY_CAST({raw} AS {duck}) END'
+        return converted(raw, self._types[name], name in self._spec.inferred)
+
+    def _misfit(self, name: str, raw: str, value: str) -> str:
+        """A WHEN clause for the problem of a value that does not fit, or nothing if all values do."""
+        data_type = self._types[name]
+        if to_duck(data_type) == 'VARCHAR':
+            is_doubtful = self._is_strict and isinstance(self._format, JsonLines)
+            return f"WHEN {may_be_rounded_text(raw)} THEN ''" if is_doubtful else ''
+        if self._is_strict:
+            return f"WHEN {value} IS NULL AND {raw} IS NOT NULL THEN ''"
+        message = f'{literal(f"column {name}: ")} || to_json(left({raw}::VARCHAR, 80)) || '
+        shown = to_duck(data_type).lower() if data_type[0] == 'decimal' else self._spec.columns[name]
+        remedy = ', which was inferred from the first rows; declare a wider one' if name in self._spec.inferred else ''
+        message += literal(f' does not fit the type {shown}{remedy}')
+        return f'WHEN {value} IS NULL AND {raw}::VARCHAR NOT IN ({commas(map(literal, MISSING))}) THEN {message}'
+
+    def _add_change_fields(self, raws: list[str], values: list[str], problems: list[str], kept: list[str]) -> None:
+        """Adds the operation, the old key `k0, k1, ...`, and the positions of the unchanged columns."""
+        assert isinstance(self._format, Changes)
+        names, key = list(self._types), self._spec.key
+        positions = (
+            f'list_transform(raw.unchanged, lambda one: list_position([{commas(map(literal, names))}], one) - 1)'
+        )
+        raws += [
+            'lower(raw.op) AS op',
+            f'coalesce(list_filter({positions}, lambda one: one IS NOT NULL), []) AS unchanged',
+        ]
+        first = [f'WHEN op IN {TRUNCATIONS} THEN NULL']
+        for n in key:
+            raws.append(
+                f"""{self._format.value(f'raw."before".{identifier(names[n])}', self._types[names[n]])} AS old{n}"""
+            )
+            values.append(f'{self._typed(names[n], f"old{n}")} AS k{n}')
+            first.append(self._misfit(names[n], f'old{n}', f'k{n}'))
+        lacks_key = ' OR '.join(f'coalesce(k{n}, c{n}) IS NULL' for n in key)
+        first.append(f"WHEN op IN {DELETES} THEN CASE WHEN {lacks_key} THEN 'the delete has no key' END")
+        first.append(f"WHEN op IS NULL OR op NOT IN {_PUTS} THEN 'the change has no known op, such as c, u, r or d'")
+        problems[:0] = first
+        kept += ['op', 'unchanged', *(f'coalesce(k{n}, c{n}) AS k{n}' for n in key)]
