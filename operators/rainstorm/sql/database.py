@@ -74,34 +74,17 @@ class Database:
     """One connection. Selected columns must be BIGINT, VARCHAR or BLOB; the latter two arrive as bytes."""
 
     def __init__(self, threads: int = 1, memory_limit: int | None = None, spill_directory: str | None = None) -> None:
-<<<<<<< Updated upstream
         self._database, self._connection = take_instance(), c_void_p()
         self._library, self._threads, self._memory_limit = load_library(), threads, memory_limit
         if self._library.duckdb_connect(self._database, byref(self._connection)):
             raise DuckError('cannot connect to DuckDB')
-        self.file = MemoryFile()
+        # Batches have a file of their own, which keeps its pages from one to the next.
+        self.file, self.input = MemoryFile(), MemoryFile()
         if threads != 1:
             self.run(f'SET threads = {threads}')
         if spill_directory:
             self.run(f'SET temp_directory = {literal(spill_directory)}')
-        # The file is reused, so DuckDB must not cache it. Results must not depend on the machine's time zone.
-=======
-        self._library, self._threads = load_library(), threads
-        self._database, self._connection = c_void_p(), c_void_p()
-        settings = {
-            'threads': str(threads),
-            'autoinstall_known_extensions': 'false',
-            'autoload_known_extensions': 'false',
-            'temp_directory': spill_directory or '',
-        }
-        self._memory_limit = memory_limit
-        if memory_limit is not None:
-            settings['memory_limit'] = f'{memory_limit}B'
-        self._open(settings)
-        # Batches have a file of their own, which keeps its pages from one to the next.
-        self.file, self.input = MemoryFile(), MemoryFile()
         # The files are reused, so DuckDB must not cache them. Results must not depend on the machine's time zone.
->>>>>>> Stashed changes
         self.run(
             f'SET allowed_paths = [{literal(self.file.path)}, {literal(self.input.path)}];'
             'SET enable_external_access = false;'
