@@ -26,7 +26,7 @@ import { present, sleep, systemClock } from '../src/core/index.ts';
 import { Workshop } from '../test/crash/program.ts';
 import { LiveMemoryProbe } from '../test/helpers/live-memory.ts';
 import { descendantsOf } from '../test/helpers/process-tree.ts';
-import { benchOptions, machineLine, peakMebibytes, print, printTable } from './harness.ts';
+import { benchOptions, machineLine, peakMebibytes, print } from './harness.ts';
 
 const { small } = benchOptions();
 /** A point of the curve follows each of these. */
@@ -79,8 +79,12 @@ function peakOf(pid: number): number {
   }
 }
 
-/** Runs the job, and returns a row for each point. */
-async function curve(): Promise<string[][]> {
+function printRow(cells: readonly string[]): void {
+  print(cells.map((cell) => cell.padStart(14)).join(''));
+}
+
+/** Runs the job, and prints a row at each point. */
+async function printCurve(): Promise<void> {
   const { expected, points } = generate(dir);
   writeFileSync(join(dir, 'job.py'), JOB);
   const { program } = await workshop.buildAll({ program: [] });
@@ -89,7 +93,7 @@ async function curve(): Promise<string[][]> {
   const child = spawn(command, words, { cwd: dir, env, stdio: ['ignore', 'ignore', 'inherit'] });
   const [pid, exit] = [present(child.pid, 'the job has started'), once(child, 'exit')];
   const output = join(dir, 'out.txt');
-  const rows: string[][] = [];
+  printRow(['records', 'live heap', 'live buffers', 'resident', 'peak', 'Python peak']);
   const isRunning = (): boolean => child.exitCode === null && child.signalCode === null;
   const written = (): number => statSync(output, { throwIfNoEntry: false })?.size ?? 0;
   for (const [records, bytes] of points) {
@@ -99,11 +103,10 @@ async function curve(): Promise<string[][]> {
     if (live === null) break;
     const python = Math.max(0, ...descendantsOf(pid).map(peakOf));
     const figures = [live.heap, live.buffers, live.resident, peakOf(pid), python];
-    rows.push([records.toLocaleString('en'), ...figures.map((mib) => mib.toFixed(1))]);
+    printRow([records.toLocaleString('en'), ...figures.map((mib) => mib.toFixed(1))]);
   }
   if ((await exit)[0] !== 0) throw new Error(`the job ended with ${await exit}`);
   if (readFileSync(output, 'utf8') !== expected) throw new Error('the join gave wrong results');
-  return rows;
 }
 
 print(`${machineLine()}; MiB`);
@@ -111,8 +114,7 @@ const dir = mkdtempSync(join(tmpdir(), 'rainstorm-bench-'));
 const workshop = new Workshop();
 const probe = new LiveMemoryProbe();
 try {
-  const heads = ['records', 'live heap', 'live buffers', 'resident', 'peak', 'Python peak'];
-  printTable(heads, await curve());
+  await printCurve();
 } finally {
   probe.close();
   workshop.close();
