@@ -12,9 +12,6 @@ export interface LogPosition {
   readonly length: number;
 }
 
-/** Removing a mark shifts the rest of the array, so marks are removed in batches. */
-const DROP_AT_ONCE = 1024;
-
 export class CommittedPosition {
   #place: LogPosition = { index: 0, length: 0 };
   /** Future positions (T2), in order; those before `#start` have been passed. */
@@ -50,8 +47,9 @@ export class CommittedPosition {
     this.#drop();
   }
 
+  /** Removing marks shifts the rest, so it waits until half of them have been passed. */
   #drop(): void {
-    if (this.#start < DROP_AT_ONCE && this.#start < this.#marks.length) return;
+    if (2 * this.#start < this.#marks.length) return;
     this.#marks.splice(0, this.#start);
     this.#start = 0;
   }

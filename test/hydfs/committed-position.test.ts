@@ -1,6 +1,7 @@
 import test from 'ava';
 import fc from 'fast-check';
 import { CommittedPosition } from '../../src/hydfs/committed-position.ts';
+import { collectGarbage } from '../helpers/collect-garbage.ts';
 
 test('the place told is the last one that was allowed, and never moves back', (t) => {
   const step = fc.oneof(
@@ -37,4 +38,17 @@ test('places that were joined are told together', (t) => {
   t.deepEqual(committed.upTo(4001), { index: 4001, length: 8002 });
   committed.join(4001);
   t.deepEqual(committed.upTo(9999), { index: 5000, length: 10_000 });
+});
+
+test('a replica, which never commits its last entry, keeps no marks of earlier ones', async (t) => {
+  const committed = new CommittedPosition();
+  const marks = Array.from({ length: 500 }, (_, index) => {
+    const mark = { index, length: 10 * index };
+    committed.mark(mark);
+    committed.join(index);
+    return new WeakRef(mark);
+  });
+  await collectGarbage();
+  t.true(marks.filter((mark) => mark.deref() !== undefined).length <= 2);
+  t.deepEqual(committed.upTo(499), { index: 499, length: 4990 });
 });

@@ -11,6 +11,7 @@ import { PART_RECORDS } from '../../src/worker/state/replay-file.ts';
 import { replayInputs } from '../../src/worker/state/replay-inputs.ts';
 import type { TaskContext } from '../../src/worker/tasks/task-context.ts';
 import { openOutputs, type TaskOutputs } from '../../src/worker/tasks/task-outputs.ts';
+import { collectGarbage } from '../helpers/collect-garbage.ts';
 import { until } from '../helpers/poll.ts';
 import { tmpDir } from '../helpers/tmp-dir.ts';
 import { stillClock } from '../hydfs/helpers.ts';
@@ -202,4 +203,22 @@ test('a checkpoint is not begun at while an output before it is not acknowledged
   t.is(ports[0].placedSeq, 1500);
   while (ports[0].ackedSeq < 1500) await new Promise((resolve) => setImmediate(resolve));
   t.is((await files.stat('out')).length > 0, true, 'what was owed is delivered');
+});
+
+test('recovered outputs do not stay in memory once they are delivered', async (t) => {
+  const fs = await openFiles(t);
+  const first = await attempt(fs, 1);
+  await commit(first, 0, 1);
+  first.close();
+  const broken = (error: unknown): never => t.fail(String(error));
+  const second = await openOutputs(contextOf(fs, 2), { progressed: () => {}, broken });
+  t.teardown(() => second.close());
+  const delivered: WeakRef<Uint8Array>[] = [];
+  second.ports[0].deliver = (_, __, bytes) => delivered.push(new WeakRef(bytes));
+  second.redeliver();
+  await collectGarbage();
+  t.deepEqual(
+    delivered.map((bytes) => bytes.deref()),
+    [undefined],
+  );
 });

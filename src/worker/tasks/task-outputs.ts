@@ -189,7 +189,7 @@ async function openLog(
     states,
     redeliver: () => {
       recovered.unacked.forEach((outputs, port) => {
-        for (const { firstSeq, count, bytes } of outputs) {
+        for (const { firstSeq, count, bytes } of outputs.splice(0)) {
           opened[port].deliver(firstSeq, count, bytes);
         }
       });
