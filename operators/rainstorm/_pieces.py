@@ -37,7 +37,6 @@ class Piece:
         self.records = made(self.cursor)
         self.names = names  # those of the columns, when all records are rows that have just these
         self.line_of: Callable[[int], int] = line_of
-        self.delimiter = ''  # set if `origins` are lines that have just these columns, and no quotes
         self.blanks = blanks  # places of rows without any text, which are no records
 
     def original(self, at: int) -> Any:
@@ -46,10 +45,7 @@ class Piece:
 
     def columns(self, names: Sequence[str], start: int, end: int) -> list[list[Any]] | None:
         """These fields of some records, if that is faster than creating rows."""
-        if not (self.delimiter and self.names and set(names).issubset(self.names)):
-            return None
-        fields = self.delimiter.join(self.origins[start:end]).split(self.delimiter)
-        return [fields[self.names.index(name)::len(self.names)] for name in names]
+        return None
 
     def line(self) -> int:
         """The line, from 1, at which the newest record begins."""

@@ -153,9 +153,7 @@ class TableReader:
             return None
         first, row = self.line, row_type(self.names)
         self.line += len(lines)
-        piece = Piece(lines, first.__add__, lambda each: map(row, map(str.split, each, repeat(delimiter))), self.names)
-        piece.delimiter = delimiter
-        return piece
+        return Piece(lines, first.__add__, lambda each: map(row, map(str.split, each, repeat(delimiter))), self.names)
 
     def cut_plain(self, text: str) -> tuple[Rows, bool]:
         """The rows of text without quotes, and whether any of them is empty."""

@@ -12,6 +12,7 @@ from harness import Pipeline, form_of
 from rainstorm import agg
 from rainstorm._table import Dialect, TableReader
 from rainstorm._time import TimeReader, iso
+from rainstorm.formats.row_columns import ColumnPiece
 from rainstorm.formats.time_parts import TimeParts
 from rainstorm.runtime.chunk import SourceChunk
 from rainstorm.state.slots import slot_of, slots_of
@@ -60,24 +61,24 @@ class Shortcuts(unittest.TestCase):
             self.assertEqual(rows(text), general, repr(text))
 
     def test_totals_of_columns_are_those_of_rows(self):
-        def run(lines, key, emit):
+        def run(data, key, emit):
             stream, failures = rainstorm.csv(), []
             totals = {'n': agg.count(), 'given': agg.count('b'), 'sum': agg.sum('b'), 'last': agg.last('c d')}
             stream.aggregate(totals, key=key, emit=emit)
             pipeline = Pipeline(stream, lambda one: failures.append((one.line, dict(one.record), str(one.error))))
-            reader = form_of(stream).reader('test')
-            reader.take('a,b,c d\nx,1,y\n', False)
-            return pipeline.take(reader.take(''.join(lines), True)) + pipeline.finish(), failures
+            return pipeline.take(ColumnPiece(data, 60, True)) + pipeline.finish(), failures
 
         dice, split = random.Random(3), SourceChunk.split_columns
         for key, emit in product((None, 'a', ['c d', 'a']), ('end', 'each')):
             values = 'xy', ('1', '2.5', '', 'many'), 'pq'
-            lines = [f"{','.join(map(dice.choice, values))}\n" for _ in range(60)]
+            columns = [''.join(f'{dice.choice(one)}\n' for _ in range(60)).encode() for one in values]
+            head = json.dumps([[name, 'text', 0, len(one)] for name, one in zip(('a', 'b', 'c d'), columns)]).encode()
+            data = b''.join([len(head).to_bytes(4, 'little'), head, *columns])
             with mock.patch.object(SourceChunk, 'split_columns', return_value=None):
-                general = run(lines, key, emit)
+                general = run(data, key, emit)
             with mock.patch('rainstorm.runtime.context.CACHED_RECORDS', 7):
                 with mock.patch.object(SourceChunk, 'split_columns', autospec=True, side_effect=split) as spy:
-                    self.assertEqual(run(lines, key, emit), general)
+                    self.assertEqual(run(data, key, emit), general)
             self.assertTrue(general[0] and general[1] and spy.call_args.args[0]._reads_lines)
 
     def test_records_that_are_held_between_chunks_leave_in_order_and_keep_their_lines(self):

@@ -81,7 +81,7 @@ class ColumnPiece(Piece):
     ) -> None:
         self.origins = range(1, count + 1)
         self.size, self.cursor, self.line_of = count, iter(self.origins), int
-        self.delimiter, self.blanks = '', ()
+        self.blanks = ()
         self.stored = stored_columns(data)
         self.names = tuple(self.stored)
         self.made = lambda numbers: (self.original(number - 1) for number in numbers)

@@ -52,7 +52,7 @@ class Aggregation(Windowed):
         self.before, self.after = before, after
         self.has_lines = first.inputs[0].kind == 'source' and not graph.has_rows(first.inputs[0])
         self.has_rows = graph.has_rows(node.inputs[0])
-        # For totals of CSV columns, the loop gets a variable for each column instead of rows.
+        # For totals of Parquet columns, the loop gets a variable for each column instead of rows.
         is_columnar = node.reducer.reads_only_columns and node.key.function is None and not (before or node.uses_time)
         names = dict.fromkeys((*(node.key.fields or ()), *node.reducer.columns())) if is_columnar else {}
         self._variables = {name: f'c{place}' for place, name in enumerate(names)}

@@ -40,7 +40,7 @@ import { CrashBlame } from './crash-blame.ts';
 import { startStream } from './describe-stream.ts';
 import { failuresIn, lastFailure } from './failures.ts';
 import { FrameReader, frameHead } from './frames.ts';
-import { expandArrays, hasShortNumbers } from './json-work.ts';
+import { expandArrays } from './json-arrays.ts';
 import {
   type ProcessMessage,
   type ReportedCounts,
@@ -139,7 +139,6 @@ class BatchSession implements ProtocolSession {
   readonly #lastCounted: NamedCount[] = [];
   /** Their names; those that occur again have a number. */
   #steps: readonly string[] = [];
-  #readsJson = false;
   #alive = 0;
   #isEnding = false;
   #hasLast = false;
@@ -162,8 +161,7 @@ class BatchSession implements ProtocolSession {
   }
 
   send(text: Buffer, inputs: number, tags?: BatchTags): void {
-    const shortNumbers = (this.#readsJson && !tags?.columnar && hasShortNumbers(text)) || undefined;
-    const head = { kind: 'batch', records: inputs, shortNumbers, ...tags };
+    const head = { kind: 'batch', records: inputs, ...tags };
     this.#process.write(frameHead(head, text.length), text);
   }
 
@@ -232,7 +230,6 @@ class BatchSession implements ProtocolSession {
         this.#options.blame?.described(message);
         this.hasBegun = true;
         this.#steps = stepNames(message);
-        this.#readsJson = message.sources.some(({ options }) => options.format.startsWith('json'));
         return;
       case 'alive':
         // a changed record count is progress (B3)
