@@ -1,0 +1,120 @@
+"""Nexmark queries in RainStorm's SQL and in Flink SQL, from JSON Lines files to JSON Lines files, exactly once.
+
+    bench/sql-peers/install.sh
+    dist/sql-peers/bin/python bench/sql-peers/nexmark.py bin/rainstorm [QUERY...] [--events 5000000] [--rounds 1]
+
+The two take turns, and their results must be equal. RainStorm's time is that of the whole command. Flink's is that of
+the job alone, in a JVM that has already run the same query on a small input.
+"""
+
+from __future__ import annotations
+
+import argparse
+import os
+import resource
+import subprocess
+import tempfile
+import time
+from pathlib import Path
+from statistics import median
+from string import Template
+
+import duckdb
+from inputs import HOME, ROOT, nexmark
+
+SCRIPTS = Path(__file__).resolve().parent / 'flink'
+WARM_UP_EVENTS = 50_000
+# The columns of each result, and the parallelism with which Flink is faster on two cores.
+QUERIES = {
+    'q1': ({'auction': 'BIGINT', 'bidder': 'BIGINT', 'price': 'DECIMAL(23, 3)', 'at': 'TIMESTAMP'}, 2),
+    'q4': ({'category': 'BIGINT', 'average': 'DECIMAL(18, 4)'}, 2),
+    'q5': ({'start': 'TIMESTAMP', 'auction': 'BIGINT', 'bids': 'BIGINT'}, 2),
+    'q7': ({'auction': 'BIGINT', 'bidder': 'BIGINT', 'price': 'BIGINT', 'at': 'TIMESTAMP'}, 2),
+    'q8': ({'id': 'BIGINT', 'name': 'VARCHAR', 'start': 'TIMESTAMP'}, 1),
+}
+
+Run = tuple[float, str]  # wall seconds, and a digest of the results
+
+
+def digest(query: str, files: str, is_changelog: bool = False) -> str:
+    """The number of rows and a hash of them that ignores their order."""
+    columns = QUERIES[query][0]
+    row = 'STRUCT(' + ', '.join(f'"{name}" {kind}' for name, kind in columns.items()) + ')'
+    fields = {'op': 'VARCHAR', 'before': row, 'after': row} if is_changelog else columns
+    source = f"read_ndjson('{files}', columns = {fields})"
+    if is_changelog:
+        rows = f"""SELECT hash(coalesce("after", "before")) AS h, if(op = 'd', -1, 1) AS w FROM {source}"""
+    else:
+        rows = f'SELECT hash(t) AS h, 1 AS w FROM {source} AS t'
+    ((count, total),) = duckdb.sql(f'SELECT sum(w), sum(h::HUGEINT * w) FROM ({rows})').fetchall()
+    return f'{count:,} rows, {total % 16**12:012x}'
+
+
+def run_rainstorm(executable: str, query: str, data: Path) -> tuple[Run, float]:
+    """Also returns the processor seconds."""
+    with tempfile.TemporaryDirectory(prefix='rainstorm-sql-') as work:
+        text = (ROOT / f'operators/examples/nexmark/{query}.sql').read_text().split('\n', 1)[1]
+        command = [executable, 'sql', text, '--to', f'{work}/out.jsonl', '--data', f'{work}/data', '--quiet']
+        began, before = time.perf_counter(), sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2])
+        done = subprocess.run(command, cwd=data, stdin=subprocess.DEVNULL, capture_output=True, text=True)
+        wall, processor = time.perf_counter() - began, sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2]) - before
+        if done.returncode != 0:
+            raise SystemExit(done.stderr)
+        return (wall, digest(query, f'{work}/out.jsonl')), processor
+
+
+def run_flink(jvm: subprocess.Popen[str], query: str, data: Path, parallelism: int) -> Run:
+    """One task reads a whole file, so two tasks get the bids in two partitions."""
+    assert jvm.stdin and jvm.stdout
+    with tempfile.TemporaryDirectory(prefix='rainstorm-flink-') as work:
+        script = Template((SCRIPTS / 'tables.sql').read_text() + (SCRIPTS / f'{query}.sql').read_text()).substitute(
+            parallelism=parallelism,
+            work=work,
+            data=data,
+            bids=data / ('bid.jsonl' if parallelism == 1 else 'bids'),
+            json="'format' = 'json', 'json.timestamp-format.standard' = 'ISO-8601'",
+        )
+        Path(work, 'job.sql').write_text(script)
+        print(f'{work}/job.sql', file=jvm.stdin, flush=True)
+        seconds = jvm.stdout.readline()
+        if not seconds:
+            raise SystemExit(f'Flink failed on {query}')
+        return float(seconds), digest(query, f'{work}/results/part-*', 'debezium-json' in script)
+
+
+def compare(options: argparse.Namespace, jvm: subprocess.Popen[str], query: str) -> None:
+    data, parallelism = nexmark(options.events), options.parallelism or QUERIES[query][1]
+    run_flink(jvm, query, nexmark(WARM_UP_EVENTS), parallelism)
+    rounds = [
+        (*run_rainstorm(options.executable, query, data), run_flink(jvm, query, data, parallelism))
+        for _ in range(options.rounds)
+    ]
+    ours, processor, theirs = zip(*rounds)
+    if len({result for _, result in ours + theirs}) > 1:
+        raise SystemExit(f'{query}: the results differ: RainStorm {ours}, Flink {theirs}')
+    print(
+        f'{query}  RainStorm {median(wall for wall, _ in ours):6.2f} s ({median(processor):5.2f} s CPU)'
+        f'  Flink x {parallelism} {median(wall for wall, _ in theirs):6.2f} s'
+        f'  {median(b[0] / a[0] for a, b in zip(ours, theirs)):5.2f} times as fast  {ours[0][1]}',
+        flush=True,
+    )
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument('executable', type=os.path.abspath)
+    parser.add_argument('queries', nargs='*', default=[*QUERIES], help=f'of {", ".join(QUERIES)} (default: all)')
+    parser.add_argument('--events', type=int, default=5_000_000)
+    parser.add_argument('--rounds', type=int, default=1)
+    parser.add_argument('--parallelism', type=int, choices=(1, 2), help="Flink's (default: the faster for each query)")
+    options = parser.parse_args()
+    os.environ.pop('PYTHONUNBUFFERED', None)
+    # On two cores the parallel collector takes less time from the job than the default one.
+    java = ['java', '-Xms6g', '-Xmx6g', '-XX:+UseParallelGC', '-cp', f'{HOME}/flink/*', str(SCRIPTS / 'RunJobs.java')]
+    with subprocess.Popen(java, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as jvm:
+        for query in options.queries:
+            compare(options, jvm, query)
+
+
+if __name__ == '__main__':
+    main()
