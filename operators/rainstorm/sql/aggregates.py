@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Sequence
 from dataclasses import replace
 
@@ -16,6 +17,8 @@ from .types import INTEGERS
 _IDEMPOTENT = ('min', 'max', 'bool_and', 'bool_or', 'bit_and', 'bit_or')
 _SUMS = ('sum', 'avg', 'mean')
 _FLOATS = ('DOUBLE', 'FLOAT')
+# Sums of these types do not depend on the order, and equal values look the same, unlike 0.0 and -0.0.
+_EXACT = re.compile(r'U?(TINY|SMALL|BIG|HUGE)?INT(EGER)?|DECIMAL\(.*\)|BOOLEAN|VARCHAR|UUID|DATE|TIMESTAMP[A-Z_ ]*')
 
 
 def aggregate(
@@ -190,7 +193,8 @@ def _combine(
         for term in rows.terms
     )
     partials = replace(rows, terms=terms, labels=('',) * len(by + stored), keys=())
-    types = builder.expression_types(partials, stored)
+    all_types = builder.expression_types(partials, by + stored)
+    types = all_types[len(by) :]
     combined = [f'{how}({name})::{kind} AS {name}' for name, kind, (_, how) in zip(stored, types, split.partials)]
     # An update leaves the count alone and changes a sum, so a row is dropped only if all of it is zero.
     remains = ' OR '.join(f'sum(t.{name}) <> 0' for name in ['w', *([] if split.append_only else stored)])
@@ -208,4 +212,19 @@ def _combine(
     counts_values = any('DISTINCT' in one for one in finals)
     rule = 'keeps a count for each value' if counts_values else 'keeps partial results'
     operator = Recomputation('aggregate', body, labels, range(groups), merge, rule, is_small=not counts_values)
+    if not split.values and all(map(_EXACT.fullmatch, all_types)):
+        operator = replace(operator, difference=lambda rows: _difference(rows, key, len(stored), finals))
     return builder.recompute(operator, partials)
+
+
+def _difference(rows: str, key: list[str], partials: int, finals: Sequence[str]) -> str:
+    """Combines the old partial results of each group, and all of them. Where these differ, it gives both rows."""
+    names = commas('h', key, [f'p{n}' for n in range(partials)], 'w')
+    news = [*finals, 'sum(w) > 0']
+    olds = [re.sub(r'\((p\d+|w)\)', r'(CASE WHEN is_old THEN \1 END)', one) for one in news]
+    sides = [f'{one} AS {side}{n}' for side, ones in (('old', olds), ('new', news)) for n, one in enumerate(ones)]
+    groups = f'SELECT {commas(key, sides)} FROM ({rows}) t({names}) GROUP BY {commas(key)}'
+    differs = ' OR '.join(f'old{n} IS DISTINCT FROM new{n}' for n in range(len(news)))
+    *values, exists = (f'CASE WHEN w < 0 THEN old{n} ELSE new{n} END' for n in range(len(news)))
+    both = f'SELECT *, unnest([-1, 1]::BIGINT[]) AS w FROM ({groups}) WHERE {differs}'
+    return f'SELECT {commas(as_columns([*key, *values]), "w")} FROM ({both}) WHERE {exists}'

@@ -63,6 +63,9 @@ class Recomputation:
     only_adds: bool = False
     # Whether `merge` keeps a limited number of rows for each key.
     is_small: bool = False
+    # Saves storing the output of an operator with a key. It gets a query for the stored rows of the keys that changed,
+    # with the column `is_old`, and returns the changes of the output. It must repeat an earlier output exactly.
+    difference: Callable[[str], str] | None = None
 
 
 class Builder:
@@ -211,6 +214,10 @@ class Builder:
         def affected(store: Store) -> str:
             return with_keys_of(store.all, changed) if key else store.all
 
+        if operator.difference and key:
+            aged = f'SELECT *, step <= {FLUSHED} AS is_old FROM {stores[0].name}'
+            term = Term(operator.difference(with_keys_of(aged, changed)), frozenset({stores[0].name}), is_costly=True)
+            return Relation((term,), tuple(operator.labels), False)
         rows = [_body_rows(operator, one, store.merge(affected(store))) for one, store in zip(inputs, stores)]
         causes = frozenset([store.name for store in stores] + [START] * (not key))
         fresh = Term(f'SELECT *, 1::BIGINT AS w FROM ({operator.body(*rows)})', causes)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import copy
 import ctypes
 import os
 import struct
@@ -20,6 +21,7 @@ if TYPE_CHECKING:
 
 # DuckDB cannot spill all that a statement works on. One that runs out of memory is repeated with this much more.
 _HEADROOM_BYTES = 1 << 30
+_CALENDAR = "SET TimeZone = 'UTC'; SET Calendar = 'gregorian'"
 _BIGINT, _VARCHAR, _BLOB = 5, 17, 18
 _STRING = struct.Struct('<I4xQ')  # the length, a prefix and a pointer
 _INLINED_BYTES_MAX = 12
@@ -88,13 +90,35 @@ class Database:
         self.run(
             f'SET allowed_paths = [{literal(self.file.path)}, {literal(self.input.path)}];'
             'SET enable_external_access = false;'
-            "SET enable_external_file_cache = false; SET TimeZone = 'UTC'; SET Calendar = 'gregorian'"
+            f'SET enable_external_file_cache = false; {_CALENDAR}'
         )
         if memory_limit is not None:
             self.run(f"SET memory_limit = '{memory_limit}B'")
 
-    def close(self) -> None:
+    def connect(self) -> Database:
+        """A further connection to the same tables, for another thread. End it with `disconnect`."""
+        other = copy.copy(self)
+        other._connection, other._memory_limit = c_void_p(), None
+        if self._library.duckdb_connect(self._database, byref(other._connection)):
+            raise DuckError('cannot connect to DuckDB')
+        other.run(_CALENDAR)
+        return other
+
+    def interrupt(self) -> None:
+        """Makes the statement that another thread is running fail."""
+        self._library.duckdb_interrupt(self._connection)
+
+    def disconnect(self) -> None:
         self._library.duckdb_disconnect(byref(self._connection))
+
+    @property
+    def has_ample_memory(self) -> bool:
+        """Whether its tables could be sorted beside other statements, without reaching the memory limit."""
+        used = 'SELECT sum(memory_usage_bytes + temporary_storage_bytes)::BIGINT FROM duckdb_memory()'
+        return self._memory_limit is None or 6 * self.value(used) < self._memory_limit
+
+    def close(self) -> None:
+        self.disconnect()
         self._library.duckdb_close(byref(self._database))
         self.file.close()
         self.input.close()

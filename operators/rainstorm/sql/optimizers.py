@@ -34,6 +34,7 @@ FOR_CHANGES = (
     'common_aggregate',
     'common_subexpressions',
     'in_clause',
+    'window_self_join',
 )
 _known: list[str] = []
 

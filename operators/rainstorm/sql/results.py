@@ -16,6 +16,9 @@ from .types import INTEGERS, DuckType, parse_duck
 PIECE_BYTES = 4 << 20
 # More rows than these leave DuckDB in several goes.
 ROWS_AT_ONCE = 100_000
+# A decimal of up to so many digits has 64 bits, and is written four times as fast.
+_NARROW_DIGITS = 18
+_YEAR_10000_MICROSECONDS = 253_402_300_800_000_000
 
 
 @dataclass(frozen=True)
@@ -45,17 +48,13 @@ def json_text(value: str, duck: DuckType, depth: int = 0) -> str:
     if kind in INTEGERS or kind in ('BOOLEAN', 'BIGNUM'):
         return f'{value}::VARCHAR'
     if kind.startswith('DECIMAL'):
-        digits, scale = kind[8:-1].split(',')
-        return f"regexp_replace({value}::VARCHAR, '^(-?)\\.', '\\10.')" if digits == scale else f'{value}::VARCHAR'
+        return _decimal_text(value, *map(int, kind[8:-1].split(',')))
     if kind in ('DOUBLE', 'FLOAT'):
         special = f"""WHEN isnan({value}) THEN '"NaN"' """
         special += f"""WHEN {value} > 0 THEN '"Infinity"' WHEN {value} < 0 THEN '"-Infinity"'"""
         return f'CASE WHEN isfinite({value}) THEN {value}::VARCHAR {special} END'
     if kind.startswith('TIMESTAMP'):
-        text = f'{value}::VARCHAR'
-        if 'ZONE' in kind or 'TZ' in kind:
-            text = f"replace({text}, '+00', 'Z')"
-        return f"""'"' || replace({text}, ' ', 'T') || '"'"""
+        return _timestamp_text(value, kind)
     if kind == 'INTERVAL':
         return _iso_interval(value)
     if kind == 'BLOB':
@@ -65,6 +64,30 @@ def json_text(value: str, duck: DuckType, depth: int = 0) -> str:
     if kind in ('VARIANT', 'TUPLE', 'UNION'):
         return f'json(to_json({value}))::VARCHAR'
     return f'to_json({value}::VARCHAR)::VARCHAR'
+
+
+def _decimal_text(value: str, digits: int, scale: int) -> str:
+    if digits == scale:
+        return f"regexp_replace({value}::VARCHAR, '^(-?)\\.', '\\10.')"
+    if not scale < _NARROW_DIGITS < digits:
+        return f'{value}::VARCHAR'
+    limit = '9' * (_NARROW_DIGITS - scale)
+    fits = f"{value} BETWEEN '-{limit}' AND '{limit}'"
+    return f'CASE WHEN {fits} THEN {value}::DECIMAL({_NARROW_DIGITS}, {scale})::VARCHAR ELSE {value}::VARCHAR END'
+
+
+def _timestamp_text(value: str, kind: str) -> str:
+    def quoted(text: str, end: str = '"') -> str:
+        return f"""'"' || replace({text}, ' ', 'T') || '{end}'"""
+
+    if 'ZONE' not in kind and 'TZ' not in kind:
+        return quoted(f'{value}::VARCHAR')
+    general = quoted(f"replace({value}::VARCHAR, '+00', 'Z')")
+    if kind not in ('TIMESTAMPTZ', 'TIMESTAMP WITH TIME ZONE'):
+        return general
+    # In UTC, a calendar is not needed, and it would take half of the time.
+    plain = quoted(f'make_timestamp(epoch_us({value}))::VARCHAR', 'Z"')
+    return f'CASE WHEN epoch_us({value}) BETWEEN 0 AND {_YEAR_10000_MICROSECONDS} THEN {plain} ELSE {general} END'
 
 
 def _iso_interval(value: str) -> str:
@@ -118,11 +141,11 @@ def lines_query(plan: Plan, form: str, condition: str, times: Sequence[str], is_
     key = [field for name in plan.key or () for field in fields if field[0] == name]
     values = [value for _, value, _ in key]
     net = consolidated(f'SELECT {commas(values, f"{row} AS json", "w")} FROM ({rows})', [*values, 'json'])
+    old, new = 'CASE WHEN w < 0 THEN json END', 'CASE WHEN w > 0 THEN json END'
     if plan.key is None:
-        sides = 'CASE WHEN w < 0 THEN json END AS old, CASE WHEN w > 0 THEN json END AS new'
-        pairs = expanded(f'SELECT {sides}, abs(w) AS w FROM ({net})')
+        pairs = expanded(f'SELECT {old} AS old, {new} AS new, abs(w) AS w FROM ({net})')
     else:
-        sides = commas(values, 'any_value(json) FILTER (w < 0) AS old', 'any_value(json) FILTER (w > 0) AS new')
+        sides = commas(values, f'any_value({old}) AS old', f'any_value({new}) AS new')
         pairs = f'SELECT {sides} FROM ({net}) GROUP BY {commas(values) or "()"} HAVING count(*) > 0'
     if form == 'upserts':
         line = f"coalesce(new, '-' || {_object(key)})"

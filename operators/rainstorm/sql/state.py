@@ -27,6 +27,8 @@ from .stores import StoredRows
 
 PIECE_BYTES = 4 << 20
 _FIRST_PIECE_ROWS = 4096
+# Input waits while a piece is written, for about 20 ms.
+_PIECE_ROWS_MAX = 1 << 17
 # Precedes the name of a store for the rows of a large flush (5).
 _STAGED = '+'
 
@@ -135,6 +137,10 @@ class State:
             for store in self.stores.values():
                 store.compact_if_due(self._slack, {progress.flushed, progress.logged, progress.step}, values)
 
+    def cancel_compactions(self) -> None:
+        for store in self.stores.values():
+            store.cancel_compaction()
+
     def discard_staged(self) -> None:
         for store in self.stores.values():
             store.end_staging(keeps_rows=False)
@@ -211,7 +217,7 @@ class State:
             while start < count:
                 end = min(count, start + rows)
                 data = store.export(f'{_between(start, end)} AND {condition}', values)
-                start, rows = end, max(1, min(4 * rows, rows * PIECE_BYTES // max(len(data), 1), 1 << 20))
+                start, rows = end, max(1, min(4 * rows, rows * PIECE_BYTES // max(len(data), 1), _PIECE_ROWS_MAX))
                 if data:
                     yield self._framed({**header, 'piece': number}, {name: data})
                     number += 1

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping
 
+from .background import BackgroundStatement
 from .database import Database
 from .plan import StoreLayout
 from .text import bind, commas, literal, parameter, union_all
@@ -14,6 +15,8 @@ from .types import parquet_safe, parse_duck
 UNSORTED_ROWS_MIN = 200_000
 # Insertions of at most this many rows show that the query has caught up with its input.
 FEW_ROWS = 1000
+# Compacting so many rows takes about 50 ms.
+BACKGROUND_ROWS_MIN = 100_000
 _FIXED_SIZE = re.compile(r'(U?(TINY|SMALL|BIG|HUGE)?INT(EGER)?|BOOLEAN|DOUBLE|FLOAT|DECIMAL|DATE|TIME)[^[]*')
 
 
@@ -33,6 +36,7 @@ class StoredRows:
         self._count_after_compaction = 0
         self._last_inserted = 0
         self._has_staged = False
+        self._compaction: tuple[BackgroundStatement, int] | None = None  # with the number of rows that it reads
         self._is_live = f'NOT (step <= {parameter("flushed")} AND {layout.dead})' if layout.dead else 'true'
         exact = [
             f'c{n}::{parquet_safe(parse_duck(kind))} AS c{n}' if _is_inexact(kind) else f'c{n}'
@@ -62,7 +66,7 @@ class StoredRows:
     def export(self, condition: str, values: Mapping[str, str]) -> bytes:
         """The rows that meet a condition and are still needed, as Parquet, or nothing if there are none."""
         rows = bind(f'SELECT {self._exported} FROM {self._layout.name} WHERE {condition} AND {self._is_live}', values)
-        options = 'FORMAT parquet, USE_TMP_FILE false, DICTIONARY_SIZE_LIMIT 0'
+        options = 'FORMAT parquet, USE_TMP_FILE false, DICTIONARY_SIZE_LIMIT 0, PARQUET_VERSION V2'
         file = self._database.file
         return file.read() if self._database.run(f'COPY ({rows}) TO {literal(file.path)} ({options})') else b''
 
@@ -94,11 +98,29 @@ class StoredRows:
         return self.count > 2 * kept + slack and bool(layout.merge or layout.dead or layout.is_sorted)
 
     def compact_if_due(self, slack: int, boundaries: set[int], values: Mapping[str, str]) -> None:
-        """Drops dead rows and merges the others. Rows on different sides of a step in `boundaries` stay apart."""
-        layout = self._layout
+        """Drops dead rows and merges the others. Rows on different sides of a step in `boundaries` stay apart.
+
+        A large store is copied in the background. A later call adds the newer rows to the copy, and switches to it.
+        """
+        layout, database = self._layout, self._database
+        may_wait = bool(layout.merge or layout.is_sorted) and self.count >= BACKGROUND_ROWS_MIN
+        if self._compaction is not None:
+            statement, count = self._compaction
+            if not statement.is_done and self.count <= 2 * count + slack:
+                return
+            may_wait = self._switch_to_copy(statement, count) and may_wait
         if not self._is_due(slack):
             return
-        rows = bind(f'FROM {layout.name} WHERE {self._is_live}', values)
+        rows = self._compacted(boundaries, values)
+        if may_wait and database.has_ample_memory:
+            statement = BackgroundStatement(database, f'CREATE TABLE compacted_{layout.name} AS {rows}')
+            self._compaction = statement, self.count
+        else:
+            self.count = self._count_after_compaction = database.run(f'CREATE OR REPLACE TABLE {layout.name} AS {rows}')
+
+    def _compacted(self, boundaries: set[int], values: Mapping[str, str]) -> str:
+        layout = self._layout
+        rows = bind(f'FROM {layout.name} WHERE rowid < {self.count} AND {self._is_live}', values)
         if layout.merge:
             steps = sorted(boundaries)
             parts = []
@@ -106,10 +128,25 @@ class StoredRows:
                 part = f'SELECT * EXCLUDE (step) {rows} AND step > {after} AND step <= {until}'
                 parts.append(f'SELECT *, {until}::BIGINT AS step FROM ({bind(layout.merge, {"rows": part})})')
             rows = f'FROM ({union_all(parts)})'
-        order = ' ORDER BY step, h' if layout.is_sorted and layout.merge else ' ORDER BY h' * layout.is_sorted
-        self.count = self._count_after_compaction = self._database.run(
-            f'CREATE OR REPLACE TABLE {layout.name} AS {rows}{order}'
-        )
+        return rows + (' ORDER BY step, h' if layout.is_sorted and layout.merge else ' ORDER BY h' * layout.is_sorted)
+
+    def _switch_to_copy(self, statement: BackgroundStatement, count: int) -> bool:
+        """The copy replaces the first `count` rows. False if there was not enough memory to make it."""
+        name, self._compaction = self._layout.name, None
+        kept = statement.result()
+        if kept is None:
+            return False
+        self._count_after_compaction = kept
+        self.count = kept + self._database.run(f'INSERT INTO compacted_{name} FROM {name} WHERE rowid >= {count}')
+        self._database.run(f'DROP TABLE {name}; ALTER TABLE compacted_{name} RENAME TO {name}')
+        return True
+
+    def cancel_compaction(self) -> None:
+        """Call this before changing the table other than by appending to it."""
+        if self._compaction is not None:
+            self._compaction[0].cancel()
+            self._compaction = None
+            self._database.run(f'DROP TABLE IF EXISTS compacted_{self._layout.name}')
 
 
 def _is_inexact(kind: str) -> bool:

@@ -84,7 +84,10 @@ class View:
         self._intakes = [Intake(self._database, self._state, spec, index) for index, spec in enumerate(plan.inputs)]
 
     def close(self) -> None:
-        self._database.close()
+        try:
+            self._state.cancel_compactions()
+        finally:
+            self._database.close()
 
     def absorb(
         self,
@@ -193,6 +196,8 @@ class View:
         is_large = self._plan.is_whole or (START in progress.causes and bool(self._plan.statements))
         with _reported():
             state.discard_staged()
+            if is_last := all(table.has_ended for table in progress.tables):
+                state.cancel_compactions()
             if is_large:
                 allow_optimizers(self._database, None)
             for statement in self._plan.statements:
@@ -208,7 +213,7 @@ class View:
                 table.flushed_watermark, table.had_ended, table.cut = table.watermark, table.has_ended, -1
             if in_parts:
                 self._divide_if_large(before, counts)
-            if not all(table.has_ended for table in progress.tables):
+            if not is_last:
                 state.compact()
 
     def _divide_if_large(self, before: Progress, counts: dict[str, int]) -> None:

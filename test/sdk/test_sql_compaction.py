@@ -1,0 +1,78 @@
+"""A compaction in the background changes no result, and the changelog keeps extreme values."""
+
+import json
+import unittest
+from contextlib import closing
+from unittest import mock
+
+from rainstorm.sql import stores
+from rainstorm.sql.api import JSON_LINES, Csv, Table, View, compile_query
+from rainstorm.sql.background import BackgroundStatement
+from rainstorm.sql.database import Database
+from sql_model.trial import Trial
+
+SUMS = 'SELECT k, count(*) AS n, sum(v) AS total FROM a GROUP BY 1'
+
+
+def rows_of(view, form='upserts'):
+    view.flush()
+    return [json.loads(line) for lines in view.results(form) for line in lines.data.splitlines()]
+
+
+@mock.patch.object(stores, 'BACKGROUND_ROWS_MIN', 0)
+class Background(unittest.TestCase):
+    def test_results_equal_the_batch_answer_whether_it_ends_early_or_late(self):
+        for is_done in (True, False):
+            with mock.patch.object(BackgroundStatement, 'is_done', is_done):
+                Trial(SUMS, ['changing'], 1).run()
+
+    def totals(self, **limits):
+        """The result after rows have come during a compaction, and the number of stored rows."""
+        plan = compile_query(SUMS, {'a': Table({'k': 'int64', 'v': 'int64'}, followed=True)})
+        with closing(View(plan, slack=3, **limits)) as view, mock.patch.object(BackgroundStatement, 'is_done', True):
+            for _ in range(5):
+                view.absorb('a', b'1,20\n', Csv(['k', 'v']))
+            return rows_of(view), view._state.stores['store0'].count
+
+    def test_rows_that_come_meanwhile_are_kept(self):
+        self.assertEqual(self.totals(), ([{'k': 1, 'n': 5, 'total': 100}], 2))
+
+    def test_planted_bug_forgetting_the_rows_that_came_meanwhile(self):
+        switch = stores.StoredRows._switch_to_copy
+        with mock.patch.object(stores.StoredRows, '_switch_to_copy', lambda own, copy, _: switch(own, copy, own.count)):
+            self.assertEqual(self.totals()[0], [{'k': 1, 'n': 4, 'total': 80}])
+
+    def test_it_runs_in_the_foreground_when_memory_is_short(self):
+        hungry = 'SELECT len(list(n)) FROM range(100000000) t(n)'
+        with mock.patch.object(stores, 'BackgroundStatement', lambda one, _: BackgroundStatement(one, hungry)):
+            self.assertEqual(self.totals(memory_limit=64 << 20), ([{'k': 1, 'n': 5, 'total': 100}], 1))
+
+    def test_cancelling_ends_a_long_statement(self):
+        with closing(Database()) as database:
+            endless = f'CREATE TABLE never AS SELECT max(hash(n)) FROM range({1 << 60}) t(n)'
+            BackgroundStatement(database, endless).cancel()
+            self.assertEqual(database.value('SELECT count(*) FROM duckdb_tables()'), 0)
+
+
+class ExtremeValues(unittest.TestCase):
+    def test_they_are_restored_and_written_exactly(self):
+        types = {'n': 'int64', 'small': 'int32', 'x': 'double', 'cost': 'decimal(30,3)', 'seen': 'timestamptz'}
+        values = [
+            (2**63 - 1, -(2**31), 5e-324, '999999999999999.000', '1970-01-01T00:00:00Z'),
+            (-(2**63), 2**31 - 1, -1.5e308, '1000000000000000.001', '1969-12-31T23:59:59.999999Z'),
+            (0, 0, 0.25, '-999999999999999.999', '9999-12-31T23:59:59.5Z'),
+            (-1, -1, 1.5, '-0.001', '2026-03-01T17:00:00.04Z'),
+            (None,) * 5,
+        ] * 100
+        plan = compile_query('FROM t', {'t': Table(types, followed=True)})
+        with closing(View(plan)) as first, closing(View(plan)) as second:
+            first.absorb('t', ''.join(json.dumps(dict(zip(types, row))) + '\n' for row in values).encode(), JSON_LINES)
+            second.restore(first.checkpoint())
+            second.flush()
+            lines = b''.join(one.data for one in second.results('rows')).splitlines()
+        found = [tuple(json.loads(line, parse_float=str).values()) for line in lines]
+        self.assertEqual(found, [(n, small, x and repr(x), *rest) for n, small, x, *rest in values])
+
+
+if __name__ == '__main__':
+    unittest.main()
