@@ -2,7 +2,7 @@
 
 import sys
 
-import pathway as pw  # type: ignore[import-not-found]
+import pathway as pw
 
 pw.set_license_key(None)
 pw.set_monitoring_config(server_endpoint=None)
