@@ -28,6 +28,12 @@ class Record(dict):  # type: ignore[type-arg]
     def copy(self) -> Record:
         return Record(self)
 
+    def __reduce_ex__(self, protocol: Any) -> Any:
+        """The default looks up `items`, which is slow here, and may be a field."""
+        if type(self) is not Record:
+            return super().__reduce_ex__(protocol)
+        return Record, (), None, None, iter(dict.items(self))
+
 
 def _unless_hiding(name: str, method: Callable[..., Any]) -> property:
     bind = method.__get__

@@ -376,7 +376,9 @@ class Aggregation(Windowed):
         if is_logged or not has_string_keys:
             loop.enter(f'if s is {missing}:')
         if not has_string_keys:
-            loop.enter(f'if {loop.bind(type)}(k) not in {loop.bind(key.clashes.skipped)}:')
+            kind, skipped, width = loop.bind(type), loop.bind(key.clashes.skipped), len(key.fields or ())
+            parts = [f'k[{place}]' for place in range(width)] if width > 1 else ['k']
+            loop.enter(f"if {' or '.join(f'{kind}({part}) not in {skipped}' for part in parts)}:")
             loop.add(f'k = {loop.bind(key.clashes.add)}(k)', f'the key of {key.step}')
             loop.add(f's = get(k, {missing})')
             loop.leave()

@@ -289,7 +289,7 @@ class Builder:
         return made
 
     def _merge(self, node: Node) -> Operator:
-        from .joins import IntervalJoin
+        from .interval_join import IntervalJoin
         from .latest_join import LatestJoin
         from .lookup_join import LookupJoin
         from .merge import TimedUnion, UntimedUnion

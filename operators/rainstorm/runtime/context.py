@@ -91,6 +91,7 @@ class Context:
         self.transactions: Mapping[str, Mapping[str, bool]] = {}  # by name, the sinks that take them whole
         self.generation = 0  # of the tables that the current records must be joined to
         self.keeps_arrival_order = False  # for jobs stored in format 2
+        self.spills_joins = True  # otherwise their records stay in a form that earlier releases can read
         self.counts: dict[Node, list[int]] = {node: [0, 0] for node in graph.nodes}
         self.late: Counter[Node] = Counter()
         self.texts = 0  # results of the job's own output that are strings, and so are written without quotes
@@ -113,6 +114,7 @@ class Context:
         self.now: int | None = None  # the logged wall clock in microseconds
         self.position = NEVER
         self.may_hold = False  # more chunks of the same piece follow, and `Clock.park` is called after them
+        self.holders: dict[object, Callable[[], None]] = {}  # likewise, what to call for the joins that hold records
         self.parse_json: Callable[[str], Any] | None = None  # a faster parser that suits the current lines
         self.detach: Callable[[int], Any] = lambda index: None
         self.active = Chunk(())

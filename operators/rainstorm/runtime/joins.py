@@ -1,27 +1,31 @@
-"""Runs `join`. Both inputs arrive in one order by time, so each record only looks back at stored records."""
+"""What all kinds of `join` share. Both inputs arrive in one order, so each record only looks back at stored records.
+
+The tables of records spill like keyed state. A join's own index has the records in memory, and `spilled` the others.
+"""
 
 from __future__ import annotations
 
-from bisect import insort
-from collections import deque
-from itertools import compress, count, repeat, takewhile
+from itertools import compress, count, repeat
 from operator import not_
 
 from .._steps import GENERATOR
 from .._unfinished import UNAWAITED, refuse_unfinished
 from ..formats.record import Record
 from ..graph.join_keys import agree
-from ..graph.keyed import MAIN
+from ..graph.keyed import MAIN, OTHER
+from ..state.buffer import id_of
+from ..state.grouped import SpilledRecords
+from ..state.table import ENTRY_TABLES, TASK
 from .chunk import FOREVER
 from .context import Failure
 from .fused import refuse_same
 from .merge import Merge
-from .operator import copy_record
-from .results import RECORD, TIMER, Results
+from .operator import copier_for, copy_record
+from .results import Results
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
+    from collections.abc import Callable, Iterator, Sequence
     from typing import Any
 
     from ..graph.keyed import Join
@@ -44,16 +48,51 @@ class JoinOperator(Merge):
 
     def __init__(self, context: Context, node: Join) -> None:
         super().__init__(context, node, 2)
+        self.staged = self.state.table('staged')  # it must precede the records (`state/versions.py`)
         self.records = self.state.table('records')
+        self.spilled = SpilledRecords(self.records)
         self.results = Results(self)
         self._event: int | None = None  # the own time of the record that is being matched, if it may be a retried one
         self.wants_unmatched = node.is_outer, node.is_left  # by side
         self._is_generator = bool(node.step.flags & GENERATOR)
+        self._fn = node.step.fn
+        self._copiers: list[Any] = [None, None]  # by side, what can copy every record so far
+        self._held: list[tuple[Any, ...]] = []
         self.grouping = node.grouping
+        self.orders: dict[str, Callable[[Any], Any]] = {}
+        if context.spills_joins:
+            self.orders.update(waiting=id_of, staged=id_of, records=self.order_on_disk)
+        self.state.order_of, self.state.on_spill = self.orders.get, self.on_spill
+        self.state.group_of = {'records': lambda record: (record[SIDE], node.grouping.group(record[KEY]))}.get
+
+    def order_on_disk(self, record: list[Any]) -> tuple[Any, ...]:
+        return tuple(record[:3])
 
     def rebuild(self) -> None:
         super().rebuild()
+        self.reindex()
+        for name, table in self.state.tables.items():
+            if name == TASK or table.is_empty():
+                continue
+            for side in (OTHER, MAIN) if name in ENTRY_TABLES else (OTHER,):
+                if name not in ENTRY_TABLES or table.cold is not None:
+                    self._copiers[side] = copy_record
+                elif values := [entry[VALUE] for entry in table.data.values() if entry[SIDE] == side]:
+                    self._prepare_copies(side, values)
+
+    def on_spill(self) -> None:
+        if 'records' in self.orders:
+            self.buffer.rebuild()
+            self.reindex()
+
+    def reindex(self) -> None:
+        self.spilled = SpilledRecords(self.records)
         self.index(sorted(self.records.data.values()))
+
+    def _prepare_copies(self, side: int, values: Sequence[Any]) -> None:
+        if (known := self._copiers[side]) is not copy_record:
+            found = copier_for(values)
+            self._copiers[side] = found if known in (None, found) else copy_record
 
     def index(self, records: list[list[Any]]) -> None:
         raise NotImplementedError
@@ -70,10 +109,27 @@ class JoinOperator(Merge):
             chunk = chunk.select(list(compress(count(), map(not_, is_behind))))
             chunk.events = None
         if chunk.values:
+            self._prepare_copies(side, chunk.values)
             self.accept(side, chunk)
 
     def accept(self, side: int, chunk: Chunk) -> None:
-        super().push(side, chunk)
+        """The watermark that releases the records mostly follows at once, so they wait outside the state for it."""
+        if not self.context.may_hold or self.context.is_retried:
+            super().push(side, chunk)
+            return
+        self.count(self.node, len(chunk.values), 0)
+        self.catch_up(chunk)
+        self._held += self.entries(chunk, chunk.times or repeat(0), side)
+        self.context.holders[self] = self.park
+
+    def park(self) -> None:
+        if self._held:
+            self.release([])
+
+    def release(self, entries: list[tuple[Any, ...]]) -> None:
+        if self._held:
+            entries, self._held = self._held + entries, []
+        super().release(entries)
 
     def rows(self, chunk: Chunk, sides: Sequence[int]) -> Iterator[tuple[Any, Any, int, int, Any, Any]]:
         self.context.active = chunk
@@ -86,17 +142,24 @@ class JoinOperator(Merge):
             yield row
         self._event = None
 
-    def call(self, main: Any, other: Any, time: int, rank: Any, origin: Any = None, again: Any = None) -> None:
+    def call(
+        self, main: Any, other: Any, time: int, rank: Any, origin: Any = None, again: Any = None, copiers: Any = None
+    ) -> None:
         """The function gets copies, because it may change records that can still match others.
 
         `again` is the rank and key of `main`, if this is its only call. A retry then looks for its match again.
+        `copiers` are needed, by side, for a value that has not passed `push`.
         """
+        copy_other, copy_main = copiers or self._copiers
         try:
-            found = self.node.step.fn(copy_record(main), copy_record(other))
+            found = self._fn(copy_main(main), copy_other(other))
+            if found is None:
+                return
             if type(found) in UNAWAITED:
-                refuse_unfinished(found, self.node.step.fn)
-            found = [*found] if self._is_generator else () if found is None else (found,)
-            if len(found) > 1 and found[0] is found[-1]:
+                refuse_unfinished(found, self._fn)
+            if not self._is_generator:
+                found = (found,)
+            elif len(found := [*found]) > 1 and found[0] is found[-1]:
                 refuse_same(found[0])
         except Exception as error:
             failure = Failure(error, [main, other], {0: self.node.label})
@@ -105,114 +168,34 @@ class JoinOperator(Merge):
                 failure.retry = self.name, MAIN + REFUSED, (main, time, again[0], [again[1]], self._event)
             self.context.failed(failure)
             return
-        if self.has_readers:
-            found = [Record(one) if type(one) is dict else one for one in found]
-        self.results.add(found, time, rank, origin, self._event)
+        rows, event = self.results.rows, self._event
+        for one in found:
+            rows.append((Record(one) if type(one) is dict and self.has_readers else one, time, rank, origin, event))
+        if len(rows) >= self.results.limit:
+            self.results.flush()
 
     def call_unmatched(
         self, side: int, record: Any, time: int, rank: Any, origin: Any = None, again: Any = None
     ) -> None:
         if self.wants_unmatched[side]:
             default = self.node.defaults[1 - side]
-            main, other = (record, default) if side == MAIN else (default, record)
-            self.call(main, other, time, rank, origin, again)
+            if side == MAIN:
+                self.call(record, default, time, rank, origin, again, (copy_record, self._copiers[MAIN]))
+            else:
+                self.call(default, record, time, rank, origin, again, (self._copiers[OTHER], copy_record))
 
     def retry(self, side: int, saved: Any) -> None:
         if side >= REFUSED:
             super().retry(side - REFUSED, saved)
             return
-        self.call(*saved)
+        main, other, time, rank = saved
+        self.call(main, other, time, rank, copiers=(copy_record, copy_record))
         self.results.flush()
-
-    def store(self, record: list[Any]) -> None:
-        self.records.log(((tuple(record[:3]), record),))
 
     def note_match(self, record: list[Any]) -> None:
         if self.wants_unmatched[record[SIDE]] and not record[IS_MATCHED]:
             record[IS_MATCHED] = True
-            self.store(record)
-
-
-class IntervalJoin(JoinOperator):
-    """Interval and window joins. A record is evicted at the last time at which it could match."""
-
-    def __init__(self, context: Context, node: Join) -> None:
-        super().__init__(context, node)
-        self.index([])
-
-    def index(self, records: list[list[Any]]) -> None:
-        self._queues: tuple[deque[tuple[int, list[Any], Any]], ...] = (deque(), deque())  # by side, in order of expiry
-        self._by_group: tuple[dict[Any, deque[list[Any]]], ...] = ({}, {})
-        self._next_expiry = FOREVER
-        for record in records:
-            self._add(record, self.grouping.group(record[KEY]))
-
-    def _add(self, record: list[Any], group: Any) -> None:
-        node, time, side = self.node, record[TIME], record[SIDE]
-        if node.every:
-            expiry = time - (time - node.alignment.origin) % node.every + node.every - 1
-        else:
-            expiry = time + (node.after if side == MAIN else node.before)
-        queue = self._queues[side]
-        if queue and queue[-1][0] > expiry:  # newer records have moved here from a task that was ahead
-            insort(queue, (expiry, record, group))
-        else:
-            queue.append((expiry, record, group))
-        if expiry < self._next_expiry:
-            self._next_expiry = expiry
-        by_group = self._by_group[side]
-        if group in by_group:
-            by_group[group].append(record)
-        else:
-            by_group[group] = deque((record,))
-
-    def consume(self, chunk: Chunk, sides: Sequence[int]) -> None:
-        node = self.node
-        # By side: whether a later record can match, and how much older than the record a match must be.
-        looks_ahead = node.before >= 0, node.after > 0 or node.every > 0
-        least_age = max(0, -node.before), max(0, -node.after)
-        groups = self.grouping.groups(chunk.keys or ())
-        for (value, key, time, side, rank, origin), group in zip(self.rows(chunk, sides), groups):
-            if time > self._next_expiry:
-                self._evict(time)
-            matches: Sequence[list[Any]] = () if group is None else self._by_group[1 - side].get(group, ())
-            if least_age[side] and matches:
-                matches = _until(matches, time - least_age[side])
-            if matches and self.grouping.has_variants:
-                matches = agreeing(matches, key)
-            for match in matches:
-                pair = (value, match[VALUE]) if side == MAIN else (match[VALUE], value)
-                self.call(*pair, time, (RECORD, side, rank), origin)
-                self.note_match(match)
-            if not looks_ahead[side]:
-                if not matches:
-                    self.call_unmatched(side, value, time, (RECORD, side, rank), origin)
-            elif group is not None or self.wants_unmatched[side]:  # even a missing key is unmatched only at its expiry
-                record = [time, side, rank, key, value, bool(matches)]
-                self._add(record, group)
-                self.store(record)
-        self.results.flush()
-
-    def _evict(self, now: int) -> None:
-        others, mains = self._queues
-        while True:
-            queue = mains if not others or mains and mains[0] < others[0] else others
-            if not queue or queue[0][0] >= now:
-                self._next_expiry = queue[0][0] if queue else FOREVER
-                return
-            expiry, (time, side, rank, _, value, is_matched), group = queue.popleft()
-            same_group = self._by_group[side][group]
-            same_group.popleft()
-            if not same_group:
-                del self._by_group[side][group]
-            self.records.delete((time, side, rank))
-            if not is_matched:
-                self.call_unmatched(side, value, expiry, (TIMER, time, side, rank))
-
-    def passed(self, watermark: int) -> None:
-        self._evict(watermark)
-        self.results.flush()
-
-
-def _until(records: Sequence[list[Any]], time: int) -> list[list[Any]]:
-    return list(takewhile(lambda record: record[TIME] <= time, records))
+            if self.records.cold is not None:
+                record = self.spilled.resident(record)
+                record[IS_MATCHED] = True
+            self.records.log(((id_of(record), record),))

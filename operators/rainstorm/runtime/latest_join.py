@@ -34,8 +34,12 @@ class LatestJoin(JoinOperator):
         self.newest, self._old = self.state.table('newest'), self.state.table('latest')
         self._old_keys: dict[Any, list[Any]] = {}  # by group, those that differ from it
         self._ages: deque[tuple[int, Any, Table]] = deque()
-        self.state.order_of = dict.fromkeys(('newest', 'latest'), itemgetter(0)).get
-        self.state.on_spill = lambda: self._ages.clear()
+        self.orders.update(newest=itemgetter(0), latest=itemgetter(0))
+
+    def on_spill(self) -> None:
+        self._ages.clear()
+        if 'waiting' in self.orders:
+            self.buffer.rebuild()
 
     def index(self, records: list[list[Any]]) -> None:
         self._old_keys = {}

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from itertools import repeat
+from heapq import merge
+from itertools import chain, repeat
 
 from ..graph.keyed import MAIN, OTHER
 from .chunk import END, FOREVER, NEVER
@@ -42,22 +43,26 @@ class LookupJoin(JoinOperator):
         self.consume(chunk, [side] * len(chunk.values))
 
     def consume(self, chunk: Chunk, sides: Sequence[int]) -> None:
-        groups = self.grouping.groups(chunk.keys or ())
+        groups, by_key, is_outer = self.grouping.groups(chunk.keys or ()), self._by_key, self.node.is_outer
+        spilled = self.spilled if self.spilled.has_records else None
         for (value, key, time, side, rank, origin), group in zip(self.rows(chunk, sides), groups):
             if side == OTHER:
-                if group is None and not self.node.is_outer:
+                if group is None and not is_outer:
                     continue
                 record = [time, side, rank, key, value, False]
-                self._by_key.setdefault(group, []).append(record)
-                self.store(record)
+                by_key.setdefault(group, []).append(record)
+                self.records.put((time, side, rank), record)
                 continue
-            matches = () if group is None else self._by_key.get(group, ())
+            matches: Sequence[list[Any]] = () if group is None else by_key.get(group, ())
+            if spilled is not None and group is not None:
+                matches = spilled.with_group((OTHER, group), matches)
             if matches and self.grouping.has_variants:
                 matches = agreeing(matches, key)
-            again = (rank, key) if len(matches) < 2 and not self.node.is_outer else None
+            again = (rank, key) if len(matches) < 2 and not is_outer else None
             for match in matches:
                 self.call(value, match[VALUE], time, (RECORD, rank), origin, again)
-                self.note_match(match)
+                if is_outer:
+                    self.note_match(match)
             if not matches:
                 self.call_unmatched(MAIN, value, time, (RECORD, rank), origin, again)
         self.results.flush()
@@ -74,9 +79,10 @@ class LookupJoin(JoinOperator):
 
     def passed(self, watermark: int) -> None:
         if watermark == FOREVER and self.node.is_outer:
-            for time, _, rank, _, value, is_matched in sorted(one for all_ in self._by_key.values() for one in all_):
+            resident = sorted(chain.from_iterable(self._by_key.values()))
+            for time, _, rank, _, value, is_matched in merge(resident, self.spilled.take_below((2 * FOREVER,))):
                 if not is_matched:
                     self.call_unmatched(OTHER, value, END, (TIMER, time, rank))
                 self.records.delete((time, OTHER, rank))  # a task that gains the key must not pass it again
-            self._by_key = {}
+            self.reindex()
             self.results.flush()

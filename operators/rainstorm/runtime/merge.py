@@ -66,7 +66,11 @@ class Merge(StatefulOperator):
         return min((mark, side + 1) for side, mark in enumerate(self.marks))
 
     def release(self, entries: list[tuple[Any, ...]]) -> None:
-        for chunk, sides in chunks_of(self.buffer.exchange(entries, self.bound(), self.context.detach)):
+        for ready in self.buffer.drain(entries, self.bound(), self.context.detach):
+            self.consume_entries(ready)
+
+    def consume_entries(self, entries: list[tuple[Any, ...]]) -> None:
+        for chunk, sides in chunks_of(entries):
             self.consume(chunk, sides)
 
     def consume(self, chunk: Chunk, sides: Sequence[int]) -> None:

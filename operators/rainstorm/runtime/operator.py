@@ -3,9 +3,12 @@
 from __future__ import annotations
 
 from functools import cache
+from gc import get_referents
+from itertools import chain
 
 from .._rows import Row
-from ..state.copies import SCALARS, copier, snapshot_of
+from ..formats.record import Record
+from ..state.copies import SCALARS, copier, is_immutable, snapshot_of
 from .chunk import ALONE, FOREVER, NEVER, TOGETHER, Chunk
 from .context import Failure, TooLateError
 
@@ -22,6 +25,22 @@ if TYPE_CHECKING:
 
 def copy_record(value: Any) -> Any:
     return value if type(value) in SCALARS or isinstance(value, Row) else copier(value)()
+
+
+def copier_for(values: Sequence[Any]) -> Callable[[Any], Any]:
+    """The fastest function that does what `copy_record` does for each of `values`."""
+    kinds = set(map(type, values))
+    if kinds == {dict}:
+        fields = get_referents(*values)  # the fastest way to their values
+        return dict.copy if all(map(is_immutable, set(map(type, fields)))) else copy_record
+    if kinds == {Record}:
+        is_flat = all(map(is_immutable, set(map(type, chain.from_iterable(map(dict.values, values))))))
+        return Record if is_flat else copy_record
+    return _itself if all(kind in SCALARS or issubclass(kind, Row) for kind in kinds) else copy_record
+
+
+def _itself(value: Any) -> Any:
+    return value
 
 
 class Operator:

@@ -12,11 +12,9 @@
 
 from __future__ import annotations
 
-from itertools import chain
-
 from ..graph.keyed import MAIN, OTHER
+from ..state.versions import SwitchVersion
 from .chunk import FOREVER, NEVER
-from .joins import TIME
 from .lookup_join import LookupJoin
 from .messages import GENERATION
 from .operator import Operator
@@ -86,14 +84,11 @@ class ReloadedJoin(LookupJoin):
     def __init__(self, context: Context, node: Join) -> None:
         super().__init__(context, node)
         self.inlet: Inlet | None = None
-        self._staged = self.state.table('staged')
-        self._staged_rows: list[list[Any]] = []
         self._version = NEVER  # FOREVER once the source has ended
         self._starts: dict[int, int] = {}  # by generation, the time from which records need it
 
     def rebuild(self) -> None:
         super().rebuild()
-        self._staged_rows = list(self._staged.data.values())
         self._version, starts = self.state.task.data.get('table version', (NEVER, {}))
         self._starts = dict(starts)
 
@@ -135,34 +130,17 @@ class ReloadedJoin(LookupJoin):
         if self._waits_from() == ALL:
             self.consume(chunk, [OTHER] * size)
             return
-        rows = self.rows(chunk, [OTHER] * size)
-        staged = [[version, OTHER, rank, key, value, False] for value, key, version, _, rank, _ in rows]
-        self._staged.log((tuple(row[:3]), row) for row in staged)
-        self._staged_rows += staged
+        for value, key, version, _, rank, _ in self.rows(chunk, [OTHER] * size):
+            self.staged.put((version, OTHER, rank), [version, OTHER, rank, key, value, False])
 
     def advance(self, side: int, watermark: int) -> None:
         if side == MAIN:
             super().advance(MAIN, watermark)
         elif watermark > self._version:
             if watermark < FOREVER:
-                self._switch_to(watermark)
+                SwitchVersion(watermark).perform(self.state)
+                self.reindex()
             self._version = watermark
             self._save()
             self.marks[OTHER] = NEVER
             super().advance(OTHER, FOREVER)  # releases the records that were waiting for this version
-
-    def _switch_to(self, version: int) -> None:
-        rows = []
-        for row in chain.from_iterable(self._by_key.values()):
-            if row[TIME] < version:
-                self.records.delete(tuple(row[:3]))
-            else:
-                rows.append(row)
-        for row in self._staged_rows:
-            if row[TIME] <= version:
-                self._staged.delete(tuple(row[:3]))
-            if row[TIME] == version:
-                self.store(row)
-                rows.append(row)
-        self._staged_rows = [row for row in self._staged_rows if row[TIME] > version]
-        self.index(sorted(rows))

@@ -18,20 +18,21 @@ RECORD, TIMER = 0, 1
 class Results:
     def __init__(self, operator: Operator) -> None:
         self._operator = operator
-        self._rows: list[tuple[Any, int, Any, Any, int | None]] = []
+        self.rows: list[tuple[Any, int, Any, Any, int | None]] = []  # the arguments of `add` for each value
+        self.limit = CHUNK_RECORDS
 
     def add(self, values: Sequence[Any], time: int, rank: Any, origin: Any = None, event: int | None = None) -> None:
         """`event` is the time of a retried record, whose results take their turn at the later `time`."""
         for value in values:
-            self._rows.append((value, time, rank, origin, event))
-        if len(self._rows) >= CHUNK_RECORDS:
+            self.rows.append((value, time, rank, origin, event))
+        if len(self.rows) >= self.limit:
             self.flush()
 
     def flush(self) -> None:
-        if not self._rows:
+        if not self.rows:
             return
-        values, times, ranks, origins, events = zip(*self._rows)
-        self._rows = []
+        values, times, ranks, origins, events = zip(*self.rows)
+        self.rows = []
         operator = self._operator
         operator.context.beats += 1
         operator.count(operator.node, 0, len(values))

@@ -15,6 +15,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Sequence
     from typing import Any
 
+    from .._json_lines import ChunkParser
     from ..formats.decimal_check import DecimalCheck
     from ..graph.nodes import Source
     from .builder import Builder
@@ -36,6 +37,7 @@ class Runner:
         self._taken = 0
         self._piece: Piece | None = None
         self._parsed: tuple[Piece | None, Callable[[str], Any] | None] = None, None
+        self._parser: ChunkParser | None = None
         self._checks: dict[Source, DecimalCheck | None] = {}
         self._decimals: DecimalCheck | None = None
         self.ended: frozenset[int] = frozenset()
@@ -99,14 +101,21 @@ class Runner:
         if source.form.kind == 'jsonl' and (piece.is_parsed or self.context.inliner is not None):
             self.context.parse_json = _parsed if piece.is_parsed else self._json_parser(piece, source)
         self.context.may_hold, rest = True, left - size
+        parser = self._chunk_parser(piece, source)
         while left > rest:
             size = min(left - rest, self.context.chunk_records or left)
+            if parser is not None:
+                start = piece.size - left
+                parser = parser if parser.prepare(piece.origins[start : start + size]) else None
+                self.context.parse_json = None if parser is None else parser.parse
             self.built.entries[source].emit(SourceChunk(piece, size))
             left = length_hint(piece.cursor)
         self._park()
 
     def _park(self) -> None:
         self.context.may_hold = False
+        while self.context.holders:
+            self.context.holders.pop(next(iter(self.context.holders)))()
         for clock in self.built.clocks:
             clock.park()
 
@@ -119,6 +128,16 @@ class Runner:
 
             self._parsed = piece, parser_for(piece.origins)
         return self._parsed[1]
+
+    def _chunk_parser(self, piece: Piece, source: Source) -> ChunkParser | None:
+        """For JSON lines in a long run without orjson, if a single loop reads them."""
+        context = self.context
+        if source.form.kind != 'jsonl' or context.inliner is None or context.parse_json or source.keeps_digits:
+            return None
+        from .._json_lines import ChunkParser
+
+        self._parser = self._parser or ChunkParser()
+        return self._parser if piece.made is iter and context.graph.sole_consumer(source) else None
 
     def take_text(self, index: int, data: bytes, count: int, form: dict[str, Any], read: Callable[[], Piece]) -> bool:
         """Give `count` records of source text to a query or a step that takes a frame. False if neither can."""

@@ -42,10 +42,9 @@ class Waypoint(Merge):
         chunk.events = [self.context.place] * len(chunk.values)  # type: ignore[list-item]
         return super().entries(chunk, times, order)
 
-    def release(self, entries: list[tuple[Any, ...]]) -> None:
-        ready = self.buffer.exchange(entries, self.bound(), self.context.detach)
-        with self._busy(bool(ready)):
-            for place, group in groupby(ready, itemgetter(6)):
+    def consume_entries(self, entries: list[tuple[Any, ...]]) -> None:
+        with self._busy(bool(entries)):
+            for place, group in groupby(entries, itemgetter(6)):
                 with self._at(place or self.context.place):  # a savepoint of another plan has no places
                     for chunk, sides in chunks_of(list(group)):
                         chunk.events = None

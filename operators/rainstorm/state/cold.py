@@ -5,6 +5,7 @@
    so timers fire and windows close by reading whole blocks, and results do not depend on what has spilled.
 3. Keys are found by Python's own `hash` and `==`. A restore keeps the stored hashes only if they are certain to be the
    same in this process; otherwise it loads the keys and computes them again.
+4. The records of a join are also indexed by their group, which many of them may share (`grouped.py`).
 """
 
 from __future__ import annotations
@@ -43,13 +44,14 @@ HASHING = hash((sys.version_info[:2], 'text', b'bytes', 0.1))
 # Types whose hash does not depend on an address.
 HASHED_BY_VALUE = {'builtins': ('str', 'int', 'float', 'bool', 'bytes'), 'datetime': ('date', 'datetime', 'timedelta'),
                    'decimal': ('Decimal',), 'uuid': ('UUID',)}  # fmt: skip
-order_in, key_in = itemgetter(0), itemgetter(1)
+order_in, key_in, value_in = itemgetter(0), itemgetter(1), itemgetter(2)
 pack_hash, read_index_entry, TAG = Struct('<q').pack, INDEX_ENTRY.unpack_from, slice(2, 4)
 
 
 class ColdTable:
     def __init__(self, disk: Disk, step: StepState, name: Any, table: Table, order: Order) -> None:
         self.disk, self.step, self.table, self.order = disk, step, table, order
+        self.group_of = step.group_of(name)
         self.blocks: dict[int, Block] = {}
         self.count = 0
         self.places: dict[Any, int] = {}  # with `ARRIVAL`, the order of keys that have returned to memory
@@ -103,6 +105,31 @@ class ColdTable:
             self.places.pop(key, None)
         return self.table.data.pop(key)
 
+    def read_group(self, group: Any) -> tuple[list[Any], int]:
+        """Copies of the values of a group (4), in any order, and their size on disk."""
+        disk, group_of = self.disk, self.group_of
+        assert group_of is not None
+        if disk.unindexed:
+            disk.index()
+        bits = hash((group, self._salt))
+        bucket, tag = disk.buckets[bits & disk.mask], pack_hash(bits)[TAG]
+        found, size, at = {}, 0, bucket.find(tag)
+        while at >= 0:
+            if not at % 6:
+                number = read_index_entry(bucket, at)[1]
+                block, position = disk.numbered[number >> POSITION_BITS], number & POSITION_MASK
+                if block is not None and block.owner is self and block.alive[position]:
+                    start = block.offsets[position]
+                    data = block.file.read(block.start + start, block.offsets[position + 1] - start)
+                    try:
+                        value = loads(data)[2]
+                    except Exception as error:
+                        raise UnreadableStateError(self.step.name, error) from error
+                    if group_of(value) == group:
+                        found[number], size = value, size + len(data)
+            at = bucket.find(tag, at + 1)
+        return list(found.values()), size
+
     # Whole blocks.
 
     def remove(self, block: Block) -> None:
@@ -131,6 +158,14 @@ class ColdTable:
             elif on_load is not None:
                 on_load(key, value)
         return list(map(key_in, entries))
+
+    def load_first(self) -> list[Any]:
+        """`load_block` for a caller that deletes all keys in order. Once the input has ended, that is not logged."""
+        block = self.first_block()
+        assert block is not None
+        if self.step.store.has_ended:
+            self.table.gone.clear()
+        return self.load_block(block)
 
     def first_block(self) -> Block | None:
         """The one with the lowest order."""
@@ -175,7 +210,7 @@ class ColdTable:
             offsets = list(accumulate(map(len, pickles), initial=0))
             fitting = max(1, bisect_right(offsets, 2 * limits.BLOCK_BYTES) - 1)
             del part[fitting:], pickles[fitting:], offsets[fitting + 1 :]
-            keys = list(map(key_in, part))
+            keys = self._indexed(part)
             hashing = HASHING if self._is_hashed_by_value(keys) else None
             data = b''.join(pickles) + self._hashes(keys)
             self._add(Block(self.disk.serial + 1, part[0][0], part[-1][0], array('I', offsets), hashing), data)
@@ -183,6 +218,7 @@ class ColdTable:
             size = max(1, min(limits.BLOCK_ENTRIES, limits.BLOCK_BYTES * len(part) // offsets[-1]))
 
     def _add(self, block: Block, data: bytes) -> None:
+        block.indexes = 1 if self.group_of is None else 2
         self.disk.add(block, data)
         block.owner, self.blocks[block.serial] = self, block
         self.count += block.count
@@ -190,6 +226,11 @@ class ColdTable:
         self.step.store.beats += 1
         if self.order is ARRIVAL:
             self._next_place = max(self._next_place, block.high + 1)
+
+    def _indexed(self, entries: list[Entry]) -> list[Any]:
+        """What the entries are found by: their keys, and then any groups."""
+        groups = () if self.group_of is None else map(self.group_of, map(value_in, entries))
+        return [*map(key_in, entries), *groups]
 
     def _hashes(self, keys: Iterable[Any]) -> bytes:
         return packed_hashes(map(hash, zip(keys, repeat(self._salt))))
@@ -215,7 +256,7 @@ class ColdTable:
         serial, low, high, offsets, hashing, data = stored
         ((_, key, _),) = self._unpickled(data, offsets[:2], (1,))
         if hashing != HASHING or not data.startswith(self._hashes([key]), offsets[-1]):
-            keys = list(map(key_in, self._unpickled(data, offsets, repeat(1))))
+            keys = self._indexed(self._unpickled(data, offsets, repeat(1)))
             data, hashing = data[: offsets[-1]] + self._hashes(keys), hashing and HASHING
             self.disk.rehashed.add(serial)
         self._add(Block(serial, low, high, offsets, hashing), data)

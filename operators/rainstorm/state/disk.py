@@ -3,7 +3,7 @@
 1. The files have no name, so they vanish with the process, and no later process can read stale ones.
 2. An entry is never changed. It dies when its key returns to memory, and a file closes with its last block.
 3. The index is only a hint: the reader checks that the entry is alive and has the key. Each entry costs 11 bytes of
-   memory, of which 6 are in the index.
+   memory, of which 6 are in the index, and 6 more if it is also found by its group.
 """
 
 from __future__ import annotations
@@ -67,11 +67,12 @@ class File:
 class Block:
     """Entries of one table, sorted by their order, which runs from `low` to `high`. Their hashes follow them on disk.
 
-    `serial` names the block in snapshots, and `saved` is its `count` of live entries in the last one.
+    `serial` names the block in snapshots, and `saved` is its `count` of live entries in the last one. `indexes` is 2 if
+    the hashes of the entries' groups follow those of their keys.
     """
 
-    __slots__ = ('alive', 'count', 'file', 'hashing', 'high', 'low', 'number', 'offsets', 'owner', 'saved', 'serial',
-                 'start')  # fmt: skip
+    __slots__ = ('alive', 'count', 'file', 'hashing', 'high', 'indexes', 'low', 'number', 'offsets', 'owner', 'saved',
+                 'serial', 'start')  # fmt: skip
 
     file: File
     start: int
@@ -83,10 +84,11 @@ class Block:
         self.alive = bytearray(b'\1') * self.count
         self.saved: int | None = None
         self.number = -1  # in the index
+        self.indexes = 1
 
     @property
     def size(self) -> int:
-        return self.offsets[-1] + 4 * len(self.alive)
+        return self.offsets[-1] + 4 * self.indexes * len(self.alive)
 
     def read(self) -> bytes:
         return self.file.read(self.start, self.size)
@@ -132,12 +134,12 @@ class Disk:
         for block in self.unindexed:
             block.number, entries = len(self.numbered), len(block.alive)
             self.numbered.append(block)
-            hashes = block.file.read(block.start + block.offsets[-1], 4 * entries)
+            hashes = block.file.read(block.start + block.offsets[-1], 4 * block.indexes * entries)
             first = block.number << POSITION_BITS
             places = [bits & mask for bits in array('I', hashes)]
-            columns: Any = places, array('H', hashes)[1::2], range(first, first + entries)
+            columns: Any = places, array('H', hashes)[1::2], [*range(first, first + entries)] * block.indexes
             if block.count < entries:
-                columns = [compress(column, block.alive) for column in columns]
+                columns = [compress(column, block.alive * block.indexes) for column in columns]
             deque(map(bytearray.extend, map(bucket_at, columns[0]), map(pack, *columns[1:])), 0)
         self.unindexed.clear()
 
@@ -157,7 +159,8 @@ class Disk:
         """Start the index again if a third of it is dead, or most block numbers are."""
         blocks = [*filter(None, self.numbered)]
         entries = sum(map(len, self.buckets)) // INDEX_ENTRY.size
-        if entries > 1.5 * sum(block.count for block in blocks) or len(self.numbered) > 8 * len(blocks):
+        alive = sum(block.count * block.indexes for block in blocks)
+        if entries > 1.5 * alive or len(self.numbered) > 8 * len(blocks):
             deque(map(bytearray.clear, self.buckets), 0)
             for block in blocks:
                 block.number = -1

@@ -49,6 +49,7 @@ class StepState:
     """The tables of one step. A table that was never asked for by `table` is removed when it is empty.
 
     order_of  For the name of a table, what its keys are sorted by on disk; None if they must stay in memory.
+    group_of  For the name of a table, what its values can also be found by on disk; None if only by their keys.
     on_load   Is given each key and value that returns to memory.
     on_spill  Is called when all keys have left it.
     """
@@ -59,6 +60,7 @@ class StepState:
         self.signature = signature
         self.is_logged = store.is_logged
         self.order_of: Callable[[Any], Order | None] = lambda name: None
+        self.group_of: Callable[[Any], Callable[[Any], Any] | None] = lambda name: None
         self.on_load: Callable[[Any, Any], None] | None = None
         self.on_spill: Callable[[], None] | None = None
         self._relieved_at: Any = None

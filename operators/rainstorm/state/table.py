@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from itertools import filterfalse
+from collections import deque
+from itertools import filterfalse, repeat
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -104,6 +105,20 @@ class Table:
         if self.is_logged:
             self.is_write_only = True
             self.fresh.update(entries)
+
+    def unlogged(self) -> dict[Any, Any]:
+        """A dictionary for the current batch. Adding values to it is like `log`."""
+        self.is_write_only = self.is_logged
+        return self.fresh if self.is_logged else {}
+
+    def delete_all(self, keys: list[Any]) -> None:
+        """Like `delete` for each key, in a table whose order is not `ARRIVAL`."""
+        if self.fresh:
+            deque(map(self.fresh.pop, keys, repeat(None)), 0)
+        stored = list(filter(self.data.__contains__, keys)) if self.data else []
+        deque(map(self.data.pop, stored), 0)
+        if self.is_logged:
+            self.gone += stored
 
     def delete(self, key: Any) -> None:
         self.fresh.pop(key, None)

@@ -1,0 +1,155 @@
+"""Runs interval and window joins. A record expires after the last time at which it could match.
+
+1. An unmatched record is emitted exactly at its expiry, in order with the other results.
+2. Expired records are deleted only after each chunk, so a lookup skips them by their time.
+"""
+
+from __future__ import annotations
+
+from bisect import bisect_left, insort
+from collections import deque
+from functools import partial
+from heapq import merge
+
+from ..graph.keyed import MAIN, OTHER
+from .chunk import FOREVER, NEVER
+from .joins import IS_MATCHED, KEY, SIDE, TIME, VALUE, JoinOperator, agreeing
+from .results import RECORD, TIMER
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Sequence
+    from typing import Any
+
+    from ..graph.keyed import Join
+    from .chunk import Chunk
+    from .context import Context
+
+    Stored = list[Any]
+
+
+class IntervalJoin(JoinOperator):
+    def __init__(self, context: Context, node: Join) -> None:
+        super().__init__(context, node)
+        self._spans = node.before, node.after  # by side, how long a record lives unless there are windows
+        self.index([])
+
+    def order_on_disk(self, record: Stored) -> tuple[Any, ...]:
+        return self._expiry(record), *record[:3]
+
+    def _expiry(self, record: Stored) -> int:
+        time: int = record[TIME]
+        return self._oldest(time, 0) + self.node.every - 1 if self.node.every else time + self._spans[record[SIDE]]
+
+    def _oldest(self, now: int, side: int) -> int:
+        """The time of the oldest records of `side` that have not expired at `now`."""
+        every = self.node.every
+        return now - ((now - self.node.alignment.origin) % every if every else self._spans[side])
+
+    def index(self, records: list[Stored]) -> None:
+        # Each is by side, and in order of time.
+        self._by_group: tuple[dict[Any, list[Stored]], ...] = ({}, {})
+        self._queues: tuple[deque[tuple[Any, Any]], ...] = (deque(), deque())  # ids and groups
+        self._unmatched: tuple[deque[tuple[int, Stored]], ...] = (deque(), deque())  # with their expiry
+        self._newest = records[-1][TIME] if records else NEVER
+        for record in records:
+            side, group = record[SIDE], self.grouping.group(record[KEY])
+            self._queues[side].append((tuple(record[:3]), group))
+            if group is not None:
+                self._by_group[side].setdefault(group, []).append(record)
+            if self.wants_unmatched[side] and not record[IS_MATCHED]:
+                self._unmatched[side].append((self._expiry(record), record))
+        self._next_unmatched = NEVER
+
+    def consume(self, chunk: Chunk, sides: Sequence[int]) -> None:
+        node, times, by_group, spans, call = self.node, chunk.times or [], self._by_group, self._spans, self.call
+        every, first_window, wanted, grouping = node.every, node.alignment.origin, self.wants_unmatched, self.grouping
+        # By side: whether a later record can match, and how much older than the record a match must be.
+        looks_ahead = node.before >= 0, node.after > 0 or every > 0
+        least_age = max(0, -node.before), max(0, -node.after)
+        is_outer, spilled = any(wanted), self.spilled if self.spilled.has_records else None
+        # Newer records may have moved here from a task that was ahead.
+        enqueue = [partial(insort, one) if times[0] < self._newest else one.append for one in self._queues]
+        stored = self.records.unlogged()
+        rows = zip(self.rows(chunk, sides), grouping.groups(chunk.keys or ()), [*times[1:], times[-1]])
+        for (value, key, time, side, rank, origin), group, next_time in rows:
+            if is_outer and time > self._next_unmatched:
+                self._emit_unmatched(time)
+            matches: Any = by_group[1 - side].get(group)
+            if spilled is not None and group is not None:
+                matches = spilled.with_group((1 - side, group), matches)
+            if matches:
+                oldest = time - ((time - first_window) % every if every else spans[1 - side])
+                if matches[0][TIME] < oldest:
+                    matches = matches[bisect_left(matches, [oldest]) :]
+                if least_age[side]:
+                    matches = matches[: bisect_left(matches, [time - least_age[side] + 1])]
+                if grouping.has_variants:
+                    matches = agreeing(matches, key)
+                for match in matches:
+                    if side:
+                        call(value, match[VALUE], time, (RECORD, MAIN, rank), origin)
+                    else:
+                        call(match[VALUE], value, time, (RECORD, OTHER, rank), origin)
+                    if is_outer:
+                        self.note_match(match)
+            is_unmatched = wanted[side] and not matches
+            if not looks_ahead[side]:
+                if is_unmatched:
+                    self.call_unmatched(side, value, time, (RECORD, side, rank), origin)
+            elif is_unmatched or group is not None and (every or time + spans[side] >= next_time):
+                record_id = time, side, rank
+                stored[record_id] = record = [time, side, rank, key, value, bool(matches)]
+                enqueue[side]((record_id, group))
+                if group in (groups := by_group[side]):
+                    groups[group].append(record)
+                elif group is not None:
+                    groups[group] = [record]
+                if is_unmatched:  # even a missing key is unmatched only at its expiry
+                    self._expect(record)
+        self.passed(times[-1])
+
+    def _expect(self, record: Stored) -> None:
+        queue, expiry = self._unmatched[record[SIDE]], self._expiry(record)
+        if queue and queue[-1][0] > expiry:
+            insort(queue, (expiry, record))
+        else:
+            queue.append((expiry, record))
+        if expiry < self._next_unmatched:
+            self._next_unmatched = expiry
+
+    def _emit_unmatched(self, now: int) -> None:
+        """This also deletes the spilled records that have expired."""
+        expired, spilled = self._take_unmatched(now), self.spilled
+        if has_spilled := spilled.has_records:
+            expired = merge(expired, ((self._expiry(record), record) for record in spilled.take_below((now,))))
+        for expiry, (time, side, rank, _, value, is_matched) in expired:
+            if not is_matched:
+                self.call_unmatched(side, value, expiry, (TIMER, time, side, rank))
+        if has_spilled and (first := spilled.first()) is not None:
+            self._next_unmatched = min(self._next_unmatched, first[0])
+
+    def _take_unmatched(self, now: int) -> Iterator[tuple[int, Stored]]:
+        others, mains = self._unmatched
+        while True:
+            queue = mains if not others or mains and mains[0] < others[0] else others
+            if not queue or queue[0][0] >= now:
+                self._next_unmatched = queue[0][0] if queue else FOREVER
+                return
+            yield queue.popleft()
+
+    def passed(self, watermark: int) -> None:
+        self._emit_unmatched(watermark)
+        for side, (queue, groups) in enumerate(zip(self._queues, self._by_group)):
+            oldest, expired = self._oldest(watermark, side), []
+            while queue and queue[0][0][TIME] < oldest:
+                record_id, group = queue.popleft()
+                expired.append(record_id)
+                if (same := groups.get(group)) is None:
+                    continue
+                if same[-1][TIME] < oldest:
+                    del groups[group]
+                elif same[0][TIME] < oldest:
+                    del same[: bisect_left(same, [oldest])]
+            self.records.delete_all(expired)
+        self.results.flush()
