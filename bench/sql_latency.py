@@ -62,7 +62,7 @@ def sample_times(options: argparse.Namespace, table: BinaryIO, results: Iterator
         if found != expected:
             raise SystemExit(f'the results are {found} instead of {expected}')
         time.sleep(rng.uniform(0, 0.1))
-    return sorted(times[WARM_UP_SAMPLES:])
+    return times
 
 
 def main() -> None:
@@ -88,6 +88,8 @@ def main() -> None:
                     times = sample_times(options, table, results)
             finally:
                 job.kill()
+    first, times = max(times[:WARM_UP_SAMPLES]), sorted(times[WARM_UP_SAMPLES:])
+    print(f'the slowest of the first {WARM_UP_SAMPLES} samples after the load: {1000 * first:.0f} ms')
     figures = (f'p{share} {1000 * times[(len(times) - 1) * share // 100]:.0f} ms' for share in (50, 90, 99, 100))
     print(f'{options.samples} samples of {options.changes} changes: {", ".join(figures)}')
 

@@ -29,23 +29,23 @@ class Background(unittest.TestCase):
     def totals(self, **limits):
         """The result after rows have come during a compaction, and the number of stored rows."""
         plan = compile_query(SUMS, {'a': Table({'k': 'int64', 'v': 'int64'}, followed=True)})
-        with closing(View(plan, slack=3, **limits)) as view, mock.patch.object(BackgroundStatement, 'is_done', True):
-            for _ in range(5):
+        with closing(View(plan, slack=0, **limits)) as view, mock.patch.object(BackgroundStatement, 'is_done', True):
+            for _ in range(4):
                 view.absorb('a', b'1,20\n', Csv(['k', 'v']))
             return rows_of(view), view._state.stores['store0'].count
 
     def test_rows_that_come_meanwhile_are_kept(self):
-        self.assertEqual(self.totals(), ([{'k': 1, 'n': 5, 'total': 100}], 2))
+        self.assertEqual(self.totals(), ([{'k': 1, 'n': 4, 'total': 80}], 2))
 
     def test_planted_bug_forgetting_the_rows_that_came_meanwhile(self):
         switch = stores.StoredRows._switch_to_copy
         with mock.patch.object(stores.StoredRows, '_switch_to_copy', lambda own, copy, _: switch(own, copy, own.count)):
-            self.assertEqual(self.totals()[0], [{'k': 1, 'n': 4, 'total': 80}])
+            self.assertEqual(self.totals()[0], [{'k': 1, 'n': 3, 'total': 60}])
 
     def test_it_runs_in_the_foreground_when_memory_is_short(self):
         hungry = 'SELECT len(list(n)) FROM range(100000000) t(n)'
         with mock.patch.object(stores, 'BackgroundStatement', lambda one, _: BackgroundStatement(one, hungry)):
-            self.assertEqual(self.totals(memory_limit=64 << 20), ([{'k': 1, 'n': 5, 'total': 100}], 1))
+            self.assertEqual(self.totals(memory_limit=64 << 20), ([{'k': 1, 'n': 4, 'total': 80}], 1))
 
     def test_cancelling_ends_a_long_statement(self):
         with closing(Database()) as database:

@@ -14,7 +14,7 @@ from .text import commas, consolidated, expanded, literal
 from .types import INTEGERS, DuckType, parse_duck
 
 PIECE_BYTES = 4 << 20
-# More rows than these leave DuckDB in several goes.
+# More rows than these leave DuckDB in several goes, unless their size is known.
 ROWS_AT_ONCE = 100_000
 # A decimal of up to so many digits has 64 bits, and is written four times as fast.
 _NARROW_DIGITS = 18
@@ -157,9 +157,9 @@ def lines_query(plan: Plan, form: str, condition: str, times: Sequence[str], is_
     return f'SELECT {line} AS line FROM ({pairs}) ORDER BY {commas("new IS NOT NULL", ties)}'
 
 
-def read_lines(database: Database, query: str, rows_max: int) -> Iterator[Lines]:
+def read_lines(database: Database, query: str, is_small: bool) -> Iterator[Lines]:
     """The lines of a query, which is evaluated before the first piece is returned."""
-    if rows_max <= ROWS_AT_ONCE:
+    if is_small:
         yield from _pieces(_copied(database, query))
         return
     count = database.run(f'CREATE OR REPLACE TEMP TABLE lines AS {query}')

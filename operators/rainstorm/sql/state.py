@@ -29,6 +29,8 @@ PIECE_BYTES = 4 << 20
 _FIRST_PIECE_ROWS = 4096
 # Input waits while a piece is written, for about 20 ms.
 _PIECE_ROWS_MAX = 1 << 17
+# Only a flush looks up rows, and it lets many die. Until then the slack is larger by this factor.
+_SLACK_BETWEEN_FLUSHES = 25
 # Precedes the name of a store for the rows of a large flush (5).
 _STAGED = '+'
 
@@ -129,13 +131,17 @@ class State:
         if cause not in self.progress.causes:
             self.progress.causes.append(cause)
 
-    def compact(self) -> None:
+    def compact(self, follows_flush: bool = False) -> None:
         progress = self.progress
         is_in_parts = self.large_flush or self._staged_step is not None or progress.sent is not None
         if not is_in_parts and not any(getattr(one, 'gi_frame', None) for one in self._snapshots):
             values = progress.parameters()
-            for store in self.stores.values():
-                store.compact_if_due(self._slack, {progress.flushed, progress.logged, progress.step}, values)
+            for name, store in self.stores.items():
+                slack = self._slack * (1 if follows_flush and name != RESULT else _SLACK_BETWEEN_FLUSHES)
+                if not self.is_spent(name, progress):
+                    store.compact_if_due(slack, {progress.flushed, progress.logged, progress.step}, values)
+                elif store.count > self._slack:
+                    store.clear()
 
     def cancel_compactions(self) -> None:
         for store in self.stores.values():

@@ -13,6 +13,7 @@ from .types import parquet_safe, parse_duck
 
 # A lookup reads all rows that have been added since a store was sorted: about 7 ms for each million.
 UNSORTED_ROWS_MIN = 200_000
+PRESORTED_ROWS_MIN = 1_000_000
 # Insertions of at most this many rows show that the query has caught up with its input.
 FEW_ROWS = 1000
 # Compacting so many rows takes about 50 ms.
@@ -34,6 +35,7 @@ class StoredRows:
         self.count = 0
         self.is_transient = layout.dead == 'true'  # each row dies in its flush
         self._count_after_compaction = 0
+        self._sorts = False  # whether the latest compaction does
         self._last_inserted = 0
         self._has_staged = False
         self._compaction: tuple[BackgroundStatement, int] | None = None  # with the number of rows that it reads
@@ -47,6 +49,11 @@ class StoredRows:
     def insert(self, query: str, step: int) -> int:
         self._last_inserted = self._database.run(f'INSERT INTO {self._layout.name} SELECT *, {step} FROM ({query})')
         return self._last_inserted
+
+    def clear(self) -> None:
+        self.cancel_compaction()
+        create_store(self._database, self._layout)
+        self.count = self._count_after_compaction = 0
 
     def live_count(self, values: Mapping[str, str]) -> int:
         if not self._layout.dead or not self.count:
@@ -90,12 +97,23 @@ class StoredRows:
             self.count += self._database.run(f'INSERT INTO {name} FROM staged_{name}') if keeps_rows else 0
             self._database.run(f'DROP TABLE staged_{name}')
 
+    @property
+    def _has_small_changes(self) -> bool:
+        return 0 < self._last_inserted <= FEW_ROWS
+
+    @property
+    def _wants_sorting(self) -> bool:
+        """Order helps only the lookup of a few keys. A very large store is sorted in advance, since that takes long."""
+        return self._layout.is_sorted and (self._has_small_changes or self.count > PRESORTED_ROWS_MIN)
+
     def _is_due(self, slack: int) -> bool:
         layout, kept = self._layout, self._count_after_compaction
-        if layout.is_sorted and 0 < self._last_inserted <= FEW_ROWS:
-            if self.count - kept > max(kept // 8, UNSORTED_ROWS_MIN, slack):
+        unsorted = self.count - kept * self._sorts
+        if layout.is_sorted and self._has_small_changes:
+            if unsorted > max(kept // 8, UNSORTED_ROWS_MIN, slack):
                 return True
-        return self.count > 2 * kept + slack and bool(layout.merge or layout.dead or layout.is_sorted)
+        is_useful = layout.merge or layout.dead or self._wants_sorting
+        return self.count > 2 * kept + slack and bool(is_useful)
 
     def compact_if_due(self, slack: int, boundaries: set[int], values: Mapping[str, str]) -> None:
         """Drops dead rows and merges the others. Rows on different sides of a step in `boundaries` stay apart.
@@ -111,6 +129,7 @@ class StoredRows:
             may_wait = self._switch_to_copy(statement, count) and may_wait
         if not self._is_due(slack):
             return
+        self._sorts = self._wants_sorting
         rows = self._compacted(boundaries, values)
         if may_wait and database.has_ample_memory:
             statement = BackgroundStatement(database, f'CREATE TABLE compacted_{layout.name} AS {rows}')
@@ -128,7 +147,7 @@ class StoredRows:
                 part = f'SELECT * EXCLUDE (step) {rows} AND step > {after} AND step <= {until}'
                 parts.append(f'SELECT *, {until}::BIGINT AS step FROM ({bind(layout.merge, {"rows": part})})')
             rows = f'FROM ({union_all(parts)})'
-        return rows + (' ORDER BY step, h' if layout.is_sorted and layout.merge else ' ORDER BY h' * layout.is_sorted)
+        return rows + (' ORDER BY step, h' if layout.merge else ' ORDER BY h') * self._sorts
 
     def _switch_to_copy(self, statement: BackgroundStatement, count: int) -> bool:
         """The copy replaces the first `count` rows. False if there was not enough memory to make it."""

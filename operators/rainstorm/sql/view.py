@@ -16,7 +16,7 @@ from .intake import Intake
 from .library import LIBRARY_VERSION
 from .optimizers import FOR_CHANGES, allow_optimizers
 from .plan import RESULT, START, TIME, Plan
-from .results import Lines, NumberedLines, lines_query, read_lines
+from .results import ROWS_AT_ONCE, Lines, NumberedLines, lines_query, read_lines
 from .sources import truncation
 from .state import FlushedRows, LargeFlush, Progress, State
 from .text import bind
@@ -24,8 +24,6 @@ from .unchanged import fill_unchanged
 
 # A store is compacted when it has this many rows more than twice what the last compaction kept.
 SLACK_ROWS = 20_000
-# Until the first flush nothing looks up rows, so only memory limits the slack.
-SLACK_ROWS_WHILE_LOADING = 500_000
 # A flush that adds more than twice as much is logged and handed out in parts of about this size.
 PART_BYTES = 16 << 20
 # Fewer rows are not worth measuring.
@@ -75,11 +73,10 @@ class View:
             )
         self._plan, self._indexes = plan, {one.name: n for n, one in enumerate(plan.inputs)}
         self._lines: NumberedLines | None = None
-        if slack is None:
-            slack = SLACK_ROWS_WHILE_LOADING if len(plan.waits_for) == len(plan.inputs) else SLACK_ROWS
+        self._small_flush = 0  # the last one whose results were measured, and need no parts
         with _reported():
             self._database = Database(threads, memory_limit, spill_directory)
-            self._state = State(self._database, plan, slack)
+            self._state = State(self._database, plan, SLACK_ROWS if slack is None else slack)
             allow_optimizers(self._database, FOR_CHANGES)
         self._intakes = [Intake(self._database, self._state, spec, index) for index, spec in enumerate(plan.inputs)]
 
@@ -214,7 +211,7 @@ class View:
             if in_parts:
                 self._divide_if_large(before, counts)
             if not is_last:
-                state.compact()
+                state.compact(follows_flush=True)
 
     def _divide_if_large(self, before: Progress, counts: dict[str, int]) -> None:
         """`counts` has the rows of each store before the flush."""
@@ -227,6 +224,7 @@ class View:
         sizes = {name: stores[name].size(f'rowid >= {counts[name]}', values) for name in added}
         results = stores[RESULT].size('true', values, sum(map(len, self._plan.columns))) if self._has_results else 0
         if max(sum(sizes.values()), results) <= 2 * PART_BYTES:
+            self._small_flush = progress.flushed
             return
         per_part = {name: 1 + added[name] * PART_BYTES // size for name, size in sizes.items() if size}
         rows = {
@@ -274,7 +272,8 @@ class View:
             return
         with _reported():
             if progress.sent is None:
-                yield from read_lines(self._database, query, progress.unreleased)
+                is_small = progress.unreleased <= ROWS_AT_ONCE or self._small_flush == progress.flushed
+                yield from read_lines(self._database, query, is_small)
             else:
                 numbered = self._lines = self._lines or NumberedLines(self._database, query)
                 if previews and progress.previewed < numbered.count:
@@ -289,9 +288,10 @@ class View:
                     return
                 numbered.close()
                 self._lines, progress.sent, progress.previewed = None, None, 0
-        progress.released = progress.flushed
-        if RESULT not in progress.causes:
-            progress.unreleased = 0
+            progress.released = progress.flushed
+            if RESULT not in progress.causes:
+                progress.unreleased = 0
+                self._state.compact()
 
     def checkpoint(self) -> bytes:
         """The next entry of the changelog, which is empty if nothing has changed."""
