@@ -5,8 +5,8 @@
 
 /** Below this size, setting up the compressor costs more than writing the bytes. */
 const COMPRESSED_BYTES_MIN = 16 * 1024;
-/** The fastest level that still leaves about a fifth of JSON lines. */
-const LEVEL = -1;
+/** Lower levels are hardly faster on JSON lines. Node.js takes -1 for the default, which is half as fast. */
+const LEVEL = 1;
 
 /** Null if the lines are to be logged as they are. */
 export function compressedCopy(lines: Uint8Array): Uint8Array | null {
