@@ -2,7 +2,7 @@
  * The same jobs in RainStorm, in Bytewax and as a plain Python loop (`jobs.ts` lists them).
  *
  *   sh bench/peers/install.sh
- *   RAINSTORM_BIN=bin/rainstorm node bench/peers/compare.ts [JOB...] [--small] [--records N] [--rounds N]
+ *   RAINSTORM_BIN=bin/rainstorm node bench/peers/compare.ts [JOB...] [--small] [--records N] [--rounds N] [--no-bytewax]
  *
  * The variants of a job take turns and must write the same lines. Times include startup. CPU time is that of all
  * processes, and memory that of the largest one. RainStorm runs exactly-once, and Bytewax with recovery.
@@ -22,6 +22,7 @@ const { values, positionals } = parseArgs({
     small: { type: 'boolean', default: false },
     records: { type: 'string' },
     rounds: { type: 'string' },
+    'no-bytewax': { type: 'boolean', default: false },
   },
 });
 const rounds = Number(values.rounds ?? (values.small ? 1 : 5));
@@ -57,10 +58,10 @@ function run(command: readonly string[], dir: string): Measured {
 }
 
 function compare(name: string, job: Job, dir: string): void {
-  const names = Object.keys(job.variants);
+  const names = Object.keys(job.variants).filter((one) => one !== BYTEWAX || !values['no-bytewax']);
   const bytewax = names.indexOf(BYTEWAX);
   const results = Array.from({ length: rounds }, () =>
-    Object.values(job.variants).map((command) => run(command, dir)),
+    names.map((variant) => run(job.variants[variant], dir)),
   );
   const rows = names.map((variant, i) => {
     const middle = (of: (one: Measured) => number): number =>

@@ -62,6 +62,12 @@ function everyday(name: string, input: string): Job {
   return { records: MILLION, write: generated(name, input), variants };
 }
 
+/** A job with other records, times or results, beside the plain loop. */
+function shaped(name: string, kind: string, input: string): Job {
+  const { [BYTEWAX]: _, ...variants } = everyday(name, input).variants;
+  return { records: MILLION, write: generated(kind, input), variants };
+}
+
 /** A job whose state could have to be undone, beside the executable `RAINSTORM_BASELINE` if that is set. */
 function undoable(file: string, kind: string, input: string): Job {
   const command = rainstorm(`jobs/${file}.py`, input);
@@ -149,6 +155,9 @@ export const jobs: Readonly<Record<string, Job>> = {
   logs: everyday('logs', 'in.log'),
   events: everyday('events', 'in.jsonl'),
   orders: everyday('orders', 'in.csv'),
+  visits: shaped('visits', 'visits', 'in.jsonl'),
+  readings: shaped('readings', 'readings', 'in.log'),
+  balances: shaped('balances', 'orders', 'in.csv'),
   'undo-tuple': undoable('orders', 'orders', 'in.csv'),
   'undo-dict': undoable('state_dict', 'orders', 'in.csv'),
   'undo-set': { ...undoable('state_set', 'orders', 'in.csv'), records: 100_000 },

@@ -1,4 +1,4 @@
-"""Writes the seeded input of a job.   data.py logs|events|orders RECORDS FILE"""
+"""Writes the seeded input of a job.   data.py logs|events|orders|visits|readings RECORDS FILE"""
 
 from __future__ import annotations
 
@@ -42,6 +42,25 @@ def orders(count: int, rng: Random) -> Iterator[str]:
         yield (f'{number},{START + number // 50},c{bits % 50_000},{COUNTRIES[(bits >> 16) % 20]},'
                f'{CATEGORIES[bits >> 24 & 7]},{1 + (bits >> 28) % 5},{1 + (bits >> 32) % 29_999 / 100:.2f},'
                f'{currencies[bits >> 52 & 3]},{"paid" if bits >> 56 > 25 else "cancelled"}\n')
+
+
+def visits(count: int, rng: Random) -> Iterator[str]:
+    """100 clicks a second, in order. About 500 visitors are active at a time."""
+    for number in range(count):
+        bits = rng.getrandbits(64)
+        at = time.strftime('%Y-%m-%dT%H:%M:%S', time.gmtime(START + number // 100))
+        yield (f'{{"at": "{at}.{number % 100:02}{bits % 10}Z", "visitor": {number // 20 + (bits >> 8) % 500}, '
+               f'"url": "https://shop.example{PAGES[(bits >> 24) % 200]}", "millis": {bits >> 52}, '
+               f'"agent": "{"Mozilla/5.0" if bits >> 40 & 15 else "searchbot"}"}}\n')
+
+
+def readings(count: int, rng: Random) -> Iterator[str]:
+    """20 readings a second, in order."""
+    for number in range(count):
+        bits = rng.getrandbits(64)
+        at = time.strftime('%d.%m.%Y %H:%M:%S', time.gmtime(START + number // 20))
+        yield (f'{at} | sensor=s{bits % 300} value={(bits >> 16) % 900 / 10} unit={"CF"[bits >> 40 & 1]} '
+               f'state={"ok" if bits >> 56 > 12 else "fault"}\n')
 
 
 if __name__ == '__main__':

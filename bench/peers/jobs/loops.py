@@ -7,7 +7,9 @@ import json
 import sys
 from collections import namedtuple
 from datetime import datetime, timedelta
+from functools import cache
 
+import shapes
 import steps
 
 TYPE_CHECKING = False
@@ -57,6 +59,58 @@ def orders(lines: Iterable[str]) -> Iterator[Record]:
             groups[key] = steps.revenue(order, groups.get(key, (0, 0)))
     for (country, category), revenue in groups.items():
         yield {'country': country, 'category': category, 'revenue': revenue}
+
+
+def visits(lines: Iterable[str]) -> Iterator[Record]:
+    """All sessions stay in memory until the end, unless their visitor returns."""
+
+    def result(visitor: int, session: list[Any]) -> Record:
+        start, end = (at.isoformat() + 'Z' for at in session[:2])
+        return {'visitor': visitor, 'start': start, 'end': end, 'visit': session[2]}
+
+    sessions: dict[int, list[Any]] = {}
+    gap = timedelta(seconds=30)
+    for line in lines:
+        click = shapes.parse_click(json.loads(line))
+        if click is not None:
+            at, session = datetime.fromisoformat(click.at[:-1]), sessions.get(click.visitor)
+            if session is not None and at - session[1] < gap:
+                session[1:] = at, shapes.visit(click, session[2])
+                continue
+            if session is not None:
+                yield result(click.visitor, session)
+            sessions[click.visitor] = [at, at, shapes.visit(click)]
+    for visitor, session in sessions.items():
+        yield result(visitor, session)
+
+
+def readings(lines: Iterable[str]) -> Iterator[Record]:
+    """Each minute is parsed once."""
+
+    @cache
+    def bounds(minute: str) -> tuple[str, str]:
+        at = datetime.strptime(minute, '%d.%m.%Y %H:%M')
+        start = at - timedelta(minutes=at.minute % 5)
+        return f'{start.isoformat()}Z', f'{(start + timedelta(minutes=5)).isoformat()}Z'
+
+    windows: dict[tuple[tuple[str, str], str], tuple[int, float, float]] = {}
+    for line in lines:
+        reading = shapes.parse_reading(line)
+        if reading is not None:
+            key = bounds(reading[0][:16]), shapes.sensor(reading)
+            windows[key] = shapes.spread(reading, windows.get(key, (0, 999.0, -999.0)))
+    for ((start, end), sensor), spread in windows.items():
+        yield {'sensor': sensor, 'start': start, 'end': end, 'spread': spread}
+
+
+def balances(lines: Iterable[str]) -> Iterator[Record]:
+    customers: dict[str, int] = {}
+    rows = csv.reader(lines)
+    next(rows)
+    for row in map(Order._make, rows):
+        entry = shapes.charge(row)
+        balance = customers[entry['customer']] = shapes.balance(entry, customers.get(entry['customer'], 0))
+        yield {'customer': entry['customer'], 'balance': balance}
 
 
 def totals(lines: Iterable[str]) -> Iterator[Record]:
