@@ -86,6 +86,10 @@ class Connection:
         frame = self.peeked.pop() if self.peeked else self.frames.get()
         return None if frame is None else (decode_head(frame[0]), frame[1])
 
+    def has_frame(self) -> bool:
+        """Whether `read` would return at once."""
+        return bool(self.peeked) or not self.frames.empty()
+
     def has_batch(self, seconds: float) -> bool:
         """Whether the next frame is a batch, and arrives within `seconds`."""
         try:

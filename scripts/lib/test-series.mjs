@@ -8,7 +8,7 @@ const NAMES = {
   'connectors/postgres': 'postgres-mirror',
   crash: `csv-kills daily-kills faults folder-kills followed-folder own-state-kills planted
     random-kills results retry-kills rotation split-kills stream-kills table-kills`,
-  e2e: 'after-run format-2 format-3 query-parts query-sinks random-graphs',
+  e2e: 'after-run format-2 format-3 query-parts query-sinks random-graphs replicas',
   node: 'guest-files',
   sdk: 'from-python',
 };

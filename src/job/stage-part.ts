@@ -8,9 +8,10 @@ import { z } from 'zod';
  * - `stateless`: any number of tasks and processes; only as the sole part.
  * - `ordered`: stateless steps in one task, whose processes answer in order.
  * - `serial`: one task with one process.
+ * - `replicated`: one task, whose processes take turns with a copy of its state each; only as the sole part.
  * - `keyed`: several tasks with one process each; state moves with the key slots.
  */
-export const PART_MODES = ['stateless', 'ordered', 'serial', 'keyed'] as const;
+export const PART_MODES = ['stateless', 'ordered', 'serial', 'replicated', 'keyed'] as const;
 export type PartMode = (typeof PART_MODES)[number];
 
 /** What the planner was asked for. The same file and request always give the same parts. */
@@ -22,6 +23,8 @@ export interface PlanRequest {
   readonly perFile?: boolean | undefined;
   /** The sinks that must get the results of a keyed part in the order of a single process. */
   readonly orderedSinks?: readonly string[] | undefined;
+  /** The file is one `replicated` part. That is decided once, so an update cannot change it. */
+  readonly replicated?: boolean | undefined;
 }
 
 /** What feeds one source of the Python file. */
@@ -83,6 +86,7 @@ export const stagePartSchema = z.strictObject({
     splitSources: names,
     perFile: z.boolean().optional(),
     orderedSinks: names.optional(),
+    replicated: z.boolean().optional(),
   }),
   steps: names,
   details: z

@@ -44,6 +44,8 @@ const START_DEADLINE_MS = 120_000;
 /** Room for the batch that a process works on and for the next, so that it never waits for the engine. */
 export const IN_FLIGHT_BYTES_MAX = 8 * 1024 * 1024;
 const CRASH_LIMIT = 3;
+/** A replica answers a batch only as a whole, so the first ones must be small in case the steps are slow. */
+const REPLICATED_FIRST_TUPLES = 256;
 /** Dispatched and not delivered, as a multiple of what the processes may hold (2, 3). */
 const UNDELIVERED_FACTOR = 2;
 
@@ -105,6 +107,7 @@ export class OperatorPool implements Operator {
   /** A process that answers when it should needs no small batches at first. */
   get firstTuples(): number {
     if (!this.#protocol.answersAtOnce) return 1;
+    if (this.#options.opening?.part.plan.replicated === true) return REPLICATED_FIRST_TUPLES;
     return this.#protocol.form === 'records' ? TEXT_TUPLES : BLOCK_TUPLES_MAX;
   }
 

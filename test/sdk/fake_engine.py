@@ -10,6 +10,7 @@ from itertools import count, takewhile
 from typing import NamedTuple, Optional
 
 from channel import data_of, items_in, sections_in
+from fake_replicas import LocalReplicas
 from fake_sources import describe_input, in_versions, lines_of
 from local_process import LocalProcess, small_limits
 from rainstorm import _report
@@ -61,7 +62,11 @@ class Task:
 
     def start(self):
         """Starts a process, which knows only what the log holds. A snapshot in progress is abandoned."""
-        self.process, self.snapshot, self.paused = LocalProcess(self.engine.script), None, ()
+        engine, self.snapshot, self.paused = self.engine, None, ()
+        if self.part['mode'] == 'replicated':
+            self.process = LocalReplicas(engine.script, engine.processes, self.random, engine.events)
+        else:
+            self.process = LocalProcess(engine.script)
         self.stored_parts = None  # how many entries of the log are this process's last snapshot
         memory = self.random.choice(self.engine.memories)
         spill = {} if memory is None else {'spill': {'memory': memory, 'folder': tempfile.gettempdir()}}
@@ -97,7 +102,7 @@ class Task:
             lines, head['marker'] = [b''], True
         else:
             lines = []
-            for item, _ in zip(channel, range(self.random.choice((1, 2, 5, 20, 1000)))):
+            for item, _ in zip(channel, range(self.random.choice(self.engine.batch_sizes))):
                 if item is END or item[0] is None or item[1] is not notice:
                     break
                 lines.append(item[0])
@@ -233,7 +238,8 @@ class FakeEngine:
     """
 
     def __init__(self, script, files, tasks, random, memories=(None,), arrivals=None, is_short=False, reloads=False,
-                 data_format=4):
+                 data_format=4, replicated=False):
+        self.processes, self.batch_sizes = tasks, (1, 2, 3, 7) if replicated else (1, 2, 5, 20, 1000)
         self.data_format, self.format_members = data_format, {'dataFormat': 4} if data_format == 4 else {}
         self.script, self.random, self.memories, self.is_short = script, random, memories, is_short
         self.open_files, self.late_records, self.counters = (), 0, Counter()
@@ -249,6 +255,7 @@ class FakeEngine:
         split = [name for name, source in sources.items()
                  if source['splits'] in merged and ('*' in source['path'] or source['ticks'])]
         self.plan = {'parallel': tasks > 1, 'splitSources': split if tasks > 1 else [], 'perFile': True}
+        self.plan.update({'replicated': True} if replicated else {})
         parts = process.ask({'kind': 'plan', **self.plan})[0][0]['parts'] if tasks > 1 else process.stream['plan']
         self.tables = {part['name']: self.table(tasks) for part in parts if part['mode'] == 'keyed'}
         self.parts, self.part_names = {}, [part['name'] for part in parts]

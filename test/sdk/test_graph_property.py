@@ -29,6 +29,9 @@ class RandomGraphs(unittest.TestCase):
     def test_updates_savepoints_and_retries_change_no_result(self):
         self.passes('operations', 20, {*FAULTS, 'update', 'exhausted source', 'pending records'})
 
+    def test_processes_that_take_turns_equal_the_model(self):
+        self.passes('replicas', 15, {'crash', 'update', 'turn of a replica'})
+
     def test_a_retried_record_counts_once_or_stays_in_the_queue(self):
         self.passes('retry', 20, {'crash', 'retried record', 'retry that came too late'})
 

@@ -8,10 +8,14 @@ Without parallelism, or with a query, which uses threads instead, the whole grap
 4. A stateless step stays in the part of its input.
 5. A `timed` step that has a watermark for several splits runs in one process with everything before it.
 6. A sink in `ordered_sinks` gets the results of a keyed part through a part with one task, which merges them in order.
+
+Passing a record to another process costs about as much as a cheap step. If `prefers_replicas`, the engine may therefore
+ask for no cut at all: the graph is then one `replicated` part, whose processes take turns (`hosts/replicas.py`).
 """
 
 from __future__ import annotations
 
+from .._steps import Filter, Spread, Transform
 from .graph import Graph, reachable
 from .nodes import Map, Node, Sink, Source
 from .time import Timed
@@ -22,7 +26,7 @@ if TYPE_CHECKING:
 
 
 class Part:
-    """`mode` is 'stateless' (any tasks), 'ordered' (one task, any processes), 'serial' (one process) or 'keyed'."""
+    """`mode` is 'stateless', 'ordered', 'serial', 'replicated' or 'keyed'; see native-proto/batch.md."""
 
     def __init__(self, name: str, mode: str, reason: str = '') -> None:
         self.name = name
@@ -34,11 +38,18 @@ class Part:
 
 
 def plan(
-    graph: Graph, parallel: bool = False, split_sources: Collection[str] = (), ordered_sinks: Collection[str] = ()
+    graph: Graph,
+    parallel: bool = False,
+    split_sources: Collection[str] = (),
+    ordered_sinks: Collection[str] = (),
+    replicated: bool = False,
 ) -> list[Part]:
     """The parts, with producers before their consumers. `split_sources` have several splits, or clock ticks."""
     is_stateful = any(node.is_stateful or node.is_limited for node in graph.nodes)
-    if parallel and is_stateful and all(node.kind != 'sql' for node in graph.nodes):
+    if replicated:
+        reason = 'the steps with state are cheap, so the processes take turns with them instead of exchanging records'
+        placed = dict.fromkeys(graph.nodes, Part('main', 'replicated', reason))
+    elif parallel and is_stateful and all(node.kind != 'sql' for node in graph.nodes):
         placed = place_steps(graph, _place_sources(graph, split_sources))
         for sink in graph.sinks:
             if graph.names[sink] in ordered_sinks and placed[sink].mode == 'keyed':
@@ -47,6 +58,36 @@ def plan(
     else:
         placed = dict.fromkeys(graph.nodes, Part('main', 'serial' if is_stateful else 'stateless'))
     return connect(graph, placed)
+
+
+def prefers_replicas(graph: Graph) -> bool:
+    """Whether the graph has state, and all steps but the filters and transforms after its only source are cheap."""
+    from .cheap import is_cheap
+
+    last = last_before_gate(graph)
+    if last is None or not any(node.is_stateful for node in graph.nodes):
+        return False
+    ahead, first = graph.upstream(last), graph.sole_consumer(last)
+    later = [node for node in graph.nodes if node not in ahead and not (node is first and isinstance(node, Timed))]
+    if any(isinstance(node, Map) and not _is_plain(node) for node in later):
+        return False
+    seen: set[int] = set()
+    return all(is_cheap(fn, seen) for node in later for fn in node.functions())
+
+
+def last_before_gate(graph: Graph) -> Node | None:
+    """The end of the filters and transforms that follow the source, if a fork or a step with state is next."""
+    if len(graph.sources) > 1:
+        return None
+    last: Node = graph.sources[0]
+    while (following := graph.sole_consumer(last)) is not None and _is_plain(following):
+        last = following
+    is_gated = following is None or following.is_stateful
+    return last if is_gated and all(node.kind != 'sql' for node in graph.nodes) else None
+
+
+def _is_plain(node: Node) -> bool:
+    return isinstance(node, Map) and isinstance(node.step, (Filter, Transform, Spread))
 
 
 def connect(graph: Graph, placed: dict[Node, Part]) -> list[Part]:

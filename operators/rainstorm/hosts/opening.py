@@ -34,7 +34,8 @@ def open_part(graph: Graph, head: dict[str, Any], failed: Callable[[Failure], No
     graph.is_per_file = wanted['plan'].get('perFile', False)
     sources = _sources_by_name(graph, head)
     split_sources = [graph.names[sources[name]] for name in wanted['plan']['splitSources'] if name in sources]
-    parts = plan(graph, wanted['plan']['parallel'], split_sources, wanted['plan'].get('orderedSinks', ()))
+    ordered_sinks, is_replicated = wanted['plan'].get('orderedSinks', ()), wanted['plan'].get('replicated', False)
+    parts = plan(graph, wanted['plan']['parallel'], split_sources, ordered_sinks, is_replicated)
     names = wanted.get('names', ())  # a renamed step must not rename its part, which logged records refer to
     for each, name in zip(parts, names) if len(names) == len(parts) else ():
         each.name = name

@@ -11,7 +11,7 @@ from __future__ import annotations
 from _thread import start_new_thread
 from _weakref import ref
 from itertools import accumulate
-from time import monotonic, sleep
+from time import monotonic
 
 from .._batch import Batch, WholeBatch
 from .._bytecode import kept_bytecode
@@ -19,9 +19,8 @@ from .._report import counters, silent_steps
 from .._warnings import take_warnings
 from ..graph.aggregate import Aggregate
 from ..graph.description import describe_parts
-from ..graph.planner import Part, plan
+from ..graph.planner import Part, plan, prefers_replicas
 from ..graph.short_input import is_short
-from ..runtime.chunk import FOREVER, NEVER
 from ..runtime.context import Failure
 from ..runtime.runner import Runner
 from ..runtime.sinks import LineSink
@@ -30,12 +29,14 @@ from ..variables.watch import CHEAP_CHECK_REFERENCES, Watch
 from .combining import Combination
 from .end_progress import EndProgress
 from .flushing import settle
+from .heartbeats import send_heartbeats
 from .letters import Letters
 from .migration import Migration
 from .opening import open_part
 from .recycling import Recycler
 from .source_readers import SourceReaders, origin_of
 from .state_guard import StateGuard
+from .watermarks import lowest_watermark, take_newest
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -56,12 +57,12 @@ if TYPE_CHECKING:
         wrote: float
 
         def read(self) -> tuple[Head, bytes] | None: ...
+        def has_frame(self) -> bool: ...
         def has_batch(self, seconds: float) -> bool: ...
         def write(self, kind: str, data: bytes = b'', **members: Any) -> None: ...
 
 
 PART_SECONDS = 0.2
-ALIVE_SECONDS = 1.0
 # What a slice should take; the very first one has a single record.
 SLICE_SECONDS = 0.05
 GROWTH = 8
@@ -84,6 +85,8 @@ class Worker:
         self.may_continue = False  # the outputs are complete, and this process is to run that code
         self.store: Store | None = None
         self.done: Callable[[], int] | None = None  # how many records of the batch are through
+        self.on_logged: Callable[[bytes], None] | None = None  # gets each entry of the changelog
+        self._await_turn: Callable[[], None] | None = None  # set while a batch runs ahead (`replicas.py`)
         self._lines: dict[Node, list[bytes]] = {}  # by sink, the results that have not been sent
         self._results: dict[Node, int] = {}
         self._arrays: list[int] | None = None  # which items of the sole sink's lines are JSON arrays, if they may be
@@ -108,13 +111,23 @@ class Worker:
         """Handle frames until the socket closes or `continue` arrives."""
         start_new_thread(send_heartbeats, (ref(self),))
         while not self.may_continue and (frame := self.connection.read()):
-            head, data = frame
-            handle = getattr(self, f'on_{head["kind"]}', None)
-            if handle is None:
-                raise ValueError(f'the engine sent a frame of unknown kind {head["kind"]!r}')
-            if self._is_restoring and head['kind'] not in ('restore', 'check', 'confirm'):
-                self.finish_restore()
-            handle(head, data)
+            self.handle(*frame)
+            if 'replicas' in frame[0]:
+                with kept_bytecode():
+                    from .replicas import serve_replicated
+
+                serve_replicated(self, frame[0])
+                return
+
+    def handle(self, head: Head, data: bytes, await_turn: Callable[[], None] | None = None) -> None:
+        """With `await_turn`, a batch passes the steps before the gate, and the others once that call returns."""
+        handle = getattr(self, f'on_{head["kind"]}', None)
+        if handle is None:
+            raise ValueError(f'the engine sent a frame of unknown kind {head["kind"]!r}')
+        if self._is_restoring and head['kind'] not in ('restore', 'check', 'confirm'):
+            self.finish_restore()
+        self._await_turn = await_turn
+        handle(head, data)
 
     def on_inspect(self, _: Head, __: bytes) -> None:
         from .._memory import memory_of
@@ -127,7 +140,8 @@ class Worker:
 
     def on_plan(self, head: Head, _: bytes) -> None:
         self.graph.is_per_file = head.get('perFile', False)
-        parts = plan(self.graph, head['parallel'], head['splitSources'], head.get('orderedSinks', ()))
+        is_replicated = head.get('replicated') or (head.get('mayReplicate', False) and prefers_replicas(self.graph))
+        parts = plan(self.graph, head['parallel'], head['splitSources'], head.get('orderedSinks', ()), is_replicated)
         self.connection.write('planned', parts=describe_parts(self.graph, parts))
 
     def on_open(self, head: Head, _: bytes) -> None:
@@ -251,8 +265,11 @@ class Worker:
         self.done = self.runner.done
         self._locate(head)
         self.context.generation = head.get('generation', 0)
+        is_ahead = self._run_ahead(index, head, data)
         self.runner.notify(index, notice or {}, False)
-        if head.get('retry'):
+        if is_ahead:
+            self.runner.open_gate(index)
+        elif head.get('retry'):
             self._retry(head, data)
         elif head.get('marker'):
             self._marks += not (head.get('ended') or head.get('restored'))  # these are not counted as inputs
@@ -269,6 +286,16 @@ class Worker:
             self._settle(is_whole=True, is_closing=head.get('closing', False))
             self._answer(records - self._answered)
         self.done, self._blanks_at_end = None, self._blanks_before(records)
+
+    def _run_ahead(self, index: int, head: Head, data: bytes) -> bool:
+        if self._await_turn is None or self.built.gate is None:
+            return False
+        self.built.gate.close()
+        self._take(index, head, data)
+        done, self.done = self.done, None  # while it waits, the heartbeats are those of another process
+        self._await_turn()
+        self.done, self._keys = done, None
+        return True
 
     def _settle(self, is_whole: bool, is_closing: bool = False) -> None:
         if self.built.queries:
@@ -336,7 +363,7 @@ class Worker:
             fitting = int((before - after) * SLICE_SECONDS * self._stretch() / max(now - begin, 1e-6))
             self._slice_records = max(1, min(fitting, GROWTH * max(before - after, self._slice_records)))
             begin, before = now, after
-            if now - part >= PART_SECONDS * self._stretch() and after and self._answered >= 0:
+            if now - part >= PART_SECONDS * self._stretch() and after and self._answered >= 0 and not self._await_turn:
                 self._settle(is_whole=False)
                 self._answer(records - after - self._answered)
                 part = begin = self._busy_time()  # logging a large state must not make the slices shrink
@@ -437,6 +464,8 @@ class Worker:
             if not own_state:  # otherwise the engine recovers by replaying the input
                 data.append(self.codec.encode_logged(changes))
                 members['state'] = len(data[-1])
+                if self.on_logged is not None:
+                    self.on_logged(data[-1])
                 if (keys := context.store.size()) != self._keys:
                     members['keys'] = self._keys = keys
         optional = {
@@ -460,40 +489,7 @@ class Worker:
             context.store.relieve()
 
     def _event_time(self) -> Head:
-        """What the engine needs in order to read the inputs evenly, and to show which one is behind."""
-        newest: dict[int, dict[str, int]] = {}
-        for clock in self.built.clocks:
-            for (index, split, *_), time in clock.changed.items():
-                if split is not None:
-                    known = newest.setdefault(index, {})
-                    known[split] = min(time, known.get(split, time))
-            clock.changed.clear()
-        members: Head = {'paused': sorted(self.runner.paused(WAITING_RECORDS)), 'newest': newest}
-        running = [clock for clock in self.built.clocks if clock.watermark < FOREVER]
-        if running:
-            clock = min(running, key=lambda each: each.watermark)
-            is_known = clock.held_by is not None and clock.held_by[0] in clock.tracked
-            index, split, *_ = is_known and clock.held_by or (min(clock.slowest() or clock.all_inputs()), None)
-            held_by = split or self.context.inputs[index].name or self.context.graph.origin(clock.node)
-            watermark = {'at': None if clock.watermark == NEVER else clock.watermark, 'heldBy': held_by}
-            if watermark != self._watermark:
-                members['watermark'] = self._watermark = watermark
+        members: Head = {'paused': sorted(self.runner.paused(WAITING_RECORDS)), 'newest': take_newest(self.built)}
+        if (watermark := lowest_watermark(self.built)) not in (None, self._watermark):
+            members['watermark'] = self._watermark = watermark
         return members
-
-
-def send_heartbeats(worker_ref: ref[Worker]) -> None:
-    """Holds no reference to the worker while it sleeps, or the script's files would not be flushed at exit."""
-    beats = 0
-    while True:
-        sleep(ALIVE_SECONDS)
-        worker = worker_ref()
-        if worker is None:
-            return
-        done, connection = worker.done, worker.connection
-        before, beats = beats, 0 if worker.store is None else worker.store.beats
-        if (done is not None or beats != before) and monotonic() - connection.wrote >= ALIVE_SECONDS:
-            try:
-                connection.write('alive', records=beats + (0 if done is None else max(0, done())))
-            except OSError:
-                return  # the engine has gone
-        del worker, done, connection

@@ -12,7 +12,7 @@ from ..graph.calls import Calls
 from ..graph.frames import FrameBatch
 from ..graph.keyed import MAIN, OTHER, Join, Process, Unique
 from ..graph.nodes import Map, Node, Sink, Source, Union
-from ..graph.planner import Part, can_pause
+from ..graph.planner import Part, can_pause, last_before_gate
 from ..graph.routes import Route, depends_on_order, routes_of
 from ..graph.time import Late, Timed
 from .chunk import NEVER
@@ -33,6 +33,7 @@ if TYPE_CHECKING:
     from .context import Context
     from .exchange import Inlet, Outlet, Port
     from .frames import FrameBatches
+    from .gate import Gate
     from .merge import Merge
     from .mirror import Transactions
     from .query import QueryOperator
@@ -60,6 +61,8 @@ class Builder:
         self.ports: dict[str, Port] = {}
         self.has_sections = len(part.outputs) > 1 or isinstance(part.outputs[0], Part)
         self.has_hints = True  # the engine understands pausing and watermark reports
+        self.gate: Gate | None = None
+        self._before_gate = last_before_gate(self.graph) if part.mode == 'replicated' else None
         self._made: dict[Node, Operator] = {}
         self._waypoints: list[Waypoint] = []
         self._aggregations: dict[Node, Aggregation] = {}
@@ -97,8 +100,19 @@ class Builder:
         operator.keeps_times, operator.output_of = self._needs_times(node), node
         if isinstance(operator, Entry) and len(consumers) > 1:  # rows must exist before they can be shared
             operator = self._mapping(operator, node, [])
+        if len(consumers) > 1:
+            operator = self._gated(operator, node)
         for consumer, side in consumers:
             self._attach(operator, node, [], consumer, side)
+
+    def _gated(self, operator: Operator, node: Node) -> Operator:
+        """`operator` emits the output of `node`. Put the gate after it, if this is its place."""
+        if node is not self._before_gate:
+            return operator
+        from .gate import Gate
+
+        self.gate, self._before_gate = Gate(self.context, node), None
+        return self._add(self.gate, operator)
 
     def _attach(
         self, operator: Operator, start: Node, run: list[Map], node: Node, side: int, is_prepared: bool = False
@@ -116,6 +130,10 @@ class Builder:
                 self._follow(self._mapping(operator, start, run), node)
             return
         if is_local and isinstance(node, Aggregate) and not (node.gap or node.ttl or node.size):
+            if node.inputs[0] is self._before_gate:
+                mapping = self._mapping(operator, start, run)
+                mapping.discards = False
+                operator, run = self._gated(mapping, node.inputs[0]), []
             self._aggregation(operator, node, run)
             return
         needs_keys = bool(node.keys) and not is_prepared and (is_local or node.is_keyed)
@@ -132,6 +150,7 @@ class Builder:
             elif isinstance(node, Timed) and is_local:
                 mapping.target, mapping.timed = node.readers[0] if node.is_hidden else node, node
             operator = mapping
+        operator = self._gated(operator, node.inputs[side])
         if self._is_reloaded(node, side) and self._part_of[start] is self.part:
             from .reloaded_join import TableVersions
 

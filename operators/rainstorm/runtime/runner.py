@@ -36,6 +36,7 @@ class Runner:
         self._report, context.failed = context.failed, self._failed
         self._taken = 0
         self._piece: Piece | None = None
+        self._taken_piece: Piece | None = None  # the one whose records may be at the gate
         self._parsed: tuple[Piece | None, Callable[[str], Any] | None] = None, None
         self._parser: ChunkParser | None = None
         self._checks: dict[Source, DecimalCheck | None] = {}
@@ -98,6 +99,7 @@ class Runner:
         size = left if limit is None else min(left, limit)
         self._prepare(-1 if is_retried else index, size)
         self._watch_decimals([source], piece)
+        self._taken_piece = piece
         if source.form.kind == 'jsonl' and (piece.is_parsed or self.context.inliner is not None):
             self.context.parse_json = _parsed if piece.is_parsed else self._json_parser(piece, source)
         self.context.may_hold, rest = True, left - size
@@ -110,6 +112,14 @@ class Runner:
                 self.context.parse_json = None if parser is None else parser.parse
             self.built.entries[source].emit(SourceChunk(piece, size))
             left = length_hint(piece.cursor)
+        self._park()
+
+    def open_gate(self, index: int) -> None:
+        """Process the records of input `index` that have waited at the gate."""
+        assert self.built.gate is not None
+        self._prepare(index)
+        self._piece, self.context.may_hold = self._taken_piece, True
+        self.built.gate.open()
         self._park()
 
     def _park(self) -> None:

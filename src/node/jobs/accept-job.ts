@@ -113,7 +113,7 @@ async function acceptRestored(
     const listed = await resolveInputLists(fs, id, await restore.storeSourceFiles(), null);
     const resolved = await resolveJob(
       id,
-      { ...job, inherited: storedFacts(restore.saved.spec) },
+      { ...job, inherited: { ...storedFacts(restore.saved.spec), replicated: [] } },
       listed.spec.sources,
       options,
     );

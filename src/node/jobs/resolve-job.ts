@@ -30,7 +30,7 @@ import { connectorHost } from './external-systems.ts';
 import type { JobOperators } from './operators.ts';
 import { readColumns } from './read-columns.ts';
 import { notesOnMirrors } from './resolve-mirror.ts';
-import { isShort } from './resolve-order.ts';
+import { isShort, replicationOf } from './resolve-order.ts';
 import { resolveParquetSinks } from './resolve-parquet.ts';
 import { withDetectedFormats, withQueries } from './resolve-queries.ts';
 import { resolveSinks } from './resolve-sink.ts';
@@ -108,10 +108,12 @@ export async function resolveJob(
   const ahead = job.ahead.map((found, i) => (listed[i].pattern === true ? null : found));
   const host = connectorHost(options, id);
   const measured = { ...job, spec: { ...job.spec, sources: listed } };
-  const anyOrder =
-    job.inherited?.anyOrder ??
-    (await isShort(measured, { fs, clock, host, stdinBytes: job.stdinBytes }));
-  const planned = await planStreams(job, { ...job.inherited, sources: listed, anyOrder }, clock);
+  const measuring = { fs, clock, host, stdinBytes: job.stdinBytes };
+  const facts = job.inherited ?? {
+    anyOrder: await isShort(measured, measuring),
+    replicated: await replicationOf(measured, measuring),
+  };
+  const planned = await planStreams(job, { ...facts, sources: listed }, clock);
   checkStorable(planned.spec);
   const checked = await checkedInput({ id, fs, host }, planned, job);
   const { spec } = checked;

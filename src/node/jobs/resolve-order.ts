@@ -14,9 +14,12 @@ import type { FileSystem } from '../../hydfs/index.ts';
 import { isPipe, type JobSpec } from '../../job/index.ts';
 import { isShortInput } from '../../operator/index.ts';
 import type { DescribedJob } from './streams/describe-job.ts';
+import { isParallel } from './streams/part-settings.ts';
 
 /** Files that are measured at once. The rest are skipped as soon as the input is too long. */
 const FILES_AT_ONCE = 64;
+/** A smaller input takes about a second with any plan, so a trial run shows the stages that a cluster would run. */
+const LARGE_BYTES = 8 * 1024 * 1024;
 
 export interface MeasureOptions {
   readonly fs: FileSystem;
@@ -42,6 +45,31 @@ export async function isShort(
     sizes.push(await sizeOf(spec, index, { ...options, fits }));
   }
   return fits(0);
+}
+
+/**
+ * `InputFacts.replicated` for a new job. A replicated part cannot be rescaled or spread over nodes, so it is only for
+ * a local job with one Python stage, which reads large files to their end.
+ */
+export async function replicationOf(
+  { spec, written }: DescribedJob,
+  options: MeasureOptions,
+): Promise<'preferred' | []> {
+  const isSole = written.stages.length === 1 && isParallel(written.stages[0], written);
+  const hasFiles = spec.sources.every(({ connector }) => connector === undefined);
+  if (!isSole || !hasFiles || spec.names === 'hydfs') return [];
+  let total = 0;
+  for (const index of spec.sources.keys()) {
+    let measured: number | null = null;
+    const fits = async (bytes: number): Promise<boolean> => {
+      if (bytes >= LARGE_BYTES) measured = bytes;
+      return measured === null;
+    };
+    const size = (await sizeOf(spec, index, { ...options, fits })) ?? measured;
+    if (size === null) return [];
+    total += size;
+  }
+  return total >= LARGE_BYTES ? 'preferred' : [];
 }
 
 /** The stored bytes of a source; null if that is unknown, or if the source is read over time. */

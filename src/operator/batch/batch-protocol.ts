@@ -66,12 +66,16 @@ export function batchProtocol(options: OperatorPoolOptions): Protocol {
   const mayKeep = options.keep !== undefined;
   const blame = opening && new CrashBlame(opening);
   const isSectioned = opening !== undefined && hasSections(opening.part);
+  const { argv, env, cwd } = command;
+  const isReplicated = opening?.part.plan.replicated === true && options.restore !== undefined;
+  const replicas = isReplicated ? { processes: options.processes ?? 1, argv, env, cwd } : undefined;
   const open = {
     undo: options.restore === undefined ? undefined : 'none',
     ...(opening ?? { records, times }),
     anyOrder: options.anyOrder || undefined,
     state: options.restore !== undefined || undefined,
     spill: options.spill,
+    replicas,
     arrays: (opening !== undefined && !isSectioned) || undefined,
   };
   const shown = (record: Buffer, tags: BatchTags = {}): string | null =>

@@ -41,7 +41,7 @@ interface CompileRequest {
 
 type Question =
   | ({ readonly kind: 'compile' } & CompileRequest)
-  | ({ readonly kind: 'plan' } & PlanRequest)
+  | ({ readonly kind: 'plan'; readonly mayReplicate?: boolean } & PlanRequest)
   | { readonly kind: 'measure'; readonly sizes: readonly (number | null)[] };
 
 type StreamRequest = Question | { readonly kind: 'describe'; readonly inspects: boolean };
@@ -115,7 +115,7 @@ export async function describeStream(
 export async function planStream(
   command: OperatorCommand,
   clock: Clock,
-  request: PlanRequest,
+  request: PlanRequest & { readonly mayReplicate?: boolean },
 ): Promise<readonly PlannedPart[]> {
   const answer = await ask(command, clock, { kind: 'plan', ...request });
   assert(answer.kind === 'planned', 'a plan frame is answered with the parts');

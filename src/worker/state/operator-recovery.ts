@@ -32,9 +32,10 @@ export interface RecoverySources {
   readonly broken: (error: unknown) => void;
 }
 
-/** How many processes each task of a stage runs. One with state has a single process, whatever an older job asked for. */
+/** How many processes each task of a stage runs. One with state has a single one, unless it is replicated. */
 export function processesOf(plan: JobPlan, stage: number): number {
-  return isStateful(plan, stage) ? 1 : stageSpecOf(plan, stage).processes;
+  const { processes, part } = stageSpecOf(plan, stage);
+  return isStateful(plan, stage) && part?.mode !== 'replicated' ? 1 : processes;
 }
 
 /** Why state in a Python stream's own variables could not be exact in this stage; null if it can. */
@@ -63,7 +64,7 @@ export function spillOf(
 ): Pick<OperatorRecovery, 'spill'> {
   const memory = stateMemory(
     processEnvironment().RAINSTORM_STATE_MEMORY,
-    stageOf(plan, stage).tasks,
+    stageOf(plan, stage).tasks * processesOf(plan, stage),
   );
   return folder === undefined ? {} : { spill: { memory, folder } };
 }

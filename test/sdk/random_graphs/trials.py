@@ -23,7 +23,7 @@ from rainstorm.runtime import runner
 from rainstorm.spark import shuffle
 
 from .draft import CLOCK, FOLLOW, FUNCTIONS, LIBRARIES, NOT_SPARK, OWN_STATE
-from .job import Chain, Job
+from .job import Chain, Job, OneSource
 from .ledger import Ledger
 
 SPILLING = 1, 1, 1, 2000, None
@@ -81,6 +81,26 @@ def operations(job, chance):
                 engine.retry()
         engine.run()
     yield from _differences(job, engine, True)
+
+
+def replicas(job, chance):
+    """As processes that take turns, through crashes, snapshots, spilling, updates, retries and a savepoint."""
+    with small_limits(chance):
+        options = {'memories': chance.choice(([None], SPILLING)), **_options(job)}
+        engine = SavepointEngine(job.script, job.files, chance.choice((2, 3)), chance, replicated=True, **options)
+        engine.run(chance.choice((5, 30, None)))
+        operation = chance.choice(('update', 'savepoint', 'retry', None))
+        if operation == 'update':
+            engine.update(job.revised)
+        elif operation == 'savepoint':
+            engine.drain()
+            events.update(+engine.events)
+            old, engine = engine, SavepointEngine(job.script, job.files, 1, chance, **options)
+            engine.restore(old, 1)
+        elif operation == 'retry' and not job.draft.fails_by_state:
+            engine.retry()
+        engine.run()
+    yield from _differences(job, engine, operation == 'savepoint')
 
 
 def retry(job, chance):
@@ -158,6 +178,7 @@ class Trial(NamedTuple):
 TRIALS = {
     'workers': Trial(workers, (Job,), (CLOCK, NOT_SPARK)),
     'operations': Trial(operations, (Job, Chain), (CLOCK, NOT_SPARK)),
+    'replicas': Trial(replicas, (OneSource, Chain), (CLOCK, NOT_SPARK)),
     'retry': Trial(retry, (Ledger,), (FOLLOW,)),
     'plain': Trial(plain, (Job,), (FUNCTIONS, OWN_STATE, NOT_SPARK)),
     'spark': Trial(spark, (Job,), ()),

@@ -12,6 +12,11 @@ export function isParallel(
   return Math.max(tasks, tasksMax, processes) > 1 || (autoscale !== false && tasksMax === 0);
 }
 
+/** True if the stage will never be rescaled. */
+export function hasFixedTasks({ tasks, tasksMax }: StageSpec, { autoscale }: Scaling): boolean {
+  return tasksMax === 0 ? autoscale === false : tasksMax <= tasks;
+}
+
 /** The settings of a stage that has one task, even in a job that is scaled automatically. */
 export function oneTask({ autoscale }: Scaling): Pick<StageSpec, 'tasks' | 'tasksMax'> {
   return { tasks: 1, tasksMax: autoscale === false ? 0 : 1 };
@@ -28,7 +33,8 @@ export function partSettings(
   switch (mode) {
     case 'stateless':
       return common;
-    case 'ordered': {
+    case 'ordered':
+    case 'replicated': {
       const processes = Math.min(PROCESSES_MAX, Math.max(written.tasks, written.processes));
       return { ...common, ...oneTask(job), processes, keyBy: [] };
     }

@@ -18,7 +18,7 @@ import {
   sinksOfOtherKeys,
   statelessUpserting,
 } from './limit-tasks.ts';
-import { isParallel } from './part-settings.ts';
+import { hasFixedTasks, isParallel } from './part-settings.ts';
 import {
   checkStageInputs,
   readAs,
@@ -43,6 +43,8 @@ export interface InputFacts {
   readonly anyOrder: boolean;
   /** False for a job that continues one which was stored without `PlanRequest.perFile`. */
   readonly perFile?: boolean;
+  /** The written stages that are `replicated`, or 'preferred' for those whose files prefer it; see `replicationOf`. */
+  readonly replicated?: readonly string[] | 'preferred';
   /** False for an update of a job that may have been stored with several tasks before an upsert sink. */
   readonly ordersUpserts?: boolean;
   /** For a job that is only described: the data format that it has, or will get. */
@@ -56,6 +58,7 @@ export function storedFacts({ stages, queries }: JobSpec): Omit<InputFacts, 'sou
   return {
     anyOrder: stages.some(({ anyOrder }) => anyOrder),
     perFile: stages.some(({ part }) => part?.plan.perFile === true),
+    replicated: stages.flatMap(({ part }) => (part?.mode === 'replicated' ? part.of : [])),
     ...(queries && { queries }),
   };
 }
@@ -78,7 +81,7 @@ export async function planStreams(
   );
   for (const [i, plan] of plans.entries()) {
     const { name, tasks, tasksMax } = limited.stages[i];
-    if (plan === null || Math.max(tasks, tasksMax) === 1) continue;
+    if (plan === null || plan.request.replicated || Math.max(tasks, tasksMax) === 1) continue;
     const pinned = keyedBeforeClock(plan);
     if (pinned.length > 0) {
       notes.push(
@@ -155,8 +158,10 @@ async function planOf(
   if (stream === null) return null;
   const isStateless = stream.plan.every(({ mode }) => mode === 'stateless');
   const rule = facts.perFile === false ? {} : { perFile: true };
+  const { replicated = [] } = facts;
+  const wasReplicated = replicated !== 'preferred' && replicated.includes(stage.name);
   if (
-    isStateless ||
+    (isStateless && !wasReplicated) ||
     ownStateOf(stream) !== null ||
     hasMirror(stream) ||
     !isParallel(stage, written)
@@ -176,7 +181,14 @@ async function planOf(
   const orderedSinks = dataFormat ? sinksOfOtherKeys({ ...spec, dataFormat }, stage, stream) : [];
   const order = orderedSinks.length > 0 ? { orderedSinks } : {};
   const request = { parallel: true, splitSources, ...rule, ...order };
-  return { stream, request, parts: await planStream(commands[i], clock, request) };
+  const mayReplicate = replicated === 'preferred' && hasFixedTasks(stage, written);
+  const parts = await planStream(commands[i], clock, {
+    ...request,
+    replicated: wasReplicated,
+    mayReplicate,
+  });
+  const isReplicated = parts.some(({ mode }) => mode === 'replicated');
+  return { stream, request: { ...request, ...(isReplicated && { replicated: true }) }, parts };
 }
 
 /** The steps with a key that run in the part that reads their source, because a clock after them tracks its files. */

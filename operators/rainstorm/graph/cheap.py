@@ -1,0 +1,87 @@
+"""Guesses from its bytecode whether a function takes only microseconds. The guess chooses a plan, never a result.
+
+A function is cheap if it has no `while` loop and no import, and names only plain data, the built-ins and standard
+modules below, and other cheap functions and classes.
+"""
+
+from __future__ import annotations
+
+from dis import get_instructions, hasjabs, hasjrel
+from functools import partial
+from types import BuiltinFunctionType, CodeType, FunctionType, MethodDescriptorType, MethodType, ModuleType
+
+from .._steps import undecorated
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+    from typing import Any
+
+MODULES = frozenset(
+    'abc array bisect builtins collections copy dataclasses datetime decimal enum fractions heapq json math operator '
+    'rainstorm re statistics typing zoneinfo'.split()
+)
+SLOW_BUILT_INS = frozenset(('__import__', 'eval', 'exec', 'input', 'open', 'range'))
+_JUMPS = frozenset((*hasjabs, *hasjrel))
+_FOR_STARTS = ('FOR_ITER', 'EXTENDED_ARG')
+_GLOBAL_LOADS = ('LOAD_GLOBAL', 'LOAD_NAME')
+
+
+def is_cheap(value: Any, seen: set[int]) -> bool:
+    """`seen` has the ids of the values that have been examined."""
+    if id(value) in seen:
+        return True
+    seen.add(id(value))
+    if isinstance(value, ModuleType):
+        return _is_known(value.__name__)
+    if hasattr(type(value), 'cache_info'):
+        return is_cheap(value.__wrapped__, seen)
+    if isinstance(value, partial):
+        return all(is_cheap(one, seen) for one in (value.func, *value.args, *value.keywords.values()))
+    if isinstance(value, MethodType):
+        return is_cheap(value.__self__, seen)
+    if isinstance(value, FunctionType):
+        return _is_known(value.__module__) or _is_cheap_function(value, seen)
+    if isinstance(value, type):
+        kinds = [kind for kind in value.__mro__ if not _is_known(kind.__module__)]
+        methods = [one for kind in kinds for one in vars(kind).values() if callable(one)]
+        return all(is_cheap(one, seen) for one in methods if not _is_generated(one))
+    if isinstance(value, (BuiltinFunctionType, MethodDescriptorType)):
+        owner = getattr(value, '__objclass__', None) or type(getattr(value, '__self__', None))
+        return _is_known(getattr(value, '__module__', None) or owner.__module__)
+    return is_cheap(type(value), seen)
+
+
+def _is_known(module: str | None) -> bool:
+    return (module or '').partition('.')[0].lstrip('_') in MODULES
+
+
+def _is_generated(method: Any) -> bool:
+    """Whether `dataclass` or `namedtuple` has written it."""
+    code = getattr(undecorated(method), '__code__', None)
+    return code is not None and code.co_filename.startswith('<') and code.co_name.startswith(('__', '<'))
+
+
+def _is_cheap_function(fn: FunctionType, seen: set[int]) -> bool:
+    names: set[str] = set()
+    for code in _codes_in(fn.__code__):
+        steps = {step.offset: step for step in get_instructions(code)}
+        for step in steps.values():
+            is_loop = step.opcode in _JUMPS and step.argval <= step.offset and 'NO_INTERRUPT' not in step.opname
+            if step.opname == 'IMPORT_NAME' or (is_loop and steps[step.argval].opname not in _FOR_STARTS):
+                return False
+            if step.opname in _GLOBAL_LOADS:
+                names.add(step.argval)
+    try:
+        values = [cell.cell_contents for cell in fn.__closure__ or ()]
+    except ValueError:  # a variable that has no value yet
+        return False
+    values += [fn.__globals__[name] for name in names if name in fn.__globals__]
+    return names.isdisjoint(SLOW_BUILT_INS) and all(is_cheap(value, seen) for value in values)
+
+
+def _codes_in(code: CodeType) -> Iterator[CodeType]:
+    yield code
+    for constant in code.co_consts:
+        if isinstance(constant, CodeType):
+            yield from _codes_in(constant)

@@ -1,0 +1,92 @@
+/** A large local file with `--tasks`, whose processes take turns with the state. Results are those of one process. */
+import { existsSync } from 'node:fs';
+import test from 'ava';
+import { until } from '../helpers/poll.ts';
+import { Place, range } from './helpers/place.ts';
+
+const RECORDS = 9000;
+const KEYS = 7;
+const MALFORMED = 7000;
+const WAITING = 8000;
+const RUN = ['run', 'j.py', 'in.log', '--to', 'out.txt', '--tasks', '2', '--quiet'];
+
+/** The first replica dies on its first record. The job is slow until the next one works, and waits at `WAITING`. */
+const script = (dir: string, more = ''): string => `import os, time, rainstorm
+lines = rainstorm.lines()
+is_replica = os.getpgrp() != os.getpid()
+
+def is_first(name):
+    try:
+        os.mkdir(os.path.join(${JSON.stringify(dir)}, name))
+    except FileExistsError:
+        return False
+    return True
+
+def has(name):
+    return os.path.exists(os.path.join(${JSON.stringify(dir)}, name))
+
+@lines.transform
+def parse(line):
+    if is_replica and not has('shared'):
+        is_first('died') and os._exit(3) or is_first('shared')
+    if not has('shared'):
+        time.sleep(0.01)
+    number = int(line.split()[0])
+    if number >= ${WAITING} and not has('resumed'):
+        is_first('waiting')
+        time.sleep(0.002)
+    return number
+
+@lines.aggregate(key=lambda number: number % ${KEYS}, emit='each')
+def total(number, seen=0):
+    ${more}
+    return seen + number
+
+lines.run()
+`;
+
+function input(records: number): string {
+  return range(0, records)
+    .map((i) => `${i === MALFORMED ? 'none' : i} ${'x'.repeat(1000)}\n`)
+    .join('');
+}
+
+function expected(): string[] {
+  const totals = range(0, KEYS).map(() => 0);
+  return range(0, RECORDS)
+    .filter((i) => i !== MALFORMED)
+    .map((i) => {
+      totals[i % KEYS] += i;
+      return `{"key": ${i % KEYS}, "total": ${totals[i % KEYS]}}`;
+    });
+}
+
+test('only a large input that is read to its end gets replicas', async (t) => {
+  const place = new Place(t);
+  place.write('j.py', script(place.dir));
+  place.write('in.log', input(RECORDS));
+  place.write('small.log', input(10));
+  const plan = async (...words: string[]): Promise<string> =>
+    (await place.run(['plan', 'j.py', '--tasks', '2', ...words])).stdout;
+  t.regex(await plan('in.log'), /1, with 2 processes\n.*\n.*the processes take turns/);
+  t.regex(await plan('small.log'), /share its records by key/);
+  t.regex(await plan('in.log', '--follow'), /share its records by key/);
+});
+
+test('a replicated job survives a crash, and keeps its plan when it resumes with a slow step', async (t) => {
+  const place = new Place(t);
+  place.write('j.py', script(place.dir));
+  place.write('in.log', input(RECORDS));
+  const running = place.start(RUN);
+  await until(() => existsSync(place.path('waiting')), { what: 'the last records' });
+  running.interrupt();
+  await running.ended;
+  t.true(existsSync(place.path('died')) && existsSync(place.path('shared')));
+
+  place.write('resumed', '');
+  place.write('j.py', script(place.dir, 'time.sleep(0)'));
+  const { stderr } = await place.run(RUN);
+  t.deepEqual(place.lines(), expected(), stderr);
+  const letters = await place.run(['dlq', 'show', 'j']);
+  t.regex(letters.stdout, /ValueError.*'none'/);
+});

@@ -1,0 +1,192 @@
+"""The processes of a replicated part, behind a real socket, and the guess that chooses such a plan."""
+
+import json
+import os
+import signal
+import sys
+import tempfile
+import unittest
+from itertools import count
+from pathlib import Path
+
+from engine import OPERATORS, Process
+from local_process import LocalProcess
+
+JOB = """
+import os, rainstorm
+numbers = rainstorm.lines()
+
+@numbers.transform
+def parse(line):
+    return int(line)
+
+@numbers.aggregate(key=lambda number: number % 3, emit='each')
+def chain(number, seen=0):
+    return (seen * 31 + number) % 1_000_003
+
+numbers.transform(lambda result: [result.chain, os.getpid()])
+{}
+numbers.run()
+"""
+IS_REPLICA = "'REPLICA' in os.environ"
+RECORDS = 10
+
+
+class Engine:
+    """Keeps several batches in flight, and knows the results of one process."""
+
+    def __init__(self, test, processes=2, prelude=''):
+        folder = tempfile.TemporaryDirectory()
+        self.process = Process(JOB.format(prelude), folder.name)
+        test.addCleanup(folder.cleanup)
+        test.addCleanup(self.process.end)
+        stream, _ = self.process.read()
+        env = {'PYTHONPATH': str(OPERATORS), 'REPLICA': '1'}
+        argv = [sys.executable, '-B', str(Path(folder.name) / 'stream.py')]
+        plan = {'parallel': True, 'splitSources': [], 'replicated': True}
+        source = {'source': stream['sources'][0]['name'], 'name': 'in', 'records': {'format': 'lines'}}
+        self.process.send({
+            'kind': 'open', 'state': True, 'dataFormat': 4, 'inputs': [source],
+            'part': {'name': 'main', 'plan': plan, 'outputs': stream['plan'][0]['outputs']},
+            'replicas': {'processes': processes, 'argv': argv, 'env': env, 'cwd': ''},
+        })  # fmt: skip
+        self.numbers, self.states = count(), [0, 0, 0]
+        self.expected, self.found, self.pids, self.warnings = [], [], [], {}
+
+    def send(self, *lines):
+        self.process.send({'kind': 'batch', 'records': len(lines)}, ''.join(f'{line}\n' for line in lines).encode())
+
+    def round(self, batches=6):
+        for batch in range(batches):
+            numbers = [next(self.numbers) for _ in range(RECORDS)]
+            for number in numbers:
+                self.states[number % 3] = (self.states[number % 3] * 31 + number) % 1_000_003
+                self.expected.append(self.states[number % 3])
+            self.send(*numbers)
+            if batch == 2:
+                self.process.send({'kind': 'snapshot'})
+        self.pids = []
+        while len(self.found) < len(self.expected):
+            head, data = self.process.read()
+            self.warnings.update(head.get('warnings', {}))
+            for line in data[: len(data) - head['state']].splitlines() if head['kind'] == 'results' else ():
+                self.found.append(json.loads(line)[0])
+                self.pids.append(json.loads(line)[1])
+
+    def until(self, has_happened):
+        for _ in range(20_000):
+            self.round()
+            if has_happened():
+                return
+        raise AssertionError('it never happened')
+
+    def until_shared(self, processes=2):
+        self.until(lambda: len(set(self.pids)) == processes)
+
+
+# With ten records in a batch, replicas would never pay.
+KEEP = 'from rainstorm.hosts import replicas; replicas.MEASURED_TURNS = 10**6\n'
+
+
+class Turns(unittest.TestCase):
+    def test_each_process_continues_from_the_state_of_the_others(self):
+        engine = Engine(self, 3, KEEP)
+        for _ in range(5):
+            engine.until_shared(3)
+        self.assertEqual(engine.found, engine.expected)
+        engine.process.send({'kind': 'end'})
+        while engine.process.read()[0]['kind'] != 'ended':
+            pass
+        self.assertEqual(engine.process.close(), ('', 0))
+
+    def test_a_planted_bug_that_skips_the_changes_of_others_is_detected(self):
+        engine = Engine(self, 2, KEEP + 'replicas.follow = lambda worker, entry: None')
+        engine.until_shared()
+        self.assertNotEqual(engine.found, engine.expected)
+
+    def test_the_first_process_dies_as_its_replica_has(self):
+        engine = Engine(self, 2, KEEP)
+        engine.until_shared()
+        (replica,) = set(engine.pids) - {engine.process.child.pid}
+        os.kill(replica, signal.SIGKILL)
+        with self.assertRaises((EOFError, ConnectionError)):
+            engine.round()
+        self.assertEqual(engine.process.child.wait(100), -signal.SIGKILL)
+        self.assertEqual(engine.found, engine.expected[: len(engine.found)])
+
+    def test_a_replica_that_cannot_start_is_reported_and_left_out(self):
+        engine = Engine(self, 2, f'assert not {IS_REPLICA}')
+        engine.until(lambda: 'replica' in engine.warnings)
+        engine.round()
+        self.assertEqual((engine.found, set(engine.pids)), (engine.expected, {engine.process.child.pid}))
+
+    def test_replicas_end_when_following_them_costs_more_than_they_gain(self):
+        slow = 'from itertools import count; from rainstorm.hosts import replicas; replicas.MEASURED_TURNS = 2\n'
+        engine = Engine(self, 2, slow + 'replicas.thread_time = count(step=1000).__next__')
+        engine.until_shared()
+        (replica,) = set(engine.pids) - {engine.process.child.pid}
+        engine.until(lambda: not os.path.exists(f'/proc/{replica}'))
+        self.assertEqual((engine.found, set(engine.pids)), (engine.expected, {engine.process.child.pid}))
+
+
+class Choice(unittest.TestCase):
+    def modes(self, body, before='', after=''):
+        script = f"""
+import dataclasses, datetime, hashlib, math, time, rainstorm
+from time import sleep
+RATES = {{'EUR': 1}}
+@dataclasses.dataclass
+class Totals:
+    size: int = 0
+    def add(self, size):
+        self.size += size
+class Client:
+    def ask(self):
+        time.sleep(1)
+client = Client()
+def double(size):
+    return 2 * size
+def fetch():
+    return client.ask()
+def fold(record, state=0):
+    {body}
+    return state
+s = rainstorm.jsonl('in')
+s.transform(lambda record: time.sleep(1) or record)
+{before}
+s.aggregate(fold, key='shop')
+{after}
+s.to('out')
+"""
+        plan = {'kind': 'plan', 'parallel': True, 'splitSources': [], 'mayReplicate': True}
+        return [part['mode'] for part in LocalProcess(script).ask(plan)[0][0]['parts']]
+
+    def test_cheap_steps_with_state_are_not_cut_off(self):
+        for body in (
+            "state += max(double(record['size']), math.floor(RATES['EUR']))",
+            "state += sum(item['size'] for item in record['items'])",
+            'Totals().add(datetime.date.today().day)',
+        ):
+            with self.subTest(body):
+                self.assertEqual(self.modes(body), ['replicated'])
+
+    def test_a_step_that_may_be_slow_gets_tasks(self):
+        for body in (
+            'sleep(1)',
+            'fetch()',
+            "hashlib.scrypt(b'')",
+            'import time',
+            'state += sum(range(10**6))',
+            'while state < 10**6: state += 1',
+        ):
+            with self.subTest(body):
+                self.assertEqual(self.modes(body), ['ordered', 'keyed'])
+        self.assertEqual(self.modes('pass', after='s.transform(lambda result: fetch())'), ['ordered', 'keyed'])
+
+    def test_a_batch_step_or_a_second_source_keeps_the_cuts(self):
+        self.assertIn('keyed', self.modes('pass', before='s.batch(list)'))
+        self.assertIn('keyed', self.modes('pass', before="s = rainstorm.union(s, rainstorm.jsonl('more'))"))
+
+
+if __name__ == '__main__':
+    unittest.main()
