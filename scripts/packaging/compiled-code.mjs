@@ -1,5 +1,5 @@
 /**
- * The compiled code that travels with the text of the program: what V8 has compiled for a job that has run and a
+ * The compiled code that travels with the text of the program: what V8 has compiled for jobs that have run and a
  * node that has started (`warm.cjs`).
  */
 import { spawn, spawnSync } from 'node:child_process';
@@ -14,6 +14,20 @@ import { Complaint, root } from '../lib/setup.mjs';
 const WARM_MS = 120_000;
 const LAUNCHER = join(root, 'scripts', 'packaging', 'launcher.cjs');
 const WARM = join(root, 'scripts', 'packaging', 'warm.cjs');
+/** The simplest job, and one in several parts with CSV, event time and state. */
+const JOBS = [
+  { script: 'rainstorm.lines().run()', input: 'a\nb\n', flags: [], output: 'a\nb\n' },
+  {
+    script: `rows = rainstorm.csv().timed('at')
+rows.filter(lambda row: row['user'])
+rows.aggregate({'n': rainstorm.agg.count()}, key='user', every='1min')
+rows.transform(lambda total: total['n'])
+rows.run()`,
+    input: 'user,at\nann,1800000000\nann,1800000001\n',
+    flags: ['--tasks', '2'],
+    output: '2\n',
+  },
+];
 
 /**
  * Has `node`, a command, start the program and write what was compiled for it to the file `compiled` (3).
@@ -23,24 +37,30 @@ export async function warmUp(node, text, compiled) {
   const folder = mkdtempSync(join(tmpdir(), 'rainstorm-warm-'));
   rmSync(compiled, { force: true });
   try {
-    await runJob(node, text, compiled, folder);
+    for (const job of JOBS) await runJob(node, text, compiled, folder, job);
     await startNode(node, text, compiled, folder);
   } finally {
     rmSync(folder, { recursive: true, force: true });
   }
 }
 
-async function runJob([command, ...node], text, compiled, folder) {
-  writeFileSync(join(folder, 'stream.py'), 'import rainstorm\nrainstorm.lines().run()\n');
-  writeFileSync(join(folder, 'lines.txt'), 'a\nb\n');
-  const args = ['--data', join(folder, 'run'), 'run', 'stream.py', 'lines.txt'];
+async function runJob(
+  [command, ...node],
+  text,
+  compiled,
+  folder,
+  { script, input, flags, output },
+) {
+  writeFileSync(join(folder, 'stream.py'), `import rainstorm\n${script}\n`);
+  writeFileSync(join(folder, 'input.txt'), input);
+  const args = ['--data', join(folder, 'run'), 'run', 'stream.py', 'input.txt', ...flags];
   const child = spawn(command, [...node, WARM, text, compiled, ...args], {
     cwd: folder,
     stdio: ['ignore', 'pipe', 'pipe'],
     timeout: WARM_MS,
   });
   const [results, said] = await Promise.all([textOf(child.stdout), textOf(child.stderr)]);
-  if (results === 'a\nb\n') return;
+  if (results === output) return;
   throw new Complaint(
     `the bundled program failed to run a job (output: ${said.trim()}); the bundle is in dist/main.txt`,
   );

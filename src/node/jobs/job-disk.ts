@@ -122,12 +122,10 @@ export class JobDisk {
       const now = control.state.jobs.get(job);
       return now !== undefined && hasEnded(now); // it may take dead letters in again meanwhile
     };
-    for (const task of plan.tasks) {
-      if (task.stage === 0 || !isStateful(plan, task.stage) || !isOver()) continue;
-      await removeFile(fs, replayFileName(task));
-      await removeFile(fs, statesFileName(task));
-      await removeFile(fs, movedStatesFileName(task));
-    }
+    const states = plan.tasks
+      .filter(({ stage }) => stage > 0 && isStateful(plan, stage))
+      .flatMap((task) => [replayFileName(task), statesFileName(task), movedStatesFileName(task)]);
+    await removeFiles(fs, states, isOver);
     // The code after `run()` is yet to run, on another node if its own is lost. Such scripts go with the logs.
     const runsMore = [...record.tasks.values()].some(({ done }) => (done?.[AFTER_RUN] ?? 0) > 0);
     if (plan.spec.names === 'hydfs' && !runsMore && isOver()) await removePackage(fs, job);
@@ -260,9 +258,13 @@ async function createFile(fs: FileSystem, name: string): Promise<void> {
   });
 }
 
-/** Removes files in no particular order. */
-export async function removeFiles(fs: FileSystem, names: readonly string[]): Promise<void> {
-  for (let start = 0; start < names.length; start += REMOVALS_MAX) {
+/** Removes files in no particular order, for as long as `isWanted` holds. */
+export async function removeFiles(
+  fs: FileSystem,
+  names: readonly string[],
+  isWanted = (): boolean => true,
+): Promise<void> {
+  for (let start = 0; start < names.length && isWanted(); start += REMOVALS_MAX) {
     const group = names.slice(start, start + REMOVALS_MAX);
     await Promise.all(group.map((name) => removeFile(fs, name)));
   }

@@ -11,7 +11,7 @@ import type { ControlLog } from '../../control/index.ts';
 import { type Clock, type Logger, reasonOf, type Timer } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
 import { onEnded, onForgotten } from './forgotten-jobs.ts';
-import { JobDisk, removeFile } from './job-disk.ts';
+import { JobDisk, removeFiles } from './job-disk.ts';
 
 const SWEEP_MS = 3_600_000;
 /** Those who follow a job of a cluster read its results until then. */
@@ -80,7 +80,7 @@ export class JobFileCleaner {
 
   async #forget(job: string): Promise<void> {
     const { fs } = this.#options;
-    for (const name of await fs.list(`jobs/${job}/`)) await removeFile(fs, name);
+    await removeFiles(fs, await fs.list(`jobs/${job}/`));
   }
 
   /** 2. */

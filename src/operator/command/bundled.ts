@@ -31,7 +31,7 @@ const OWN = /^rainstorm(?:_\w+)?\.py$/;
 /** What makes a wheel of the package. */
 const WHEEL = 'operators/wheel/';
 
-/** The package that files of users import, and the folder that holds nothing else. */
+/** The package that files of users import, and its folder, which holds no operators. */
 const PACKAGE = 'rainstorm';
 export const PACKAGES = 'packages';
 
@@ -41,7 +41,7 @@ export interface BundledOperators {
   names(): readonly string[];
   /** The absolute path of the file `name` (with `.py`), or null when it is not bundled. */
   path(name: string): string | null;
-  /** A folder for PYTHONPATH that has the package `rainstorm` and nothing else. */
+  /** A folder for PYTHONPATH that has the package `rainstorm` and no operators. */
   packages(): string;
 }
 
@@ -96,15 +96,32 @@ export function writtenOperators(
   directory: string,
 ): BundledOperators {
   const files = operatorFiles(texts).map((name): OperatorFile => [name, texts[PREFIX + name]]);
-  try {
+  writingTo(directory, () => {
     if (existsSync(directory) || !writeAll(files, directory)) {
       for (const [name, text] of files) replace(join(directory, name), text);
     }
+  });
+  return operatorsIn(directory, join(directory, PACKAGES));
+}
+
+/** Writes only the file `name` into `directory`, and returns its path. @throws DISK_FULL */
+export function writtenFile(
+  texts: Readonly<Record<string, string>>,
+  directory: string,
+  name: string,
+): string {
+  const path = join(directory, name);
+  writingTo(directory, () => replace(path, texts[PREFIX + name]));
+  return path;
+}
+
+function writingTo(directory: string, write: () => void): void {
+  try {
+    write();
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== 'ENOSPC') throw error;
     throw fault('DISK_FULL', { path: directory }, error);
   }
-  return operatorsIn(directory, join(directory, PACKAGES));
 }
 
 /** The paths that `writtenOperators` writes. It reads none of the texts. */

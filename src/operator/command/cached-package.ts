@@ -18,9 +18,11 @@ import {
   operatorFiles,
   operatorsIn,
   PACKAGES,
+  writtenFile,
   writtenOperators,
 } from './bundled.ts';
 import type { HostEnvironment } from './environment.ts';
+import { QUERY_SCRIPT } from './query.ts';
 
 /** Among the embedded texts; the packager computes it. */
 const DIGEST = 'operators-digest';
@@ -60,7 +62,11 @@ export function cachedOperators(
   };
   return {
     names: borrowed.names,
-    path: (name) => extract().path(name),
+    // Python imports from a script's own folder first, so that of queries goes beside the link (C3).
+    path: (name) =>
+      name === QUERY_SCRIPT
+        ? writtenFile(texts, join(directory, PACKAGES), name)
+        : extract().path(name),
     packages: () => {
       if (own !== null || !existsSync(cached)) return extract().packages();
       timer ??= clock.timer(BORROWED_MS, leaveCache);

@@ -7,7 +7,7 @@ import {
   rmSync,
   writeFileSync,
 } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { silentLog } from '../../../src/core/index.ts';
 import { BORROWED_MS, cachedOperators } from '../../../src/operator/index.ts';
@@ -18,6 +18,7 @@ function release(digest: string): Record<string, string> {
   return {
     'operators-digest': digest,
     'operators/identity.py': 'identity',
+    'operators/rainstorm_sql.py': `query ${digest}`,
     'operators/rainstorm/__init__.py': `package ${digest}`,
   };
 }
@@ -42,6 +43,17 @@ test('a short run imports its own release from the cache and extracts nothing', 
   t.deepEqual(readdirSync(data), ['packages']);
 });
 
+test('a short query extracts only its script', (t) => {
+  const { data, run } = machine(t);
+  for (const digest of ['a', 'b']) {
+    const bundled = run(digest);
+    const script = bundled.path('rainstorm_sql.py') ?? '';
+    t.is(dirname(script), bundled.packages());
+    t.is(readFileSync(script, 'utf8'), `query ${digest}`);
+  }
+  t.deepEqual(readdirSync(data), ['packages']);
+});
+
 test('a longer run survives the deletion of the cache', (t) => {
   const { cache, clock, run } = machine(t);
   const bundled = run();
@@ -60,7 +72,7 @@ test('a cached file that a power failure has emptied is repaired after the boot'
   renameSync(join(copy, marker), join(copy, 'verified-an-earlier-boot'));
   writeFileSync(join(copy, 'rainstorm', '__init__.py'), '');
   t.is(imported(run().packages()), 'package a');
-  t.deepEqual(readdirSync(copy).sort(), ['identity.py', 'rainstorm', marker]);
+  t.deepEqual(readdirSync(copy).sort(), ['identity.py', 'rainstorm', 'rainstorm_sql.py', marker]);
 });
 
 test('a cached file that a cleaner has deleted is restored by the next run', (t) => {
