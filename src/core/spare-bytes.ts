@@ -4,15 +4,15 @@
  *
  * 1. Give bytes back only when no view of them is left: they will be overwritten.
  * 2. Only buffers that came from `take` are kept, each once: giving anything else back does nothing.
- * 3. At most `limit` bytes are kept.
+ * 3. At most `limit` bytes are kept. Other sizes make room for the size that is in use.
  * 4. There are few sizes, so that what one batch gives back fits the next, which is never quite as long.
  */
 import { unsetBytes } from './bytes.ts';
 
 /** The least size of a buffer; much smaller ones are not worth keeping. */
 const SIZE_MIN = 64 * 1024;
-/** Bytes kept at most, per thread: what a stream is given ahead, or three stages have in their operators. */
-const SPARE_BYTES_MAX = 16 * 1024 * 1024;
+/** Bytes kept at most, per thread: what a query releases with one answer. */
+const SPARE_BYTES_MAX = 36 * 1024 * 1024;
 
 export class SpareBytes {
   readonly #limit: number;
@@ -58,11 +58,21 @@ export class SpareBytes {
   give({ buffer }: Uint8Array): void {
     if (!(buffer instanceof ArrayBuffer) || !this.#lent.delete(buffer)) return;
     const size = buffer.byteLength; // 0 when it was moved to another thread
-    if (size === 0 || this.#bytes + size > this.#limit) return;
+    if (size === 0 || !this.#makeRoom(size)) return;
     const same = this.#spare.get(size);
     if (same === undefined) this.#spare.set(size, [buffer]);
     else same.push(buffer);
     this.#bytes += size;
+  }
+
+  #makeRoom(size: number): boolean {
+    for (const [other, buffers] of this.#spare) {
+      if (this.#bytes + size <= this.#limit) break;
+      if (other === size) continue;
+      this.#bytes -= other * buffers.length;
+      this.#spare.delete(other);
+    }
+    return this.#bytes + size <= this.#limit;
   }
 }
 

@@ -12,7 +12,7 @@ from rainstorm.sql.api import JSON_LINES, ColumnBlocks, Csv, Table, View, compil
 
 def outcome(plan, data, layout):
     with closing(View(plan)) as view:
-        rejected = view.absorb('t', data, layout).rejected
+        rejected = view.absorb('t', data, layout, may_reorder=True).rejected
         view.flush()
         return [json.loads(line) for lines in view.results('rows') for line in lines.data.splitlines()], rejected
 
@@ -28,13 +28,13 @@ class Speedups(unittest.TestCase):
     @mock.patch.object(input_formats, 'PART_BYTES', 1 << 15)
     def test_threads_keep_the_order_of_rows_and_the_places_of_rejected_ones(self):
         plan = compile_query('SELECT n, length(s) AS s FROM t', {'t': Table({'n': 'int64', 's': 'string'}, True)})
-        for longest in (9, 1 << 16):
-            rows = [(n + 0.5 if n % 4000 == 7 else n, 'x' * (longest if n == 5000 else 9)) for n in range(12_000)]
+        for longest, bad in ((9, [7, 4007, 8007]), (1 << 16, [7, 4007, 8007]), (9, [])):
+            rows = [(n + 0.5 if n in bad else n, 'x' * (longest if n == 5000 else 9)) for n in range(12_000)]
             expected = [{'n': n, 's': len(text)} for n, text in rows if isinstance(n, int)]
             for line, layout in (('%s,%s\n', Csv(['n', 's'])), ('{"n":%s,"s":"%s"}\n', JSON_LINES)):
                 found, rejected = outcome(plan, ''.join(line % row for row in rows).encode(), layout)
                 self.assertTrue(found == expected, (longest, layout))
-                self.assertEqual([place for place, _ in rejected], [7, 4007, 8007])
+                self.assertEqual([place for place, _ in rejected], bad)
 
     def test_a_row_that_the_query_filters_out_is_still_checked(self):
         table = Table({'n': 'int64', 's': 'string'}, True)

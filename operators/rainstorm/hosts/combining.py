@@ -14,6 +14,9 @@ OUTPUT_BYTES_MAX = 16 << 20
 INPUT_BYTES_MAX = 28 << 20
 # Batches that have to be read record by record fill those slowly.
 SECONDS_MAX = 0.5
+# A batch of this size comes from a source that is behind, so the next one is worth a short wait.
+BACKLOG_BYTES = 256 << 10
+BACKLOG_SECONDS = 0.02
 
 
 class Combination:
@@ -37,6 +40,11 @@ class Combination:
         self._since = self._since if self.records else monotonic()
         self._bytes += size
         return self._bytes < self._bytes_max and monotonic() < self._since + SECONDS_MAX
+
+    @property
+    def patience(self) -> float:
+        """The seconds to wait for another batch."""
+        return BACKLOG_SECONDS if self._bytes >= BACKLOG_BYTES else 0
 
     def answered(self, size: int) -> None:
         if self._bytes:

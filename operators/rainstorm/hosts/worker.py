@@ -280,7 +280,7 @@ class Worker:
         if head.get('ended'):
             self.runner.end_input(index)
         has_room = combination.add(len(data)) and is_combinable and self._answered <= 0 and not self._blanks
-        if has_room and not self.runner.is_flush_overdue and self.connection.has_batch(0):
+        if has_room and not self.runner.is_flush_overdue and self.connection.has_batch(combination.patience):
             combination.records += records
         else:
             self._settle(is_whole=True, is_closing=head.get('closing', False))

@@ -203,8 +203,9 @@ class QueryOperator(StatefulOperator):
         self, side: int, data: bytes, layout: Format, is_ordered: bool, repairs: bool = True
     ) -> list[tuple[int, Exception]]:
         table = self.node.tables[side]
+        may_reorder = not self.context.graph.user_steps()  # a function's own state is recovered by a replay
         with _refusing():
-            absorbed = self.state.view.absorb(table.name, data, layout, is_ordered=is_ordered, repairs=repairs)
+            absorbed = self.state.view.absorb(table.name, data, layout, None, is_ordered, repairs, may_reorder)
         if absorbed.is_truncating and self.state.binding.schemas[side].is_partitioned:
             raise UnsupportedError(
                 f'{table.name} has a truncate event, which has no order among the changes in its other partitions; '

@@ -78,6 +78,7 @@ class Database:
     def __init__(self, threads: int = 1, memory_limit: int | None = None, spill_directory: str | None = None) -> None:
         self._database, self._connection = take_instance(), c_void_p()
         self._library, self._threads, self._memory_limit = load_library(), threads, memory_limit
+        self._threads_min = threads
         if self._library.duckdb_connect(self._database, byref(self._connection)):
             raise DuckError('cannot connect to DuckDB')
         # Batches have a file of their own, which keeps its pages from one to the next.
@@ -122,6 +123,13 @@ class Database:
         self._library.duckdb_close(byref(self._database))
         self.file.close()
         self.input.close()
+
+    def use_threads(self, threads: int) -> None:
+        """For all further statements. Each change makes DuckDB return the process's free memory to the system."""
+        threads = max(threads, self._threads_min)
+        if threads != self._threads:
+            self.run(f'SET threads = {threads}')
+            self._threads = threads
 
     @contextmanager
     def at_least(self, threads: int) -> Iterator[None]:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from contextlib import AbstractContextManager
 from functools import cached_property
 
 from ..formats.data_types import parse_type
@@ -39,17 +38,15 @@ class Intake:
         )
         return any('_JOIN' in plan or 'CROSS_PRODUCT' in plan for plan in plans)
 
-    def threads_for(self, data: bytes) -> AbstractContextManager[None]:
-        threads = threads_for(data)
+    def prepare(self, data: bytes, may_reorder: bool) -> bool:
+        """Sets the threads until the next batch. True if one statement can read this batch and insert it."""
+        spec, threads = self._spec, threads_for(data)
         if threads > 1:
             reuse_freed_memory()
-        return self._database.at_least(1 if threads == 1 or self._has_join else threads)
-
-    @property
-    def is_direct(self) -> bool:
-        """Whether one statement can read a batch and insert it, since nothing else needs its rows."""
-        spec = self._spec
-        return len(spec.inserts) == 1 and spec.time is None and not spec.changing and not self._has_join
+        is_shared = threads > 1 and may_reorder and not self._has_join
+        self._database.use_threads(threads if is_shared else 1)
+        needs_rows = len(spec.inserts) != 1 or spec.time is not None or spec.changing
+        return not needs_rows and (threads == 1 or is_shared) and not self._has_join
 
     def insert_directly(self, data: bytes, input_format: Format) -> tuple[str, int] | None:
         """Returns the store and the number of its new rows. None if a row is unusual; nothing is inserted then."""

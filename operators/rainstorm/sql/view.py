@@ -94,6 +94,7 @@ class View:
         split: str | None = None,
         is_ordered: bool = True,
         repairs: bool = True,
+        may_reorder: bool = False,
     ) -> Absorbed:
         """Takes a batch of rows or changes. They reach the result in the next flush.
 
@@ -105,6 +106,8 @@ class View:
                 split, the caller advances the table's watermark, since only it knows which splits are to come.
             is_ordered: False for rows without an order, such as a table's snapshot. They do not make each other late.
             repairs: Whether to reject malformed rows. Otherwise they raise `MalformedError`, and nothing is absorbed.
+            may_reorder: Whether groups and joined rows may come in another order in each run. A large batch, and the
+                statements up to the next batch, then use several cores.
         """
         index = self._indexes[table]
         spec, progress = self._plan.inputs[index], self._state.progress.tables[index]
@@ -112,8 +115,8 @@ class View:
             raise ValueError(f'{table} {"has ended" if progress.has_ended else "is not a changing table"}')
         if not data:
             return Absorbed(0, [], None)
-        with _reported(), self._intakes[index].threads_for(data):
-            is_direct = self._intakes[index].is_direct
+        with _reported():
+            is_direct = self._intakes[index].prepare(data, may_reorder)
             if is_direct and (added := self._intakes[index].insert_directly(data, format)):
                 self._added(*added)
                 self._state.compact()
