@@ -47,6 +47,18 @@ def converted(raw: str, data_type: DataType, is_inferred: bool = False, depth: i
     return f'CASE WHEN {exact} THEN {value} END' if exact else value
 
 
+def checked_cast(raw: str, value: str, data_type: DataType, is_inferred: bool) -> tuple[str, str] | None:
+    """DuckDB's cast of a raw value, and a condition that it is exact once it has the name `value`.
+
+    This casts only once, and may refuse unusual spellings. None if the type needs more than a cast.
+    """
+    kind, duck = data_type[0], to_duck(data_type)
+    if is_nested(data_type) or kind == 'binary' or duck in ('VARCHAR', 'INTERVAL'):
+        return None
+    exact = f'{value}::VARCHAR = {raw}' if duck in INTEGERS else _is_exact(raw, value, data_type, is_inferred)
+    return f'TRY_CAST({raw} AS {duck})', f'{value} IS NOT NULL AND {exact or "true"}'
+
+
 def _is_exact(raw: str, value: str, data_type: DataType, is_inferred: bool) -> str | None:
     kind, duck = data_type[0], to_duck(data_type)
     # In a column that only looked numeric, 01234 is a code whose zero matters.

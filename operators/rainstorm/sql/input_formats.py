@@ -38,6 +38,8 @@ class Raw:
     values: list[str]
     # The positions of the values that already have their type.
     typed: frozenset[int] = frozenset()
+    # Whether long numbers in the JSON have been marked.
+    is_marked: bool = False
 
 
 @dataclass(frozen=True)
@@ -88,43 +90,32 @@ class JsonLines:
 
     def read(self, database: Database, data: bytes, wanted: Columns, is_strict: bool = False) -> Raw:
         """With `is_strict`, the caller refuses rows of nulls, and values that may have been rounded."""
-        data = _marked(data, wanted, is_strict)
         if not (is_strict and wanted) and (b'\nnull' in data or data.startswith(b'null')):
             data = b'[]'  # DuckDB would read a row of nulls. This makes it fail, so that `repair` is asked.
-        if distinct_names(wanted) != list(wanted):
-            return self._read_by_exact_name(database, data, wanted)
-        return Raw(*self._read(database, data, wanted, _fields(wanted), ''))
-
-    def _read_by_exact_name(self, database: Database, data: bytes, wanted: Columns) -> Raw:
-        """Slower, but DuckDB has no columns whose names are empty or differ only in case."""
-        table, _ = self._read(database, data, wanted, {'line': 'JSON'}, '', has_records=False)
-        line = "CASE WHEN json_type(raw.line) = 'OBJECT' THEN raw.line ELSE error('not an object') END"
-        values = []
-        for name, kind in wanted.items():
-            member = f'json_extract({line}, {json_pointer(name)})'
-            field = f"nullif({member}, 'null')" if is_nested(kind) else f"({member}->>'$')"
-            values.append(self.value(field, kind))
-        return Raw(table, values)
-
-    def _read(
-        self,
-        database: Database,
-        data: bytes,
-        wanted: Columns,
-        fields: Mapping[str, str],
-        prefix: str,
-        has_records: bool = True,
-    ) -> tuple[str, list[str]]:
-        database.input.write(data)
-        size = PART_BYTES if _has_parts(data) else max(len(data) * 2, _BUFFER_BYTES_MIN)
-        listed = commas(f'{literal(name)}: {literal(kind)}' for name, kind in (fields or {'_': 'JSON'}).items())
+        exact = {name: kind for name, kind in wanted.items() if not (is_strict and shows_rounding(kind))}
+        marked = mark_lines(data, exact)
+        database.input.write(marked)
+        arguments, fields = self._layout(wanted)
+        size = PART_BYTES if _has_parts(marked) else max(len(marked) * 2, _BUFFER_BYTES_MIN)
         table = (
-            f"read_json({literal(database.input.path)}, columns = {{{listed}}}, format = 'newline_delimited', "
-            f'records = {has_records}, maximum_object_size = {size}) AS raw'
+            f"read_json({literal(database.input.path)}, {arguments}, format = 'newline_delimited', "
+            f'maximum_object_size = {size}) AS raw'
         )
-        return table, [self.value(f'raw.{prefix}{identifier(name)}', kind) for name, kind in wanted.items()]
+        is_marked = marked is not data
+        values = [self.value(field, kind, is_marked) for field, kind in zip(fields, wanted.values())]
+        return Raw(table, values, is_marked=is_marked)
 
-    def value(self, field: str, data_type: DataType) -> str:
+    def _layout(self, wanted: Columns) -> tuple[str, list[str]]:
+        """The arguments of `read_json`, and an expression for each field."""
+        if distinct_names(wanted) == list(wanted):
+            return _columns_argument(_fields(wanted)), [f'raw.{identifier(name)}' for name in wanted]
+        # Slower, but DuckDB has no columns whose names are empty or differ only in case.
+        line = "CASE WHEN json_type(raw.line) = 'OBJECT' THEN raw.line ELSE error('not an object') END"
+        members = ((f'json_extract({line}, {json_pointer(name)})', kind) for name, kind in wanted.items())
+        fields = [f"nullif({member}, 'null')" if is_nested(kind) else f"({member}->>'$')" for member, kind in members]
+        return "columns = {'line': 'JSON'}, records = false", fields
+
+    def value(self, field: str, data_type: DataType, is_marked: bool) -> str:
         if is_nested(data_type):
             is_text = f"json_type({field}) = 'VARCHAR'"
             return (
@@ -132,7 +123,7 @@ class JsonLines:
                 if self.is_empty_null
                 else field
             )
-        field = unmarked(field)
+        field = unmarked(field) if is_marked else field
         return f"nullif({field}, '')" if self.is_empty_null or data_type[0] not in ('string', 'binary') else field
 
     def repair(self, data: bytes) -> Iterator[Repaired]:
@@ -156,11 +147,10 @@ class JsonLines:
 class Changes(JsonLines):
     """JSON Lines with the fields `op`, `before`, `after` and `unchanged`."""
 
-    def read(self, database: Database, data: bytes, wanted: Columns, is_strict: bool = False) -> Raw:
-        data = _marked(data, wanted, is_strict)
+    def _layout(self, wanted: Columns) -> tuple[str, list[str]]:
         row = f'STRUCT({commas(f"{identifier(name)} {kind}" for name, kind in _fields(wanted).items())})'
         fields = {'op': 'VARCHAR', 'before': row, 'after': row, 'unchanged': 'VARCHAR[]'}
-        return Raw(*self._read(database, data, wanted, fields, '"after".'))
+        return _columns_argument(fields), [f'raw."after".{identifier(name)}' for name in wanted]
 
     def _check_shape(self, value: Any) -> None:
         super()._check_shape(value)
@@ -206,8 +196,9 @@ def _cores() -> int:
     return len(os.sched_getaffinity(0)) if hasattr(os, 'sched_getaffinity') else os.cpu_count() or 1
 
 
-def _marked(data: bytes, wanted: Columns, is_strict: bool) -> bytes:
-    return mark_lines(data, {name: kind for name, kind in wanted.items() if not (is_strict and shows_rounding(kind))})
+def _columns_argument(fields: Mapping[str, str]) -> str:
+    listed = commas(f'{literal(name)}: {literal(kind)}' for name, kind in (fields or {'_': 'JSON'}).items())
+    return f'columns = {{{listed}}}, records = true'
 
 
 def _has_parts(data: bytes) -> bool:

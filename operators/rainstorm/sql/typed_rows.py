@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 from ..formats.data_types import parse_type
-from .conversion import MISSING, converted
+from .conversion import MISSING, checked_cast, converted
 from .database import Database
 from .input_formats import Changes, Format, JsonLines
 from .long_numbers import may_be_rounded_text
 from .plan import Input
 from .text import columns, commas, identifier, literal
-from .types import INTEGERS, to_duck
+from .types import to_duck
 
 DELETES = "('d', 'delete')"
 TRUNCATIONS = "('t', 'truncate')"
@@ -45,7 +45,7 @@ class TypedRows:
             problems.append(f'WHEN NOT coalesce(isfinite(c{spec.time}), false) THEN {missing}')
         kept = columns(len(names))
         if isinstance(self._format, Changes):
-            self._add_change_fields(raws, values, problems, kept)
+            self._add_change_fields(raw.is_marked, raws, values, problems, kept)
         elif self._is_strict and isinstance(self._format, JsonLines) and names:
             problems.append(f"WHEN {' AND '.join(f'r{n} IS NULL' for n in range(len(names)))} THEN ''")
         rows = f'SELECT {commas("*", values)} FROM (SELECT {commas(raws, "true")} FROM {raw.table})'
@@ -58,10 +58,11 @@ class TypedRows:
         return f"CASE WHEN {problem} IS NOT NULL THEN error('unusual row') END::VARCHAR" if self._is_strict else problem
 
     def _typed(self, name: str, raw: str) -> str:
-        duck = to_duck(self._types[name])
-        if self._is_strict and (duck in INTEGERS or self._types[name][0] == 'decimal'):
-            return f'CASE WHEN TRY_CAST({raw} AS {duck})::VARCHAR = {raw} THEN TRY_CAST({raw} AS {duck}) END'
-        return converted(raw, self._types[name], name in self._spec.inferred)
+        cast = self._cast(name, raw, '')
+        return cast[0] if cast else converted(raw, self._types[name], name in self._spec.inferred)
+
+    def _cast(self, name: str, raw: str, value: str) -> tuple[str, str] | None:
+        return checked_cast(raw, value, self._types[name], name in self._spec.inferred) if self._is_strict else None
 
     def _misfit(self, name: str, raw: str, value: str) -> str:
         """A WHEN clause for the problem of a value that does not fit, or nothing if all values do."""
@@ -70,14 +71,17 @@ class TypedRows:
             is_doubtful = self._is_strict and isinstance(self._format, JsonLines)
             return f"WHEN {may_be_rounded_text(raw)} THEN ''" if is_doubtful else ''
         if self._is_strict:
-            return f"WHEN {value} IS NULL AND {raw} IS NOT NULL THEN ''"
+            _, fits = self._cast(name, raw, value) or ('', f'{value} IS NOT NULL')
+            return f"WHEN {raw} IS NOT NULL AND ({fits}) IS NOT TRUE THEN ''"
         message = f'{literal(f"column {name}: ")} || to_json(left({raw}::VARCHAR, 80)) || '
         shown = to_duck(data_type).lower() if data_type[0] == 'decimal' else self._spec.columns[name]
         remedy = ', which was inferred from the first rows; declare a wider one' if name in self._spec.inferred else ''
         message += literal(f' does not fit the type {shown}{remedy}')
         return f'WHEN {value} IS NULL AND {raw}::VARCHAR NOT IN ({commas(map(literal, MISSING))}) THEN {message}'
 
-    def _add_change_fields(self, raws: list[str], values: list[str], problems: list[str], kept: list[str]) -> None:
+    def _add_change_fields(
+        self, is_marked: bool, raws: list[str], values: list[str], problems: list[str], kept: list[str]
+    ) -> None:
         """Adds the operation, the old key `k0, k1, ...`, and the positions of the unchanged columns."""
         assert isinstance(self._format, Changes)
         names, key = list(self._types), self._spec.key
@@ -90,9 +94,8 @@ class TypedRows:
         ]
         first = [f'WHEN op IN {TRUNCATIONS} THEN NULL']
         for n in key:
-            raws.append(
-                f"""{self._format.value(f'raw."before".{identifier(names[n])}', self._types[names[n]])} AS old{n}"""
-            )
+            old = self._format.value(f'raw."before".{identifier(names[n])}', self._types[names[n]], is_marked)
+            raws.append(f'{old} AS old{n}')
             values.append(f'{self._typed(names[n], f"old{n}")} AS k{n}')
             first.append(self._misfit(names[n], f'old{n}', f'k{n}'))
         lacks_key = ' OR '.join(f'coalesce(k{n}, c{n}) IS NULL' for n in key)
