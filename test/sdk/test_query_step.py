@@ -67,10 +67,10 @@ class Bounded(unittest.TestCase):
 
     def test_only_regular_csv_bypasses_the_reader(self):
         layout = {'delimiter': ',', 'names': ['a', 'b'], 'repeated': ['id', 'name']}
-        self.assertTrue(is_plain_csv(b'1,"x,\n""y"""\n2,\n', 2, layout))
-        self.assertTrue(is_plain_csv(b'"1",name\n2,\n', 2, layout))
-        for data in (b'1\n2,3,4\n', b'1,2\n\n', b'1,2\n,\n', b'1,a"b\n2,c"\n', b'id,name\n1,2\n', b'1,\xff\n2,3\n'):
-            self.assertFalse(is_plain_csv(data, 2, layout), data)
+        self.assertTrue(is_plain_csv(b'1,"x,\n""y"""\n2,\n', layout))
+        self.assertTrue(is_plain_csv(b'"1",name\n2,\n', layout))
+        for data in (b'1,2\n\n', b'1,2\n, \n', b'1, "b"\n', b'id,name\n1,2\n', b'1,2\n"id","name"\n', b'1,\xff\n'):
+            self.assertFalse(is_plain_csv(data, layout), data)
 
 
 class Changing(unittest.TestCase):

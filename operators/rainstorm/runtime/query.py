@@ -104,9 +104,10 @@ class QueryOperator(StatefulOperator):
         if form['format'] == 'csv':
             if b'\r' in data and b'"' not in data:
                 data = data.replace(b'\r\n', b'\n')
-            if schema.form != ROWS or not is_plain_csv(data, count, form):
+            if schema.form != ROWS or not is_plain_csv(data, form):
                 return False
-            layout = Csv(columns=tuple(form['names']), delimiter=form['delimiter'])
+            has_line_breaks = b'"' in data and data.count(b'\n') != count
+            layout = Csv(tuple(form['names']), form['delimiter'], has_line_breaks=has_line_breaks)
         elif form.get('isText') or schema.is_csv or not is_plain_json(data, schema.form):
             return False
         else:
@@ -115,7 +116,8 @@ class QueryOperator(StatefulOperator):
         def open_records() -> Callable[[int], Any]:
             return (read().origins if form['format'] == 'csv' else data.decode().split('\n')).__getitem__
 
-        self._queue(side, layout, QueuedBatch(data, count, self.context.unanswered, open_records))
+        read_rows = (lambda: list(read().records)) if form['format'] == 'csv' else None
+        self._queue(side, layout, QueuedBatch(data, count, self.context.unanswered, open_records, read_rows))
         return True
 
     def _take_columns(self, side: int, block: bytes, count: int, piece: Piece) -> None:
@@ -124,7 +126,7 @@ class QueryOperator(StatefulOperator):
         wanted = next(one.columns for one in plan.inputs if one.name == self.node.tables[side].name)
         layout = ColumnBlocks.of(block, wanted) if schema.form == ROWS and not schema.is_csv else None
         if layout is None:
-            self.push(side, Chunk([piece.original(at) for at in range(count)]), is_batch=True)
+            self.push(side, Chunk([piece.original(at) for at in range(count)]), first=0)
         else:
             data = layout.framed(block, count)
             self._queue(side, layout, QueuedBatch(data, count, self.context.unanswered, lambda: piece.original))
@@ -142,10 +144,14 @@ class QueryOperator(StatefulOperator):
             self._absorb_queue(side, queue)
 
     def _absorb_queue(self, side: int, queue: Queue) -> None:
-        data = b''.join(batch.data for batch in queue.batches)
+        data, (first, *others) = b''.join(batch.data for batch in queue.batches), queue.batches
         try:
-            rejected = self._absorb(side, data, queue.format, queue.is_ordered, repairs=len(queue.batches) == 1)
+            rejected = self._absorb(side, data, queue.format, queue.is_ordered, not (others or first.read_rows))
         except MalformedError:  # finding such rows is slow, so it is done only in the batches that have one
+            if first.read_rows and not others:
+                self.count(self.node, -first.count, 0)
+                self.push(side, Chunk(first.read_rows()), first.start - self.context.unanswered)
+                return
             for batch in queue.batches:
                 self._absorb_queue(side, Queue(queue.format, queue.is_ordered, [batch]))
             return
@@ -157,8 +163,8 @@ class QueryOperator(StatefulOperator):
         failure.line, failure.is_whole = line, True
         self.context.failed(failure)
 
-    def push(self, side: int, chunk: Chunk, is_batch: bool = False) -> None:
-        """With `is_batch`, the chunk has exactly the records of the engine's batch."""
+    def push(self, side: int, chunk: Chunk, first: int | None = None) -> None:
+        """With `first`, the chunk has exactly the records of a batch, whose first has that index in the current one."""
         if side >= len(self.node.tables):
             return
         self._absorb_queues()
@@ -178,9 +184,9 @@ class QueryOperator(StatefulOperator):
         elif rows.data:
             rejected = self._absorb_lines(side, rows.data)
             rows.failed += [(rows.picks[at], error, records[rows.picks[at]]) for at, error in rejected]
-        if is_batch:
+        if first is not None:
             for index, problem, record in rows.failed:
-                self._reject(index, problem, record)
+                self._reject(first + index, problem, record)
         elif rows.failed:
             self.side = side
             failed = sorted(rows.failed, key=lambda one: one[0])

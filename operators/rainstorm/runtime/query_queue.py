@@ -20,6 +20,8 @@ class QueuedBatch:
     count: int
     start: int  # the place of its first record among all that wait for an answer
     open_records: Callable[[], Callable[[int], Any]]  # for dead letters: what gives the record at an index
+    # For CSV, its rows as the package reads them, which accepts more than DuckDB does.
+    read_rows: Callable[[], list[Any]] | None = None
 
 
 @dataclass

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import csv
 import re
+from codecs import BOM_UTF8
 from contextlib import suppress
 
 from .._results import lines_of
@@ -36,20 +37,23 @@ def is_plain_json(data: bytes, form: str) -> bool:
     return form != MESSAGES and data[:1] == b'{' and is_utf8(data)
 
 
-def is_plain_csv(data: bytes, count: int, layout: Mapping[str, Any]) -> bool:
-    """Whether DuckDB finds the same rows and fields in a batch as the package's reader would."""
-    delimiter, header = layout['delimiter'].encode(), layout.get('repeated')
+def is_plain_csv(data: bytes, layout: Mapping[str, Any]) -> bool:
+    """Whether DuckDB either finds the same rows and fields in a batch as the package's reader would, or fails."""
+    delimiter = layout['delimiter'].encode()
     if len(delimiter) > 1 or layout.get('decimals') or b'\r' in data or not is_utf8(data):
         return False
-    if header and all(name.partition('"')[0].encode() in data for name in sorted(header, key=len, reverse=True)):
+    # DuckDB would skip a byte order mark at the start, and make rows of blank lines and repeated headers.
+    delimiter, header = re.escape(delimiter), layout.get('repeated')
+    starts = [b'[ %b]*\n' % delimiter, BOM_UTF8]
+    if header:
+        names = (re.escape(name.partition('"')[0].encode()) for name in header)
+        starts.append(b'"?' + (b'(?:"[^\n]*?)?%b"?' % delimiter).join(names))
+    if re.match(b'|'.join(starts), data) or re.search(b'\n(?:%b)' % b'|'.join(starts), data):
         return False
-    if re.search(b'\n[ %s]*\n' % re.escape(delimiter), b'\n' + data):
-        return False
-    if b'"' in data:
-        field = b'"(?<![^%s\n]")[^"]*(?:""[^"]*)*"(?![^%s\n])' % (re.escape(delimiter), re.escape(delimiter))
-        data = re.sub(field, b'', data)
-    row: bytes = delimiter * (len(layout['names']) - 1) + b'\n'
-    return data.translate(None, bytes(set(range(256)) - {delimiter[0], *b'"\n'})) == row * count
+    if b'"' not in data or not (b' "' in data or b'" ' in data):
+        return True
+    # DuckDB would also skip spaces around quotes, so each quote must belong to a whole field.
+    return b'"' not in re.sub(b'"(?<![^%b\n]")[^"]*(?:""[^"]*)*"(?![^%b\n])' % (delimiter, delimiter), b'', data)
 
 
 class Rows:

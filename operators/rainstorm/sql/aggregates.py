@@ -115,6 +115,8 @@ class _Partials:
         return f'CASE WHEN {count} > 0 THEN {total if name == "sum" else f"{total}::DOUBLE / {count}"} END'
 
     def _count(self, value: str) -> str:
+        if self.append_only:
+            return self._partial(f'count({value})')
         return self._partial(f'sum(CASE WHEN {value} IS NULL THEN 0 ELSE w END)::BIGINT')
 
     def _total(self, value: str, kind: str) -> str | None:
@@ -182,7 +184,8 @@ def _combine(
 ) -> Relation:
     key, by = columns(groups), columns(groups + len(split.values))
     stored = columns(len(split.partials), len(by))
-    firsts = commas(key, split.values, [first for first, _ in split.partials], 'sum(w)::BIGINT')
+    weight = 'count(*)' if split.append_only else 'sum(w)::BIGINT'
+    firsts = commas(key, split.values, [first for first, _ in split.partials], weight)
     grouping = f'GROUP BY {commas(str(n + 1) for n in range(len(by))) or "()"}'
     aliases = commas(by, stored, 'w')
     terms = tuple(

@@ -49,12 +49,13 @@ class Csv:
     columns: Sequence[str]
     delimiter: str = ','
     quote: str = '"'
+    has_line_breaks: bool = True  # whether a quoted field may have one
 
     def read(self, database: Database, data: bytes, wanted: Columns) -> Raw:
         database.input.write(data)
         fields = commas(f"f{n}: 'VARCHAR'" for n in range(len(self.columns)))
         # DuckDB would have to guess whether a part begins inside quotes.
-        is_parallel = self.quote.encode() not in data and _has_parts(data)
+        is_parallel = not (self.has_line_breaks and self.quote.encode() in data) and _has_parts(data)
         size = PART_BYTES if is_parallel else max(len(data) + 1, _BUFFER_BYTES_MIN)
         table = (
             f'read_csv({literal(database.input.path)}, columns = {{{fields}}}, header = false, auto_detect = false, '

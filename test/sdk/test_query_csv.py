@@ -1,0 +1,55 @@
+"""CSV text that goes straight to DuckDB gives the same rows and failures as the package's reader."""
+
+import random
+import unittest
+from unittest import mock
+
+from local_process import LocalProcess
+from rainstorm.hosts import combining
+from rainstorm.runtime import query
+
+SCRIPT = """import rainstorm
+rows = rainstorm.csv('in', follow=True)
+rainstorm.sql('SELECT n, s FROM t', types={'n': 'INTEGER', 's': 'VARCHAR'}, t=rows).to('out')
+"""
+PLAN = {'parallel': False, 'splitSources': []}
+LAYOUT = {'format': 'csv', 'delimiter': ',', 'names': ['n', 's'], 'repeated': ['n', 's']}
+TEXTS = ['a', '', '""', '"b,c"', '"d""e"', '"f\ng"', ' "h"', '"i" ', '"j"k', 'l"m', '5" nail', '\t"o"', '"p, "', ' q ']
+ODD_ROWS = ['', ' ,', '7', '7,a,', '7,a,b', '7,a,""', 'n,s', '"n","s"', '\ufeffn,s', '\ufeff7,a', '1.5,a', '"7",a', ',a']
+
+
+def outcome(batches):
+    process = LocalProcess(SCRIPT)
+    [part] = process.ask({'kind': 'plan', **PLAN})[0][0]['parts']
+    [name] = part['sources']
+    source = {'source': name, 'name': 'in', 'records': LAYOUT, 'bounded': False, 'splits': False}
+    wanted = {'name': part['name'], 'plan': PLAN, 'outputs': part['outputs']}
+    process.ask({'kind': 'open', 'part': wanted, 'inputs': [source], 'followed': [name], 'dataFormat': 4})
+    lines, failed, marks, answered = b'', [], 0, 0
+    for number, rows in enumerate(batches):
+        process.has_batch = lambda seconds, is_busy=number + 1 < len(batches): is_busy
+        text = ''.join(f'{row}\n' for row in rows).encode()
+        for head, data in process.ask({'kind': 'batch', 'records': len(rows), 'input': 0}, text):
+            lines += data
+            failed += [answered + one['record'] for one in head.get('failed', ())]
+            marks, answered = marks + head.get('marks', 0), answered + head['records']
+    return lines.splitlines(), sorted(failed), marks, answered
+
+
+class DirectCsv(unittest.TestCase):
+    @mock.patch.object(combining, 'monotonic', lambda: 1.0)
+    def test_random_batches_equal_those_of_the_reader(self):
+        rng = random.Random(1)
+
+        def row():
+            return rng.choice(ODD_ROWS) if rng.random() < 0.2 else f'{rng.randrange(99)},{rng.choice(TEXTS)}'
+
+        batches = [['0,first'], *([row() for _ in range(rng.randint(1, 3))] for _ in range(90))]
+        with mock.patch.object(query, 'is_plain_csv', lambda *_: False):
+            expected = outcome(batches)
+        self.assertEqual(outcome(batches), expected)
+        self.assertTrue(len(expected[0]) > 100 and expected[1] and expected[2])
+
+
+if __name__ == '__main__':
+    unittest.main()
