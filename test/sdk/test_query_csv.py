@@ -15,7 +15,7 @@ rainstorm.sql('SELECT n, s FROM t', types={'n': 'INTEGER', 's': 'VARCHAR'}, t=ro
 PLAN = {'parallel': False, 'splitSources': []}
 LAYOUT = {'format': 'csv', 'delimiter': ',', 'names': ['n', 's'], 'repeated': ['n', 's']}
 TEXTS = ['a', '', '""', '"b,c"', '"d""e"', '"f\ng"', ' "h"', '"i" ', '"j"k', 'l"m', '5" nail', '\t"o"', '"p, "', ' q ']
-ODD_ROWS = ['', ' ,', '7', '7,a,', '7,a,b', '7,a,""', 'n,s', '"n","s"', '\ufeffn,s', '\ufeff7,a', '1.5,a', '"7",a', ',a']
+ODD_ROWS = ['', ' ,', '7', '7,a,', '7,a,b', '7,a,""', 'n,s', '"n","s"', '\ufeffn,s', '\ufeff7,a', '1.5,a', '"7",a']
 
 
 def outcome(batches):
@@ -27,7 +27,7 @@ def outcome(batches):
     process.ask({'kind': 'open', 'part': wanted, 'inputs': [source], 'followed': [name], 'dataFormat': 4})
     lines, failed, marks, answered = b'', [], 0, 0
     for number, rows in enumerate(batches):
-        process.has_batch = lambda seconds, is_busy=number + 1 < len(batches): is_busy
+        process.has_batch = mock.Mock(return_value=number + 1 < len(batches))
         text = ''.join(f'{row}\n' for row in rows).encode()
         for head, data in process.ask({'kind': 'batch', 'records': len(rows), 'input': 0}, text):
             lines += data

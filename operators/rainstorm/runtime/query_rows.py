@@ -42,18 +42,26 @@ def is_plain_csv(data: bytes, layout: Mapping[str, Any]) -> bool:
     delimiter = layout['delimiter'].encode()
     if len(delimiter) > 1 or layout.get('decimals') or b'\r' in data or not is_utf8(data):
         return False
-    # DuckDB would skip a byte order mark at the start, and make rows of blank lines and repeated headers.
-    delimiter, header = re.escape(delimiter), layout.get('repeated')
-    starts = [b'[ %b]*\n' % delimiter, BOM_UTF8]
-    if header:
-        names = (re.escape(name.partition('"')[0].encode()) for name in header)
-        starts.append(b'"?' + (b'(?:"[^\n]*?)?%b"?' % delimiter).join(names))
-    if re.match(b'|'.join(starts), data) or re.search(b'\n(?:%b)' % b'|'.join(starts), data):
+    if _has_skipped_row(data, delimiter, layout.get('repeated')):
         return False
     if b'"' not in data or not (b' "' in data or b'" ' in data):
         return True
     # DuckDB would also skip spaces around quotes, so each quote must belong to a whole field.
-    return b'"' not in re.sub(b'"(?<![^%b\n]")[^"]*(?:""[^"]*)*"(?![^%b\n])' % (delimiter, delimiter), b'', data)
+    escaped = re.escape(delimiter)
+    return b'"' not in re.sub(b'"(?<![^%b\n]")[^"]*(?:""[^"]*)*"(?![^%b\n])' % (escaped, escaped), b'', data)
+
+
+def _has_skipped_row(data: bytes, delimiter: bytes, header: Sequence[str] | None) -> bool:
+    """Whether a line may be blank or repeat the header. DuckDB would also drop a byte order mark from the first."""
+    starts, initials = [b'[ %b]*\n' % re.escape(delimiter), BOM_UTF8], b' \n' + delimiter + BOM_UTF8[:1]
+    if header:
+        names = [name.partition('"')[0].encode() for name in header]
+        starts.append(b'"?' + (b'(?:"[^\n]*?)?%b"?' % re.escape(delimiter)).join(map(re.escape, names)))
+        initials += b'"' + names[0][:1]
+    if re.match(b'|'.join(starts), data):
+        return True
+    suspect = re.search(b'\n[%b]' % re.escape(initials), data)  # twice as fast as the whole pattern
+    return bool(suspect and re.compile(b'\n(?:%b)' % b'|'.join(starts)).search(data, suspect.start()))
 
 
 class Rows:
