@@ -115,6 +115,17 @@ class Views(unittest.TestCase):
                 self.assertEqual(sorted(json.loads(line)['n'] for line in output(view).splitlines()), counts)
             self.assertLess(view.state_rows, 10)
 
+    def test_a_join_evaluates_nothing_for_rows_that_never_existed_together(self):
+        columns = {'id': 'int64', 'n': 'int64'}
+        tables = {'stock': Table(columns, True, ('id',), True), 'orders': Table(columns, True)}
+        for sides in ('stock JOIN orders', 'orders JOIN stock'):
+            view = self.view(f'SELECT (stock.n - orders.n)::UTINYINT AS spare FROM {sides} USING (id)', tables)
+            for stock, orders, spare in ((1, [], []), (9, [5], [4]), (9, [3], [6]), (20, [15], [5, 15, 17])):
+                view.absorb('stock', f'7,{stock}\n'.encode(), Csv(('id', 'n')))
+                view.absorb('orders', ''.join(f'7,{n}\n' for n in orders).encode(), Csv(('id', 'n')))
+                rows = [json.loads(line)['after'] for line in output(view, 'changes').splitlines()]
+                self.assertEqual(sorted(row['spare'] for row in rows if row), spare)
+
     def test_a_statement_that_cannot_spill_gets_more_memory_only_for_itself(self):
         with closing(Database(memory_limit=16 << 20)) as database:
             self.assertEqual(database.value('SELECT len(list(i)) FROM range(3000000) t(i)'), 3_000_000)

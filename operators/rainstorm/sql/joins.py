@@ -188,12 +188,22 @@ class _JoinRule:
             self._describe('joins new rows with the stored other side', 'unbounded')
         left = self.builder.store(spec.left, self.left_key, dead=ours.dead)
         right = self.builder.store(spec.right, self.right_key, dead=theirs.dead)
-        query = union_all([self._probe(right.old, left.new, False), self._probe(left.all, right.new, True)])
         append_only = spec.left.append_only and spec.right.append_only
         floors = {**ours.floors, **{spec.left.width + n: floor for n, floor in theirs.floors.items()}}
-        return self._relation(
-            query if append_only else consolidated(query, self.outputs), [left.name, right.name], append_only, floors
-        )
+        return self._relation(self._inner_changes(left, right), [left.name, right.name], append_only, floors)
+
+    def _inner_changes(self, left: Store, right: Store) -> str:
+        """A new row must not keep its pairs with deleted rows: they cancel out, but could fail an expression first."""
+        is_left_kept, is_right_kept = self.spec.left.append_only, self.spec.right.append_only
+        if is_left_kept and not is_right_kept:
+            parts = [self._probe(left.old, right.new, True), self._probe(right.all, left.new, False)]
+        else:
+            parts = [self._probe(right.old, left.new, False), self._probe(left.all, right.new, True)]
+        if is_left_kept and is_right_kept:
+            return union_all(parts)
+        if is_left_kept or is_right_kept:
+            return union_all([parts[0], consolidated(parts[1], self.outputs)])
+        return consolidated(union_all(parts), self.outputs)
 
     def when_closed(self) -> Relation | None:
         """Joins each left row once, when no later right row can match it."""
