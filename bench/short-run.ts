@@ -1,77 +1,132 @@
 /**
  * How long a whole run of ten lines takes, from the command to its end. The target is 250 ms.
  *
- *   RAINSTORM_BIN=bin/rainstorm node bench/short-run.ts [--small]
+ *   RAINSTORM_BIN=bin/rainstorm [RAINSTORM_BASELINE=OTHER] node bench/short-run.ts [--small] [--rounds N]
  *
- * The job runs three times a round: without the user's bytecode cache (once per machine), in a new folder, and again in
- * that folder. The time of `python3 -c pass` is shown for comparison. Not measured: a cold disk cache.
+ * The simplest job runs three times a round: without the user's cache (once per machine), in a new folder, and again in
+ * that folder. A windowed job with two tasks and a query follow, each in a new folder. A baseline executable takes
+ * turns with this one, except for the query. `python3 -c pass` is shown for comparison. Not measured: a cold disk cache.
  */
 import { execFileSync } from 'node:child_process';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { parseArgs } from 'node:util';
 import { systemClock } from '../src/core/index.ts';
 import { findPython } from '../src/operator/index.ts';
-import { benchOptions, machineLine, median, printTable } from './harness.ts';
+import { machineLine, median, print, printTable } from './harness.ts';
 
-const { small } = benchOptions();
-const rounds = small ? 2 : 21;
-const { RAINSTORM_BIN: executable = '' } = process.env;
+const { values } = parseArgs({
+  options: { small: { type: 'boolean' }, rounds: { type: 'string' } },
+});
+const rounds = Number(values.rounds ?? (values.small ? 2 : 21));
+const { RAINSTORM_BIN: executable = '', RAINSTORM_BASELINE: baseline = '' } = process.env;
 const main = fileURLToPath(new URL('../src/main.ts', import.meta.url));
-const engine = executable === '' ? [process.execPath, main] : [join(process.cwd(), executable)];
+const engine = executable === '' ? [process.execPath, main] : [resolve(executable)];
 const { path: interpreter } = await findPython('the benchmark', process.env);
-const STREAM = `import rainstorm
+const LETTERS = [...'abcdefghij'];
+const FILES = {
+  'ten.txt': `${LETTERS.join('\n')}\n`,
+  'ten.csv': `letter,at\n${LETTERS.map((letter) => `${letter},1800000000\n`).join('')}`,
+  'upper.py': `import rainstorm
 lines = rainstorm.lines()
 
 @lines.transform
 def upper(line): return line.upper()
 
 lines.run()
-`;
-const TEN = 'abcdefghij'.split('').join('\n').concat('\n');
+`,
+  'windows.py': `import rainstorm
+rows = rainstorm.csv()
 
-/** Milliseconds of a command that has to print `expected`. */
-function time([program, ...words]: readonly string[], expected: string): number {
-  const start = systemClock.now();
-  const printed = execFileSync(program, words, {
-    cwd: dir,
-    env: { ...process.env, XDG_CACHE_HOME: join(dir, 'cache') },
-    stdio: ['ignore', 'pipe', 'ignore'],
-  });
-  if (printed.toString() !== expected) throw new Error(`${program} printed ${printed}`);
-  return systemClock.now() - start;
+@rows.transform
+def parsed(row): return {'letter': row['letter'].upper(), 'at': int(row['at'])}
+
+@rows.aggregate(key='letter', time='at', every='1min')
+def seen(row, count=0): return count + 1
+
+@rows.transform
+def letter(window): return window['letter']
+
+rows.run()
+`,
+};
+
+interface Case {
+  readonly name: string;
+  readonly words: readonly string[];
+  /** What is deleted before the run. */
+  readonly removed: readonly string[];
+  /** The lines that it prints, sorted. */
+  readonly expected: readonly string[];
 }
 
+const upper = {
+  words: ['run', 'upper.py', 'ten.txt'],
+  expected: LETTERS.map((letter) => letter.toUpperCase()),
+};
+const QUERY = "SELECT count(DISTINCT letter) AS n FROM 'ten.csv'";
+const CASES: readonly Case[] = [
+  { name: 'first run on a machine', ...upper, removed: ['empty-cache', '.rainstorm'] },
+  { name: 'first run in a folder', ...upper, removed: ['.rainstorm'] },
+  { name: 'second run', ...upper, removed: [] },
+  {
+    name: 'windows, --tasks 2',
+    ...upper,
+    words: ['run', 'windows.py', 'ten.csv', '--tasks', '2'],
+    removed: ['.rainstorm'],
+  },
+  { name: 'query', words: ['sql', QUERY], expected: ['{"n":10}'], removed: ['.rainstorm'] },
+];
+
+/** The milliseconds of one run in the folder `cwd`. */
+function time(
+  [program, ...first]: readonly string[],
+  cwd: string,
+  one: Omit<Case, 'name'>,
+): number {
+  for (const name of one.removed) rmSync(join(cwd, name), { recursive: true, force: true });
+  const cache = join(cwd, one.removed.includes('empty-cache') ? 'empty-cache' : 'cache');
+  const start = systemClock.now();
+  const printed = execFileSync(program, [...first, ...one.words], {
+    cwd,
+    env: { ...process.env, XDG_CACHE_HOME: cache },
+    stdio: ['ignore', 'pipe', 'ignore'],
+  });
+  const elapsed = systemClock.now() - start;
+  const lines = printed.toString().split('\n').slice(0, -1).sort();
+  if (lines.join() !== one.expected.join()) throw new Error(`${program} printed ${printed}`);
+  return elapsed;
+}
+
+const ms = (value: number): string => `${Math.round(value)} ms`;
 const dir = mkdtempSync(join(tmpdir(), 'rainstorm-bench-'));
 try {
-  writeFileSync(join(dir, 'upper.py'), STREAM);
-  writeFileSync(join(dir, 'ten.txt'), TEN);
-  const run = [...engine, 'run', 'upper.py', 'ten.txt', '--quiet'];
-  const times: number[][] = [];
-  // The first round reads everything from the disk.
-  for (let round = -1; round < rounds; round++) {
-    const python = time([interpreter, '-c', 'pass'], '');
-    const own = [['cache', '.rainstorm'], ['.rainstorm'], []].map((removed) => {
-      for (const name of removed) rmSync(join(dir, name), { recursive: true, force: true });
-      return time(run, TEN.toUpperCase());
-    });
-    if (round >= 0) times.push([python, ...own]);
+  const [ours, theirs] = [join(dir, 'ours'), join(dir, 'baseline')];
+  for (const folder of [ours, theirs]) {
+    mkdirSync(folder);
+    for (const [name, text] of Object.entries(FILES)) writeFileSync(join(folder, name), text);
   }
-  console.log(`${machineLine()}; ${interpreter}; ${rounds} rounds`);
-  const heads = [
-    'python3 -c pass',
-    'first run on a machine',
-    'first run in a folder',
-    'second run',
-  ];
-  const rows = heads.map((head, i) => {
-    const column = times.map((round) => round[i]);
-    const figures = [Math.min(...column), median(column), Math.max(...column)];
-    return [head, ...figures.map((ms) => `${Math.round(ms)} ms`)];
+  const python: number[] = [];
+  const times = CASES.map((): { own: number[]; other: number[] } => ({ own: [], other: [] }));
+  // The first round reads everything from the disk and fills the cache, so it is not counted.
+  for (let round = 0; round <= rounds; round++) {
+    python.push(time([interpreter], dir, { words: ['-c', 'pass'], removed: [], expected: [] }));
+    for (const [i, one] of CASES.entries()) {
+      times[i].own.push(time(engine, ours, one));
+      if (baseline !== '' && one.words[0] !== 'sql')
+        times[i].other.push(time([resolve(baseline)], theirs, one));
+    }
+  }
+  const rows = CASES.map(({ name }, i) => {
+    const [own, other] = [times[i].own.slice(1), times[i].other.slice(1)];
+    const ratio = (): string => median(other.map((value, round) => own[round] / value)).toFixed(2);
+    const compared = other.length === 0 ? ['-', '-'] : [ms(median(other)), ratio()];
+    return [name, ...[Math.min(...own), median(own), Math.max(...own)].map(ms), ...compared];
   });
-  printTable(['', 'fastest', 'median', 'slowest'], rows);
-  console.log('to reach: 250 ms');
+  print(`${machineLine()}; ${rounds} rounds; ${interpreter} -c pass: ${ms(median(python))}`);
+  printTable(['', 'fastest', 'median', 'slowest', 'baseline', 'time / baseline'], rows);
 } finally {
   rmSync(dir, { recursive: true, force: true });
 }
