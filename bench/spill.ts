@@ -1,13 +1,16 @@
 /**
- * Memory, speed and recovery of keyed state, in memory and spilled to disk.
+ * Memory, speed and recovery of keyed state and joins, in memory and spilled to disk.
  *
- *   node bench/spill.ts [--keys 10000000] [--memory 32MB] [memory] [disk] [killed] [sessions] [--small]
+ *   node bench/spill.ts [--keys 10000000] [--rows 2000000] [--memory 32MB] [--small]
+ *                       [memory] [disk] [killed] [sessions] [join] [lookup]
  *
  * `memory` and `disk` sum two records for each key. The second ones come in scattered order after all first ones, so
  * nearly each of them finds its key on disk. A checksum of all totals, in order, is compared with an independent one.
  * `killed` is `disk` with a SIGKILL of the engine and of Python near the end; recovery lasts from the next start until
  * the first record, and the times are the sums of both runs.
  * `sessions` keeps a session open for each of at most a million keys, with the default limit.
+ * `join` keeps all rows in the buffer of an interval join, and `lookup` in a lookup table. A tenth of them are then
+ * matched in scattered order. Each runs with a quarter of the rows and with all, to show whether the peak is level.
  * Not measured: writing a result for every key, a cluster, a disk that is slower than the page cache.
  */
 import { spawn } from 'node:child_process';
@@ -29,9 +32,15 @@ import { machineLine, peakMebibytes, print, printTable } from './harness.ts';
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
-  options: { small: { type: 'boolean' }, keys: { type: 'string' }, memory: { type: 'string' } },
+  options: {
+    small: { type: 'boolean' },
+    keys: { type: 'string' },
+    rows: { type: 'string' },
+    memory: { type: 'string' },
+  },
 });
 const keys = Number(values.keys ?? (values.small ? 20_000 : 10_000_000));
+const tableRows = Number(values.rows ?? (values.small ? 8000 : 2_000_000));
 const memory = values.memory ?? `${Math.ceil((keys * 32 * 1024) / 10_000_000)}KB`;
 const program = process.env.RAINSTORM_BIN
   ? [resolve(process.env.RAINSTORM_BIN)]
@@ -64,6 +73,17 @@ def clicks(event, n=0):
 @events.aggregate
 def checksum(result, value=0):
     return (value * 31 + int(result['user'][4:]) + result['clicks']) % ${PRIME}
+events.run()
+`;
+const joinScript = (count: number, isTimed: boolean): string => `import rainstorm
+rows, events = rainstorm.jsonl('rows-${count}.jsonl'), rainstorm.jsonl('probes-${count}.jsonl')
+${isTimed ? "rows.timed('at'), events.timed('at')" : ''}
+@events.join(rows, key='user'${isTimed ? ", before='1000h'" : ''})
+def matched(event, row):
+    return event['n'] + row['n']
+@events.aggregate
+def checksum(found, value=0):
+    return (value * 31 + found) % ${PRIME}
 events.run()
 `;
 
@@ -172,11 +192,28 @@ async function sessions() {
   return { ...found, keys: count, firstMs: 0 };
 }
 
-const VARIANTS: Record<string, () => ReturnType<typeof totals>> = {
-  memory: () => totals('1000GB', false),
-  disk: () => totals(memory, false),
-  killed: () => totals(memory, true),
-  sessions,
+async function joined(count: number, isTimed: boolean) {
+  const line = (user: number, n: number, at: number): string =>
+    `{"user": "user${user}", "n": ${n}, "at": ${START_S * 1000 + at}, "note": "row ${n} of ${count}"}`;
+  const matches = Float64Array.from({ length: count / 10 }, (_, n) => (n * PRIME) % count);
+  write(`rows-${count}.jsonl`, count, (n) => line(n, n, n));
+  write(`probes-${count}.jsonl`, matches.length, (n) => line(matches[n], n, count + n));
+  writeFileSync(join(dir, 'job.py'), joinScript(count, isTimed));
+  const found = await run([], memory);
+  check(matches);
+  return { ...found, keys: count, firstMs: 0 };
+}
+
+const growing = (isTimed: boolean) =>
+  [Math.floor(tableRows / 4), tableRows].map((count) => () => joined(count, isTimed));
+
+const VARIANTS: Record<string, readonly (() => ReturnType<typeof totals>)[]> = {
+  memory: [() => totals('1000GB', false)],
+  disk: [() => totals(memory, false)],
+  killed: [() => totals(memory, true)],
+  sessions: [sessions],
+  join: growing(true),
+  lookup: growing(false),
 };
 
 try {
@@ -184,18 +221,20 @@ try {
   const rows: string[][] = [];
   for (const name of positionals.length > 0 ? positionals : Object.keys(VARIANTS)) {
     if (!(name in VARIANTS)) throw new Error(`unknown variant ${name}`);
-    const { keys: count, ms, cpuMs, firstMs, engine, python } = await VARIANTS[name]();
-    rows.push([
-      name,
-      `${count}`,
-      seconds(ms),
-      seconds(cpuMs),
-      seconds(firstMs),
-      engine.toFixed(0),
-      python.toFixed(0),
-    ]);
-    for (const left of ['.rainstorm', 'out.jsonl'])
-      rmSync(join(dir, left), { recursive: true, force: true });
+    for (const variant of VARIANTS[name]) {
+      const { keys: count, ms, cpuMs, firstMs, engine, python } = await variant();
+      rows.push([
+        name,
+        `${count}`,
+        seconds(ms),
+        seconds(cpuMs),
+        seconds(firstMs),
+        engine.toFixed(0),
+        python.toFixed(0),
+      ]);
+      for (const left of ['.rainstorm', 'out.jsonl'])
+        rmSync(join(dir, left), { recursive: true, force: true });
+    }
   }
   print(`${machineLine()}; limit ${memory}; all results are exact`);
   printTable(['', 'keys', 'wall s', 'CPU s', 'recovery s', 'engine MiB', 'Python MiB'], rows);

@@ -102,6 +102,15 @@ function nexmark(query: string): Job {
   return { records: MILLION, write: writeAuctions, variants };
 }
 
+/** A query beside the executable `RAINSTORM_BASELINE`, if that is set. */
+function nexmarkBesideBaseline(query: string, hasLibraries: boolean): Job {
+  const command = rainstorm(`../../operators/examples/nexmark/${query}.py`);
+  const other = [resolve(baseline), ...command.slice(engine.length)];
+  const wrap = (each: Command): Command => (hasLibraries ? withLibraries(each) : each);
+  const variants = { ...(baseline !== '' && { baseline: wrap(other) }), RainStorm: wrap(command) };
+  return { records: MILLION, write: writeAuctions, variants };
+}
+
 const words =
   'Lane Hill Stop Yield School Banner Telspar Merge Parking Regulatory Steel Curve'.split(' ');
 
@@ -165,6 +174,12 @@ export const jobs: Readonly<Record<string, Job>> = {
   'undo-lists': undoable('state_lists', 'events', 'in.jsonl'),
   totals,
   ...Object.fromEntries(['q1', 'q5', 'q7', 'q8', 'q11'].map((query) => [query, nexmark(query)])),
+  ...Object.fromEntries(
+    ['q9', 'q13', 'q18', 'q20'].flatMap((query) => [
+      [query, nexmarkBesideBaseline(query, false)],
+      [`${query}-orjson`, nexmarkBesideBaseline(query, true)],
+    ]),
+  ),
   signs,
   scripts,
 };

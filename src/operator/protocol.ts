@@ -129,7 +129,7 @@ export interface ProtocolSession {
   /** Resolves when the process has loaded all state that it was given; after the `last`, when it is ready for input. */
   confirm?(last: boolean): Promise<void>;
   /** The next part of a snapshot of its state, empty behind the last one. */
-  states?(mayExtend: boolean): Promise<SnapshotPart>;
+  states?(mayExtend: boolean): Promise<SnapshotPart | null>;
   /** See `Operator.release`. */
   release?(shares: readonly (readonly number[])[]): Promise<ReleasedStates>;
   endInput(tags?: BatchTags): void;

@@ -229,7 +229,12 @@ export interface OperatorPoolOptions {
   /** Whether windows wait for the end of the input, where nothing is said about late records. */
   readonly anyOrder?: boolean;
   /** Keys that take more than `memory` bytes spill to nameless files in `folder`. With `restore`. */
-  readonly spill?: { readonly memory: number; readonly folder: string };
+  readonly spill?: {
+    readonly memory: number;
+    readonly folder: string;
+    /** The job may move to a node of an earlier release, which cannot read spilled joins. */
+    readonly keepsJoins?: true;
+  };
   /** How many processes. An operator with state has one. Default 1. */
   readonly processes?: number;
   /** Longest time without a new complete answer while inputs wait. Default 60 s. */

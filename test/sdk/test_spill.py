@@ -2,6 +2,7 @@
 
 import errno
 import json
+import os
 import random
 import tempfile
 import unittest
@@ -12,7 +13,7 @@ from decimal import Decimal
 from unittest import mock
 
 from fake_engine import FakeEngine, run_job
-from local_process import small_limits
+from local_process import LocalProcess, small_limits
 from rainstorm.state import cold, spill
 from rainstorm.state.codec import Codec
 from rainstorm.state.disk import Disk
@@ -46,6 +47,93 @@ STEPS = [
     "other = rainstorm.jsonl('in').timed('at', late='2s')\nother.filter(lambda r: r['n'] % 3)\n"
     "events.join(other, key='k', before='15s', latest=True)(pair)",
 ]
+JOINS = """
+import rainstorm
+events, other = rainstorm.jsonl('in'), rainstorm.jsonl('other')
+def inner(one, other): return [one['n'], other['n']]
+def left(one, other=None): return [one['n'], other and other['n']]
+def outer(one=None, other=None): return [one and one['n'], other and other['n']]
+def timed(): return events.timed('at', late='2s'), other.timed('at', late='2s')
+"""
+# Each with the tables that it must spill.
+JOIN_STEPS = [
+    ("timed(); events.join(other, key='k', before='20s', after='30s')(inner)", {'records', 'waiting'}),
+    ("timed(); events.join(other, key='k', before='25s', after='-3s')(left)", {'records'}),
+    ("timed(); events.join(other, key='k', before='9s', after='15s')(outer)", {'records'}),
+    ("timed(); events.join(other, key='k', every='1min')(outer)", {'records'}),
+    ("events.join(other, key='k')(left)", {'records', 'waiting'}),
+    ("events.join(other, key='k')(outer)", {'records'}),
+    ("events.join(other, key='k', reload='1h')(left)", {'records', 'staged'}),
+]
+
+
+def join_input(seed):
+    """Among the keys are missing ones, and numbers that match two texts which do not match each other."""
+    choose, keys = random.Random(seed), [*range(30), None, '3', 2.5, '2.5', '2.50']
+    return ''.join(f"{json.dumps({'k': choose.choice(keys), 'n': n, 'at': 1_800_000_000 + n})}\n" for n in range(70))
+
+
+class Joins(unittest.TestCase):
+    def run_join(self, step, tasks, seed, memories):
+        choose = random.Random(seed)
+        with small_limits(choose):
+            files = {'in': join_input(1), 'other': join_input(2)}
+            engine = FakeEngine(f"{JOINS}{step}\nevents.to('out')", files, tasks, choose, memories, reloads=True)
+            engine.fault_rate = 0.1 if memories != [None] else 0
+            engine.run()
+        self.events += engine.events
+        return [json.dumps(result) for result in engine.sinks['out']]
+
+    def test_results_do_not_depend_on_the_limit_or_on_crashes_and_moves(self):
+        self.events, spilled = Counter(), set()
+
+        def spy(spiller, step, name, cold=spill.Spiller.cold):
+            spilled.add(name)
+            return cold(spiller, step, name)
+
+        for number, (step, tables) in enumerate(JOIN_STEPS):
+            with self.subTest(step), mock.patch.object(spill.Spiller, 'cold', spy):
+                spilled.clear()
+                expected = self.run_join(step, 1, 0, [None])
+                self.assertGreater(len(expected), 50)
+                for seed in range(10 * number, 10 * number + 2):
+                    self.assertEqual(self.run_join(step, 1, seed, [1, 1, 4000]), expected)
+                    self.assertCountEqual(self.run_join(step, 2, seed, [1, 1, None]), expected)
+                self.assertLessEqual(tables, spilled)
+        self.assertLessEqual({'crash with a snapshot', 'incremental snapshot', 'moved state'}, set(+self.events))
+
+    def test_a_table_is_loaded_and_replaced_with_few_rows_in_memory_or_in_one_log_entry(self):
+        script = f"{JOINS}events.join(other, key='k', reload='1h')(inner)\nevents.to('out')"
+        engine = FakeEngine(script, {'in': '', 'other': ''}, 1, random.Random(0), [20_000], reloads=True)
+        [[task]] = engine.parts.values()
+        task.engine.fault_rate, sources = 0, task.part['sources']
+
+        def send(source, records, notice=None):
+            head = {'kind': 'batch', 'input': sources.index(source), 'records': len(records), 'notice': notice}
+            for answer, data in task.ask(head, ''.join(f'{json.dumps(one)}\n' for one in records).encode()):
+                task.commit(answer, data, head, [])
+            tables = task.process.worker.store.steps['inner'].tables
+            self.assertLess(sum(len(table.data) for table in tables.values()), 99)
+
+        for version in 1, 2:
+            table = {'generation': 1, 'count': version}
+            for first in range(0, 1000, 20):
+                send('other', [{'k': k, 'n': version} for k in range(first, first + 20)], {'table': table})
+            send('other', [], {'table': {**table, 'complete': True}})
+            send('events', [{'k': 7, 'n': 0}])
+        task.start()
+        send('events', [{'k': 999, 'n': 0}])
+        self.assertEqual(engine.sinks['out'], [[0, 1], [0, 2], [0, 2]])
+        self.assertLess(max(map(len, task.log)), 2000)
+
+    def test_a_job_that_an_earlier_release_may_resume_keeps_its_records_in_memory(self):
+        script = f"{JOINS}events.join(other, key='k')(inner)\nevents.to('out')"
+        [[task]] = FakeEngine(script, {'in': '', 'other': ''}, 1, random.Random(0)).parts.values()
+        for keeps in False, True:
+            process, limit = LocalProcess(script), {'memory': 1, 'folder': tempfile.gettempdir(), 'keepsJoins': keeps}
+            process.ask({'kind': 'open', **task.opening(), 'spill': limit})
+            process.ask({'kind': 'batch', 'input': task.part['sources'].index('other'), 'records': 1}, b'{"k": 1}\n')
+            self.assertEqual(process.worker.store.has_spilled(), not keeps)
 
 
 class Operators(unittest.TestCase):
@@ -171,6 +259,27 @@ class Tables(unittest.TestCase):
     def test_a_key_that_could_not_be_found_again_is_refused(self):
         with self.assertRaisesRegex(UnserializableStateError, 'a copy of the key .* is not equal to it'):
             spilled({(1, Identity()): 0})
+
+    def test_a_snapshot_is_postponed_only_while_a_large_state_grows(self):
+        store, table = opened()
+        codec = Codec()
+
+        def log(keys, value=0):
+            for key in keys:
+                table.put(key, value)
+            return codec.encode_logged(store.changes())
+
+        with mock.patch('rainstorm.state.codec.GROWING_KEYS', 1000):
+            found = [(log(keys), codec.is_compact(store))[1] for keys in (range(999), [999], range(300), range(300))]
+            self.assertEqual(found, [False, True, True, False])
+            list(codec.snapshot(store))
+            entry = log(range(1000, 2000))
+            self.assertTrue(codec.is_compact(store))
+            log([0], os.urandom(2 << 20))
+            self.assertFalse(codec.is_compact(store))
+            restored = Codec()
+            restored.decode(entry)
+            self.assertFalse(restored.is_compact(store))
 
     def test_a_missing_class_fails_the_restore(self):
         log = snapshot(spilled({'a': Point(1)})[0])

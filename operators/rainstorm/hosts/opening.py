@@ -62,6 +62,7 @@ def open_part(graph: Graph, head: dict[str, Any], failed: Callable[[Failure], No
         unbounded=[sources[name] for name in head.get('unbounded', ()) if name in sources],
     )
     context.transactions = head.get('transactions', {})
+    context.spills_joins = not head.get('spill', {}).get('keepsJoins')
     context.queries = head.get('queries', {})
     context.dropped = head.get('dropped', {})
     context.reloaded = [_reloaded(graph, name, sources) for name in head.get('reloaded', ())]

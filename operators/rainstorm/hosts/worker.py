@@ -232,6 +232,9 @@ class Worker:
         self.connection.write('confirmed')
 
     def on_snapshot(self, head: Head, _: bytes) -> None:
+        if self._snapshot is None and self.codec.is_compact(self.context.store):
+            self.connection.write('snapshot', postponed=True)
+            return
         self._snapshot = self._snapshot or self.codec.snapshot(self.context.store, head.get('extend', False))
         data, members = next(self._snapshot, (b'', {}))
         if not data:

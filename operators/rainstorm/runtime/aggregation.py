@@ -11,6 +11,8 @@ from heapq import heapify, heappop, heappush
 from itertools import islice
 
 from .._loop import PLAIN, Loop
+from .._steps import dictionary
+from ..formats.record import Record
 from ..graph.reducers import FunctionReducer
 from ..state.copies import copier
 from ..state.table import ARRIVAL
@@ -59,6 +61,7 @@ class Aggregation(Windowed):
         self.starts: list[int] = []  # a heap of the open windows
         self.is_open: set[int] = set()
         self.loop = FusedLoop(self, self._write)
+        self._results_of: Any = None
         self.state.order_of = _order_of
         if node.every:
             from .._time import iso
@@ -136,13 +139,14 @@ class Aggregation(Windowed):
         states = self.state.close(start)
         if self.node.is_running:
             return
+        size = min(CHUNK_RECORDS, self.context.chunk_records or CHUNK_RECORDS)
         if self.is_ranked or (OPENED, start) in self.state.tables:  # the keys of a savepoint come first
             opened = self.state.close_sorted((OPENED, start))
-            while part := list(islice(opened, CHUNK_RECORDS)):
+            while part := list(islice(opened, size)):
                 ranks = [(FINAL, cause) for _, cause in part]
                 self._emit_final([(key, states.pop(key)) for key, _ in part], time, ranks, bounds)
         items = iter(states.items())
-        while part := list(islice(items, CHUNK_RECORDS)):
+        while part := list(islice(items, size)):
             # In a ranked step, these keys entered the window before an update, when its results were running.
             ranks = [(FINAL, (END, repr(key))) for key, _ in part] if self.is_ranked else []
             self._emit_final(part, time, ranks or None, bounds)
@@ -150,8 +154,15 @@ class Aggregation(Windowed):
     def _emit_final(self, items: list[tuple[Any, Any]], time: int, ranks: Any, bounds: Sequence[str]) -> None:
         self.context.beats += 1
         self.count(self.node, 0, len(items))
-        result, times = self.result, [time] * len(items) if self.keeps_times else None
-        self.emit(Chunk([result(key, state, *bounds) for key, state in items], times, ranks))
+        self._results_of = self._results_of or self._compile_results()
+        self.emit(Chunk(self._results_of(items, *bounds), [time] * len(items) if self.keeps_times else None, ranks))
+
+    def _compile_results(self) -> Any:
+        """Like `result`, for a list of keys and states."""
+        loop = Loop()
+        fields = dictionary(result_fields(self.node, loop.bind, False, 'a', 'b'))
+        result = f'{loop.bind(Record)}({fields})' if self.has_readers else fields
+        return eval(f"lambda items, a='', b='': [{result} for k, s in items]", loop.names)
 
     # What the loop calls.
 

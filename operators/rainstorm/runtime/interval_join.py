@@ -10,22 +10,27 @@ from bisect import bisect_left, insort
 from collections import deque
 from functools import partial
 from heapq import merge
+from operator import itemgetter
 
-from ..graph.keyed import MAIN, OTHER
-from .chunk import FOREVER, NEVER
+from .._unfinished import UNAWAITED, refuse_unfinished
+from ..formats.record import Record
+from ..graph.keyed import MAIN
+from .chunk import FOREVER, NEVER, Chunk
+from .fused import refuse_same
 from .joins import IS_MATCHED, KEY, SIDE, TIME, VALUE, JoinOperator, agreeing
 from .results import RECORD, TIMER
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
+    from collections.abc import Iterator
     from typing import Any
 
     from ..graph.keyed import Join
-    from .chunk import Chunk
     from .context import Context
 
     Stored = list[Any]
+
+_time_of, _key_of = itemgetter(TIME), itemgetter(KEY)
 
 
 class IntervalJoin(JoinOperator):
@@ -61,18 +66,27 @@ class IntervalJoin(JoinOperator):
                 self._unmatched[side].append((self._expiry(record), record))
         self._next_unmatched = NEVER
 
-    def consume(self, chunk: Chunk, sides: Sequence[int]) -> None:
-        node, times, by_group, spans, call = self.node, chunk.times or [], self._by_group, self._spans, self.call
+    def consume_entries(self, entries: list[tuple[Any, ...]]) -> None:
+        size = self.results.limit
+        for start in range(0, len(entries), size):
+            self._join(entries[start : start + size])
+
+    def _join(self, entries: list[tuple[Any, ...]]) -> None:
+        """This runs for each record, so it is flat, and has a copy of `call` in it."""
+        node, by_group, spans, results = self.node, self._by_group, self._spans, self.results
         every, first_window, wanted, grouping = node.every, node.alignment.origin, self.wants_unmatched, self.grouping
+        fn, (copy_other, copy_main), is_generator = self._fn, self._copiers, self._is_generator
+        has_readers, is_ranked, limit = self.has_readers, self.is_ranked, results.limit
         # By side: whether a later record can match, and how much older than the record a match must be.
         looks_ahead = node.before >= 0, node.after > 0 or every > 0
         least_age = max(0, -node.before), max(0, -node.after)
         is_outer, spilled = any(wanted), self.spilled if self.spilled.has_records else None
+        times, groups = list(map(_time_of, entries)), grouping.groups(list(map(_key_of, entries)))
         # Newer records may have moved here from a task that was ahead.
         enqueue = [partial(insort, one) if times[0] < self._newest else one.append for one in self._queues]
-        stored = self.records.unlogged()
-        rows = zip(self.rows(chunk, sides), grouping.groups(chunk.keys or ()), [*times[1:], times[-1]])
-        for (value, key, time, side, rank, origin), group, next_time in rows:
+        stored, self.context.active = self.records.unlogged(), Chunk(entries)
+        rows = zip(self.context.active.read(), groups, [*times[1:], times[-1]])
+        for (time, side, rank, key, value, origin, _), group, next_time in rows:
             if is_outer and time > self._next_unmatched:
                 self._emit_unmatched(time)
             matches: Any = by_group[1 - side].get(group)
@@ -87,24 +101,43 @@ class IntervalJoin(JoinOperator):
                 if grouping.has_variants:
                     matches = agreeing(matches, key)
                 for match in matches:
-                    if side:
-                        call(value, match[VALUE], time, (RECORD, MAIN, rank), origin)
-                    else:
-                        call(match[VALUE], value, time, (RECORD, OTHER, rank), origin)
                     if is_outer:
                         self.note_match(match)
-            is_unmatched = wanted[side] and not matches
+                    try:
+                        if side:
+                            found = fn(copy_main(value), copy_other(match[VALUE]))
+                        else:
+                            found = fn(copy_main(match[VALUE]), copy_other(value))
+                        if found is None:
+                            continue
+                        if type(found) in UNAWAITED:
+                            refuse_unfinished(found, fn)
+                        if not is_generator:
+                            found = (found,)
+                        elif len(found := [*found]) > 1 and found[0] is found[-1]:
+                            refuse_same(found[0])
+                    except Exception as error:
+                        main, other = (value, match[VALUE]) if side == MAIN else (match[VALUE], value)
+                        self.fail(error, main, other, time, (RECORD, side, rank), origin)
+                        continue
+                    for one in found:
+                        if has_readers and type(one) is dict:
+                            one = Record(one)
+                        results.rows.append((one, time, (RECORD, side, rank) if is_ranked else None, origin, None))
+                    if len(results.rows) >= limit:
+                        results.flush()
+            is_unmatched = is_outer and wanted[side] and not matches
             if not looks_ahead[side]:
                 if is_unmatched:
                     self.call_unmatched(side, value, time, (RECORD, side, rank), origin)
-            elif is_unmatched or group is not None and (every or time + spans[side] >= next_time):
+            elif is_unmatched or (every or time + spans[side] >= next_time) and group is not None:
                 record_id = time, side, rank
                 stored[record_id] = record = [time, side, rank, key, value, bool(matches)]
                 enqueue[side]((record_id, group))
-                if group in (groups := by_group[side]):
-                    groups[group].append(record)
+                if group in (own := by_group[side]):
+                    own[group].append(record)
                 elif group is not None:
-                    groups[group] = [record]
+                    own[group] = [record]
                 if is_unmatched:  # even a missing key is unmatched only at its expiry
                     self._expect(record)
         self.passed(times[-1])

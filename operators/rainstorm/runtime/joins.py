@@ -162,17 +162,22 @@ class JoinOperator(Merge):
             elif len(found := [*found]) > 1 and found[0] is found[-1]:
                 refuse_same(found[0])
         except Exception as error:
-            failure = Failure(error, [main, other], {0: self.node.label})
-            failure.origin, failure.retry = origin, (self.name, 0, (main, other, self._event or time, rank))
-            if again is not None:
-                failure.retry = self.name, MAIN + REFUSED, (main, time, again[0], [again[1]], self._event)
-            self.context.failed(failure)
+            self.fail(error, main, other, time, rank, origin, again)
             return
         rows, event = self.results.rows, self._event
         for one in found:
             rows.append((Record(one) if type(one) is dict and self.has_readers else one, time, rank, origin, event))
         if len(rows) >= self.results.limit:
             self.results.flush()
+
+    def fail(
+        self, error: Exception, main: Any, other: Any, time: int, rank: Any, origin: Any, again: Any = None
+    ) -> None:
+        failure = Failure(error, [main, other], {0: self.node.label})
+        failure.origin, failure.retry = origin, (self.name, 0, (main, other, self._event or time, rank))
+        if again is not None:
+            failure.retry = self.name, MAIN + REFUSED, (main, time, again[0], [again[1]], self._event)
+        self.context.failed(failure)
 
     def call_unmatched(
         self, side: int, record: Any, time: int, rank: Any, origin: Any = None, again: Any = None

@@ -17,12 +17,22 @@ if TYPE_CHECKING:
 
     from .store import Changes, Store
 
+# A snapshot is postponed while a large state only grows. Until then, a restore reads at most this much for each key.
+GROWING_KEYS = 50_000
+VALUES_PER_KEY = 1.5
+BYTES_PER_KEY = 1024
+# Reading an entry costs as much as this many values.
+ENTRY_VALUES = 10
+
 
 class Codec:
     """One instance must decode all entries of a task, in order, because entries can patch earlier values."""
 
     def __init__(self) -> None:
         self._patches = Patches()
+        # What a restore would read. After a restore, that is unknown until the next snapshot.
+        self._stored_values: float = 0
+        self._stored_bytes = 0
 
     def encode(self, changes: Changes) -> bytes:
         """An entry that stands alone. Empty if nothing has changed."""
@@ -33,7 +43,17 @@ class Codec:
         entry = {}
         for name, (signature, tables) in changes.items():
             entry[name] = signature, *self._patches.encode(name, tables, pickled)
+            self._stored_values += ENTRY_VALUES + sum(len(values) + len(gone) for values, gone in tables.values())
+            self._stored_bytes += len(entry[name][1])
         return _entry(entry)
+
+    def is_compact(self, store: Store) -> bool:
+        """Whether a restore would read little more than a new snapshot, which is then not worth its time."""
+        if store.has_spilled() or any(step.rows() for step in store.steps.values()):
+            return False
+        keys = store.size()
+        is_short = self._stored_values < VALUES_PER_KEY * keys and self._stored_bytes < BYTES_PER_KEY * keys
+        return keys >= GROWING_KEYS and is_short
 
     def encode_moved(self, changes: Changes) -> bytes:
         """State that goes to another task."""
@@ -45,9 +65,11 @@ class Codec:
         With `may_extend`, the engine has stored the previous one, and it may serve as the beginning of this one.
         """
         bases = self._patches.bases()
+        self._stored_values, self._stored_bytes = store.size(), 0
         parts = store.snapshot()
         while not store.has_spilled() and (part := next(parts, None)) is not None:
             if data := self.encode(part):
+                self._stored_bytes += len(data)
                 yield data, {}
         if not store.has_spilled():
             yield from ((data, {}) for data in self._bases(store, bases))
@@ -74,6 +96,7 @@ class Codec:
         from .._pickled import loads
 
         changes: Changes = {}
+        self._stored_values = float('inf')
         for name, (signature, stored, has_patches) in loads(data).items():
             if skip is None or not skip(name, signature):
                 try:

@@ -109,6 +109,7 @@ export class JobParts {
       taskLogPath: (attempt) => dir.taskLog(attempt),
       groupsFile: dir.groupsFile,
       spillFolder: dir.root,
+      isInCluster: true,
       node: control.address,
     });
     this.#here = new NodeTasks({

@@ -135,7 +135,7 @@ class BatchSession implements ProtocolSession {
   readonly #options: SessionOptions;
   readonly #frames = new FrameReader();
   readonly #parts: PartialAnswer[] = [];
-  readonly #snapshots: ((part: SnapshotPart) => void)[] = [];
+  readonly #snapshots: ((part: SnapshotPart | null) => void)[] = [];
   readonly #confirmations: (() => void)[] = [];
   readonly #releases: ((part: ReleasedStates) => void)[] = [];
   readonly #last: LastOutputs[] = [];
@@ -178,7 +178,7 @@ class BatchSession implements ProtocolSession {
     return new Promise((resolve) => this.#confirmations.push(resolve));
   }
 
-  states(mayExtend: boolean): Promise<SnapshotPart> {
+  states(mayExtend: boolean): Promise<SnapshotPart | null> {
     this.#process.write(frameHead({ kind: 'snapshot', extend: mayExtend || undefined }));
     return new Promise((resolve) => this.#snapshots.push(resolve));
   }
@@ -255,7 +255,11 @@ class BatchSession implements ProtocolSession {
         return;
       case 'snapshot':
         this.progress += 1;
-        this.#snapshots.shift()?.({ data, spilled: message.spilled, isIncrement: message.extends });
+        this.#snapshots.shift()?.(
+          message.postponed
+            ? null
+            : { data, spilled: message.spilled, isIncrement: message.extends },
+        );
         return;
       case 'released': {
         this.progress += 1;

@@ -83,6 +83,7 @@ const snapshot = z.object({
   kind: z.literal('snapshot'),
   spilled: count.optional(),
   extends: z.boolean().default(false),
+  postponed: z.boolean().default(false),
 });
 
 /** States of a share, and behind them `state` bytes of what has changed; the last one has no data. */

@@ -57,16 +57,23 @@ function replaysAllInput(plan: JobPlan, stage: number): boolean {
   return from === 'log' || from === 'source';
 }
 
+/** The first `pythonApi` whose nodes can read the spilled records of joins. */
+const SPILLS_JOINS_API = 4;
+
 export function spillOf(
   plan: JobPlan,
   stage: number,
   folder?: string,
+  isInCluster = false,
 ): Pick<OperatorRecovery, 'spill'> {
   const memory = stateMemory(
     processEnvironment().RAINSTORM_STATE_MEMORY,
     stageOf(plan, stage).tasks * processesOf(plan, stage),
   );
-  return folder === undefined ? {} : { spill: { memory, folder } };
+  const keepsJoins = isInCluster && (plan.spec.pythonApi ?? 0) < SPILLS_JOINS_API;
+  return folder === undefined
+    ? {}
+    : { spill: { memory, folder, ...(keepsJoins && { keepsJoins }) } };
 }
 
 /** The job's first source as its only consumer has received it. */
@@ -108,9 +115,10 @@ export function operatorRecovery(context: TaskContext, sources: RecoverySources)
   }
 
   if (states !== null) {
+    const { spillFolder, isInCluster } = context.services;
     return {
       ...refusal,
-      ...spillOf(context.plan, context.attempt.stage, context.services.spillFolder),
+      ...spillOf(context.plan, context.attempt.stage, spillFolder, isInCluster),
       restore: () => thenLoggedInput<KeptState>(() => states.read(committed)),
     };
   }

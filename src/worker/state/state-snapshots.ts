@@ -13,7 +13,8 @@
  *     and the snapshot file to the start of that snapshot.
  * N4  A snapshot is due when the log since the last one takes as long to read as that snapshot, so
  *     state is written at most twice, but not before `COST_MIN`. Updated code takes one at once,
- *     which retires the state of the old code.
+ *     which retires the state of the old code. A process may postpone one that would not be much
+ *     smaller than what it has logged.
  * N5  A snapshot started before a state move completed is discarded (`state-moves.ts`).
  * N6  A snapshot completed after the task's last batch is discarded, because that batch must stay
  *     the last record of the log: `verify` and `dlq retry` rely on it.
@@ -146,7 +147,7 @@ export class StateSnapshots {
     for (let written = Promise.resolve(); ; ) {
       const part = (await operator.states?.(mayExtend)) ?? null;
       await written;
-      if (part === null) return; // the process died; its successor starts over
+      if (part === null) return; // the process has died or postponed it (N4); ask again later
       const { data, spilled, isIncrement } = part;
       if (data.length === 0) break;
       if (isIncrement) from = present(log.snapshot, 'an increment follows a snapshot').from;

@@ -49,6 +49,8 @@ export interface TaskServices {
   readonly groupsFile: string;
   /** Where state spills to disk; without it, state stays in memory. */
   readonly spillFolder?: string;
+  /** Tasks can move to other nodes, which may run an earlier release. */
+  readonly isInCluster?: boolean;
   /** The node that runs the tasks, for their logs. */
   readonly node: string;
 }

@@ -42,6 +42,9 @@ class ChainCodec(Codec):
         self._has_numbers = has_numbers
         self._sessions = count()
 
+    def is_compact(self, store: object) -> bool:
+        return False
+
     def slot_of(self, key: Any) -> int:
         return slot_of_number(key) if self._has_numbers else slot_of_record(key)
 

@@ -1,0 +1,62 @@
+"""Reading and writing many JSON records in one call gives what one call for each gives."""
+
+import json
+import random
+import unittest
+
+from rainstorm._json_lines import records_in
+from rainstorm._results import lines_of
+from rainstorm.formats.record import Record
+from rainstorm.formats.uniform_json import uniform_lines
+from rainstorm.runtime.operator import copier_for
+
+
+class Reading(unittest.TestCase):
+    def test_each_line_gives_its_value(self):
+        lines = ['{"a": [1, {"b": "],"}]}', ' 7 ', 'null', '-1e999', '[Infinity]', '"\\ud800"', '{}\r']
+        self.assertEqual(records_in(lines), list(map(json.loads, lines)))
+
+    def test_lines_that_are_not_one_value_each_are_refused(self):
+        for lines in (
+            ['[1', '2]', '3, 4, 5'],
+            ['{"a": 1', '"b": 2}'],
+            ['"a', 'b"', '1, 2, 3'],
+            ['[1', '2]', '3, -1e999, 5'],
+            ['1', ''],
+            ['1] [', '2'],
+            ['1', '2], [3'],
+            ['{"a": -Infinity}', '1'],
+            ['[' * 100_000],
+        ):
+            self.assertIsNone(records_in(lines), lines[-1][:20])
+
+
+class Writing(unittest.TestCase):
+    def test_alike_records_are_written_like_single_ones(self):
+        choose, templates = random.Random(1), 0
+        columns = [[1, -7, 10**30], ['a', '%s', 'é{}'], ['"', '\\', '\n', '\x7f'], [0.1, 1e22, -0.0], [True, False]]
+        columns += [[None, 1, True, 1.0, 'x'], [1.5, float('nan')], [1, [2]], ['ok', '\ud800']]
+        for _ in range(60):
+            fields = dict(zip(['n', '100%', 'a"b'], choose.choices(columns, k=3)))
+            kind = choose.choice((dict, Record))
+            records = [kind({name: choose.choice(values) for name, values in fields.items()}) for _ in range(70)]
+            if choose.random() < 0.2:
+                records[-1] = dict(reversed(records[-1].items()))
+            templates += uniform_lines(records) is not None
+            singly = b''.join(lines_of([record], False, self.fail)[1] for record in records)
+            self.assertEqual(lines_of(records, False, self.fail), (70, singly))
+        self.assertGreater(templates, 15)
+
+
+class Copying(unittest.TestCase):
+    def test_a_copy_shares_nothing_mutable(self):
+        for kind in dict, Record:
+            for value in 1, [1], bytearray(b'1'):
+                records = [kind(a=1), kind(a=value)]
+                copy = copier_for(records)(records[1])
+                self.assertEqual((type(copy), copy, copy is records[1]), (kind, records[1], False))
+                self.assertEqual(copy['a'] is value, value == 1)
+
+
+if __name__ == '__main__':
+    unittest.main()
