@@ -9,7 +9,7 @@ export function tasksAdvice(stages: readonly StageView[], spec: JobSpec): string
   const { protocol, processes, part } = spec.stages[limit.stage - 1];
   if (protocol !== 'batch' || tasks > 1 || processes > 1 || counts.logged > 0) return null;
   if (part?.plan.parallel === true) return null; // it was planned for several tasks already
-  if (queriesOf(spec, { part }).length > 0) return null; // a query stays in one process
+  if (queriesOf(spec, { part }).length > 0) return null; // a query reads on several cores already
   const count = Math.min(limit.needed ?? 2, TASKS_MAX);
   return `${name} is the bottleneck and runs in one process; a run with --tasks ${count} (\`tasks: ${count}\` in a job file) may be faster`;
 }

@@ -4,7 +4,7 @@ import { inputNames } from './job-graph.ts';
 import { type JobPlan, planJob, producersOf, stageOf, stageSpecOf } from './job-plan.ts';
 import { sinksOf } from './job-sinks.ts';
 import type { FieldRef, JobSpec, SourceSpec } from './job-spec.ts';
-import { type QueryPlan, queriesOf } from './queries.ts';
+import { queriesOf, type StoredQuery } from './queries.ts';
 import type { StagePart } from './stage-part.ts';
 
 export interface ExplainedStage {
@@ -18,7 +18,7 @@ export interface ExplainedStage {
   /** For a part of a Python file: the written stage, how the part runs, and its steps. */
   readonly part?: Pick<StagePart, 'of' | 'mode' | 'steps'>;
   /** Its SQL steps. A plan is null while the columns of a table are unknown. */
-  readonly queries?: readonly { readonly step: string; readonly plan: QueryPlan | null }[];
+  readonly queries?: readonly Pick<StoredQuery, 'step' | 'plan' | 'partitioning'>[];
   readonly processes: number;
   /** `single`: one task gets every record. `hash`: the key chooses the task. */
   readonly routing: 'single' | 'hash';
@@ -91,7 +91,10 @@ function explainStage(plan: JobPlan, stage: number): ExplainedStage {
   const { name, kind, tasks, tasksAtFirst } = stageOf(plan, stage);
   const { run, protocol, keyBy, processes, part } = stageSpecOf(plan, stage);
   const from = inputNames(plan.spec, stage);
-  const queries = queriesOf(plan.spec, { part }).map((one) => ({ step: one.step, plan: one.plan }));
+  const isMain = part?.mode === 'keyed' || part?.plan.parallel === false;
+  const queries = (isMain ? queriesOf(plan.spec, { part }) : []).map((one) => {
+    return { step: one.step, plan: one.plan, partitioning: one.partitioning };
+  });
   return {
     name,
     kind: protocol === 'none' ? 'pass-through' : kind,

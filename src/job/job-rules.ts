@@ -151,13 +151,13 @@ function reservedNames(stages: readonly unknown[]): Problem[] {
   });
 }
 
-/** The state of an aggregate stays with its task; that of a Python file may move, which shows when it is started. */
+/** The state of an aggregate stays with its task; that of a Python file or a query may move, which shows when it is started. */
 function aggregateTasks(stages: readonly unknown[]): Problem[] {
   return stages.flatMap((stage, i) => {
     const most = valueAt(stage, ['tasksMax']);
     const tasks = valueAt(stage, ['tasks']) ?? 1;
     if (valueAt(stage, ['type']) !== 'aggregate' || typeof most !== 'number') return [];
-    if (String(valueAt(stage, ['run'])).endsWith('.py')) return [];
+    if (/\.(py|sql)$/.test(String(valueAt(stage, ['run'])))) return [];
     if (typeof tasks !== 'number' || most <= tasks) return [];
     const path = ['stages', i, 'tasksMax'];
     const says = `${formatKeyPath(path)} cannot exceed tasks for an aggregate that is not a Python stream, got the number ${most}; increase tasks instead`;

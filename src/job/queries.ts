@@ -33,6 +33,8 @@ export const compiledQuery = z.strictObject({
   projections: z.record(z.string(), texts),
   /** Null if the columns of a table are known only from its first records. */
   plan: queryPlan.nullable(),
+  /** The key by which several tasks can share it, or why they cannot. */
+  partitioning: z.union([z.strictObject({ key: texts }), z.strictObject({ obstacle: z.string() })]),
   /** It has no plan yet, and may turn out to retract results. */
   mayChange: z.literal(true).optional(),
 });
@@ -44,7 +46,7 @@ export type QueryPlan = z.output<typeof queryPlan>;
 export type CompiledQuery = z.output<typeof compiledQuery>;
 export type StoredQuery = z.output<typeof storedQuery>;
 
-/** The queries that `stage` runs. A file with a query is a single part. */
+/** The queries that `stage` runs. A partitioned one is in all three parts of its file. */
 export function queriesOf(
   { queries = [] }: { readonly queries?: readonly StoredQuery[] | undefined },
   { part }: { readonly part?: StagePart | undefined },

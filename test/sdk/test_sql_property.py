@@ -11,6 +11,7 @@ from unittest import mock
 from rainstorm.sql import event_time, joins, state
 from rainstorm.sql.api import SqlError
 from sql_model.queries import random_query
+from sql_model.tasks_trial import TasksTrial
 from sql_model.trial import MODES, Trial
 
 SEEDS = os.environ.get('SQL_SEEDS')
@@ -43,6 +44,15 @@ class RandomQueries(unittest.TestCase):
                 trial = Trial(sql, modes, seed)
                 trial.run()
                 self.assertFalse(trial.plan.is_whole, trial.plan.warnings)
+
+    def test_results_of_several_tasks_equal_the_batch_answer_after_a_transaction(self):
+        for seed in range(*map(int, (SEEDS or '0:1').split(':'))):
+            rng, trial = random.Random(seed), None
+            while trial is None or trial.plan.partitioning is None:
+                sql, modes = random_query(rng, rng.choice([1, 2, 2])), rng.choices(MODES, k=2)
+                trial = TasksTrial(sql, modes if seed % 2 else [modes[0]] * 2, seed)
+            with self.subTest(seed=seed, modes=trial.modes, sql=sql), reported(f'seed {seed}, {trial.modes}: {sql}'):
+                trial.run()
 
     def test_a_recursive_query_is_recomputed_with_a_warning(self):
         sql = 'WITH RECURSIVE r(n) AS (SELECT 1::BIGINT UNION SELECT v FROM r JOIN a ON k = n) FROM r'

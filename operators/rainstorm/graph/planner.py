@@ -1,6 +1,6 @@
 """Cuts a graph into parts, each of which runs as one stage. `plan` is a pure function.
 
-Without parallelism, or with a query, which uses threads instead, the whole graph is one part. Otherwise:
+Without parallelism the whole graph is one part. A query is cut into three (`runtime/query_parts.py`). Otherwise:
 
 1. Each source starts a part, in which several processes can run the stateless steps that follow it.
 2. Each keyed step starts a part whose tasks share its keys.
@@ -46,10 +46,12 @@ def plan(
 ) -> list[Part]:
     """The parts, with producers before their consumers. `split_sources` have several splits, or clock ticks."""
     is_stateful = any(node.is_stateful or node.is_limited for node in graph.nodes)
+    if parallel and (query := next((node for node in graph.nodes if node.kind == 'sql'), None)):
+        return _cut_query(graph, query)
     if replicated:
         reason = 'the steps with state are cheap, so the processes take turns with them instead of exchanging records'
         placed = dict.fromkeys(graph.nodes, Part('main', 'replicated', reason))
-    elif parallel and is_stateful and all(node.kind != 'sql' for node in graph.nodes):
+    elif parallel and is_stateful:
         placed = place_steps(graph, _place_sources(graph, split_sources))
         for sink in graph.sinks:
             if graph.names[sink] in ordered_sinks and placed[sink].mode == 'keyed':
@@ -88,6 +90,18 @@ def last_before_gate(graph: Graph) -> Node | None:
 
 def _is_plain(node: Node) -> bool:
     return isinstance(node, Map) and isinstance(node.step, (Filter, Transform, Spread))
+
+
+def _cut_query(graph: Graph, query: Node) -> list[Part]:
+    """The engine asks for this only if `hosts/compiling.py` has found no obstacle."""
+    read = Part('read', 'serial')
+    keyed = Part('keyed', 'keyed', f'the tasks of {query.label} share its rows by key')
+    merge = Part('merge', 'serial', f'one task combines the results of {query.label}')
+    read.nodes, keyed.nodes = graph.upstream(query), [query]
+    merge.nodes = [query, *(node for node in graph.nodes if node not in read.nodes)]
+    read.outputs, keyed.outputs, merge.outputs = [keyed], [merge], [*graph.sinks]
+    keyed.inputs, merge.inputs = [read], [keyed]
+    return [read, keyed, merge]
 
 
 def connect(graph: Graph, placed: dict[Node, Part]) -> list[Part]:

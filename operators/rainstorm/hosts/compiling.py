@@ -50,11 +50,26 @@ def compile_queries(graph: Graph, head: Head, samples: bytes) -> Head:
                 'reads': _reads(graph, node, binding),
                 'projections': _projections(graph, node, binding),
                 'plan': binding.plan and summary_of(binding.plan),
+                'partitioning': _partitioning(graph, node, binding),
                 **({'mayChange': True} if binding.plan is None and _may_change(node, binding) else {}),
             }
             for node, binding in bindings.items()
         ]
     }
+
+
+def _partitioning(graph: Graph, node: Query, binding: Binding) -> Head:
+    """The key by which several tasks can share the query, or the obstacle."""
+    before = graph.upstream(node)
+    others = [one for one in graph.nodes if one not in before]
+    if binding.plan is None:
+        return {'obstacle': 'the columns of its tables are unknown until rows arrive'}
+    if sum(isinstance(one, Query) for one in graph.nodes) > 1:
+        return {'obstacle': 'its file has another query'}
+    if any(not one.inputs or not {node, *others}.issuperset(one.inputs) for one in others):
+        return {'obstacle': 'its file has a stream that does not pass through it'}
+    found = binding.plan.partitioning
+    return {'obstacle': binding.plan.obstacle} if found is None else {'key': found.key}
 
 
 def _check_watermarks(node: Query, schemas: list[Schema]) -> None:

@@ -65,6 +65,7 @@ class Conversion:
         self._origins: list[int] = head['origins']
         self._exhausted, self._dropped = head['exhausted'], head['dropped']
         targets = [Target(part, open_worker(part['opening'])) for part in head['parts']]
+        self._targets = targets
         self._target_of = {node: target for target in targets for node in target.built.part.nodes}
         self._operators = {
             one.state.name: one
@@ -78,6 +79,7 @@ class Conversion:
     def convert(self, store: Store, origin: Head) -> Answers:
         """The keyed state of one task. `origin` describes its part."""
         edges = {inlet_name(f'{origin["part"]}/{side}'): side for side in range(origin['sides'])}
+        yield from self._convert_partitioned(store)
         for step, table, values in _tables(store):
             yield from self._default_order(step, table, values)
         for step, table, values in _tables(store):
@@ -88,6 +90,18 @@ class Conversion:
                     yield from self._pending(self._named(entry[5]), entry[1], [entry])
             elif step in edges and table == 'waiting':
                 yield from self._pending(self._first_node(origin), edges[step], values.values())
+
+    def _convert_partitioned(self, store: Store) -> Answers:
+        """Takes a query out of the store, if either job runs it in several parts."""
+        for step, operator in self._operators.items():
+            state: Any = store.steps[step] if operator.node.kind == 'sql' else None
+            if state is not None and (state.role is not None or len(self._targets) > 1):
+                from .query_conversion import convert_query
+
+                self._shared[step] = {}
+                yield from convert_query(state, self._targets)
+                del store.steps[step]
+                state.close_view()
 
     def finish(self) -> Answers:
         for step, operator in self._operators.items():

@@ -71,6 +71,10 @@ def open_part(graph: Graph, head: dict[str, Any], failed: Callable[[Failure], No
         from ..old_formats.escaped_lines import EscapedLinesBuilder
 
         make_builder = EscapedLinesBuilder
+    elif len(parts) > 1 and context.queries:
+        from ..runtime.query_parts import QueryPartBuilder
+
+        make_builder = QueryPartBuilder
     return make_builder(context, parts, part, lambda node: sink(context, node))
 
 

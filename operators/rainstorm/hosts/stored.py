@@ -70,6 +70,8 @@ class StoredState:
     def _begin_task(self, head: Head) -> None:
         self._origin = head
         self._task = self._open_worker(self._opening)
+        for query in self._task.built.queries:  # the parts of a partitioned query are named after their roles
+            query.state.role = None if head['part'] == self._opening['part']['name'] else head['part']
         for side in range(head['sides']):
             self._task.context.store.step(inlet_name(f'{head["part"]}/{side}'), INLET_SIGNATURE)
 

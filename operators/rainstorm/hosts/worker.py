@@ -243,7 +243,7 @@ class Worker:
 
     def on_release(self, head: Head, _: bytes) -> None:
         store = self.context.store
-        self._leaving = self._leaving or store.release(head['shares'], self._slot_of)
+        self._leaving = self._leaving or self.built.release(head['shares'], self._slot_of)
         share, states = next(self._leaving, (0, {}))
         if not states:
             self._leaving = None

@@ -22,11 +22,12 @@ from .sinks import Entry, LineSink
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
+    from collections.abc import Callable, Iterator, Sequence
     from typing import Any
 
     from .._batch import Batch as InputBatch
     from .._pieces import Piece
+    from ..state.store import Changes
     from .aggregation import Aggregation
     from .chunk import Chunk
     from .clock import Clock
@@ -411,6 +412,9 @@ class Builder:
         """The value whose slot decides which task of this part has the state of `key`."""
         first = self.part.nodes[0]
         return first.keys[0].routed((key,))[0] if first.keys else key
+
+    def release(self, shares: Sequence[Sequence[int]], slot_of: Callable[[Any], int]) -> Iterator[tuple[int, Changes]]:
+        return self.context.store.release(shares, slot_of)
 
     def check_key(self) -> Callable[[object], object]:
         from ..state.slots import slot_of

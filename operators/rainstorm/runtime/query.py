@@ -46,7 +46,7 @@ class RowError(ValueError):
 
 
 @contextmanager
-def _refusing() -> Iterator[None]:
+def refusing() -> Iterator[None]:
     try:
         yield
     except SqlError as error:
@@ -56,17 +56,18 @@ def _refusing() -> Iterator[None]:
 class QueryOperator(StatefulOperator):
     node: Query
     state: ViewState
+    role: str | None = None  # its part of a partitioned query (`query_parts.py`)
 
     def __init__(self, context: Context, node: Query) -> None:
         super().__init__(context, node)
         stored = context.queries.get(self.name, {})
-        with _refusing():
+        with refusing():
             binding = Binding.decode(stored['binding']) if stored else Binding(self._open_schemas())
             if not stored or stored['digest'] != node.digest:
                 self._recompile(binding, is_stored=bool(stored))
         signature = f'the query {binding.plan.fingerprint if binding.plan else node.digest}'
         self.state = ViewState(context.store, self.state.name, signature, binding, stored.get('threads', 1))
-        context.store.steps[self.state.name] = self.state
+        self.state.role, context.store.steps[self.state.name] = self.role, self.state
         self._held = self.state.table('held')  # (4)
         self._queues: dict[int, Queue] = {}  # (5)
         self._results: Results | None = None
@@ -210,7 +211,7 @@ class QueryOperator(StatefulOperator):
     ) -> list[tuple[int, Exception]]:
         table = self.node.tables[side]
         may_reorder = not self.context.graph.user_steps()  # a function's own state is recovered by a replay
-        with _refusing():
+        with refusing():
             absorbed = self.state.view.absorb(table.name, data, layout, None, is_ordered, repairs, may_reorder)
         if absorbed.is_truncating and self.state.binding.schemas[side].is_partitioned:
             raise UnsupportedError(
@@ -261,7 +262,7 @@ class QueryOperator(StatefulOperator):
             name = self.context.graph.state_names.get(table.origin) if isinstance(table.origin, Query) else None
             upstream = self.context.store.steps.get(name or '')
             if isinstance(upstream, ViewState) and upstream.binding.plan is not None:
-                with _refusing():
+                with refusing():
                     schema.follow(upstream.binding.plan, table.name)
 
     def _bind(self, is_due: bool = False) -> None:
@@ -275,7 +276,7 @@ class QueryOperator(StatefulOperator):
                 is_enough = sum(len(one[1]) for one in held) >= SAMPLE_BYTES or (is_due and schema.followed and held)
                 if not (is_enough or side in ended):
                     return
-        with _refusing():
+        with refusing():
             for side, held in samples.items():
                 data = b''.join(one[1] for one in held)
                 declared = {name: kind for one in held for name, kind in one[3].items()}
@@ -331,7 +332,7 @@ class QueryOperator(StatefulOperator):
         self._pending_since = self._pending_since or now
         if self._task('open'):  # (1)
             return
-        is_free = not self.state.binding.plan.statements  # its results are ready, and would be logged as state
+        is_free = not self.state.view.has_statements  # its results are ready, and would be logged as state
         if has_batch is None or is_free or self.is_overdue or not has_batch(max(0, self._rests_until - now)):
             self.flush()  # (2), (3)
 
@@ -355,7 +356,7 @@ class QueryOperator(StatefulOperator):
 
     def flush(self) -> None:
         began = monotonic()
-        with _refusing():
+        with refusing():
             self.state.view.flush(in_parts=self.context.commits_parts)
         if not self.has_parts:
             self._drain()
@@ -376,7 +377,7 @@ class QueryOperator(StatefulOperator):
         assert binding.plan is not None
         self._results = self._results or Results(self, binding.plan, any(one.followed for one in binding.schemas))
         is_first = 'has flushed' not in self.state.task.data
-        with _refusing():
+        with refusing():
             self.count(self.node, 0, self._results.drain(self.state.view, is_first))
         if is_first and not self.has_parts:
             self.state.task.put('has flushed', True)

@@ -6,19 +6,20 @@ import os
 import weakref
 from time import monotonic
 
-from ..sql.api import View
+from ..sql.api import PartView
 from ..state.store import StepState
 from ..state.table import Operation
 from .query_binding import Binding
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Iterator, Mapping
     from typing import Any
 
-    from ..state.store import Store, TableChanges
+    from ..state.store import Changes, Store, TableChanges
 
 # The table that stands for the view. Its `binding` begins an empty view, and each `piece` is restored into that.
+# Moved state has `rows` and `positions`, and `removed` lists slots whose rows are deleted.
 VIEW = 'view'
 # DuckDB cannot spill what a single statement needs at once.
 MEMORY_BYTES_MIN = 256 * 1024 * 1024
@@ -38,19 +39,22 @@ class ViewState(StepState):
         super().__init__(store, name, signature)
         self.binding = binding
         self._threads = threads
-        self._view: View | None = None
+        self.role: str | None = None
+        self._view: PartView | None = None
+        self._removed: list[int] = []  # since the last changes
+        self._last_moved: tuple[bytes, int] | None = None
         self._is_binding_logged = binding.plan is not None  # the job has stored it
         self._rows, self._next_count = 0, 0.0
         self.table(VIEW)
 
     @property
-    def view(self) -> View:
+    def view(self) -> PartView:
         if self._view is None:
             assert self.binding.plan is not None
             memory = self.store.memory and max(self.store.memory, MEMORY_BYTES_MIN)
             # The engine removes it after a kill (src/operator/spill-folders.ts).
             folder = os.path.join(self.store.folder, f'sql-spill-{os.getpgrp()}-{os.urandom(8).hex()}')
-            self._view = View(self.binding.plan, self._threads, memory, folder)
+            self._view = PartView(self.binding.plan, self.role, self._threads, memory, folder)
             self._close_view = weakref.finalize(self, self._view.close)
         return self._view
 
@@ -64,6 +68,14 @@ class ViewState(StepState):
             self._rows, self._next_count = self._view.state_rows, monotonic() + COUNT_SECONDS
         return self._rows
 
+    def remove(self, slots: list[int]) -> None:
+        self.view.remove(slots)
+        self._removed += slots
+
+    def as_changes(self, values: Mapping[str, Any]) -> Changes:
+        """What makes another task apply `values` to its view."""
+        return {self.name: (self.signature, {VIEW: ({}, [ViewChange(dict(values))])})}
+
     def changes(self) -> dict[Any, TableChanges]:
         changes = super().changes()
         values: dict[str, Any] = {}
@@ -71,6 +83,8 @@ class ViewState(StepState):
             values['binding'], self._is_binding_logged = self.binding.encode(), True
         if self._view is not None and (entry := self._view.checkpoint()):
             values['piece'] = entry
+        if self._removed:
+            values['removed'], self._removed = self._removed, []
         if values:
             changes[VIEW] = {}, [ViewChange(values)]
         return changes
@@ -92,4 +106,24 @@ class ViewState(StepState):
             self.binding, self._is_binding_logged = Binding.decode(values['binding']), True
         if 'piece' in values:
             self.view.restore(values['piece'])
+        if not self._is_repeated(values):
+            self._apply_moved(values)
         super().apply({name: change for name, change in changes.items() if name != VIEW})
+
+    def _is_repeated(self, values: Mapping[str, Any]) -> bool:
+        """A new process may get the last piece of a move both from the log and from the engine.
+
+        A new attempt repeats the whole move instead, whose first piece removes what the earlier one has added.
+        """
+        if 'move' not in values:
+            return False
+        before, self._last_moved = self._last_moved, (values['move'], values['number'])
+        return before == self._last_moved
+
+    def _apply_moved(self, values: Mapping[str, Any]) -> None:
+        if 'removed' in values:
+            self.view.remove(values['removed'])
+        if 'rows' in values:
+            self.view.adopt(*values['rows'])
+        if 'positions' in values:
+            self.view.resume(*values['positions'])

@@ -176,6 +176,9 @@ class Runner:
 
     def receive(self, index: int, piece: Piece, limit: int, is_retried: bool = False) -> int:
         """Process the next `limit` inputs from another part. Return how many of them were control messages."""
+        if self.built.queries:
+            self._prepare(index)
+            return self.built.queries[0].receive(piece, limit)  # type: ignore[attr-defined, no-any-return]
         from .exchange import RETRIED
         from .received import Records, in_runs
 

@@ -18,7 +18,10 @@ from .inference import infer_columns, parse_sql_type
 from .input_formats import CHANGES, CSV_OBJECTS, JSON_LINES, PARQUET, Csv, Format
 from .library import LIBRARY_VERSION
 from .locate import LIBRARY_VARIABLE
-from .plan import Operator, Plan, Table
+from .part_plans import KEYED, MERGE, READ
+from .part_view import PartView
+from .partitioning import SLOTS
+from .plan import RESULT, Operator, Plan, Table
 from .references import Reference, default_alias
 from .results import Lines
 from .view import Absorbed, View
@@ -27,9 +30,14 @@ __all__ = [
     'CHANGES',
     'CSV_OBJECTS',
     'JSON_LINES',
+    'KEYED',
     'LIBRARY_VARIABLE',
     'LIBRARY_VERSION',
+    'MERGE',
     'PARQUET',
+    'READ',
+    'RESULT',
+    'SLOTS',
     'Absorbed',
     'ColumnBlocks',
     'Csv',
@@ -38,6 +46,7 @@ __all__ = [
     'Lines',
     'MalformedError',
     'Operator',
+    'PartView',
     'Plan',
     'Reference',
     'SqlError',

@@ -9,6 +9,7 @@ from dataclasses import dataclass, replace
 from .database import Database
 from .errors import DuckError
 from .event_time import BEFORE, NOW
+from .partitioning import KeyedOperator, Partitioner
 from .plan import START, TIME, Input, Operator, Statement, StoreLayout
 from .relation import Relation, Step, Term, smallest_keys
 from .sliding import is_unnest, projected_bounds
@@ -76,6 +77,11 @@ class Builder:
         self.operators: list[Operator] = []
         # Whether a rule relies on static relations being complete in the first flush.
         self.waits = False
+        self.partitioner = Partitioner()
+        # The stores that a flush both fills and empties.
+        self.scratch: list[str] = []
+        # The key of each store of the operator that was described last.
+        self._store_keys: dict[str, Sequence[str]] = {}
         self._placeholders = defaultdict(lambda: 'NULL::BIGINT', {f'batch{n}': f'shape{n}' for n in range(len(inputs))})
         for n in range(len(inputs)):
             self._placeholders.update({f'{NOW}.ended{n}': 'false', f'{BEFORE}.ended{n}': 'false'})
@@ -89,7 +95,9 @@ class Builder:
         return self.types_of(f'SELECT {commas(as_columns(expressions))} FROM ({relation.terms[0].query})')
 
     def describe(self, name: str, rule: str, key: Sequence[str], state: str) -> None:
+        """Begins an operator. Its stores follow."""
         self.operators.append(Operator(name, rule, tuple(key), state))
+        self._store_keys = {}
 
     def label(self, relation: Relation, expression: Tree) -> str:
         """A short name for an expression, such as `time_bucket(ts)`."""
@@ -123,14 +131,17 @@ class Builder:
         merge: Merge | None = None,
         dead: str | None = None,
         name: str | None = None,
+        is_hashed: bool = True,
     ) -> Store:
-        """Stores the changes of a relation, with the hash of the expressions `key`."""
+        """Stores the changes of a relation, with the hash of the expressions `key` if they are ever looked up."""
+        name = name or f'store{len(self.stores)}'
+        self._store_keys[name], key = key, key if is_hashed else ()
         names = relation.columns
         if merge is None and not relation.append_only:
             merge = lambda rows: consolidated(rows, ['h', *names])  # noqa: E731
         types = self.expression_types(relation, names)
         merging = merge and merge(parameter('rows'))
-        layout = StoreLayout(name or f'store{len(self.stores)}', types, merging, dead, bool(key) and dead is None)
+        layout = StoreLayout(name, types, merging, dead, bool(key) and dead is None)
         create_store(self.database, layout)
         self.stores.append(layout)
         store = Store(layout.name, merge or (lambda rows: rows))
@@ -178,16 +189,26 @@ class Builder:
         """A relation that several operators can read. They see the same rows, even if the query has ties."""
         if relation.is_constant or not any(term.is_costly for term in relation.terms):
             return relation
-        return replace(relation, terms=self.store(relation, dead='true').changes())
+        store, origins = self.store(relation, dead='true'), [term.origins for term in relation.terms]
+        self.scratch.append(store.name)
+        return replace(relation, terms=(replace(store.changes()[0], origins=sum(origins, ()) * all(origins)),))
 
-    def once(self, relation: Relation, merge: Merge | None = None) -> str:
+    def keyed(
+        self, inputs: Sequence[tuple[Relation, Sequence[str]]], output: Relation, key: Sequence[frozenset[int]]
+    ) -> Relation:
+        """Completes the operator that was described last; see `Partitioner.add`. Each input comes with its key."""
+        described = self.operators[-1]
+        own = {name: one for name, one in self._store_keys.items() if len(one) == len(key)}
+        return self.partitioner.add(KeyedOperator(described.name, described.key, inputs, own), output, key)
+
+    def once(self, relation: Relation, key: Sequence[str], merge: Merge | None = None) -> str:
         """All rows of a static relation, for use in the first flush. They are stored only if they arrive in batches."""
         self.waits = True
         if all(term.causes for term in relation.terms):
             rows = union_all(f"SELECT {commas('0::UBIGINT AS h', relation.columns, 'w')} FROM ({term.query})"
                              for term in relation.terms)  # fmt: skip
             return merge(rows) if merge else rows
-        store = self.store(relation, merge=merge, dead='true')
+        store = self.store(relation, key, merge=merge, dead='true', is_hashed=False)
         return store.merge(store.all)
 
     def static(self, query: str, labels: Sequence[str], *inputs: Relation) -> Relation:
@@ -197,17 +218,21 @@ class Builder:
 
     def recompute(self, operator: Recomputation, *inputs: Relation) -> Relation:
         """The general rule: run the operator on the rows of the keys that changed, and subtract its earlier output."""
+        key = [f'c{n}' for n in operator.key]
+        output = self._recomputed(operator, key, inputs)
+        return self.keyed([(one, key) for one in inputs], output, [frozenset({n}) for n in operator.key])
+
+    def _recomputed(self, operator: Recomputation, key: list[str], inputs: Sequence[Relation]) -> Relation:
         shown = [operator.labels[n] for n in operator.key]
         if all(one.is_static for one in inputs):
             self.describe(operator.name, ONCE, shown, 'bounded')
-            query = operator.body(*(self.once(one, operator.merge) for one in inputs))
+            query = operator.body(*(self.once(one, key, operator.merge) for one in inputs))
             return self.static(query, operator.labels, *inputs)
         if len(inputs) == 1 and any(n in inputs[0].floors for n in operator.key):
             self.describe(operator.name, 'emits each key once, when the watermark has passed it', shown, 'bounded')
-            return self._when_closed(operator, inputs[0])
+            return self._when_closed(operator, key, inputs[0])
         rule = operator.rule if operator.key or operator.merge else 'recomputes everything'
         self.describe(operator.name, rule, shown, 'bounded' if operator.is_small and not shown else 'unbounded')
-        key = [f'c{n}' for n in operator.key]
         stores = [self.store(one, key, merge=operator.merge) for one in inputs]
         changed = union_all(f'SELECT h FROM ({store.new})' for store in stores)
 
@@ -234,14 +259,14 @@ class Builder:
         self.insert(output, replace(fresh, query=consolidated(union_all([fresh.query, retracted]), names)), names, key)
         return output
 
-    def _when_closed(self, operator: Recomputation, relation: Relation) -> Relation:
+    def _when_closed(self, operator: Recomputation, key: list[str], relation: Relation) -> Relation:
         """Runs the operator once for each key, in the flush after which the key can get no more rows."""
         floors = {n: relation.floors[n] for n in operator.key if n in relation.floors}
 
         def closed(when: str) -> str:
             return f'({" OR ".join(floor.exceeds(f"c{n}", when) for n, floor in floors.items())})'
 
-        store = self.store(relation, merge=operator.merge, dead=closed(BEFORE))
+        store = self.store(relation, key, merge=operator.merge, dead=closed(BEFORE), is_hashed=False)
         rows = store.merge(f'{store.all} WHERE {closed(NOW)} AND NOT {closed(BEFORE)}')
         query = f'SELECT *, 1::BIGINT AS w FROM ({operator.body(_body_rows(operator, relation, rows))})'
         return Relation((Term(query, frozenset({TIME}), is_costly=True),), tuple(operator.labels), True, floors=floors)

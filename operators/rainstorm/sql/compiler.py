@@ -70,6 +70,7 @@ class _Compiler:
             self._create(name)
         self.text = self.syntax.query(self.query.node)
         self.described = self._describe()
+        self._table_stores = 0  # how many of the first stores belong to changing tables
 
     def _create(self, name: str, types: Mapping[str, DataType] | None = None) -> None:
         types = types or {column: parse_type(kind) for column, kind in self.tables[name].columns.items()}
@@ -234,7 +235,9 @@ class _Compiler:
             )
             positions.append([names.index(one) for one in kept])
         builder = Builder(self.database, self.syntax, inputs)
-        return builder, [(source(builder, n, is_static), positions[n]) for n, is_static in enumerate(static)]
+        sources = [(source(builder, n, is_static), positions[n]) for n, is_static in enumerate(static)]
+        self._table_stores = len(builder.stores)
+        return builder, sources
 
     def _read(self, optimized: Tree, uses_time: bool) -> Plan:
         static = [not (table.followed or (uses_time and table.time)) for table in self.tables.values()]
@@ -280,6 +283,7 @@ class _Compiler:
         keys = [key for key in result.keys if all(n < len(names) for n in key)]
         if not builder.operators:
             builder.describe('select', 'applies to each change', (), 'none')
+        decision = builder.partitioner.decide(result, builder.stores[self._table_stores :], builder.scratch)
         return Plan(
             version=LIBRARY_VERSION,
             columns={name: format_type(from_duck(parse_duck(kind))) for name, (_, kind) in zip(names, self.described)},
@@ -293,6 +297,8 @@ class _Compiler:
             waits_for=[name for name, is_static in zip(self.tables, static) if is_static and builder.waits],
             order=commas(rows.order),
             is_whole=is_whole,
+            partitioning=None if isinstance(decision, str) else decision,
+            obstacle=decision if isinstance(decision, str) else '',
         )
 
 

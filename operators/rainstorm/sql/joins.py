@@ -12,7 +12,7 @@ from .join_keys import Comparison, cross_comparisons, joined_keys
 from .plan import TIME
 from .relation import Relation, Step, Term
 from .rules import concatenate
-from .syntax import Tree, column, conjuncts, substituted
+from .syntax import Tree, column, column_index, conjuncts, substituted
 from .text import as_columns, columns, commas, consolidated, expanded, union_all, with_keys_of
 
 MARKER = '__mark_join_marker'
@@ -67,6 +67,8 @@ def join(builder: Builder, spec: Join) -> Relation:
         output = rule.inner()
     else:
         output = rule.when_closed() or rule.redoing()
+    if (left.is_static and right.is_static) if spec.kind == 'FULL' else not right.is_constant:
+        output = builder.keyed([(left, rule.left_key), (right, rule.right_key)], output, rule.key_columns())
     not_null = frozenset() if spec.kind == 'FULL' else left.not_null
     if spec.kind == 'INNER':
         not_null |= {left.width + n for n in right.not_null}
@@ -121,6 +123,16 @@ class _JoinRule:
         key = [self.builder.label(self.spec.left, one.left) for one in self.equalities]
         self.builder.describe(f'{"as-of " * self.spec.is_asof}{name} join', rule, key, state)
 
+    def key_columns(self) -> list[frozenset[int]]:
+        """For each part of the key, the output columns that equal it. Those of a side without a match are null."""
+        spec, found = self.spec, []
+        for one in self.equalities:
+            ours, theirs = column_index(one.left), column_index(one.right)
+            equal = [ours] if ours is not None and spec.kind != 'FULL' else []
+            equal += [spec.left.width + theirs] if theirs is not None and spec.is_inner else []
+            found.append(frozenset(equal))
+        return found
+
     def _clause(self, right_rows: str) -> str:
         """`JOIN right ON condition`, for right rows of the weight 1."""
         kind = self.spec.kind
@@ -165,7 +177,7 @@ class _JoinRule:
     def once(self) -> Relation:
         left, right = self.spec.left, self.spec.right
         self._describe(ONCE, 'bounded')
-        query = self._joined(self.builder.once(left), self.builder.once(right), weight='')
+        query = self._joined(self.builder.once(left, self.left_key), self.builder.once(right, self.right_key), '')
         return self.builder.static(query, self.spec.labels, left, right)
 
     def lookup(self) -> Relation:

@@ -99,6 +99,18 @@ class Statement:
 
 
 @dataclass
+class Partitioning:
+    """How several tasks share a query (`partitioning.py`)."""
+
+    # For the user.
+    key: list[str]
+    # For each store whose rows can move to another task, an expression for the slot of a row.
+    slots: dict[str, str]
+    # All stores of the keyed part. The others belong to changing tables.
+    stores: list[str]
+
+
+@dataclass
 class Plan:
     """A compiled query.
 
@@ -124,6 +136,9 @@ class Plan:
     order: str
     # Whether the statements contain the user's query as it was written, and so need all of DuckDB's optimizers.
     is_whole: bool
+    # None if the query needs a single task, and then `obstacle` says why.
+    partitioning: Partitioning | None = None
+    obstacle: str = ''
 
     @property
     def used(self) -> dict[str, list[str]]:
@@ -158,5 +173,6 @@ class Plan:
             'inputs': [Input(**{**one, 'columns': dict(one['columns'])}) for one in data['inputs']],
             'stores': [StoreLayout(**one) for one in data['stores']],
             'statements': [Statement(**one) for one in data['statements']],
+            'partitioning': data['partitioning'] and Partitioning(**data['partitioning']),
         }
         return Plan(**{**data, **parts})

@@ -31,6 +31,18 @@ class Step:
 
 
 @dataclass(frozen=True)
+class Origin:
+    """The number of the operator that made some rows, and for each part of its key the columns that equal it."""
+
+    operator: int
+    key: tuple[frozenset[int], ...]
+
+    def then(self, step: Step) -> Origin:
+        sources = list(enumerate(map(plain_column, step.expressions)))
+        return replace(self, key=tuple(frozenset(new for new, old in sources if old in equal) for equal in self.key))
+
+
+@dataclass(frozen=True)
 class Term:
     """A query for some of the changes, with the columns `c0, c1, ..., w`.
 
@@ -44,9 +56,12 @@ class Term:
     steps: tuple[Step, ...] = ()
     # Whether the query does more than read new rows, so that a second reader should not run it again.
     is_costly: bool = False
+    # Empty if the rows have passed no operator that keeps state.
+    origins: tuple[Origin, ...] = ()
 
     def then(self, step: Step) -> Term:
-        return replace(self, query=step.applied_to(self.query), steps=(*self.steps, step))
+        origins = tuple(one.then(step) for one in self.origins)
+        return replace(self, query=step.applied_to(self.query), steps=(*self.steps, step), origins=origins)
 
 
 @dataclass(frozen=True)

@@ -16,6 +16,7 @@ import copy
 import json
 import weakref
 from collections.abc import Generator, Iterator
+from contextlib import contextmanager
 from dataclasses import asdict, dataclass, field, replace
 from typing import Any
 
@@ -151,6 +152,15 @@ class State:
         for store in self.stores.values():
             store.end_staging(keeps_rows=False)
         self._staged_step = None
+
+    @contextmanager
+    def logged_by_caller(self) -> Iterator[int]:
+        """For a change between two entries that the caller repeats on a restore. Gives the step for its new rows."""
+        progress = self.progress
+        if progress.logged <= progress.flushed:
+            progress.logged, progress.step = progress.step, progress.step + 1
+        yield progress.logged
+        self._logged_progress = copy.deepcopy(progress)
 
     def _durable_progress(self) -> Progress:
         return self.large_flush.undone(self.progress) if self.large_flush else self.progress

@@ -55,6 +55,14 @@ class StoredRows:
         create_store(self._database, self._layout)
         self.count = self._count_after_compaction = 0
 
+    def remove(self, condition: str) -> None:
+        """Deletes rows. The table is made again, because row ids must have no gaps."""
+        name = self._layout.name
+        if self._database.value(f'SELECT count(*) FROM {name} WHERE {condition}'):
+            self.cancel_compaction()
+            self.count = self._database.run(f'CREATE OR REPLACE TABLE {name} AS FROM {name} WHERE NOT ({condition})')
+            self._count_after_compaction = min(self._count_after_compaction, self.count)
+
     def live_count(self, values: Mapping[str, str]) -> int:
         if not self._layout.dead or not self.count:
             return self.count

@@ -6,7 +6,7 @@ import {
   type ExplainedStage,
   explainPlan,
   formatDuration,
-  type QueryPlan,
+  type StoredQuery,
 } from '../../job/index.ts';
 import { previewJob } from '../../node/index.ts';
 import type { Command, ExitCode } from '../command.ts';
@@ -60,13 +60,14 @@ function stageLines(stage: ExplainedStage): string[] {
     `  tasks     ${tasks}${tasksMax > tasks ? `, up to ${tasksMax}` : ''}${processes > 1 ? `, with ${processes} processes${tasks > 1 ? ' each' : ''}` : ''}`,
     `  routing   ${routing === 'single' ? 'all records to one task' : `hash of ${key.join(', ') || byDefault}`}`,
     `  boundary  ${reason}`,
-    ...(stage.queries ?? []).flatMap(({ step, plan: query }) => queryLines(step, query)),
+    ...(stage.queries ?? []).flatMap(queryLines),
   ];
 }
 
 const STATE: Readonly<Record<string, string>> = { unbounded: 'grows without bound' };
 
-function queryLines(step: string, query: QueryPlan | null): string[] {
+function queryLines(explained: Pick<StoredQuery, 'step' | 'plan' | 'partitioning'>): string[] {
+  const { step, plan: query, partitioning } = explained;
   if (query === null)
     return [`query ${step}: planned when its first rows arrive, because its columns are unknown`];
   const { columns, key, appendOnly, operators } = query;
@@ -87,6 +88,9 @@ function queryLines(step: string, query: QueryPlan | null): string[] {
       : renderTable(titles, rows)
           .split('\n')
           .map((row) => `  ${row}`)),
+    'key' in partitioning
+      ? `  can be partitioned by ${partitioning.key.join(', ')}`
+      : `  needs a single task, because ${partitioning.obstacle}`,
   ];
 }
 

@@ -21,13 +21,13 @@ import {
   sourcesOfStage,
   sourcesReaching,
   withSinks,
-  writtenStage,
 } from '../../job/index.ts';
 import { noteOnParts, noteOnRecords, type OperatorCommand } from '../../operator/index.ts';
 import { checkFields } from './check-fields.ts';
 import { refuseCutJson } from './cut-json.ts';
 import { connectorHost } from './external-systems.ts';
 import type { JobOperators } from './operators.ts';
+import { withPartitionedQueries } from './partition-queries.ts';
 import { readColumns } from './read-columns.ts';
 import { notesOnMirrors } from './resolve-mirror.ts';
 import { isShort, replicationOf } from './resolve-order.ts';
@@ -42,7 +42,7 @@ import {
 } from './resolve-source.ts';
 import { withSharedNames } from './shared-names.ts';
 import { withSourceTypes } from './source-types.ts';
-import { type DescribedJob, describeJob } from './streams/describe-job.ts';
+import { bundledOf, type DescribedJob, describeJob } from './streams/describe-job.ts';
 import { hasQuery } from './streams/limit-tasks.ts';
 import { type InputFacts, type PlannedJob, planStreams } from './streams/plan-streams.ts';
 import { withoutPartitions } from './streams/source-readers.ts';
@@ -109,11 +109,12 @@ export async function resolveJob(
   const host = connectorHost(options, id);
   const measured = { ...job, spec: { ...job.spec, sources: listed } };
   const measuring = { fs, clock, host, stdinBytes: job.stdinBytes };
-  const facts = job.inherited ?? {
+  const decided = job.inherited ?? {
     anyOrder: await isShort(measured, measuring),
     replicated: await replicationOf(measured, measuring),
   };
-  const planned = await planStreams(job, { ...facts, sources: listed }, clock);
+  const facts = { ...decided, sources: listed };
+  const planned = await planStreams(job, facts, clock);
   checkStorable(planned.spec);
   const checked = await checkedInput({ id, fs, host }, planned, job);
   const { spec } = checked;
@@ -140,7 +141,10 @@ export async function resolveJob(
   ];
   const found = { exactlyOnce, sources: sources.map(({ source }) => source), stages: keys.stages };
   await refuseCutJson({ ...spec, ...found }, fs);
-  const completed = await compiledJob({ id, fs, host }, { ...spec, ...found }, job, clock);
+  const completed = await compiledJob({ id, fs, host }, { ...spec, ...found }, job, {
+    facts,
+    clock,
+  });
   const withSinks = await resolveSinks(completed.spec, streams, (numbers) =>
     readColumns(optionsOf, found.sources, numbers),
   );
@@ -198,15 +202,19 @@ async function compiledJob(
   sampled: Place,
   resolved: JobSpec,
   job: OpenedJob,
-  clock: Clock,
+  { facts, clock }: { readonly facts: InputFacts; readonly clock: Clock },
 ): Promise<ResolvedJob> {
   if (!isQueried(job)) return { spec: resolved, notes: [] };
-  const spec = await withQueries(resolved, job, { clock, stored: job.inherited?.queries, sampled });
+  const compiled = await withQueries(resolved, job, { clock, stored: facts.queries, sampled });
+  const { spec, notes } = await withPartitionedQueries(compiled, job, facts, clock);
   const warnings = (spec.queries ?? []).flatMap(({ plan }) => plan?.warnings ?? []);
   const checked = job.isPreview
     ? { spec, notes: [] }
     : await withChecks({ ...sampled, spec }, job.streams, sampled.host, 'sinks');
-  return { ...checked, notes: [...checked.notes, ...warnings.map((text) => `warning: ${text}`)] };
+  return {
+    ...checked,
+    notes: [...notes, ...checked.notes, ...warnings.map((text) => `warning: ${text}`)],
+  };
 }
 
 /** The job after its connectors have checked their systems. Sinks are checked with their final keys. */
@@ -276,19 +284,12 @@ export async function resolveStages(
     clock,
     stored: facts.queries,
   });
-  const withSinks = await resolveSinks(compiled, streams, async () => null);
+  const partitioned = await withPartitionedQueries(compiled, job, facts, clock);
+  const withSinks = await resolveSinks(partitioned.spec, streams, async () => null);
   return {
     spec: resolveParquetSinks(withSinks),
     notes: [...notes, ...keyNotes, ...deliveryNotes],
   };
-}
-
-/** By stage, the name of its bundled operator. */
-export function bundledOf(
-  { stages }: JobSpec,
-  commands: readonly OperatorCommand[],
-): (string | null)[] {
-  return stages.map((_, i) => commands.at(writtenStage(stages, i + 1) - 1)?.bundled ?? null);
 }
 
 function takesColumns({ keyBy }: StageSpec, bundled: string | null): boolean {

@@ -16,6 +16,8 @@
  *     may receive state without any record (`state-moves.ts`). In a keyed part, output for the
  *     tasks that lose slots is also held: a watermark would fire timers and close windows that must
  *     move first.
+ *     The tasks of a query that gain slots must report as well, so that both ends of a move have
+ *     processed the same rounds.
  * E4  Consumers are notified of a change once it is in the log, and again whenever a channel opens.
  *     One notified earlier would consider the old table drained while a successor could still route
  *     records by it.
@@ -26,6 +28,7 @@ import {
   consumersOf,
   isElastic,
   type JobPlan,
+  queriesOf,
   stageSpecOf,
   type TaskRef,
   tasksOf,
@@ -49,6 +52,7 @@ interface StageRouting {
   readonly ports: readonly ChannelPort[];
   /** null while the initial table is in force */
   readonly assigned: SlotAssignment | null;
+  /** The ports whose tasks must report that their earlier input has taken effect (E3). */
   readonly losing: readonly ChannelPort[];
   /** The ports whose output is held until the tasks that lose slots have drained (E3). */
   readonly waiting: readonly ChannelPort[];
@@ -187,7 +191,10 @@ export class OutputSlots {
     if (routing === undefined) return;
     const { ports } = routing;
     const [table, before] = [decodeSlots(assigned.table), decodeSlots(assigned.before)];
-    const losing = ports.filter((_, task) => hasMore(before, table, task));
+    const isQuery = queriesOf(this.#plan.spec, stageSpecOf(this.#plan, assigned.stage)).length > 0;
+    const losing = ports.filter((_, task) => {
+      return hasMore(before, table, task) || (isQuery && hasMore(table, before, task));
+    });
     const isLosingHeld = this.holdsLosing(assigned.stage);
     const waiting = ports.filter((port, task) => {
       return hasMore(table, before, task) || (isLosingHeld && losing.includes(port));

@@ -209,7 +209,7 @@ async function release(
     const part = (await operator.release?.(shares)) ?? null;
     if (part === null || part.states.length === 0) return part && gone;
     await files[part.share].add(part.states);
-    gone.push(part.changes);
+    if (part.changes.length > 0) gone.push(part.changes);
   }
 }
 

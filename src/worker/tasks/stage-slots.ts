@@ -71,11 +71,14 @@ export class StageSlots {
     }
   }
 
-  /** Something has become durable, here or at a receiver. */
-  progressed(inbox: Inbox): void {
+  /**
+   * Something has become durable, here or at a receiver.
+   * @param isSettled the operator has postponed no work for input that is durable
+   */
+  progressed(inbox: Inbox, isSettled: boolean): void {
     const { slots, drain, ports, moves, moved, broken } = this.#options;
     slots?.progressed();
-    const version = drain.progress(inbox, ports);
+    const version = isSettled ? drain.progress(inbox, ports) : null;
     if (version === null) return;
     if (moves === null) return inbox.sendTurned(version);
     moves.leave(version).then(() => {

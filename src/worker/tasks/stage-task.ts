@@ -19,7 +19,8 @@
  * T8  Where state moves with the keys, a batch waits for the state it needs, and the end waits for
  *     pending handovers and imports (`state-moves.ts`).
  * T9  Each process that restores a query gets a batch, even if no input follows.
- * T10 A query's large flush takes one marker and one commit for each part. Input and the end wait.
+ * T10 A query's large flush takes one marker and one commit for each part. Input, the end
+ *     and a move of its state wait.
  */
 import { type Fault, failpoint, fault } from '../../core/index.ts';
 import { queriesOf, stageSpecOf, type TaskRetries, taskName } from '../../job/index.ts';
@@ -28,6 +29,7 @@ import { Inbox } from '../channels/inbox.ts';
 import { CLOSING, type InboxBatch, RESTORED } from '../channels/input-queue.ts';
 import { feedsElastic, type SlotChange } from '../channels/output-slots.ts';
 import { QueuePace, sentTo } from '../channels/queue-pace.ts';
+import { RoundPace } from '../channels/round-pace.ts';
 import { SlotDrain } from '../channels/slot-drain.ts';
 import { windowScale } from '../channels/window-scale.ts';
 import { countsFrom, type Doing, noCounts, type TaskCounts } from '../counts.ts';
@@ -82,6 +84,7 @@ export class StageTask implements Task {
   readonly #announced = new Map<number, SlotChange>();
   /** Null if no downstream stage can scale out. */
   readonly #pace: QueuePace | null;
+  readonly #rounds: RoundPace | null;
   readonly #hotKeys = new HotKeys();
   readonly #samples: OutputSamples;
   #stateKeys: number | undefined;
@@ -102,7 +105,8 @@ export class StageTask implements Task {
 
   constructor(context: TaskContext) {
     this.#context = context;
-    this.#pace = feedsElastic(context) ? new QueuePace() : null;
+    this.#rounds = RoundPace.of(context.plan, context.attempt.stage);
+    this.#pace = this.#rounds === null && feedsElastic(context) ? new QueuePace() : null;
     this.#time = new TimeSpent(context.services.clock);
     this.#samples = new OutputSamples(context.services.clock);
     this.#life = new TaskLife(context);
@@ -316,6 +320,7 @@ export class StageTask implements Task {
       },
       committed: (inputs, staged) => {
         opened.committed(inputs);
+        this.#rounds?.committed(outputs.ports);
         const { shape } = outputs;
         const form = shape.kind === 'lines' ? shape.log : shape.kind;
         this.#context.diagnostics.emitted(staged, form);
@@ -398,7 +403,7 @@ export class StageTask implements Task {
     if (phase.kind !== 'running' && phase.kind !== 'ending') return;
     const { inbox, outputs, pipeline, slots } = phase.live;
     outputs.strategy.progressed();
-    slots.progressed(inbox);
+    slots.progressed(inbox, this.#isSettled(phase.live));
     if (phase.kind === 'running' && pipeline !== null) slots.takeNewest(pipeline);
     inbox.pause(slots.isTurning || this.#life.isHeld ? [] : this.#paused);
     const takes = this.#pause === 'none' || this.#pause === 'draining';
@@ -424,6 +429,11 @@ export class StageTask implements Task {
     }
   }
 
+  #isSettled({ operator, pipeline }: Live): boolean {
+    if (this.#flushedAt === null || this.#moves === null || pipeline === null) return true;
+    return pipeline.idle && !this.#hasParts && operator?.restarts === this.#flushedAt;
+  }
+
   /** Lets a query emit what it has postponed (T9, T10). */
   #sendMarker({ operator, pipeline, outputs }: Live): void {
     if (this.#flushedAt === null || operator === null || pipeline === null) return;
@@ -437,6 +447,7 @@ export class StageTask implements Task {
   #close({ operator, pipeline }: Live): boolean {
     if (this.#flushedAt === null || operator === null || operator.restarts === this.#closedAt)
       return false;
+    if (this.#moves !== null) return false; // its last round has told it, or it has no keys
     this.#closedAt = operator.restarts;
     pipeline?.run(CLOSING);
     return true;
@@ -460,6 +471,7 @@ export class StageTask implements Task {
     for (const port of outputs.ports) kept += port.keptBytes;
     const { outputBytesMax = OUTPUT_BYTES_MAX } = this.#context.services;
     if (kept > outputBytesMax || this.#external?.isBacklogged === true) return true;
+    if (this.#rounds?.isFull(outputs.ports) === true) return true;
     const now = this.#context.services.clock.now();
     return this.#pace !== null && this.#pace.room(sentTo(outputs.ports), now) === 0;
   }

@@ -24,9 +24,9 @@ class Trial:
         self.plan = Plan.from_json(compile_query(sql, {n: table(mode) for n, mode in self.modes.items()}).to_json())
         self.rows = {name: {} for name in self.plan.used}
         self.result, self.log, self.snapshot, self.ended = Counter(), [], [], set()
-        self.view = View(self.plan, slack=self.rng.choice([0, 0, 1000]))
 
     def run(self):
+        self.view = View(self.plan, slack=self.rng.choice([0, 0, 1000]))
         try:
             self.steps()
         finally:
@@ -67,7 +67,11 @@ class Trial:
             if row:
                 rows[row['id']] = row
             lines.append(json.dumps(line) + '\n')
-        absorbed = self.view.absorb(name, ''.join(lines).encode(), CHANGES if is_changing else JSON_LINES)
+        self.absorb(name, lines)
+
+    def absorb(self, name, lines):
+        layout = CHANGES if self.modes[name] == 'changing' else JSON_LINES
+        absorbed = self.view.absorb(name, ''.join(lines).encode(), layout)
         assert (absorbed.late, absorbed.rejected) == (0, []), absorbed
 
     def flush(self):

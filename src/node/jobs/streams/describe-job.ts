@@ -1,6 +1,6 @@
 /** Asks the Python files of a written job what they read, do and write. Each is started once for that. */
 import type { Clock } from '../../../core/index.ts';
-import { type JobSpec, readsNewFiles, type StageSpec } from '../../../job/index.ts';
+import { type JobSpec, readsNewFiles, type StageSpec, writtenStage } from '../../../job/index.ts';
 import { describeStream, type OperatorCommand } from '../../../operator/index.ts';
 import { unsupported } from './connect-streams.ts';
 import { expandStreams, singlePartPlan } from './expand-streams.ts';
@@ -45,6 +45,14 @@ export async function describeJob(
     );
   }
   return { written, commands, streams, spec };
+}
+
+/** By stage, the name of its bundled operator. */
+export function bundledOf(
+  { stages }: JobSpec,
+  commands: readonly OperatorCommand[],
+): (string | null)[] {
+  return stages.map((_, i) => commands.at(writtenStage(stages, i + 1) - 1)?.bundled ?? null);
 }
 
 /**

@@ -20,9 +20,15 @@ type Job = Pick<DescribedJob, 'written' | 'streams'>;
 /**
  * The written job with those limits. Each decision is added to `notes`.
  * @param upserting the stages that `statelessUpserting` names
+ * @param partitioned the stages whose query may have several tasks
  * @throws GRAPH_UNSUPPORTED
  */
-export function limitTasks(job: Job, notes: string[], upserting: readonly string[]): JobSpec {
+export function limitTasks(
+  job: Job,
+  notes: string[],
+  upserting: readonly string[],
+  partitioned: readonly string[] = [],
+): JobSpec {
   const { written, streams } = job;
   const stages = written.stages.map((stage, i) => {
     checkMerge(job, i + 1);
@@ -35,6 +41,7 @@ export function limitTasks(job: Job, notes: string[], upserting: readonly string
     const needs = windows === undefined ? sinkNeeds : `the windows of ${windows.name} need`;
     const one = needs === undefined ? stage : inOrder(stage, written, needs, notes);
     if (stream === null) return withFixedTasks(one, notes);
+    if (partitioned.includes(stage.name)) return stage;
     if (hasQuery(stream)) return { ...stage, ...oneTask(written), processes: 1, keyBy: [] };
     const state = ownStateOf(stream);
     return state === null ? one : inOneProcess(one, written, state, notes);
@@ -88,7 +95,7 @@ export function hasMirror({ sinks }: InspectedStream): boolean {
   return sinks.some(({ options }) => options.apply === true);
 }
 
-/** Such a file runs in one process, and its tasks become DuckDB's threads. */
+/** Unless its query is partitioned, such a file runs in one process, and its tasks become DuckDB's threads. */
 export function hasQuery({ steps }: InspectedStream): boolean {
   return steps.some(({ kind }) => kind === 'sql');
 }

@@ -51,6 +51,8 @@ export interface InputFacts {
   readonly dataFormat?: JobSpec['dataFormat'];
   /** Those of the job that this one continues. */
   readonly queries?: JobSpec['queries'];
+  /** The written stages whose query runs in several tasks (`partition-queries.ts`). */
+  readonly partitioned?: readonly string[];
 }
 
 /** What was decided when `stored` was accepted, and cannot change within the life of its state. */
@@ -75,6 +77,7 @@ export async function planStreams(
     job,
     notes,
     facts.ordersUpserts === false ? [] : statelessUpserting(job.spec),
+    facts.partitioned,
   );
   const plans = await Promise.all(
     job.streams.map((_, i) => planOf({ ...job, written: limited }, i, facts, clock)),

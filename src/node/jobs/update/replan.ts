@@ -16,9 +16,9 @@ import {
   sinksOf,
 } from '../../../job/index.ts';
 import { changedFiles } from '../changed-settings.ts';
-import { bundledOf, resolveStages } from '../resolve-job.ts';
+import { resolveStages } from '../resolve-job.ts';
 import { ambiguousColumns, keepsRecords } from '../source-types.ts';
-import type { DescribedJob } from '../streams/describe-job.ts';
+import { bundledOf, type DescribedJob } from '../streams/describe-job.ts';
 import { oneTask } from '../streams/part-settings.ts';
 import { storedFacts } from '../streams/plan-streams.ts';
 import { differingSetting, type WrittenJob, writtenOf } from './written-job.ts';

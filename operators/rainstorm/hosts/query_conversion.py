@@ -1,0 +1,41 @@
+"""Distributes the state of a query in a savepoint, if the saved job or the new one runs it in several parts."""
+
+from __future__ import annotations
+
+from ..sql.api import KEYED, MERGE, READ, RESULT, SLOTS
+from ..state.codec import Codec
+from ..state.store import IncompatibleStateError
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Mapping, Sequence
+    from typing import Any
+
+    from ..runtime.query_state import ViewState
+    from .conversion import Answers, Target
+
+# What the steps of a single task keep about its input, and about its results.
+_OF_INPUT, _OF_RESULTS = ('ended', 'open', 'snapshot'), ('has flushed',)
+
+
+def convert_query(state: ViewState, targets: Sequence[Target]) -> Answers:
+    """`state` is that of one saved task, and `targets` are the parts that have the query."""
+    binding = state.binding
+    assert binding.plan is not None and binding.plan.partitioning is not None
+    if not state.view.is_between_rounds or any(table.data for name, table in state.tables.items() if name != 'task'):
+        raise IncompatibleStateError(state.name, 'it was saved during a large flush; take another savepoint')
+    parts = dict(zip((READ, KEYED, MERGE), targets if len(targets) > 1 else [targets[0]] * 3))
+    for role, names in ((READ, _OF_INPUT), (MERGE, _OF_RESULTS)):
+        if values := {name: state.task.data[name] for name in names if name in state.task.data}:
+            yield parts[role].answer(0, state.name, 'task', values)
+    if state.role in (None, READ):
+        yield from _answer(parts[READ], 0, state.name, {'positions': state.view.positions()})
+    owners = parts[KEYED].table if len(targets) > 1 else [0] * SLOTS
+    for store, is_flushed, block in state.view.leaving(owners):
+        role = MERGE if store == RESULT else KEYED if store in binding.plan.partitioning.stores else READ
+        yield from _answer(parts[role], block.target, state.name, {'rows': (store, is_flushed, block.data)})
+
+
+def _answer(target: Target, task: int, step: str, values: Mapping[str, Any]) -> Iterator[tuple[bytes, dict[str, Any]]]:
+    changes = target.store.steps[step].as_changes(values)  # type: ignore[attr-defined]
+    yield Codec().encode(changes), {'stage': target.stage, 'task': task}

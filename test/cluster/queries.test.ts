@@ -1,0 +1,123 @@
+/** A SQL query whose tasks share its state. */
+import { execFile } from 'node:child_process';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { isDeepStrictEqual, promisify } from 'node:util';
+import test from 'ava';
+import { until } from '../helpers/poll.ts';
+import { projectRoot } from '../helpers/processes.ts';
+import { Cluster, LONG_MS } from './cluster.ts';
+
+const [ORDERS, SHOPS] = [1200, 300];
+/** With the lowered limit every flush takes several commits, which a move must wait for. */
+const SCRIPT = `import rainstorm
+from rainstorm.sql import part_view, view
+view.PART_BYTES = part_view.PART_BYTES = 4000
+rainstorm.sql("SELECT shop, sum(price) AS total FROM 'orders.jsonl' GROUP BY 1",
+              follow=True, keys={'orders': 'id'}).run()
+`;
+const JOB = {
+  name: 'totals',
+  sources: [{ file: '-' }],
+  stages: [{ name: 'totals', type: 'aggregate', run: 'totals.py', tasks: 2, tasksMax: 3 }],
+  sink: { file: 'changes.jsonl', format: 'value' },
+};
+
+/** Each version moves every order to another shop. */
+function orders(version: number): { id: number; shop: number; price: number }[] {
+  return Array.from({ length: ORDERS }, (_, id) => {
+    return { id, shop: (id * (version + 1)) % (SHOPS + version), price: id + version };
+  });
+}
+
+function expected(version: number): Map<number, number> {
+  const totals = new Map<number, number>();
+  for (const { shop, price } of orders(version)) totals.set(shop, (totals.get(shop) ?? 0) + price);
+  return totals;
+}
+
+/** @throws unless each change replaces exactly the row that the earlier ones have left */
+function applied(changes: string): Map<number, number> {
+  const totals = new Map<number, number>();
+  for (const line of changes.split('\n').slice(0, -1)) {
+    const { before, after } = JSON.parse(line);
+    const { shop } = before ?? after;
+    if (totals.get(shop) !== before?.total) throw new Error(`${line} follows ${totals.get(shop)}`);
+    if (after === null) totals.delete(shop);
+    else totals.set(shop, after.total);
+  }
+  return totals;
+}
+
+test.serial('a query is exact on three nodes while it is rescaled and one is killed', async (t) => {
+  t.timeout(600_000);
+  const cluster = await Cluster.make();
+  t.teardown(() => cluster.close());
+  const nodes = await cluster.grow(3);
+  await cluster.voters(3);
+  await cluster.whole();
+  const survivor = await cluster.leader();
+  const service = await survivor.serve();
+  t.teardown(() => service.close());
+  const store = (version: number): Promise<number> => {
+    const lines = orders(version).map((order) => `${JSON.stringify(order)}\n`);
+    return service.append('orders.jsonl', Buffer.from(lines.join('')));
+  };
+  const scale = async (tasks: number): Promise<void> => {
+    await service.scale('totals', 'totals', tasks);
+    for await (const { stages } of service.watch('totals')) {
+      if (
+        stages.some(
+          ({ name, sharing, moving }) => name === 'totals' && sharing === tasks && !moving,
+        )
+      )
+        return;
+    }
+  };
+  const isAt = async (version: number): Promise<boolean> => {
+    const changes = Buffer.concat(await Array.fromAsync(service.read('changes.jsonl')));
+    return isDeepStrictEqual(applied(changes.toString()), expected(version));
+  };
+  const reaches = (version: number): Promise<true> =>
+    until(() => isAt(version), { what: `the totals of version ${version}`, deadlineMs: LONG_MS });
+
+  await service.create('orders.jsonl');
+  await store(0);
+  writeFileSync(join(cluster.dir, 'totals.py'), SCRIPT);
+  const file = join(cluster.dir, 'job.yaml');
+  writeFileSync(file, JSON.stringify(JOB));
+  const { code, stderr } = await cluster.run([
+    'run',
+    file,
+    '--detach',
+    '--cluster',
+    survivor.address,
+  ]);
+  t.is(code, 0, stderr);
+  await store(1);
+  await scale(3);
+  await store(2);
+  await reaches(2);
+  const tasks = await service.tasks('totals');
+  const keyed = tasks.filter(({ stageName }) => stageName === 'totals').map(({ vm }) => vm);
+  const [victim] = nodes.filter((node) => node !== survivor && keyed.includes(node.address));
+
+  await store(3);
+  await victim.kill();
+  await store(4);
+  await scale(1);
+  await store(5);
+  await reaches(5);
+  await service.stop('totals', 'drain');
+  await Array.fromAsync(service.watch('totals'));
+  t.true(await isAt(5));
+  t.like(await service.verify('totals'), { proved: true, complete: true });
+});
+
+test.serial('each guard of a partitioned query has a planted bug that is detected', async (t) => {
+  t.timeout(600_000);
+  const script = join(projectRoot, 'test/sdk/sql_tasks_guards.py');
+  const env = { ...process.env, PYTHONPATH: join(projectRoot, 'operators') };
+  const { stderr } = await promisify(execFile)('python3', ['-B', script], { env });
+  t.regex(stderr, /^Ran [1-9]\d* tests? in .*\n\nOK$/m);
+});
