@@ -54,6 +54,20 @@ class Background(unittest.TestCase):
             self.assertEqual(database.value('SELECT count(*) FROM duckdb_tables()'), 0)
 
 
+class Sorting(unittest.TestCase):
+    @mock.patch.multiple(stores, UNSORTED_ROWS_MIN=0, FEW_ROWS=100)
+    def test_only_the_newer_rows_are_sorted_until_the_store_has_doubled(self):
+        plan = compile_query(SUMS, {'a': Table({'k': 'int64', 'v': 'int64'}, followed=True)})
+        with closing(View(plan, slack=0)) as view:
+            found = []
+            for keys in (range(100), range(30), range(30), range(80)):
+                view.absorb('a', b''.join(b'%d,1\n' % key for key in keys), Csv(['k', 'v']))
+                totals = {row['k']: row['total'] for row in rows_of(view)}
+                view.checkpoint()
+                found.append((totals[0], view._state.stores['store0'].count))
+        self.assertEqual(found, [(1, 100), (2, 130), (3, 160), (4, 180)])
+
+
 class ExtremeValues(unittest.TestCase):
     def test_they_are_restored_and_written_exactly(self):
         types = {'n': 'int64', 'small': 'int32', 'x': 'double', 'cost': 'decimal(30,3)', 'seen': 'timestamptz'}

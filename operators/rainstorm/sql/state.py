@@ -28,8 +28,8 @@ from .stores import StoredRows
 
 PIECE_BYTES = 4 << 20
 _FIRST_PIECE_ROWS = 4096
-# Input waits while a piece is written, for about 20 ms.
-_PIECE_ROWS_MAX = 1 << 17
+# Input waits while a piece is written, for about 10 ms.
+_PIECE_ROWS_MAX = 1 << 16
 # Only a flush looks up rows, and it lets many die. Until then the slack is larger by this factor.
 _SLACK_BETWEEN_FLUSHES = 25
 # Precedes the name of a store for the rows of a large flush (5).

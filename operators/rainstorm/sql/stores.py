@@ -13,6 +13,7 @@ from .types import parquet_safe, parse_duck
 
 # A lookup reads all rows that have been added since a store was sorted: about 7 ms for each million.
 UNSORTED_ROWS_MIN = 200_000
+# A larger store is sorted even while its changes are large.
 PRESORTED_ROWS_MIN = 1_000_000
 # Insertions of at most this many rows show that the query has caught up with its input.
 FEW_ROWS = 1000
@@ -35,6 +36,7 @@ class StoredRows:
         self.count = 0
         self.is_transient = layout.dead == 'true'  # each row dies in its flush
         self._count_after_compaction = 0
+        self._first_run = 0  # the rows that were last sorted together; newer ones form a second sorted run
         self._sorts = False  # whether the latest compaction does
         self._last_inserted = 0
         self._has_staged = False
@@ -53,7 +55,7 @@ class StoredRows:
     def clear(self) -> None:
         self.cancel_compaction()
         create_store(self._database, self._layout)
-        self.count = self._count_after_compaction = 0
+        self.count = self._count_after_compaction = self._first_run = 0
 
     def remove(self, condition: str) -> None:
         """Deletes rows. The table is made again, because row ids must have no gaps."""
@@ -138,16 +140,23 @@ class StoredRows:
         if not self._is_due(slack):
             return
         self._sorts = self._wants_sorting
+        if not self._first_run < self.count <= 2 * self._first_run:
+            self._first_run = 0
         rows = self._compacted(boundaries, values)
         if may_wait and database.has_ample_memory:
             statement = BackgroundStatement(database, f'CREATE TABLE compacted_{layout.name} AS {rows}')
             self._compaction = statement, self.count
         else:
-            self.count = self._count_after_compaction = database.run(f'CREATE OR REPLACE TABLE {layout.name} AS {rows}')
+            self._has_kept(database.run(f'CREATE OR REPLACE TABLE {layout.name} AS {rows}'))
+
+    def _has_kept(self, count: int) -> None:
+        self.count = self._count_after_compaction = count
+        self._first_run = self._first_run or count * self._sorts
 
     def _compacted(self, boundaries: set[int], values: Mapping[str, str]) -> str:
         layout = self._layout
-        rows = bind(f'FROM {layout.name} WHERE rowid < {self.count} AND {self._is_live}', values)
+        table, start = f'FROM {layout.name}', self._first_run
+        rows = bind(f'{table} WHERE rowid >= {start} AND rowid < {self.count} AND {self._is_live}', values)
         if layout.merge:
             steps = sorted(boundaries)
             parts = []
@@ -155,7 +164,8 @@ class StoredRows:
                 part = f'SELECT * EXCLUDE (step) {rows} AND step > {after} AND step <= {until}'
                 parts.append(f'SELECT *, {until}::BIGINT AS step FROM ({bind(layout.merge, {"rows": part})})')
             rows = f'FROM ({union_all(parts)})'
-        return rows + (' ORDER BY step, h' if layout.merge else ' ORDER BY h') * self._sorts
+        rows += (' ORDER BY step, h' if layout.merge else ' ORDER BY h') * self._sorts
+        return union_all([f'{table} WHERE rowid < {start}', rows]) if start else rows
 
     def _switch_to_copy(self, statement: BackgroundStatement, count: int) -> bool:
         """The copy replaces the first `count` rows. False if there was not enough memory to make it."""
@@ -163,8 +173,8 @@ class StoredRows:
         kept = statement.result()
         if kept is None:
             return False
-        self._count_after_compaction = kept
-        self.count = kept + self._database.run(f'INSERT INTO compacted_{name} FROM {name} WHERE rowid >= {count}')
+        self._has_kept(kept)
+        self.count += self._database.run(f'INSERT INTO compacted_{name} FROM {name} WHERE rowid >= {count}')
         self._database.run(f'DROP TABLE {name}; ALTER TABLE compacted_{name} RENAME TO {name}')
         return True
 
