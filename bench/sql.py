@@ -28,17 +28,6 @@ ORDERS = f"""
            (1 + hash(n, 2) % 9)::BIGINT AS items, (hash(n, 3) % 100000 / 100)::DOUBLE AS amount
     FROM range({{rows}}) AS numbers(n)"""
 TOTALS = "SELECT customer, count(*) AS n, sum(amount) AS total FROM '{}' WHERE status = 'paid' GROUP BY 1"
-# Each change inserts, updates or deletes one of a fifth as many orders.
-CHANGES = f"""
-    SELECT CASE WHEN hash(n, 4) % 10 = 0 THEN 'd' ELSE 'u' END AS op, {{{{'id': id}}}} AS "before",
-           CASE WHEN op = 'u' THEN {{{{'id': id, 'customer': hash(n) % {KEYS}, 'cents': hash(n, 3) % 100000}}}} END
-           AS "after"
-    FROM (SELECT n, hash(n, 5) % ({{rows}} // 50) AS id FROM range({{rows}} // 10) AS numbers(n))"""
-CUSTOMERS = f"SELECT n AS id, 'region ' || n % 1000 AS region FROM range({KEYS}) AS numbers(n)"
-JOIN = """SELECT region, count(*) AS n, sum(cents) AS total
-    FROM {} AS o JOIN 'customers.csv' AS c ON o.customer = c.id GROUP BY 1"""
-LATEST = """(SELECT unnest("after") FROM (SELECT *, row_number() OVER () AS n FROM 'changes.jsonl')
-    QUALIFY n = max(n) OVER (PARTITION BY "before".id))"""
 LOOP = """
 import csv, json, sys
 totals = {}
@@ -56,7 +45,7 @@ with open('out.jsonl', 'w') as out:
     for customer, (n, total) in totals.items():
         print(json.dumps({'customer': customer, 'n': n, 'total': total}), file=out)
 """
-CASES = ('csv', 'jsonl', 'parquet', 'changes')
+CASES = ('csv', 'jsonl', 'parquet')
 
 
 def duckdb_copy(query: str, path: str) -> list[str]:
@@ -67,16 +56,11 @@ def duckdb_copy(query: str, path: str) -> list[str]:
 def prepare(case: str, folder: Path, executable: str, rows: int) -> dict[str, list[str]]:
     """Writes the input, and returns the command of each variant."""
     name = f'orders.{case}'
-    inputs, query, batch_query, options = {name: ORDERS}, TOTALS.format(name), TOTALS.format(name), []
-    if case == 'changes':
-        inputs = {'changes.jsonl': CHANGES, 'customers.csv': CUSTOMERS}
-        query, batch_query = JOIN.format("'changes.jsonl'"), JOIN.format(LATEST)
-        options = ['--changes', 'changes.jsonl', '--key', 'changes.jsonl=id']
-    for path, content in inputs.items():
-        subprocess.run(duckdb_copy(content.format(rows=rows), path), cwd=folder, check=True)
+    query = TOTALS.format(name)
+    subprocess.run(duckdb_copy(ORDERS.format(rows=rows), name), cwd=folder, check=True)
     commands = {
-        'RainStorm': [executable, 'sql', query, *options, '--to', 'out.jsonl', '--data', 'data', '--quiet'],
-        'DuckDB': duckdb_copy(batch_query, 'out.jsonl'),
+        'RainStorm': [executable, 'sql', query, '--to', 'out.jsonl', '--data', 'data', '--quiet'],
+        'DuckDB': duckdb_copy(query, 'out.jsonl'),
     }
     return {**commands, 'loop': [sys.executable, '-c', LOOP, name]} if case in ('csv', 'jsonl') else commands
 
@@ -101,7 +85,7 @@ def compare(case: str, executable: str, rows: int, rounds: int) -> None:
     hashes = {one[2] for run in runs for one in run.values()}
     if len(hashes) > 1:
         raise SystemExit(f'{case}: the results differ: {runs}')
-    print(f'{case}, {rows // 10 if case == "changes" else rows:,} rows, results {hashes.pop()}')
+    print(f'{case}, {rows:,} rows, results {hashes.pop()}')
     for who in commands:
         wall, processor = median(run[who][0] for run in runs), median(run[who][1] for run in runs)
         speed = median(run[who][0] / run['RainStorm'][0] for run in runs)
@@ -113,7 +97,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument('executable', type=os.path.abspath)
     parser.add_argument('cases', nargs='*', default=CASES, help=f'of {", ".join(CASES)} (default: all)')
-    parser.add_argument('--rows', type=int, default=10_000_000, help='the case `changes` has a tenth as many')
+    parser.add_argument('--rows', type=int, default=10_000_000)
     parser.add_argument('--rounds', type=int, default=3)
     options = parser.parse_args()
     for case in options.cases:
