@@ -18,9 +18,7 @@ class Change(pw.Schema):  # type: ignore[misc]
 
 paths = {'order': '/before/id', 'customer': '/after/customer', 'cents': '/after/cents'}
 changes = pw.io.jsonlines.read('changes', schema=Change, json_field_paths=paths, autocommit_duration_ms=commit_ms)
-customers = pw.io.csv.read(
-    'customers.csv', schema=pw.schema_from_types(number=int, region=str), autocommit_duration_ms=commit_ms
-)
+customers = pw.io.csv.read('customers.csv', schema=pw.schema_from_types(number=int, region=str), mode='static')
 # stream_to_table() applies the changes of one batch in any order. A deleted order has no customer.
 orders = changes.groupby(changes.order).reduce(
     customer=pw.reducers.argmax(changes.lsn, changes.customer), cents=pw.reducers.argmax(changes.lsn, changes.cents)

@@ -37,7 +37,8 @@ _CONNECT, _TIME = 'org.apache.kafka.connect.data.', 'io.debezium.time.'
 
 
 def may_have_placeholder(data: bytes) -> bool:
-    return any(mark.encode() in data for mark in _MARKS)
+    # A single byte is found several times as fast.
+    return any(ord(mark[0]) in data and mark.encode() in data for mark in _MARKS)
 
 
 def is_placeholder(value: Any) -> bool:

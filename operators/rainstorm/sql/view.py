@@ -124,7 +124,7 @@ class View:
             batch = Batch(self._database, spec, data, format, repairs, is_unusual=is_direct)
             if batch.is_truncating:
                 self.truncate(table)
-            if isinstance(format, Changes) and (b'unchanged' in data or b'\\u' in data):
+            if isinstance(format, Changes) and (b'\\' in data or b'unchanged' in data):
                 batch.reject(fill_unchanged(self._database, spec, bind(spec.known, self._state.progress.parameters())))
             late, highest = 0, None
             if spec.time is not None:
