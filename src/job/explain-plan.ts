@@ -4,7 +4,7 @@ import { inputNames } from './job-graph.ts';
 import { type JobPlan, planJob, producersOf, stageOf, stageSpecOf } from './job-plan.ts';
 import { sinksOf } from './job-sinks.ts';
 import type { FieldRef, JobSpec, SourceSpec } from './job-spec.ts';
-import { queriesOf, type StoredQuery } from './queries.ts';
+import { isMainPart, queriesOf, type StoredQuery } from './queries.ts';
 import type { StagePart } from './stage-part.ts';
 
 export interface ExplainedStage {
@@ -91,8 +91,7 @@ function explainStage(plan: JobPlan, stage: number): ExplainedStage {
   const { name, kind, tasks, tasksAtFirst } = stageOf(plan, stage);
   const { run, protocol, keyBy, processes, part } = stageSpecOf(plan, stage);
   const from = inputNames(plan.spec, stage);
-  const isMain = part?.mode === 'keyed' || part?.plan.parallel === false;
-  const queries = (isMain ? queriesOf(plan.spec, { part }) : []).map((one) => {
+  const queries = (isMainPart(part) ? queriesOf(plan.spec, { part }) : []).map((one) => {
     return { step: one.step, plan: one.plan, partitioning: one.partitioning };
   });
   return {

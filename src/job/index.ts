@@ -236,6 +236,7 @@ export { POSITIONAL_FORM } from './positional-form.ts';
 export {
   type CompiledQuery,
   compiledQuery,
+  isMainPart,
   type QueryPlan,
   queriesOf,
   type StoredQuery,

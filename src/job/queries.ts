@@ -53,3 +53,8 @@ export function queriesOf(
 ): StoredQuery[] {
   return queries.filter(({ of }) => of === part?.of);
 }
+
+/** Whether `part` runs the operators of the queries in its file, and not only their input or results. */
+export function isMainPart(part: StagePart | undefined): boolean {
+  return part?.mode === 'keyed' || part?.plan.parallel === false;
+}

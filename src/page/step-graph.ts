@@ -43,7 +43,7 @@ export function stepGraph({ view, spec, tasks }: JobFacts): StepGraph | null {
         : outputIds(spec, stage, null);
     return { ...ends, id: `sink ${stage}`, name, kind: 'sink', counts, from };
   });
-  const steps = view.stages.slice(1).flatMap((stage) => boxesOf(spec, stage));
+  const steps = view.stages.slice(1).flatMap((stage) => boxesOf(spec, stage, view.stages));
   // A step that spans two parts is drawn in the later one.
   const all = [...new Map([...sources, ...steps, ...sinks].map((box) => [box.id, box])).values()];
   const groups = view.stages.filter(({ name }) => all.some(({ group }) => group === name));
@@ -57,7 +57,8 @@ export function stepGraph({ view, spec, tasks }: JobFacts): StepGraph | null {
   };
 }
 
-function boxesOf(spec: JobSpec, { stage, name, kind, counts }: StageView): Linked[] {
+function boxesOf(spec: JobSpec, own: StageView, stages: readonly StageView[]): Linked[] {
+  const { stage, name, kind, counts } = own;
   const { part, protocol } = spec.stages[stage - 1];
   if (protocol === 'none') return [];
   if (part === undefined) {
@@ -75,12 +76,17 @@ function boxesOf(spec: JobSpec, { stage, name, kind, counts }: StageView): Linke
     ];
   }
   return (part.details ?? []).map((step) => {
-    const late = counts[`${step.name}.late`] ?? 0;
+    // A partitioned query takes its records in one stage, and gives its results in another.
+    const counting =
+      step.kind === 'sql' ? stages.filter((each) => each.part?.of === part.of) : [own];
+    const total = (what: 'in' | 'out' | 'late'): number =>
+      counting.reduce((sum, each) => sum + (each.counts[`${step.name}.${what}`] ?? 0), 0);
+    const late = total('late');
     return {
       id: stepId(part, step),
       name: step.name,
       kind: step.kind,
-      counts: flowText(counts[`${step.name}.in`] ?? 0, counts[`${step.name}.out`] ?? 0),
+      counts: flowText(total('in'), total('out')),
       warning: late === 0 ? '' : `${shortCount(late)} late`,
       group: name,
       from: step.inputs.flatMap((input) => idsNamed(spec, part, input)),

@@ -88,6 +88,8 @@ export interface DurableCounts extends MissingCounts, StreamCounts {
   readonly dead: number;
   /** Records in the task's input log; absent while there is none. */
   readonly logged?: number;
+  /** 1 while a query has more parts of a large flush; otherwise absent. */
+  readonly postponed?: number;
 }
 
 export const noCounts: DurableCounts = { in: 0, out: 0, filtered: 0, dead: 0 };

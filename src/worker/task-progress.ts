@@ -40,6 +40,8 @@ export interface StageTaskProgress {
   readonly isFinished: boolean;
   /** It logs its input, because a step keeps state in variables of its own. */
   readonly hasOwnState: boolean;
+  /** Its query has more parts of a large flush. */
+  readonly isPostponed: boolean;
   readonly moved: MovedStates | null;
 }
 
@@ -51,6 +53,7 @@ const UNSTARTED: StageTaskProgress = {
   isWritten: true,
   isFinished: false,
   hasOwnState: false,
+  isPostponed: false,
 };
 
 /** @throws FILE_TRIMMED if the task has trimmed its log meanwhile */
@@ -100,6 +103,7 @@ export async function stageProgress(
     moved,
     isFinished: log.hasLast,
     hasOwnState: (log.counts.logged ?? 0) > 0,
+    isPostponed: log.counts.postponed !== undefined,
   };
 }
 

@@ -98,10 +98,11 @@ class Conversion:
             if state is not None and (state.role is not None or len(self._targets) > 1):
                 from .query_conversion import convert_query
 
-                self._shared[step] = {}
-                yield from convert_query(state, self._targets)
                 del store.steps[step]
-                state.close_view()
+                if state.has_view:  # otherwise the task has stored nothing, or the saved job had no query
+                    self._shared[step] = {}
+                    yield from convert_query(state, self._targets)
+                    state.close_view()
 
     def finish(self) -> Answers:
         for step, operator in self._operators.items():

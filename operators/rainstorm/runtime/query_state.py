@@ -58,6 +58,10 @@ class ViewState(StepState):
             self._close_view = weakref.finalize(self, self._view.close)
         return self._view
 
+    @property
+    def has_view(self) -> bool:
+        return self._view is not None
+
     def close_view(self) -> None:
         if self._view is not None:
             self._close_view()

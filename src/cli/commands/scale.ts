@@ -56,8 +56,8 @@ export const scaleCommand: Command = {
   summary: 'change the number of tasks of a stage while its job is running',
   help: `The stage's keys are repartitioned without stopping the job. Processing stays exactly-once, and the
 records of each key stay in order. A stage can have up to \`tasksMax\` tasks, as set in the job file.
-The state of a Python \`aggregate\` moves with its keys; other aggregates cannot be scaled. The name of a
-Python stage stands for all of its keyed parts; \`rainstorm plan\` lists the names of the parts.`,
+The state of a Python \`aggregate\` or of a SQL query moves with its keys; other aggregates cannot be
+scaled. The name of a Python stage stands for all of its keyed parts; \`rainstorm plan\` lists their names.`,
   flags: [...REACH_FLAGS, 'json'],
   words: [3, 3],
   run: scale,

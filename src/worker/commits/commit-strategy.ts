@@ -29,8 +29,10 @@ export interface CommitStrategy {
 
 /** The counts after `batch`. */
 export function countsAfter(counts: DurableCounts, batch: StagedBatch): DurableCounts {
+  const { postponed: _, ...kept } = counts;
   return {
-    ...counts,
+    ...kept,
+    ...(batch.isPostponed === true && { postponed: 1 }),
     ...addMissing(counts, batch.missing ?? []),
     ...addCounted(counts, batch.counted ?? []),
     in: counts.in + batch.tuplesIn,

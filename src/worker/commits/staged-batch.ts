@@ -56,6 +56,8 @@ export interface StagedBatch {
   readonly filtered: number;
   /** for each field of the next stage's `keyBy`, how many outputs lacked it */
   readonly missing?: readonly number[];
+  /** A query has more parts of a large flush. */
+  readonly isPostponed?: boolean;
   /** The last batch of the task: what its operator answered after the end of its input. */
   readonly isLast?: boolean;
 }

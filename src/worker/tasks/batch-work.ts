@@ -220,6 +220,7 @@ export class BatchWork {
         : null,
       ...(changes && { changes }),
       ...(counted && { counted }),
+      ...(answer.feedback?.postponed === true && { isPostponed: true }),
       tuplesIn: isEnd ? 0 : count,
       tuplesOut: shaped.out,
       filtered: isEnd ? 0 : shaped.filtered - (dead.length - silent.length),

@@ -60,12 +60,12 @@ export async function readCut(fs: FileSystem, plan: JobPlan, { tasks }: JobRecor
 export function inconsistency(plan: JobPlan, cut: Cut): string | null {
   for (const task of plan.tasks.filter(({ stage }) => stage > 0)) {
     const { name } = stageOf(plan, task.stage);
-    const { isFinished, isWritten } = cut.stages[task.stage][task.index];
+    const { isFinished, isWritten, isPostponed } = cut.stages[task.stage][task.index];
     const channels = senderTasks(plan, task.stage).map((from) => channel(plan, cut, from, task));
     if (channels.includes('busy'))
       return `${name} has not processed all records that were sent to it`;
     const isEnding = !isFinished && channels.every((state) => state === 'ended');
-    if (isEnding || !isWritten) return `${name} has not written all of its results`;
+    if (isEnding || isPostponed || !isWritten) return `${name} has not written all of its results`;
   }
   const behind = sinksOf(plan).find((_, i) => cut.deliveries[i]?.isComplete === false);
   return behind === undefined ? null : `${behind.sink.file} has not taken all results`;

@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs';
 import { isDeepStrictEqual } from 'node:util';
 import { fault, isFault } from '../../../core/index.ts';
 import type { FileSystem } from '../../../hydfs/index.ts';
-import { type JobPlan, type TaskRef, tasksOf } from '../../../job/index.ts';
+import { isMainPart, type JobPlan, type TaskRef, tasksOf } from '../../../job/index.ts';
 import { arrivedStates, stageProgress, storedState } from '../../../worker/index.ts';
 import type { StateQuery } from '../../api/index.ts';
 import { hasEnded } from '../job-disk.ts';
@@ -53,7 +53,7 @@ export async function* showState(
 function stageOfStep({ spec }: JobPlan, step: string, refused: (problem: string) => Error): number {
   const steps = spec.stages.flatMap(({ part, logsState }, i) => {
     const stateful = (logsState ? (part?.details ?? []) : []).filter(
-      ({ kind }) => !STATELESS_KINDS.includes(kind),
+      ({ kind }) => !STATELESS_KINDS.includes(kind) && (kind !== 'sql' || isMainPart(part)),
     );
     return stateful.map(({ name }) => ({ name, qualified: `${part?.of}/${name}`, stage: i + 1 }));
   });
