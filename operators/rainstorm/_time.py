@@ -64,6 +64,13 @@ class TimeReader:
     def limit(self, earliest: int, latest: int) -> None:
         self.earliest, self.latest = max(self.earliest, earliest), min(self.latest, latest)
 
+    def plain_numbers(self) -> list[tuple[int, int, int]]:
+        """Ranges of present-day seconds and milliseconds, each with its unit, for which `read` only multiplies."""
+        seconds, milliseconds = (10**9, 2 * 10**9, SECOND), (10**12, 19 * 10**11, 1000)
+        ranges = [] if self.format else [seconds] if self.is_seconds else [seconds, milliseconds]
+        return [(low, high, unit) for low, high, unit in ranges
+                if self.earliest <= low * unit and high * unit <= self.latest]
+
     def check_offsets(self, step: str, zone: str, has_zone: bool) -> None:
         """The first times are checked for a surprise about where the days of `step` begin."""
         self.daily.append((step, zone, has_zone))
@@ -101,7 +108,9 @@ class TimeReader:
         return found
 
     def read(self, value: Any) -> int:
-        if isinstance(value, str):
+        if type(value) is float and 1e9 <= value < 2e9 and self.format is None:
+            at: Any = round(value * SECOND)
+        elif isinstance(value, str):
             if (at := self.parts.find(value)) is not None:
                 return at
             at = self.of_text(value.strip())

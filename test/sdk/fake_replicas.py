@@ -17,7 +17,7 @@ class LocalReplicas:
         if head['kind'] in ('open', 'restore', 'confirm'):
             for process in self.processes[1:]:
                 replicas.handle_as_replica(process.worker, head, data, None)
-        is_ahead = self.has_answered and first.worker.built.gate and replicas.Slot(head, data).may_run_ahead
+        is_ahead = self.has_answered and replicas.Slot(first.worker, head, data).may_run_ahead
         process = self.random.choice(self.processes) if is_ahead else first
         if not is_ahead or self.random.random() < 0.3:
             self.catch_up(process)

@@ -183,9 +183,9 @@ s.to('out')
                 self.assertEqual(self.modes(body), ['ordered', 'keyed'])
         self.assertEqual(self.modes('pass', after='s.transform(lambda result: fetch())'), ['ordered', 'keyed'])
 
-    def test_a_batch_step_or_a_second_source_keeps_the_cuts(self):
+    def test_a_batch_step_keeps_the_cuts_and_a_second_source_does_not(self):
         self.assertIn('keyed', self.modes('pass', before='s.batch(list)'))
-        self.assertIn('keyed', self.modes('pass', before="s = rainstorm.union(s, rainstorm.jsonl('more'))"))
+        self.assertEqual(self.modes('pass', before="s = rainstorm.union(s, rainstorm.jsonl('more'))"), ['replicated'])
 
 
 if __name__ == '__main__':

@@ -120,6 +120,38 @@ class Formats(unittest.TestCase):
                 TimeReader('test', pattern)
 
 
+class Shortcuts(unittest.TestCase):
+    def test_a_pattern_of_numbers_reads_digits_as_strptime_does(self):
+        dice, accepted = random.Random(3), 0
+        for pattern in '%d.%m.%Y %H:%M:%S', '%Y%m%d%H%M', '%m/%d/%Y %H:%M:%S.%f', '%f%d-%m-%Y', '%S%f %Y%m%d':
+            reader = TimeReader('test', pattern)
+            for _ in range(300):
+                text = list(random_time(dice, 0).strftime(pattern))
+                text[dice.randrange(len(text))] = dice.choice(('', '0', '3', '6', '9', '11'))
+                try:
+                    expected = datetime.strptime(''.join(text), pattern).isoformat() + 'Z'
+                except ValueError:
+                    self.assertRaises(ValueError, reader.read, ''.join(text))
+                else:
+                    accepted += 1
+                    self.assertEqual(iso(reader.read(''.join(text))), expected)
+        self.assertGreater(accepted, 300)
+
+    def test_a_job_reads_numbers_and_repeated_strings_as_the_reader_does(self):
+        numbers = [edge + step for edge in (10**9, 2 * 10**9, 10**12, 19 * 10**11) for step in (-1, 0, 1)]
+        texts = ['10/Oct/2026:13:55:36 +0000'] * 2 + ['10/Oct/2026:13:55:36 +0100']
+        for values, time_format in (
+            (numbers + [1_800_000_000.25, 2026030112] + texts, None),
+            ([1_800_000_000, 2026030112], '%s'),
+            ([1999030112], '%Y%m%d%H'),
+        ):
+            stream = rainstorm.jsonl()
+            stream.aggregate(lambda _, n=0: n + 1, key='n', time='at', time_format=time_format, gap='1s')
+            results = stream.test(*({'n': n, 'at': value} for n, value in enumerate(values)))
+            starts = {result['n']: result['start'] for result in results}
+            self.assertEqual(starts, {n: read(value, time_format) for n, value in enumerate(values)})
+
+
 class Repeated(tzinfo):
     """A zone in the hour in which its clocks go back."""
 

@@ -17,6 +17,7 @@ from __future__ import annotations
 
 from .._steps import Filter, Spread, Transform
 from .graph import Graph, reachable
+from .lookups import describe_lookup
 from .nodes import Map, Node, Sink, Source
 from .time import Timed
 
@@ -63,29 +64,33 @@ def plan(
 
 
 def prefers_replicas(graph: Graph) -> bool:
-    """Whether the graph has state, and all steps but the filters and transforms after its only source are cheap."""
+    """Whether the graph has state, and all steps but the filters and transforms after its sources are cheap."""
     from .cheap import is_cheap
 
-    last = last_before_gate(graph)
-    if last is None or not any(node.is_stateful for node in graph.nodes):
+    gated = last_before_gates(graph).values()
+    if not gated or not any(node.is_stateful for node in graph.nodes):
         return False
-    ahead, first = graph.upstream(last), graph.sole_consumer(last)
-    later = [node for node in graph.nodes if node not in ahead and not (node is first and isinstance(node, Timed))]
+    if any((describe_lookup(graph, source) or {}).get('reloadMs') for source in graph.sources):
+        return False  # such a job does not just read its files to their end
+    ahead = {node for last in gated for node in graph.upstream(last)}
+    ahead.update(node for node in map(graph.sole_consumer, gated) if isinstance(node, Timed))
+    later = [node for node in graph.nodes if node not in ahead]
     if any(isinstance(node, Map) and not _is_plain(node) for node in later):
         return False
     seen: set[int] = set()
     return all(is_cheap(fn, seen) for node in later for fn in node.functions())
 
 
-def last_before_gate(graph: Graph) -> Node | None:
-    """The end of the filters and transforms that follow the source, if a fork or a step with state is next."""
-    if len(graph.sources) > 1:
-        return None
-    last: Node = graph.sources[0]
-    while (following := graph.sole_consumer(last)) is not None and _is_plain(following):
-        last = following
-    is_gated = following is None or following.is_stateful
-    return last if is_gated and all(node.kind != 'sql' for node in graph.nodes) else None
+def last_before_gates(graph: Graph) -> dict[Source, Node]:
+    """For a source, the last of the filters and transforms that follow it, unless a batch step or a sink is next."""
+    found: dict[Source, Node] = {}
+    for source in () if any(node.kind == 'sql' for node in graph.nodes) else graph.sources:
+        last: Node = source
+        while (following := graph.sole_consumer(last)) is not None and _is_plain(following):
+            last = following
+        if not isinstance(following, (Map, Sink)):
+            found[source] = last
+    return found
 
 
 def _is_plain(node: Node) -> bool:

@@ -50,7 +50,7 @@ class Timed(Node):
     aggregate counts a record as long as its window is open.
     """
 
-    PROLOGUE = "g = ''"
+    PROLOGUE = "g, u = '', None"
     kind = 'timed'
     is_stateful = True
 
@@ -108,9 +108,14 @@ class Timed(Node):
         reader, kind = self.reader, loop.bind(type)
         cached, heads, endings = loop.bind(reader.cached), loop.bind(reader.parts.heads), reader.parts.endings
         loop.add(f'if {kind}(t) is not {loop.bind(str)}:')
-        loop.add(f'    t = {cached}(t) if {kind}(t) is {loop.bind(int)} else {loop.bind(reader.read)}(t)', role)
+        loop.add(f'    if {kind}(t) is not {loop.bind(int)}: t = {loop.bind(reader.read)}(t)', role)
+        for low, high, unit in reader.plain_numbers():
+            loop.add(f'    elif {low} <= t < {high}: t *= {unit}')
+        loop.add(f'    else: t = {cached}(t)', role)
+        # `u` and `e` are the previous text and its value.
         loop.add(f'elif not {heads}:')
-        loop.add(f'    t = {cached}(t)', role)
+        loop.add(f'    if t != u: e, u = {cached}(t), t', role)
+        loop.add('    t = e')
         # `g` and `h` are the head of an earlier time and its value. Most times have that of the previous one.
         loop.add(f'elif (x := t.removeprefix(g)) != t and (x := {loop.bind(endings.get)}(x)) is not None:')
         loop.add('    t = h + x')

@@ -5,7 +5,7 @@
 
 1. The engine talks only to the first process. That starts the replicas, passes batches to them, and sends all answers
    in the order of the frames.
-2. A process takes its batch through the stateless steps before the gate while others work. It then waits for its turn.
+2. A process takes its batch through the stateless steps before its source's gate while others work. It then waits for its turn.
 3. Before a turn, it applies the changelog entries of all earlier batches. It is then in the same position as a process
    that has recovered from a crash, so the results are those of one process.
 4. Any other frame is handled by the first process after all earlier ones. Only a snapshot lets later batches run ahead.
@@ -37,12 +37,12 @@ SIGKILL = 9  # importing `signal` would import `enum`
 # Frames for a replica that is still starting. Beyond this, the first process waits for it.
 BACKLOG_BYTES = 64 << 20
 # The turns over which cost and gain are compared (6).
-MEASURED_TURNS = 16
+MEASURED_TURNS = 12
 
 
 def follow(worker: Worker, entry: bytes) -> None:
     """Apply a changelog entry of another process (3). It has the same code, so nothing needs to be migrated."""
-    worker.context.store.apply(worker.codec.decode(entry))
+    worker.runner.follow(worker.codec.decode(entry))
     worker.context.store.relieve()
 
 
@@ -132,10 +132,11 @@ class Replica:
 class Slot:
     """A frame of the engine that has not been answered. A batch gets an owner: a replica, or None for this process."""
 
-    def __init__(self, head: Head, data: bytes) -> None:
+    def __init__(self, worker: Worker, head: Head, data: bytes) -> None:
         self.head, self.data = head, data
         is_records = head['kind'] == 'batch' and not any(map(head.get, ('marker', 'retry', 'retried')))
-        self.may_run_ahead = is_records and len(data) <= PIECE_BYTES
+        has_gate = is_records and worker.context.inputs[head.get('input', 0)].source in worker.built.gates
+        self.may_run_ahead = has_gate and len(data) <= PIECE_BYTES
         self.is_assigned = False
         self.owner: Replica | None = None
 
@@ -169,7 +170,7 @@ class Replicas:
         frame = self._engine.read() if self._has_input else None
         self._has_input = frame is not None
         if frame is not None:
-            self._slots.append(Slot(*frame))
+            self._slots.append(Slot(self._worker, *frame))
         return self._has_input
 
     def _share(self) -> None:
@@ -268,11 +269,11 @@ class Replicas:
 
 
 def serve_replicated(worker: Worker, head: Head) -> None:
-    """Take over after the `open` frame `head`. If an update has left no steps before a gate, one process suffices."""
+    """Take over after the `open` frame `head`. If an update has left no gate, one process suffices."""
     command = head['replicas']
     if command is None:
         serve_as_replica(worker)
         return
-    processes = 1 if worker.built.gate is None else command['processes']
+    processes = command['processes'] if worker.built.gates else 1
     connect: Any = type(worker.connection)
     Replicas(worker, {**head, 'replicas': None}, lambda: Replica(command, connect), processes).serve()

@@ -46,6 +46,7 @@ if TYPE_CHECKING:
     from ..graph.graph import Graph
     from ..graph.nodes import Node, Sink
     from ..runtime.context import Context
+    from ..runtime.gate import Gate
     from ..runtime.operator import Operator
     from ..state.store import Changes, Store
     from .samples import Sampler
@@ -268,10 +269,10 @@ class Worker:
         self.done = self.runner.done
         self._locate(head)
         self.context.generation = head.get('generation', 0)
-        is_ahead = self._run_ahead(index, head, data)
+        gate = self._await_turn and self._run_ahead(index, head, data, self._await_turn)
         self.runner.notify(index, notice or {}, False)
-        if is_ahead:
-            self.runner.open_gate(index)
+        if gate:
+            self.runner.open_gate(index, gate)
         elif head.get('retry'):
             self._retry(head, data)
         elif head.get('marker'):
@@ -290,15 +291,14 @@ class Worker:
             self._answer(records - self._answered)
         self.done, self._blanks_at_end = None, self._blanks_before(records)
 
-    def _run_ahead(self, index: int, head: Head, data: bytes) -> bool:
-        if self._await_turn is None or self.built.gate is None:
-            return False
-        self.built.gate.close()
+    def _run_ahead(self, index: int, head: Head, data: bytes, await_turn: Callable[[], None]) -> Gate:
+        gate = self.built.gates[self.context.inputs[index].source]
+        gate.close()
         self._take(index, head, data)
         done, self.done = self.done, None  # while it waits, the heartbeats are those of another process
-        self._await_turn()
+        await_turn()
         self.done, self._keys = done, None
-        return True
+        return gate
 
     def _settle(self, is_whole: bool, is_closing: bool = False) -> None:
         if self.built.queries:

@@ -12,7 +12,7 @@ from ..graph.calls import Calls
 from ..graph.frames import FrameBatch
 from ..graph.keyed import MAIN, OTHER, Join, Process, Unique
 from ..graph.nodes import Map, Node, Sink, Source, Union
-from ..graph.planner import Part, can_pause, last_before_gate
+from ..graph.planner import Part, can_pause, last_before_gates
 from ..graph.routes import Route, depends_on_order, routes_of
 from ..graph.time import Late, Timed
 from .chunk import NEVER
@@ -62,8 +62,9 @@ class Builder:
         self.ports: dict[str, Port] = {}
         self.has_sections = len(part.outputs) > 1 or isinstance(part.outputs[0], Part)
         self.has_hints = True  # the engine understands pausing and watermark reports
-        self.gate: Gate | None = None
-        self._before_gate = last_before_gate(self.graph) if part.mode == 'replicated' else None
+        self.gates: dict[Node | None, Gate] = {}  # by source
+        gated = last_before_gates(self.graph) if part.mode == 'replicated' else {}
+        self._ungated = {last: source for source, last in gated.items()}
         self._made: dict[Node, Operator] = {}
         self._waypoints: list[Waypoint] = []
         self._aggregations: dict[Node, Aggregation] = {}
@@ -107,13 +108,13 @@ class Builder:
             self._attach(operator, node, [], consumer, side)
 
     def _gated(self, operator: Operator, node: Node) -> Operator:
-        """`operator` emits the output of `node`. Put the gate after it, if this is its place."""
-        if node is not self._before_gate:
+        """`operator` emits the output of `node`. Put a gate after it, if this is its place."""
+        if node not in self._ungated:
             return operator
         from .gate import Gate
 
-        self.gate, self._before_gate = Gate(self.context, node), None
-        return self._add(self.gate, operator)
+        gate = self.gates[self._ungated.pop(node)] = Gate(self.context, node)
+        return self._add(gate, operator)
 
     def _attach(
         self, operator: Operator, start: Node, run: list[Map], node: Node, side: int, is_prepared: bool = False
@@ -131,7 +132,7 @@ class Builder:
                 self._follow(self._mapping(operator, start, run), node)
             return
         if is_local and isinstance(node, Aggregate) and not (node.gap or node.ttl or node.size):
-            if node.inputs[0] is self._before_gate:
+            if node.inputs[0] in self._ungated:
                 mapping = self._mapping(operator, start, run)
                 mapping.discards = False
                 operator, run = self._gated(mapping, node.inputs[0]), []

@@ -24,16 +24,16 @@ from itertools import repeat
 from time import time_ns
 
 from .._time import iso
-from .._warnings import warn
 from ..graph.time import ARRIVAL
 from ..state.buffer import SortBuffer
-from .chunk import ALONE, END, FOREVER, NEVER, SCATTERED, Chunk, chunks_of, gather, picker
+from .chunk import ALONE, END, FOREVER, NEVER, SCATTERED, Chunk, chunks_of, picker
 from .context import NO_FILE, UnsupportedError
 from .operator import Operator, StatefulOperator
+from .stamps import joined, peak_if_punctual, traced, warn_of_late
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
+    from collections.abc import Sequence
     from typing import Any
 
     from ..graph.routes import Route
@@ -122,7 +122,7 @@ class Clock(StatefulOperator):
             self._take_unordered(chunk, split)
             return
         newest = max(_newest(split), self.watermark + self.late)
-        peak = _peak_if_punctual(events, newest, self.late)
+        peak = peak_if_punctual(events, newest, self.late)
         split[NEWEST] = self.changed[split_id] = peak if peak and peak > newest else max(_newest(split), max(events))
         chunk = self._stamp(chunk, newest, peak is not None)
         is_alone = len(self._ranks) <= 1 and len(self.splits.data) == 1
@@ -240,7 +240,7 @@ class Clock(StatefulOperator):
         if self._siblings == ALONE and chunk.siblings != ALONE:
             self._siblings = SCATTERED
             self.state.task.put('siblings', SCATTERED)
-        merged = chunk if self._held is None else _joined(self._held, chunk)
+        merged = chunk if self._held is None else joined(self._held, chunk)
         unsorted = merged.times or []
         picks = sorted(range(len(unsorted)), key=unsorted.__getitem__)
         pick = picker(picks)
@@ -248,7 +248,7 @@ class Clock(StatefulOperator):
         events = merged.events and merged.events is not unsorted and pick(merged.events)
 
         def between(start: int, end: int) -> Chunk:
-            part = Chunk(values[start:end], list(times[start:end]), None, _traced(parts, picks[start:end]))
+            part = Chunk(values[start:end], list(times[start:end]), None, traced(parts, picks[start:end]))
             part.events, part.siblings = events[start:end] if events else merged.events and part.times, self._siblings
             return part
 
@@ -462,47 +462,3 @@ class Clock(StatefulOperator):
 def _newest(split: list[Any]) -> int:
     newest: int = max([split[NEWEST], *split[NEWEST_UNORDERED:]])
     return newest
-
-
-def _peak_if_punctual(events: Sequence[int], newest: int, late: int) -> int | None:
-    """The highest of `newest` and the times; None if a time is more than `late` behind an earlier one."""
-    oldest = newest - late
-    for time in events:
-        if time > newest:
-            newest, oldest = time, time - late
-        elif time < oldest:
-            return None
-    return newest
-
-
-def _joined(first: Chunk, second: Chunk) -> Chunk:
-    """Two stamped chunks of one clock as one, without origins."""
-    chunk = Chunk([*first.values, *second.values], [*(first.times or ()), *(second.times or ())])
-    if first.events is first.times and second.events is second.times:
-        chunk.events = chunk.times
-    elif first.events is not None:
-        chunk.events = [*first.events, *(second.events or ())]
-    return chunk
-
-
-def _traced(parts: Sequence[Chunk], picks: Sequence[int]) -> Callable[[], list[Any] | None]:
-    """The origins of some records of consecutive chunks. It does not refer to a chunk that has none of them."""
-    skipped = len(parts[0].values) if len(parts) > 1 and min(picks) >= len(parts[0].values) else 0
-    tracers = [(part.tracer(), len(part.values)) for part in parts[bool(skipped) :]]
-
-    def origins() -> list[Any] | None:
-        joined = [None] * skipped
-        for trace, size in tracers:
-            joined += trace() or [None] * size
-        return gather(joined, picks)
-
-    return origins
-
-
-def warn_of_late(step: str, time: int, newest: int) -> None:
-    """The time that made the first record late may be a mistake far in the future, so the warning names it."""
-    warn(
-        f'late records in {step}',
-        f'{step} dropped a record with the event time {iso(time)}, because an earlier record had the time '
-        f'{iso(newest)}; if that time is wrong, filter such records out, and otherwise raise late=',
-    )

@@ -138,9 +138,9 @@ class Mapping(Operator):
             name = self.spread.name
             loop.add(f'found = [*{loop.call(self.spread.fn, refused=UNAWAITED)}]', name)
             loop.add(f'if len(found) > 1 and found[0] is found[-1]: {loop.bind(refuse_same)}(found[0])', name)
-            loop.add('extend(found)')
+            loop.add('results += found')
             loop.add('left += [remaining()] * len(found)')
-            return loop.function('remaining, put, extend, left, note', ['r = None']), loop
+            return loop.function('remaining, results, left, notes', ['r = None']), loop
         prologue = ['r = None']
         if self.key is not None:
             role = f'the key of {self.key.step}'
@@ -150,24 +150,24 @@ class Mapping(Operator):
             loop.add(f'{loop.bind(self.check_key)}(k)', role)
             loop.add(f'k = {loop.bind(self.key.clashes.add)}(k)', role)
             loop.leave()
-            loop.add('note(k)')
+            loop.add('notes.append(k)')
         elif self.timed is not None:
             self.timed.write(loop, self.has_rows)
-            loop.add('note(t)')
+            loop.add('notes.append(t)')
             prologue.append(self.timed.PROLOGUE)
-        loop.add(f'put({loop.record})')
+        loop.add(f'results.append({loop.record})')
         if self._notes_drops:
             loop.add('continue')
             loop.depth = 0
         if self.is_traced:
             loop.add('left.append(remaining())')
-        return loop.function('remaining, put, extend, left, note', prologue), loop
+        return loop.function('remaining, results, left, notes', prologue), loop
 
     def push(self, side: int, chunk: Chunk) -> None:
         results: list[Any] = []
         left: list[int] = []  # how many records were left after each result, or after each record without one
         notes: list[Any] = []
-        reached, failed = self.loop.run(chunk, {}, results.append, results.extend, left, notes.append)
+        reached, failed = self.loop.run(chunk, {}, results, left, notes)
         last = len(chunk.values) - 1
         if self._notes_drops:
             end = last + 1 - chunk.left()

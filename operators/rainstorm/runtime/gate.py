@@ -1,4 +1,4 @@
-"""Separates the stateless steps after the source from all others, so that they can run ahead (`hosts/replicas.py`)."""
+"""Separates the stateless steps after a source from all others, so that they can run ahead (`hosts/replicas.py`)."""
 
 from __future__ import annotations
 

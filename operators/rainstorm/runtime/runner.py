@@ -9,6 +9,7 @@ from .._bytecode import kept_bytecode
 from .._pieces import Piece, SourceValueError
 from ..state.store import IncompatibleStateError
 from .chunk import ALONE, FOREVER, Chunk, SourceChunk, chunks_of
+from .operator import StatefulOperator
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -18,8 +19,10 @@ if TYPE_CHECKING:
     from .._json_lines import ChunkParser
     from ..formats.decimal_check import DecimalCheck
     from ..graph.nodes import Source
+    from ..state.store import Changes
     from .builder import Builder
     from .context import Failure
+    from .gate import Gate
 
 # From this many records on, inlining functions and importing orjson cost less than a tenth of the work.
 MANY_RECORDS = 20_000
@@ -35,6 +38,7 @@ class Runner:
         context = self.context = builder.context
         self._report, context.failed = context.failed, self._failed
         self._taken = 0
+        self._followed: set[str] = set()
         self._piece: Piece | None = None
         self._taken_piece: Piece | None = None  # the one whose records may be at the gate
         self._parsed: tuple[Piece | None, Callable[[str], Any] | None] = None, None
@@ -47,12 +51,22 @@ class Runner:
         self._pending = context.store.step(PENDING, 'pending').table('waiting') if is_stateful else None
 
     def refresh(self) -> None:
-        """Bring the operators up to date after the store has been restored or has lost keys."""
-        if self.context.store.is_stale:
-            self.context.store.is_stale = False
+        """Bring the operators up to date after the store has been restored, has lost keys or has followed a replica."""
+        store, changed = self.context.store, self._followed
+        if store.is_stale or changed:
+            is_stale, store.is_stale, self._followed = store.is_stale, False, set()
             self.ended = self._state.data.get('ended', frozenset()) if self._state else frozenset()
             for operator in self.built.operators:
-                operator.rebuild()
+                if is_stale or not isinstance(operator, StatefulOperator) or operator.state.name in changed:
+                    operator.rebuild()
+
+    def follow(self, changes: Changes) -> None:
+        """Apply what another process of this task has logged. Only the steps in it need to rebuild their indexes."""
+        store = self.context.store
+        was_stale = store.is_stale
+        store.apply(changes)
+        store.is_stale = was_stale
+        self._followed.update(changes)
 
     def _prepare(self, index: int, records: int = 0) -> None:
         context = self.context
@@ -114,12 +128,11 @@ class Runner:
             left = length_hint(piece.cursor)
         self._park()
 
-    def open_gate(self, index: int) -> None:
-        """Process the records of input `index` that have waited at the gate."""
-        assert self.built.gate is not None
+    def open_gate(self, index: int, gate: Gate) -> None:
+        """Process the records of input `index` that have waited at its gate."""
         self._prepare(index)
         self._piece, self.context.may_hold = self._taken_piece, True
-        self.built.gate.open()
+        gate.open()
         self._park()
 
     def _park(self) -> None:

@@ -152,6 +152,6 @@ class Windowed(StatefulOperator):
         if node.on_late is not None:
             finished(node.on_late(record), node.on_late)
         else:
-            from .clock import warn_of_late
+            from .stamps import warn_of_late
 
             warn_of_late(node.label, time, watermark + (node.clock.late if node.clock else 0))

@@ -68,7 +68,13 @@ class Deltas:
             return type(state)(self.expand(part, stored) for part in state)
         if type(state) is not Tail:
             return state
-        items = next((one.items for one in _growing_in(stored) if one.token == state.token), [])
+        old = next((one for one in _growing_in(stored) if one.token == state.token), None)
+        if old is not None and len(old.items) == state.offset:  # it keeps its index of the items
+            for item in state.items:
+                old.add(item)
+            old.logged = len(old.items)
+            return old
+        items = [] if old is None else old.items
         items[state.offset :] = state.items
         return Growing(items, state.token)
 

@@ -19,9 +19,9 @@ STEPS = [stateless, stateless, reordering, branch, union, timed, unique, Draft.s
 STEPS += [aggregate, process, join] * 3
 
 
-def random_graph(chance, features, sources=(1, 1, 2, 2, 3)):
+def random_graph(chance, features):
     draft = Draft(chance, features)
-    for _ in range(draft.pick(*sources)):
+    for _ in range(draft.pick(1, 1, 2, 2, 3)):
         can_wait = draft.followed or not draft.has(FOLLOW)
         (steps_before_timed if can_wait and draft.chance(0.25) else source)(draft)
     for _ in range(chance.randint(1, 7)):
@@ -85,13 +85,6 @@ class Job:
             files = batches if f'def {Path(path).stem}(' in self.script else [Path(folder, path)]
             sinks[path] = [json.loads(line) for file in files for line in file.read_text().splitlines()]
         return sinks
-
-
-class OneSource(Job):
-    """A graph whose first steps can run ahead of the others."""
-
-    def generate(self, chance, features):
-        return random_graph(chance, features, (1,))
 
 
 class Chain(Job):

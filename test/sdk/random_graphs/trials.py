@@ -23,7 +23,7 @@ from rainstorm.runtime import runner
 from rainstorm.spark import shuffle
 
 from .draft import CLOCK, FOLLOW, FUNCTIONS, LIBRARIES, NOT_SPARK, OWN_STATE
-from .job import Chain, Job, OneSource
+from .job import Chain, Job
 from .ledger import Ledger
 
 SPILLING = 1, 1, 1, 2000, None
@@ -178,7 +178,7 @@ class Trial(NamedTuple):
 TRIALS = {
     'workers': Trial(workers, (Job,), (CLOCK, NOT_SPARK)),
     'operations': Trial(operations, (Job, Chain), (CLOCK, NOT_SPARK)),
-    'replicas': Trial(replicas, (OneSource, Chain), (CLOCK, NOT_SPARK)),
+    'replicas': Trial(replicas, (Job, Chain), (CLOCK, NOT_SPARK)),
     'retry': Trial(retry, (Ledger,), (FOLLOW,)),
     'plain': Trial(plain, (Job,), (FUNCTIONS, OWN_STATE, NOT_SPARK)),
     'spark': Trial(spark, (Job,), ()),
