@@ -5,7 +5,7 @@
 
 1. The engine talks only to the first process. That starts the replicas, passes batches to them, and sends all answers
    in the order of the frames.
-2. A process takes its batch through the stateless steps before its source's gate while others work. It then waits for its turn.
+2. A process takes its batch through the stateless steps before the gate while others work, and waits for its turn.
 3. Before a turn, it applies the changelog entries of all earlier batches. It is then in the same position as a process
    that has recovered from a crash, so the results are those of one process.
 4. Any other frame is handled by the first process after all earlier ones. Only a snapshot lets later batches run ahead.
@@ -36,6 +36,8 @@ SOCKET_FD = 3
 SIGKILL = 9  # importing `signal` would import `enum`
 # Frames for a replica that is still starting. Beyond this, the first process waits for it.
 BACKLOG_BYTES = 64 << 20
+# How long an idle first process waits for a batch before it looks for an answer again.
+IDLE_SECONDS = 0.002
 # The turns over which cost and gain are compared (6).
 MEASURED_TURNS = 12
 
@@ -161,10 +163,19 @@ class Replicas:
         while not self._worker.may_continue and (slots or self._read()):
             self._share()
             own = next((slot for slot in slots if slot.is_assigned and slot.owner is None), None)
-            if own is None or own is slots[0]:
-                self._finish_first()
-            else:
+            if own is not None and own is not slots[0]:
                 self._run_ahead(own)
+            elif self._is_idle():
+                self._engine.has_batch(IDLE_SECONDS)
+            else:
+                self._finish_first()
+
+    def _is_idle(self) -> bool:
+        """Whether replicas are working on all batches, so that the next one would be for this process."""
+        owner = self._slots[0].owner
+        if owner is None or owner.connection.has_frame():
+            return False
+        return self._has_input and self._is_sharing and all(slot.owner for slot in self._slots)
 
     def _read(self) -> bool:
         frame = self._engine.read() if self._has_input else None

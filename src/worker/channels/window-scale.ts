@@ -5,5 +5,7 @@ const QUERY_SCALE = 9;
 
 /** How many times the usual number of bytes may be on their way to the operator of `stage`. */
 export function windowScale(plan: JobPlan, stage: number): number {
-  return queriesOf(plan.spec, stageSpecOf(plan, stage)).length > 0 ? QUERY_SCALE : 1;
+  const spec = stageSpecOf(plan, stage);
+  if (spec.part?.mode === 'replicated') return spec.processes; // each works on one batch, and needs the next
+  return queriesOf(plan.spec, spec).length > 0 ? QUERY_SCALE : 1;
 }

@@ -23,6 +23,7 @@ import type {
   LastWords,
   Operator,
 } from '../../operator/index.ts';
+import { TEXT_TUPLES } from '../../tuples/index.ts';
 import type { InboxBatch } from '../channels/input-queue.ts';
 import type { CommitStrategy } from '../commits/commit-strategy.ts';
 import { ConsumedInputs } from '../commits/consumed-inputs.ts';
@@ -122,10 +123,9 @@ export class Pipeline {
    * answers stay near `ANSWER_BYTES`, judging by the largest recent ones (P4).
    */
   get tuplesMax(): number {
-    const fitting =
-      this.#answerBytes === 0
-        ? (this.#options.operator.firstTuples ?? FIRST_TUPLES)
-        : Math.floor(ANSWER_BYTES / this.#answerBytes);
+    const { form, firstTuples = FIRST_TUPLES } = this.#options.operator;
+    const silent = form === 'records' ? TEXT_TUPLES : firstTuples; // a total has no results for long
+    const fitting = this.#answerBytes === 0 ? silent : Math.floor(ANSWER_BYTES / this.#answerBytes);
     return Math.max(1, Math.min(fitting, this.#pace.tuplesMax));
   }
 
