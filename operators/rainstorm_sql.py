@@ -6,6 +6,7 @@ OPTIONS is a JSON object with keyword arguments of `rainstorm.sql`.
 from __future__ import annotations
 
 import json
+import os
 import sys
 
 from rainstorm import Stream, sql  # first, because it starts loading DuckDB
@@ -42,4 +43,9 @@ if __name__ == '__main__':
     except (SqlError, GraphError) as error:
         print(error, file=sys.stderr)
         sys.exit(UNAVAILABLE if isinstance(error.__context__ or error, LibraryError) else INVALID)
-    stream.run()
+    try:
+        stream.run()
+    except SystemExit as end:
+        if end.code:
+            raise
+        os._exit(0)  # the engine waits for this; it removes spilled files, and no user code needs a clean shutdown

@@ -88,6 +88,7 @@ def __getattr__(name: str) -> Any:
             if IS_STARTED:
                 from .sql.instances import open_ahead
 
+                _connection.switch_threads_often()
                 open_ahead()
             from .api.query import sql
 

@@ -128,6 +128,10 @@ class Connection:
             self.wrote = monotonic()
 
 
+def switch_threads_often() -> None:
+    sys.setswitchinterval(SWITCH_SECONDS)
+
+
 def serve(graph: Graph, caller: FrameType) -> None:
     """Called by `run()` when the engine has started this process. Returns in one process, when the job's outputs are
     complete; in all others it exits."""
@@ -149,7 +153,7 @@ def serve(graph: Graph, caller: FrameType) -> None:
         from .runtime.context import RetryUnsafeError, Rollback, UnsupportedError
         from .state.errors import SpillError, UnreadableStateError, UnserializableStateError
         from .state.store import IncompatibleJobError, IncompatibleStateError
-    sys.setswitchinterval(SWITCH_SECONDS)
+    switch_threads_often()
     for file in (sys.stdout, sys.stderr):
         if isinstance(file, io.TextIOWrapper):
             file.reconfigure(line_buffering=True)

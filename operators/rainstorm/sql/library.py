@@ -51,7 +51,8 @@ def load_library() -> ctypes.CDLL:
         raise LibraryError(f'SQL needs DuckDB {LIBRARY_VERSION}, which is not installed. {remedy}')
     try:
         if sys.platform == 'linux':
-            ctypes.CDLL(None).dlopen(os.fsencode(path), os.RTLD_NOW)  # unlike the next line, this releases the GIL
+            # Unlike CDLL, this releases the GIL, and resolves only the symbols that get used.
+            ctypes.CDLL(None).dlopen(os.fsencode(path), os.RTLD_LAZY)
         library = ctypes.CDLL(path)
         for name, (result, arguments) in _SIGNATURES.items():
             function = getattr(library, f'duckdb_{name}')
