@@ -6,3 +6,8 @@ export function unsetBytes(length: number): Uint8Array<ArrayBuffer> {
   const { buffer } = Buffer.allocUnsafeSlow(length);
   return new Uint8Array(buffer);
 }
+
+/** A copy with memory of its own, for bytes that are kept: a view, which `Buffer#slice` returns, keeps all of its buffer. */
+export function copyBytes(bytes: Uint8Array): Uint8Array {
+  return Uint8Array.prototype.slice.call(bytes);
+}

@@ -10,7 +10,7 @@
 export { orAborted } from './aborted.ts';
 export { AssertionFailure, assert, present, unreachable } from './assert.ts';
 export { BatchedWriter, type WrittenFile, writtenFile } from './batched-writer.ts';
-export { unsetBytes } from './bytes.ts';
+export { copyBytes, unsetBytes } from './bytes.ts';
 export { type Clock, sleep, systemClock, type Timer } from './clock.ts';
 export { type Closer, closeAll, closingAfter } from './closing.ts';
 export { crc32, crc32After, crc32Of } from './crc32.ts';

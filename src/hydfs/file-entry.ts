@@ -14,7 +14,7 @@
  * A writer's id is its index in order of first open. Snapshots keep that order, so ids never
  * change.
  */
-import { assert, bytesIn, fault, inOnePiece } from '../core/index.ts';
+import { assert, bytesIn, copyBytes, fault, inOnePiece } from '../core/index.ts';
 import { ByteReader, ByteWriter, checkForm, Malformed } from './bytes.ts';
 import {
   ANONYMOUS,
@@ -85,7 +85,7 @@ function decodeAppend(
   checkForm(writer !== undefined, 'its writer was not opened before');
   const epoch = input.varint();
   const seq = input.varint();
-  const meta = input.bytes().slice();
+  const meta = copyBytes(input.bytes());
   const data = input.rest();
   const request = { writer: writer.name, epoch, seq, bytes: data.length, meta };
   return { request: { kind: 'append', ...request }, data };
@@ -139,7 +139,7 @@ export function decodeSnapshot(bytes: Uint8Array): FileState {
     const writer = addWriter(state, name);
     writer.epoch = input.varint();
     writer.seq = input.varint();
-    writer.meta = input.bytes().slice();
+    writer.meta = copyBytes(input.bytes());
   }
   return state;
 }
@@ -189,7 +189,7 @@ export function entryOf(
 /** The request for `append`; its data is passed separately. */
 export function requestOf(append: WriterAppend): AppendRequest {
   const { writer, epoch, seq, parts, meta = NO_META } = append;
-  return { kind: 'append', writer, epoch, seq, bytes: bytesIn(parts), meta: meta.slice() };
+  return { kind: 'append', writer, epoch, seq, bytes: bytesIn(parts), meta: copyBytes(meta) };
 }
 
 /** Decodes bytes of the file in `dir`. @throws LOG_CORRUPT when they are malformed */

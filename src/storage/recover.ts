@@ -17,7 +17,7 @@
  * V6 Whoever still knows how far the log was durable says so: then a tail that is too short is damage,
  *    whatever V2 can see of it, and nothing is changed.
  */
-import { fault, type Logger } from '../core/index.ts';
+import { copyBytes, fault, type Logger } from '../core/index.ts';
 import type { SyncMode } from './committer.ts';
 import type { Disk, DiskFile } from './disk.ts';
 import { diskFault } from './disk-fault.ts';
@@ -136,7 +136,8 @@ async function scanTail(disk: Disk, segment: Segment): Promise<Tail> {
     for (;;) {
       const { entries } = await scan.next(size);
       if (entries.length === 0) break;
-      if (count < 0) header = snapshotOf(segment, entries[0].payload)?.slice() ?? null;
+      const snapshot = count < 0 ? snapshotOf(segment, entries[0].payload) : null;
+      if (snapshot) header = copyBytes(snapshot);
       count += entries.length;
     }
     return { header, count, end: scan.position, size, base: scan.lastBase };

@@ -3,6 +3,7 @@
  * structures, no tags; maps are plain objects and 64-bit integers are numbers.
  */
 import { Encoder, type Options } from 'cbor-x';
+import { copyBytes } from '../core/index.ts';
 
 interface FullOptions extends Options {
   readonly useTag259ForMaps: boolean;
@@ -35,9 +36,12 @@ export function readValue(bytes: Uint8Array): unknown {
   return codec.decode(bytes);
 }
 
-/** Any plain value (numbers, texts, byte strings, lists, maps with text keys) as CBOR. */
+/**
+ * Any plain value (numbers, texts, byte strings, lists, maps with text keys) as CBOR. The result may be kept: it is
+ * not a view of the encoder's buffer, which grows to a megabyte and is replaced whenever it is full.
+ */
 export function encodeCbor(value: unknown): Uint8Array {
-  return codec.encode(value);
+  return copyBytes(codec.encode(value));
 }
 
 /**

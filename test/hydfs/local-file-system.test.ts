@@ -366,3 +366,20 @@ test('a refused append leaves its number free, and no trace in the file', async 
   t.is((await again.openWriter('f', 'w', 2)).position.seq, 2);
   await again.close();
 });
+
+test("a writer's metadata keeps no larger buffer alive, also after a restart", async (t) => {
+  const disk = simDisk();
+  const first = await openFiles(disk.mount());
+  await first.create('f');
+  const writer = await first.openWriter('f', 'w', 1);
+  await writer.append({ seq: 1, parts: [bytes('one')], meta: Buffer.alloc(65_536).subarray(0, 3) });
+  const before = await first.openWriter('f', 'w', 2);
+  await first.close();
+  const second = await openFiles(disk.mount());
+  const after = await second.openWriter('f', 'w', 3);
+  t.deepEqual(
+    [before, after].map(({ position }) => position.meta.buffer.byteLength),
+    [3, 3],
+  );
+  await second.close();
+});

@@ -8,6 +8,7 @@ import {
   type Data,
   DEPTH_MAX,
   decodeMessage,
+  encodeCbor,
   encodeMessage,
   ITEMS_MAX,
   type Message,
@@ -172,3 +173,8 @@ function nested(depth: number): unknown {
   for (let i = 0; i < depth; i++) value = [value];
   return value;
 }
+
+test('an encoded value that is kept, as in the Raft log, keeps no larger buffer alive', (t) => {
+  const bytes = encodeCbor({ kind: 'job-stop', at: 1 });
+  t.is(bytes.buffer.byteLength, bytes.length);
+});

@@ -9,7 +9,7 @@
  */
 
 import { ringPointOf } from '../../control/index.ts';
-import { type Fault, fault, isFault, reasonOf, withTimeout } from '../../core/index.ts';
+import { copyBytes, type Fault, fault, isFault, reasonOf, withTimeout } from '../../core/index.ts';
 import { checkName, placeOf } from '../file-name.ts';
 import { ANONYMOUS } from '../file-state.ts';
 import {
@@ -325,7 +325,7 @@ export class ServedFiles implements PrimaryFiles {
     let bytes = 0;
     for (const part of parts) bytes += part.length;
     const request = { kind: 'append', writer, epoch, seq, bytes } as const;
-    const append = stored.append({ ...request, meta: meta?.slice() ?? NO_META }, parts, crc);
+    const append = stored.append({ ...request, meta: copyBytes(meta ?? NO_META) }, parts, crc);
     const done = this.#noting(point, append);
     // the caller awaits it; until then a rejection must not count as unhandled
     done.catch(() => {});
