@@ -1,7 +1,7 @@
 /**
  * A Python job with an interval join, timers and two sinks stays exact while the engine or its Python
- * processes are killed and its keyed stages are rescaled, at random. `npm run soak:graph` runs 30 longer
- * series.
+ * processes are killed and its keyed stages are rescaled, at random. Every other engine has so little
+ * memory that all state spills. `npm run soak:graph` runs 30 longer series.
  */
 import { appendFileSync, existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -109,6 +109,7 @@ class Run {
   readonly #random: Random;
   readonly dir: string;
   #engine: Running | null = null;
+  #starts = 0;
 
   constructor(t: ExecutionContext, random: Random) {
     this.#t = t;
@@ -123,7 +124,9 @@ class Run {
   async start(): Promise<Running> {
     if (this.#engine !== null) return this.#engine;
     const words = ['run', 'job.yaml'];
-    this.#engine = startRainstorm(this.#t, words, { cwd: this.dir, deadlineMs: 600_000 });
+    this.#starts += 1;
+    const env = { RAINSTORM_STATE_MEMORY: this.#starts % 2 ? '1KB' : '1GB' };
+    this.#engine = startRainstorm(this.#t, words, { cwd: this.dir, env, deadlineMs: 600_000 });
     await this.#engine.untilStderr(/job: running/);
     return this.#engine;
   }

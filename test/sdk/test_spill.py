@@ -10,6 +10,7 @@ from collections import Counter
 from dataclasses import dataclass
 from datetime import date
 from decimal import Decimal
+from itertools import islice
 from unittest import mock
 
 from fake_engine import FakeEngine, run_job
@@ -125,6 +126,34 @@ class Joins(unittest.TestCase):
         send('events', [{'k': 999, 'n': 0}])
         self.assertEqual(engine.sinks['out'], [[0, 1], [0, 2], [0, 2]])
         self.assertLess(max(map(len, task.log)), 2000)
+
+    def test_a_snapshot_that_overlaps_a_switch_of_versions_loses_no_row(self):
+        script = f"{JOINS}events.join(other, key='k', reload='1h')(inner)\nevents.to('out')"
+
+        def restored(parts_before, memory, is_planted):
+            engine = FakeEngine(script, {'in': '', 'other': ''}, 1, random.Random(0), [memory], reloads=True)
+            [[task]] = engine.parts.values()
+            worker, table = task.process.worker, task.part['sources'].index('other')
+            tables = worker.store.steps['inner'].tables
+            if is_planted:
+                tables['staged'] = tables.pop('staged')
+
+            def send(version, data=b'', **more):
+                notice = {'table': {'generation': 1, 'count': version, **more}}
+                head = {'kind': 'batch', 'input': table, 'records': data.count(b'\n'), 'notice': notice}
+                return [data for _, data in task.ask(head, data) if data]
+
+            send(1, b'{"k": 1, "n": 1}\n', complete=True)
+            send(2, b'{"k": 1, "n": 2}\n')
+            parts = (data for data, _ in worker.codec.snapshot(worker.store))
+            first, log = list(islice(parts, parts_before)), send(2, complete=True)
+            task.log = [*first, *parts, *log]
+            task.start()
+            return [row[4]['n'] for _, row in task.process.worker.store.steps['inner'].tables['records'].items()]
+
+        for memory in None, 1:
+            self.assertEqual([restored(parts, memory, False) for parts in range(5)], [[2]] * 5)
+        self.assertIn([], [restored(parts, None, True) for parts in range(5)])
 
     def test_a_job_that_an_earlier_release_may_resume_keeps_its_records_in_memory(self):
         script = f"{JOINS}events.join(other, key='k')(inner)\nevents.to('out')"

@@ -172,6 +172,8 @@ class IntervalJoin(JoinOperator):
             yield queue.popleft()
 
     def passed(self, watermark: int) -> None:
+        if watermark == FOREVER and self.context.store.has_ended and not any(self.wants_unmatched):
+            return  # deleting the records would have no effect
         self._emit_unmatched(watermark)
         for side, (queue, groups) in enumerate(zip(self._queues, self._by_group)):
             oldest, expired = self._oldest(watermark, side), []
