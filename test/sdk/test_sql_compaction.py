@@ -6,6 +6,7 @@ from contextlib import closing
 from unittest import mock
 
 from rainstorm.sql import stores
+from rainstorm.sql import view as view_module
 from rainstorm.sql.api import JSON_LINES, Csv, Table, View, compile_query
 from rainstorm.sql.background import BackgroundStatement
 from rainstorm.sql.database import Database
@@ -26,11 +27,11 @@ class Background(unittest.TestCase):
             with mock.patch.object(BackgroundStatement, 'is_done', is_done):
                 Trial(SUMS, ['changing'], 1).run()
 
-    def totals(self, **limits):
+    def totals(self, batches=4, **limits):
         """The result after rows have come during a compaction, and the number of stored rows."""
         plan = compile_query(SUMS, {'a': Table({'k': 'int64', 'v': 'int64'}, followed=True)})
         with closing(View(plan, slack=0, **limits)) as view, mock.patch.object(BackgroundStatement, 'is_done', True):
-            for _ in range(4):
+            for _ in range(batches):
                 view.absorb('a', b'1,20\n', Csv(['k', 'v']))
             return rows_of(view), view._state.stores['store0'].count
 
@@ -46,6 +47,13 @@ class Background(unittest.TestCase):
         hungry = 'SELECT len(list(n)) FROM range(100000000) t(n)'
         with mock.patch.object(stores, 'BackgroundStatement', lambda one, _: BackgroundStatement(one, hungry)):
             self.assertEqual(self.totals(memory_limit=64 << 20), ([{'k': 1, 'n': 4, 'total': 80}], 1))
+
+    def test_it_is_not_planned_while_a_first_flush_has_all_optimizers(self):
+        events = []
+        wait = mock.patch.object(BackgroundStatement, 'wait', lambda own: events.append(own._thread.join() or 'waited'))
+        with wait, mock.patch.object(view_module, 'allow_optimizers', lambda _, names: events.append(names or 'all')):
+            self.totals(batches=1)
+        self.assertEqual(events[1:3], ['waited', 'all'])
 
     def test_cancelling_ends_a_long_statement(self):
         with closing(Database()) as database:

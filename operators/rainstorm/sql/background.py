@@ -30,9 +30,12 @@ class BackgroundStatement:
     def is_done(self) -> bool:
         return not self._thread.is_alive()
 
+    def wait(self) -> None:
+        self._thread.join()
+
     def result(self) -> int | None:
         """Waits for the number of rows that it wrote. None if it ran out of memory."""
-        self._thread.join()
+        self.wait()
         self._connection.disconnect()
         if isinstance(self._outcome, int):
             return self._outcome

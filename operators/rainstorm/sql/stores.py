@@ -178,6 +178,10 @@ class StoredRows:
         self._database.run(f'DROP TABLE {name}; ALTER TABLE compacted_{name} RENAME TO {name}')
         return True
 
+    def await_compaction(self) -> None:
+        if self._compaction is not None:
+            self._compaction[0].wait()
+
     def cancel_compaction(self) -> None:
         """Call this before changing the table other than by appending to it."""
         if self._compaction is not None:

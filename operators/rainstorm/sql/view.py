@@ -199,6 +199,8 @@ class View:
             if is_last := all(table.has_ended for table in progress.tables):
                 state.cancel_compactions()
             if is_large:
+                for store in state.stores.values():  # the setting is global, and DuckDB can fail to plan a compaction
+                    store.await_compaction()
                 allow_optimizers(self._database, None)
             for statement in self._plan.statements:
                 if any(cause in progress.causes for cause in statement.causes):
