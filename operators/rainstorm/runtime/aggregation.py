@@ -62,6 +62,7 @@ class Aggregation(Windowed):
         self.is_open: set[int] = set()
         self.loop = FusedLoop(self, self._write)
         self._results_of: Any = None
+        self._totals: object = None
         self.state.order_of = _order_of
         if node.every:
             from .._time import iso
@@ -137,6 +138,8 @@ class Aggregation(Windowed):
 
     def _close(self, start: int | None, time: int, *bounds: str) -> None:
         states = self.state.close(start)
+        if start is None and self.context.store.has_ended:
+            self._totals = states  # freeing them would delay the last answer
         if self.node.is_running:
             return
         size = min(CHUNK_RECORDS, self.context.chunk_records or CHUNK_RECORDS)
