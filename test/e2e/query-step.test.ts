@@ -61,10 +61,10 @@ test.serial('a query keeps its sinks current across a resume and a savepoint', a
 /** Its first process postpones every flush, and each one spills. */
 const POSTPONING = `import os, rainstorm
 from rainstorm.runtime import query, query_state
-def spilling(plan, threads, memory, folder, view=query_state.View):
+def spilling(plan, role, threads, memory, folder, view=query_state.PartView):
     os.mkdir(folder)
-    return view(plan, threads, memory, folder)
-query_state.View = spilling
+    return view(plan, role, threads, memory, folder)
+query_state.PartView = spilling
 if not os.path.exists('postponed'):
     query.QueryOperator.flush = lambda self: open('postponed', 'w').close()
 rainstorm.sql("SELECT sum(n) AS n FROM 'in.jsonl'", follow=True).run()
