@@ -62,6 +62,7 @@ export { causeOf, type TablePosition, UNREAD_TABLE } from './lookup/reloaded-tab
 export { openInput } from './open-input.ts';
 export { openSink, type SinkOptions } from './open-sink.ts';
 export { openSource, reopenSource } from './open-source.ts';
+export { decodedBlock } from './parquet/decoded-block.ts';
 export { isParquetInput } from './parquet/parquet-text.ts';
 export { ParquetRows, parquetFile } from './parquet/read-parquet.ts';
 export { forgetPiped, makePipedFiles, PipedInput } from './pipes/piped-input.ts';

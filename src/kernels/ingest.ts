@@ -14,7 +14,7 @@ import { assert, fault, spareBytes } from '../core/index.ts';
 import {
   type Block,
   copyLine,
-  cutColumns,
+  cutRows,
   decodeBinaryBlock,
   decodeBlock,
   isBinaryBlock,
@@ -120,7 +120,7 @@ function columnsOf(
 ): IngestResult {
   assert(dead.length === 0, 'a row block is cut by ranges');
   const count = until - skip;
-  const text = count === all ? data : new Uint8Array(Buffer.concat(cutColumns(data, skip, until)));
+  const text = count === all ? data : new Uint8Array(Buffer.concat(cutRows(data, skip, until)));
   return { text: text as Uint8Array<ArrayBuffer>, count, unspeakable: [] };
 }
 

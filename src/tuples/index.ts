@@ -35,8 +35,8 @@ export {
   type Column,
   type ColumnKind,
   columnsAsJson,
-  cutColumns,
   decodeColumns,
+  encodeColumns,
   formatFloat,
   sliceColumns,
 } from './columns.ts';
@@ -68,6 +68,13 @@ export {
   slotOf,
   slotOfHash,
 } from './slots.ts';
+export {
+  cutRows,
+  decodeStoredRows,
+  encodeStoredRows,
+  isStoredRows,
+  rowsAsJson,
+} from './stored-rows.ts';
 export { endOfRow, isRunaway, OPEN_QUOTE, RUNAWAY_QUOTE, withDoubledQuotes } from './table-row.ts';
 export {
   decodeTextBlock,

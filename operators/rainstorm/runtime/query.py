@@ -17,7 +17,7 @@ from .._rows import Row
 from .._warnings import warn
 from ..graph.nodes import Source
 from ..graph.query import ROWS, Query
-from ..sql.api import CHANGES, JSON_LINES, ColumnBlocks, Csv, Format, MalformedError, SqlError
+from ..sql.api import CHANGES, GROUP_FILES, JSON_LINES, ColumnBlocks, Csv, Format, MalformedError, RowGroups, SqlError
 from ..state.store import IncompatibleJobError
 from .chunk import FOREVER, Chunk
 from .context import Failure, UnsupportedError
@@ -51,6 +51,10 @@ def refusing() -> Iterator[None]:
         yield
     except SqlError as error:
         raise UnsupportedError(str(error)) from None
+
+
+def _undecoded(index: int) -> str:
+    return 'a row of a Parquet file'
 
 
 class QueryOperator(StatefulOperator):
@@ -100,7 +104,7 @@ class QueryOperator(StatefulOperator):
         schema = self.state.binding.schemas[side]
         layout: Format
         if form['format'] == 'columns':
-            self._take_columns(side, data, count, read())
+            self._take_columns(side, data, count, read)
             return True
         if form['format'] == 'csv':
             if b'\r' in data and b'"' not in data:
@@ -121,8 +125,13 @@ class QueryOperator(StatefulOperator):
         self._queue(side, layout, QueuedBatch(data, count, self.context.unanswered, open_records, read_rows))
         return True
 
-    def _take_columns(self, side: int, block: bytes, count: int, piece: Piece) -> None:
-        plan, schema = self.state.binding.plan, self.state.binding.schemas[side]
+    def _take_columns(self, side: int, block: bytes, count: int, read: Callable[[], Piece]) -> None:
+        if stored := RowGroups.of(block):  # the engine decodes the rows for their dead letters
+            self._queue(side, stored[0], QueuedBatch(stored[1], count, self.context.unanswered, lambda: _undecoded))
+            if len(self._queues[side].batches) == GROUP_FILES:
+                self._absorb_queues()
+            return
+        plan, schema, piece = self.state.binding.plan, self.state.binding.schemas[side], read()
         assert plan is not None
         wanted = next(one.columns for one in plan.inputs if one.name == self.node.tables[side].name)
         layout = ColumnBlocks.of(block, wanted) if schema.form == ROWS and not schema.is_csv else None

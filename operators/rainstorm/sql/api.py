@@ -13,6 +13,7 @@ entry = view.checkpoint()  # View(plan).restore(entry) continues from here
 
 from .column_blocks import ColumnBlocks
 from .compiler import compile_query, find_tables, is_row_by_row
+from .database import GROUP_FILES
 from .errors import LibraryError, MalformedError, SqlError
 from .inference import infer_columns, parse_sql_type
 from .input_formats import CHANGES, CSV_OBJECTS, JSON_LINES, PARQUET, Csv, Format
@@ -24,11 +25,13 @@ from .partitioning import SLOTS
 from .plan import RESULT, Operator, Plan, Table
 from .references import Reference, default_alias
 from .results import Lines
+from .row_groups import RowGroups
 from .view import Absorbed, View
 
 __all__ = [
     'CHANGES',
     'CSV_OBJECTS',
+    'GROUP_FILES',
     'JSON_LINES',
     'KEYED',
     'LIBRARY_VARIABLE',
@@ -49,6 +52,7 @@ __all__ = [
     'PartView',
     'Plan',
     'Reference',
+    'RowGroups',
     'SqlError',
     'Table',
     'View',

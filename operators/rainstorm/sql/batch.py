@@ -72,7 +72,7 @@ class Batch:
         return b''.join(row + b'\n' for _, row in rows if isinstance(row, bytes))
 
     def _stage(self, data: bytes, is_strict: bool = False) -> int:
-        database, threads = self._database, threads_for(data)
+        database, threads = self._database, threads_for(data, self._format)
         rows = TypedRows(self._spec, self._format, is_strict).read(database, data)
         is_plain = is_strict and not isinstance(self._format, Changes)
         with nullcontext() if is_plain else keeping_order(database), database.at_least(threads):

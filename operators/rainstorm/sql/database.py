@@ -26,6 +26,8 @@ _BIGINT, _VARCHAR, _BLOB = 5, 17, 18
 _STRING = struct.Struct('<I4xQ')  # the length, a prefix and a pointer
 _INLINED_BYTES_MAX = 12
 _VECTOR_ROWS = 2048
+# The most Parquet row groups that one statement reads.
+GROUP_FILES = 24
 # The number by which the C interface knows each type, and the bytes of a value.
 _FIXED_TYPES = {
     'BOOLEAN': (1, 1),
@@ -83,13 +85,16 @@ class Database:
             raise DuckError('cannot connect to DuckDB')
         # Batches have a file of their own, which keeps its pages from one to the next.
         self.file, self.input = MemoryFile(), MemoryFile()
+        # Only the engine sends row groups, and it runs where memory files are cheap.
+        self.group_files = [MemoryFile() for _ in range(GROUP_FILES if hasattr(os, 'memfd_create') else 0)]
+        self._files = [self.file, self.input, *self.group_files]
         if threads != 1:
             self.run(f'SET threads = {threads}')
         if spill_directory:
             self.run(f'SET temp_directory = {literal(spill_directory)}')
         # The files are reused, so DuckDB must not cache them. Results must not depend on the machine's time zone.
         self.run(
-            f'SET allowed_paths = [{literal(self.file.path)}, {literal(self.input.path)}];'
+            f'SET allowed_paths = [{commas(literal(one.path) for one in self._files)}];'
             'SET enable_external_access = false;'
             f'SET enable_external_file_cache = false; {_CALENDAR}'
         )
@@ -121,8 +126,8 @@ class Database:
     def close(self) -> None:
         self.disconnect()
         self._library.duckdb_close(byref(self._database))
-        self.file.close()
-        self.input.close()
+        for one in self._files:
+            one.close()
 
     def use_threads(self, threads: int) -> None:
         """For all further statements. Each change makes DuckDB return the process's free memory to the system."""

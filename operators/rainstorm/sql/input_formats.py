@@ -28,6 +28,8 @@ _BUFFER_BYTES_MIN = 1 << 16
 PART_BYTES = 2 << 20
 # Reading keeps the order of the rows, so it uses several cores even if the query has a single thread.
 THREADS_MAX = 4
+# About how many bytes of text have as many rows as one of Parquet.
+_PARQUET_DENSITY = 8
 
 
 @dataclass(frozen=True)
@@ -188,9 +190,10 @@ CHANGES = Changes()
 PARQUET = Parquet()
 
 
-def threads_for(data: bytes) -> int:
+def threads_for(data: bytes, input_format: Format) -> int:
     """How many threads can share a batch."""
-    return min(_cores(), THREADS_MAX, len(data) // PART_BYTES + 1)
+    size = len(data) * (_PARQUET_DENSITY if isinstance(input_format, Parquet) else 1)
+    return min(_cores(), THREADS_MAX, size // PART_BYTES + 1)
 
 
 def _cores() -> int:

@@ -38,9 +38,9 @@ class Intake:
         )
         return any('_JOIN' in plan or 'CROSS_PRODUCT' in plan for plan in plans)
 
-    def prepare(self, data: bytes, may_reorder: bool) -> bool:
+    def prepare(self, data: bytes, input_format: Format, may_reorder: bool) -> bool:
         """Sets the threads until the next batch. True if one statement can read this batch and insert it."""
-        spec, threads = self._spec, threads_for(data)
+        spec, threads = self._spec, threads_for(data, input_format)
         if threads > 1:
             reuse_freed_memory()
         is_shared = threads > 1 and may_reorder and not self._has_join

@@ -147,7 +147,7 @@ export class ColumnCursor {
   #readPage(decoder: Decoder): void {
     const { parquetHeader, decompressPage } = hyparquet();
     const header = parquetHeader(this.#reader);
-    const stored = this.#storedPage(header);
+    const stored = storedPage(this.#reader, header);
     const { dictionary_page_header: words, uncompressed_page_size: size } = header;
     const about = header.data_page_header ?? header.data_page_header_v2;
     const count = (words ?? about)?.num_values ?? 0;
@@ -168,17 +168,33 @@ export class ColumnCursor {
     this.#entry = 0;
     this.#value = 0;
   }
+}
 
-  #storedPage({ compressed_page_size: size, uncompressed_page_size, crc }: PageHeader): Uint8Array {
-    const { view, offset } = this.#reader;
-    if (!(size >= 0 && offset + size <= view.byteLength)) throw new Error('a page is cut off');
-    if (!(uncompressed_page_size <= PAGE_BYTES_MAX)) throw new Error('a page exceeds 512 MiB');
-    const stored = new Uint8Array(view.buffer, view.byteOffset + offset, size);
-    if (crc !== undefined && crc32(stored) !== crc >>> 0) {
-      throw new Error('a page has a wrong checksum');
-    }
-    this.#reader.offset += size;
-    return stored;
+type PageReader = { readonly view: DataView; offset: number };
+
+/** The bytes after a page's header. Moves the reader past them. */
+function storedPage(reader: PageReader, header: PageHeader): Uint8Array {
+  const { compressed_page_size: size, uncompressed_page_size, crc } = header;
+  const { view, offset } = reader;
+  if (!(size >= 0 && offset + size <= view.byteLength)) throw new Error('a page is cut off');
+  if (!(uncompressed_page_size <= PAGE_BYTES_MAX)) throw new Error('a page exceeds 512 MiB');
+  const stored = new Uint8Array(view.buffer, view.byteOffset + offset, size);
+  if (crc !== undefined && crc32(stored) !== crc >>> 0) {
+    throw new Error('a page has a wrong checksum');
+  }
+  reader.offset += size;
+  return stored;
+}
+
+/** Checks the sizes and checksums of the pages of a column chunk without decoding them. */
+export function checkPages(chunk: Uint8Array, values: number): void {
+  const reader = { view: viewOf(chunk), offset: 0 };
+  for (let left = values; left > 0; ) {
+    const header = hyparquet().parquetHeader(reader);
+    storedPage(reader, header);
+    const count = (header.data_page_header ?? header.data_page_header_v2)?.num_values ?? 0;
+    if (!(count >= 0 && count <= left)) throw new Error(`a page has ${count} values`);
+    left -= count;
   }
 }
 

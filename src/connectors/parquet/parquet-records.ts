@@ -9,6 +9,7 @@ import {
   BLOCK_BYTES,
   BLOCK_TUPLES,
   type Column,
+  encodeColumns,
   encodeRowBlock,
   LINE_BYTES_MAX,
   sliceColumns,
@@ -25,6 +26,8 @@ export interface ParquetRecordsOptions extends Omit<RecordCutterOptions, 'text'>
   readonly source: SourceSpec;
   /** Whether its Python stage can read columns. */
   readonly takesColumns: boolean;
+  /** Whether only a query reads them, which decodes large row groups itself. */
+  readonly isQueried: boolean;
 }
 
 type Cut = Pick<CutRecords, 'count' | 'bytes' | 'blocks' | 'missing'>;
@@ -89,7 +92,11 @@ export class ParquetRecords {
   async #takeColumns(first: number, most: number, consumer: number): Promise<Cut> {
     const reader = this.#rows;
     if (reader.row === this.readTo) {
-      const rows = Math.min(most, TEXT_TUPLES);
+      const { isQueried } = this.#options;
+      const stored = isQueried ? await reader.stored(most) : null;
+      if (stored !== null) return this.#rowBlock(first, reader.row - this.readTo, stored, consumer);
+      const wanted = Math.min(most, TEXT_TUPLES);
+      const rows = isQueried ? reader.rowsBeforeLargeGroup(wanted) : wanted;
       this.#columns = await reader.columns({ rows, bytes: this.#readBytes });
     }
     const decoded = reader.row - this.readTo;
@@ -100,9 +107,13 @@ export class ParquetRecords {
       count = Math.ceil(count / 2);
       columns = sliceColumns(columns, 0, count);
     }
-    const run = { ...textRun(this.#numbering(first)), count };
-    const bytes = encodeRowBlock(run, columns, (length) => spareBytes.take(length));
     this.#columns = count === decoded ? [] : sliceColumns(this.#columns, count, decoded);
+    return this.#rowBlock(first, count, encodeColumns(columns), consumer);
+  }
+
+  #rowBlock(first: number, count: number, data: readonly Uint8Array[], consumer: number): Cut {
+    const run = { ...textRun(this.#numbering(first)), count };
+    const bytes = encodeRowBlock(run, data, (length) => spareBytes.take(length));
     const blocks = withLayout([{ consumer, count, bytes }], this.#format.layout);
     return { count, bytes: bytes.length, blocks, missing: [] };
   }

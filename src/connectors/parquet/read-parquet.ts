@@ -17,6 +17,7 @@ import { hyparquet } from './hyparquet.ts';
 import { appendAscii } from './json-values.ts';
 import { objectWriter } from './row-writer.ts';
 import { type FieldChoice, type SourceField, sourceFields } from './source-fields.ts';
+import { canPassOn, GROUP_ROWS_MIN, type StoredChunk, storedGroup } from './stored-groups.ts';
 import { writerMetadata } from './writer-metadata.ts';
 
 const FOOTER_BYTES_MAX = 256 * 1024 * 1024;
@@ -140,6 +141,29 @@ export class ParquetRows {
     return builders.map((builder, i) => ({ name: this.#fields[i].name, ...builder.finish() }));
   }
 
+  /** The next row group as `stored-groups.ts` passes it on, if it starts here and has at most `most` rows. */
+  async stored(most: number): Promise<Uint8Array[] | null> {
+    if (this.row !== this.#groupAt) return null;
+    const rows = this.#rowsIn(this.#group);
+    const { columns } = this.#metadata.row_groups[this.#group];
+    if (rows > most || !canPassOn(this.#fields, columns, rows)) return null;
+    const chunks = await this.#readChunks();
+    this.#group += 1;
+    this.row = this.#groupAt += rows;
+    return decoding(this.#file, () => storedGroup(this.#fields, chunks, rows));
+  }
+
+  /** How many rows precede the next large row group after the next row, but at most `most`. */
+  rowsBeforeLargeGroup(most: number): number {
+    const { length } = this.#metadata.row_groups;
+    let rows = this.#groupAt - this.row;
+    for (let group = this.#group; group < length && rows < most; group++) {
+      if (rows > 0 && this.#rowsIn(group) >= GROUP_ROWS_MIN) break;
+      rows += this.#rowsIn(group);
+    }
+    return Math.min(rows, most);
+  }
+
   /** Calls `take` with how many rows it may read, until it has read `rows` or returns 0. */
   async #read(rows: number, take: (most: number) => number): Promise<void> {
     const end = Math.min(this.row + rows, this.total);
@@ -154,17 +178,25 @@ export class ParquetRows {
   }
 
   async #startGroup(): Promise<void> {
-    const { row_groups, schema } = this.#metadata;
-    const [{ columns }, rows] = [row_groups[this.#group], this.#rowsIn(this.#group)];
+    const rows = this.#rowsIn(this.#group);
     if (rows > 0) {
-      const leaves = schema.slice(1).filter(({ num_children }) => !num_children);
-      if (columns.length !== leaves.length)
-        throw unreadable(this.#file, 'a row group lacks columns');
-      await startRowGroup(this.#file, this.#cursors, columns);
+      for (const [i, { bytes, about }] of (await this.#readChunks()).entries()) {
+        decoding(this.#file, () => this.#cursors[i].start(bytes, about));
+      }
       for (const field of this.#fields) field.start?.(this.row);
     }
     this.#group += 1;
     this.#groupAt += rows;
+  }
+
+  /** The wanted columns of the next row group. */
+  #readChunks(): Promise<StoredChunk[]> {
+    const { row_groups, schema } = this.#metadata;
+    const { columns } = row_groups[this.#group];
+    const leaves = schema.slice(1).filter(({ num_children }) => !num_children);
+    if (columns.length !== leaves.length) throw unreadable(this.#file, 'a row group lacks columns');
+    const wanted = this.#cursors.map(({ number }) => columns[number]);
+    return readChunks(this.#file, wanted);
   }
 
   #rowsIn(group: number): number {
@@ -183,15 +215,14 @@ async function readMetadata(file: ParquetFile): Promise<FileMetaData> {
   return decoding(file, () => hyparquet().parquetMetadata(footer, { geoparquet: false }));
 }
 
-async function startRowGroup(
+async function readChunks(
   file: ParquetFile,
-  columns: readonly ColumnCursor[],
-  all: readonly ColumnChunk[],
-): Promise<void> {
-  const chunks = columns.map(({ number }) => all[number]);
+  chunks: readonly ColumnChunk[],
+): Promise<StoredChunk[]> {
   const bytes = chunks.reduce((sum, c) => sum + Number(c.meta_data?.total_compressed_size), 0);
   if (bytes > ROW_GROUP_BYTES_MAX) throw unreadable(file, 'a row group exceeds 2 GiB');
-  for (const [i, { meta_data: chunk, file_path, crypto_metadata }] of chunks.entries()) {
+  const read: StoredChunk[] = [];
+  for (const { meta_data: chunk, file_path, crypto_metadata } of chunks) {
     if (chunk === undefined || crypto_metadata) throw unreadable(file, 'it is encrypted');
     if (file_path) throw unreadable(file, `its rows are in another file, ${file_path}`);
     if (chunk.codec === 'ZSTD' && zlib.zstdDecompressSync === undefined) {
@@ -203,8 +234,9 @@ async function startRowGroup(
       Number(chunk.data_page_offset),
     );
     const stored = await readRange(file, start, Number(chunk.total_compressed_size));
-    decoding(file, () => columns[i].start(stored, chunk));
+    read.push({ about: chunk, start, bytes: stored });
   }
+  return read;
 }
 
 async function readRange(file: ParquetFile, start: number, length: number): Promise<Buffer> {

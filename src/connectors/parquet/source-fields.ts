@@ -1,5 +1,5 @@
 /** The fields that the rows of a Parquet file have as records: its columns, its pandas index and its partition values. */
-import type { FileMetaData } from 'hyparquet';
+import type { FileMetaData, SchemaElement } from 'hyparquet';
 import type { DataType, PartitionField } from '../../job/index.ts';
 import { type ByteSink, bytesOf } from '../../kernels/index.ts';
 import { type ColumnBuilder, flatBuilder, JsonBuilder } from './column-builder.ts';
@@ -25,6 +25,10 @@ export interface SourceField {
   /** The time zone of its timestamps. */
   readonly zone?: string | undefined;
   readonly cursors: readonly ColumnCursor[];
+  /** Its schema, if it is one column that does not repeat. */
+  readonly flat?: SchemaElement | null;
+  /** The JSON of its value, if the file's folders or its absence decide that. */
+  readonly constant?: string;
   /** Appends its next value as JSON. */
   readonly write: (out: ByteSink) => void;
   readonly builder: () => ColumnBuilder;
@@ -43,7 +47,7 @@ export function sourceFields(file: FileMetaData, choice: FieldChoice): SourceFie
     const { type, write } = reader();
     const builder = () => (flat && flatBuilder(flat, cursors[0])) ?? new JsonBuilder(write);
     const zone = own.size === 1 ? [...own][0] : zones.get(name);
-    return { name, type, zone, cursors, write, builder };
+    return { name, type, zone, cursors, flat, write, builder };
   });
   const byName = new Map<string, SourceField>();
   for (const field of [
@@ -73,8 +77,9 @@ function indexField({ name, start, step }: RangeIndex): SourceField {
 }
 
 function constantField({ name, value, isInteger }: PartitionField): SourceField {
-  const json = bytesOf(Buffer.from(isInteger ? String(value) : JSON.stringify(value)));
-  return computedField(name, (out) => out.append(json, 0, json.bytes.length));
+  const constant = isInteger ? String(value) : JSON.stringify(value);
+  const json = bytesOf(Buffer.from(constant));
+  return { ...computedField(name, (out) => out.append(json, 0, json.bytes.length)), constant };
 }
 
 function computedField(name: string, write: SourceField['write']): SourceField {

@@ -180,6 +180,7 @@ export class TextSource implements Source {
             source: { ...source, columns: source.columns ?? queried },
             input: parquetFile(input, await extent.findEnd()),
             takesColumns: asColumns,
+            isQueried: queried !== undefined,
             readBytes: readBytesFor({ kind: asColumns ? 'text' : 'lines' }, options),
           })
         : new RecordCutter(cutting);

@@ -14,7 +14,7 @@
  *       the processes that replace it must prepare. Each asks for more than it was given, so that happens twice at most.
  */
 import { assert, reasonOf, spareBytes } from '../../core/index.ts';
-import { columnsAsJson, cutColumns, decodeColumns, Messages } from '../../tuples/index.ts';
+import { cutRows, Messages, rowsAsJson } from '../../tuples/index.ts';
 import type { BatchTags } from '../batch-tags.ts';
 import type { Exit, ProcessOwner } from '../operator-process.ts';
 import type {
@@ -81,7 +81,7 @@ export function batchProtocol(options: OperatorPoolOptions): Protocol {
   const shown = (record: Buffer, tags: BatchTags = {}): string | null =>
     opening && (isOpaque(opening, tags) || tags.ended || tags.restored)
       ? null
-      : (tags.columnar ? columnsAsJson(decodeColumns(record), 1) : record)
+      : (tags.columnar ? rowsAsJson(record, 1) : record)
           .toString('utf8')
           .trimEnd()
           .slice(0, SHOWN_MAX);
@@ -102,7 +102,7 @@ export function batchProtocol(options: OperatorPoolOptions): Protocol {
     skip: (text, from, inputs, tags = {}) =>
       skipRecords(text, from, inputs, opening ? formatOf(opening, tags) : records),
     cut: ({ text, tags }, from, until) => {
-      if (tags?.columnar) return Buffer.concat(cutColumns(text, from, until));
+      if (tags?.columnar) return Buffer.concat(cutRows(text, from, until));
       return opening && hasMessages(opening, tags)
         ? Buffer.concat(new Messages(text).cut(from, until))
         : null;

@@ -143,7 +143,7 @@ export class InputQueue {
 
   /**
    * The next blocks to process, up to `BATCH_BYTES` and `tuplesMax` records in total. A block with
-   * more records is split across batches. A text block is taken alone if it fits whole.
+   * more records is split across batches. A large part of a text block is taken alone.
    */
   take(tuplesMax: number): InboxBatch | null {
     let lane = this.#oldest();
@@ -237,8 +237,7 @@ class GrowingBatch implements InboxBatch {
     const { bytes, firstSeq, takenSeq, lastSeq } = item;
     if (this.blocks.length > 0 && !haveSameLayout(this.blocks[0].bytes, bytes)) return false;
     const left = lastSeq - takenSeq;
-    const isWhole = this.tuples === 0 && takenSeq < firstSeq && left <= this.#wanted;
-    const room = isWhole ? left : this.#tuplesMax - this.tuples;
+    const room = this.tuples === 0 ? this.#wanted : this.#tuplesMax - this.tuples;
     const taken = full ? 0 : Math.min(left, room);
     if (taken <= 0) return false;
     const untilSeq = takenSeq + taken;

@@ -6,7 +6,7 @@
  *    and it names the step that failed.
  * 3. An opaque record is never a letter's value. Its retry payload is kept in `resend`, which users do not see.
  */
-import type { InputNames } from '../../connectors/index.ts';
+import { decodedBlock, type InputNames } from '../../connectors/index.ts';
 import { type Clock, present } from '../../core/index.ts';
 import { type Resend, taskLetterId } from '../../job/index.ts';
 import { rowAsJson } from '../../kernels/index.ts';
@@ -60,8 +60,9 @@ export class BatchLetters {
   }
 
   /** One letter for each dead input, in order. */
-  ofInputs(batch: FailedBatch, dead: readonly DeadInput[]): Promise<StagedDeath[]> {
-    const block = isBinaryBlock(batch.block) ? null : decodeBlock(batch.block);
+  async ofInputs(batch: FailedBatch, dead: readonly DeadInput[]): Promise<StagedDeath[]> {
+    if (dead.length === 0) return [];
+    const block = isBinaryBlock(batch.block) ? null : await decodedBlock(decodeBlock(batch.block));
     return Promise.all(dead.map((input) => this.#ofInput(batch, block, input)));
   }
 

@@ -23,7 +23,6 @@ import type {
   LastWords,
   Operator,
 } from '../../operator/index.ts';
-import { TEXT_TUPLES } from '../../tuples/index.ts';
 import type { InboxBatch } from '../channels/input-queue.ts';
 import type { CommitStrategy } from '../commits/commit-strategy.ts';
 import { ConsumedInputs } from '../commits/consumed-inputs.ts';
@@ -86,8 +85,8 @@ export class Pipeline {
   #bytes = 0;
   /** Batches that the operator has not fully answered. */
   #unanswered = 0;
-  /** bytes of answers per input, by the batches so far */
-  #answerBytes = 0;
+  /** bytes of answers per input, by the batches so far; null before the first */
+  #answerBytes: number | null = null;
   /** Inputs, and then staged batches, whose answer continues in a later batch (P6). */
   #continuedInputs = 0;
   readonly #continued: Placement[] = [];
@@ -123,9 +122,10 @@ export class Pipeline {
    * answers stay near `ANSWER_BYTES`, judging by the largest recent ones (P4).
    */
   get tuplesMax(): number {
-    const { form, firstTuples = FIRST_TUPLES } = this.#options.operator;
-    const silent = form === 'records' ? TEXT_TUPLES : firstTuples; // a total has no results for long
-    const fitting = this.#answerBytes === 0 ? silent : Math.floor(ANSWER_BYTES / this.#answerBytes);
+    const fitting =
+      this.#answerBytes === null
+        ? (this.#options.operator.firstTuples ?? FIRST_TUPLES)
+        : Math.floor(ANSWER_BYTES / this.#answerBytes);
     return Math.max(1, Math.min(fitting, this.#pace.tuplesMax));
   }
 
@@ -254,7 +254,10 @@ export class Pipeline {
       if (part.isContinued === true) return part;
       // What a marker releases says nothing about the size of other answers.
       if (tags?.marker !== true)
-        this.#answerBytes = Math.max(answers.length / Math.max(1, count), this.#answerBytes / 2);
+        this.#answerBytes = Math.max(
+          answers.length / Math.max(1, count),
+          (this.#answerBytes ?? 0) / 2,
+        );
       this.#pace.answered(count, part.overheadMs);
       this.#options.answered(part.feedback);
       return rest === null ? part : { ...part, rest: this.#take(rest, tags) };

@@ -1,0 +1,84 @@
+"""Reads the row groups of Parquet files that the engine passes on undecoded (`src/tuples/stored-rows.ts`)."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator
+from dataclasses import dataclass
+
+from ..formats.data_types import parse_type
+from .conversion import is_nested
+from .database import Database
+from .input_formats import Columns, Parquet, Raw
+from .results import json_text
+from .text import commas, literal
+from .types import DataType, parse_duck, to_duck
+
+_LENGTH_BYTES = 4
+
+
+@dataclass(frozen=True)
+class RowGroups(Parquet):
+    """Groups that `of` has framed, one after the other, and at most `GROUP_FILES` of them.
+
+    Attributes:
+        types: The name and type of each column of their files.
+        constants: The name and JSON value of each other field.
+        rows: The numbers of the wanted rows of each group, or None for all.
+    """
+
+    types: tuple[tuple[str, str], ...]
+    constants: tuple[tuple[str, str], ...]
+    rows: range | None
+
+    @staticmethod
+    def of(block: bytes) -> tuple[RowGroups, bytes] | None:
+        """The format of a block and its framed file, or None for a block of decoded columns."""
+        if block[_LENGTH_BYTES : _LENGTH_BYTES + 1] != b'{':
+            return None
+        start = _LENGTH_BYTES + int.from_bytes(block[:_LENGTH_BYTES], 'little')
+        header = json.loads(block[_LENGTH_BYTES:start])
+        rows = range(header['skip'], header['until'])
+        types, constants = (tuple((name, text) for name, text in header[one]) for one in ('types', 'constants'))
+        framed = b''.join([(len(block) - start).to_bytes(_LENGTH_BYTES, 'little'), memoryview(block)[start:]])
+        return RowGroups(types, constants, None if len(rows) == header['rows'] else rows), framed
+
+    def read(self, database: Database, data: bytes, wanted: Columns) -> Raw:
+        paths = []
+        for number, group in enumerate(_groups_in(data)):
+            database.group_files[number].write(group)
+            paths.append(literal(database.group_files[number].path))
+        names = commas(f'f{n}' for n in range(len(self.types)))
+        table = f'read_parquet([{commas(paths)}], hive_partitioning = false) AS stored({names})'
+        if self.rows is not None:
+            table += f' WHERE file_row_number >= {self.rows.start} AND file_row_number < {self.rows.stop}'
+        stored = {name: (f'f{n}', to_duck(parse_type(kind))) for n, (name, kind) in enumerate(self.types)}
+        values, typed = [], set()
+        for n, (name, data_type) in enumerate(wanted.items()):
+            constant = f'{literal(dict(self.constants).get(name, "null"))}::JSON'
+            column, duck = stored.get(name, (constant, 'JSON'))
+            if name in stored and duck == to_duck(data_type):
+                typed.add(n)
+            values.append(f'{column}::{duck}' if n in typed else _raw(f'({column}::{duck})', duck, data_type))
+        return Raw(table, values, frozenset(typed))
+
+
+def _raw(value: str, duck: str, data_type: DataType) -> str:
+    """A value of another type than the wanted one, spelled as in the file's rows as JSON Lines."""
+    if duck == 'FLOAT':
+        value, duck = f'{value}::DOUBLE', 'DOUBLE'
+    if is_nested(data_type):
+        return f"nullif({json_text(value, parse_duck(duck))}, 'null')::JSON"
+    if duck.startswith(('TIMESTAMP', 'JSON')):
+        text = f"(({json_text(value, parse_duck(duck))})::JSON->>'$')"
+    else:
+        text = json_text(value, parse_duck(duck)) if duck.startswith('DECIMAL') else f'{value}::VARCHAR'
+    return text if data_type[0] in ('string', 'binary') else f"nullif({text}, '')"
+
+
+def _groups_in(data: bytes) -> Iterator[memoryview]:
+    rest = memoryview(data)
+    while rest:
+        end = _LENGTH_BYTES + int.from_bytes(rest[:_LENGTH_BYTES], 'little')
+        yield rest[_LENGTH_BYTES:end]
+        rest = rest[end:]
