@@ -5,6 +5,7 @@
 const NAMES = {
   cli: 'cluster-uploads projects',
   cluster: 'addresses format-1 format-2 format-3 jobs-cut jobs-killed loss nexmark points queries',
+  'connectors/parquet': 'stored-groups',
   'connectors/postgres': 'postgres-mirror',
   crash: `csv-kills daily-kills faults folder-kills followed-folder own-state-kills planted
     random-kills results retry-kills rotation split-kills stream-kills table-kills`,

@@ -34,8 +34,6 @@ export {
   COLUMN_WIDTHS,
   type Column,
   type ColumnKind,
-  columnsAsJson,
-  decodeColumns,
   encodeColumns,
   formatFloat,
   sliceColumns,

@@ -25,7 +25,7 @@ from .operator import StatefulOperator
 from .query_binding import SAMPLE_BYTES, Binding, Schema, compile_final, compile_known
 from .query_queue import Queue, QueuedBatch
 from .query_results import Results
-from .query_rows import is_plain_csv, is_plain_json, rows_of
+from .query_rows import is_plain_csv, is_plain_json, rows_of, with_spelled_floats
 from .query_state import ViewState
 
 TYPE_CHECKING = False
@@ -136,7 +136,7 @@ class QueryOperator(StatefulOperator):
         wanted = next(one.columns for one in plan.inputs if one.name == self.node.tables[side].name)
         layout = ColumnBlocks.of(block, wanted) if schema.form == ROWS and not schema.is_csv else None
         if layout is None:
-            self.push(side, Chunk([piece.original(at) for at in range(count)]), first=0)
+            self.push(side, Chunk([with_spelled_floats(piece.original(at)) for at in range(count)]), first=0)
         else:
             data = layout.framed(block, count)
             self._queue(side, layout, QueuedBatch(data, count, self.context.unanswered, lambda: piece.original))

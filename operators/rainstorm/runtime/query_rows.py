@@ -6,9 +6,10 @@ import csv
 import re
 from codecs import BOM_UTF8
 from contextlib import suppress
+from math import isfinite
 
 from .._results import lines_of
-from .._rows import Row
+from .._rows import Row, row_of
 from ..formats.connect import Envelopes, decode_exactly, is_placeholder, may_have_placeholder
 from ..graph.query import CHANGES, MESSAGES
 
@@ -62,6 +63,11 @@ def _has_skipped_row(data: bytes, delimiter: bytes, header: Sequence[str] | None
         return True
     suspect = re.search(b'\n[%b]' % re.escape(initials), data)  # twice as fast as the whole pattern
     return bool(suspect and re.compile(b'\n(?:%b)' % b'|'.join(starts)).search(data, suspect.start()))
+
+
+def with_spelled_floats(row: Row) -> Row:
+    """A row of Parquet with NaN and infinities as the text that DuckDB reads. As JSON they would become null."""
+    return row_of(row._names, [str(one) if isinstance(one, float) and not isfinite(one) else one for one in row])
 
 
 class Rows:

@@ -57,9 +57,10 @@ class RowGroups(Parquet):
         for n, (name, data_type) in enumerate(wanted.items()):
             constant = f'{literal(dict(self.constants).get(name, "null"))}::JSON'
             column, duck = stored.get(name, (constant, 'JSON'))
+            value = f'({column}::{duck})'
             if name in stored and duck == to_duck(data_type):
                 typed.add(n)
-            values.append(f'{column}::{duck}' if n in typed else _raw(f'({column}::{duck})', duck, data_type))
+            values.append(value if n in typed else _raw(value, duck, data_type))
         return Raw(table, values, frozenset(typed))
 
 
@@ -67,10 +68,14 @@ def _raw(value: str, duck: str, data_type: DataType) -> str:
     """A value of another type than the wanted one, spelled as in the file's rows as JSON Lines."""
     if duck == 'FLOAT':
         value, duck = f'{value}::DOUBLE', 'DOUBLE'
+    if duck.startswith('TIMESTAMP'):
+        zone = "''" if duck in ('TIMESTAMP', 'TIMESTAMP_NS') else "'+00:00'"
+        time = rf"regexp_replace(strftime({value}, '%Y-%m-%dT%H:%M:%S.%n'), '(\.0{{9}}|000)$', '')"
+        value, duck = f'({time} || {zone})', 'VARCHAR'
     if is_nested(data_type):
         return f"nullif({json_text(value, parse_duck(duck))}, 'null')::JSON"
-    if duck.startswith(('TIMESTAMP', 'JSON')):
-        text = f"(({json_text(value, parse_duck(duck))})::JSON->>'$')"
+    if duck == 'JSON':
+        text = f"({value}->>'$')"
     else:
         text = json_text(value, parse_duck(duck)) if duck.startswith('DECIMAL') else f'{value}::VARCHAR'
     return text if data_type[0] in ('string', 'binary') else f"nullif({text}, '')"

@@ -2,7 +2,7 @@
  * Passes a large row group to a query without decoding it (`tuples/stored-rows.ts`). Only the types that DuckDB reads
  * exactly as `json-values.ts` does may go this way.
  */
-import type { ColumnChunk, ColumnMetaData, SchemaElement } from 'hyparquet';
+import type { ColumnChunk, ColumnMetaData, ConvertedType, SchemaElement } from 'hyparquet';
 import { present } from '../../core/index.ts';
 import { formatType } from '../../job/index.ts';
 import { encodeStoredRows } from '../../tuples/index.ts';
@@ -102,10 +102,7 @@ function footer(
     };
     return { file_offset: first, meta_data };
   });
-  const schema = elements.map((element) => {
-    const logical = logicalTypeOf(element);
-    return { ...element, ...(logical && { logical_type: logical }) };
-  });
+  const schema = elements.map(annotated);
   const { ByteWriter, writeMetadata } = hyparquet();
   const writer = new ByteWriter();
   const metadata = {
@@ -118,4 +115,13 @@ function footer(
   // The writer has the types of an older version of the reader.
   writeMetadata(writer, metadata as Parameters<typeof writeMetadata>[1]);
   return writer.getBytes();
+}
+
+/** With the type that the engine takes it for. DuckDB cannot read the writer's logical type for integers. */
+function annotated(element: SchemaElement): SchemaElement {
+  const [{ logical_type: _, ...plain }, logical] = [element, logicalTypeOf(element)];
+  if (logical === undefined) return plain;
+  if (logical.type !== 'INTEGER') return { ...plain, logical_type: logical };
+  const name = `${logical.isSigned ? 'INT' : 'UINT'}_${logical.bitWidth}`;
+  return { ...plain, converted_type: name as ConvertedType };
 }

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { ParquetRows } from '../../../src/connectors/index.ts';
 import {
   columnsAsJson,
-  cutRows,
+  cutColumns,
   decodeColumns,
   encodeColumns,
 } from '../../../src/tuples/columns.ts';
@@ -43,7 +43,7 @@ async function batchesOf(rows: ParquetRows): Promise<[count: number, data: Buffe
     );
     const ends = [...new Set([0, (rows.row - first) >> 1, rows.row - first])];
     for (const [i, end] of ends.slice(1).entries()) {
-      batches.push([end - ends[i], Buffer.concat(cutRows(data, ends[i], end))]);
+      batches.push([end - ends[i], Buffer.concat(cutColumns(data, ends[i], end))]);
     }
   }
   return batches;
