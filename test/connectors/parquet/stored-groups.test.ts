@@ -46,7 +46,7 @@ testUnless(
     }
     t.is(large.input, small.input);
     t.true(small.typed.some((line) => line.includes('"double":"NaN"')));
-  t.regex(large.input, /^line 9001 of .*id\\":9000,/);
+    t.regex(large.input, /^line 9001 of .*id\\":9000,/);
   },
 );
 
