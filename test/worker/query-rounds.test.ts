@@ -3,14 +3,13 @@ import test from 'ava';
 import { type JobSpec, parseJobFile, planJob } from '../../src/job/index.ts';
 import { inconsistency } from '../../src/node/jobs/savepoints/cut.ts';
 import { evenSlots } from '../../src/tuples/index.ts';
-import type { Inbox } from '../../src/worker/channels/inbox.ts';
-import type { ChannelPort } from '../../src/worker/channels/output-port.ts';
 import { OutputSlots } from '../../src/worker/channels/output-slots.ts';
 import { RoundPace } from '../../src/worker/channels/round-pace.ts';
 import { SlotDrain } from '../../src/worker/channels/slot-drain.ts';
 import { countsAfter } from '../../src/worker/commits/commit-strategy.ts';
 import { noCounts } from '../../src/worker/counts.ts';
-import { StageSlots, type StageSlotsOptions } from '../../src/worker/tasks/stage-slots.ts';
+import { QueryMarkers } from '../../src/worker/tasks/query-markers.ts';
+import { StageSlots } from '../../src/worker/tasks/stage-slots.ts';
 
 function job(...stages: object[]): JobSpec {
   const named = stages.map((stage, i) => ({
@@ -39,7 +38,7 @@ test('a new slot table of a query is complete only when the gaining task has dra
     const slots = new OutputSlots({
       plan,
       stage: 1,
-      ports: ports as unknown as ChannelPort[],
+      ports: ports as never,
       assigned: [],
     });
     slots.turn({ stage: 2, version: 2, table: evenSlots(2, 2).tasks });
@@ -66,10 +65,10 @@ test('a task does not report a drained input while its flush is postponed', (t) 
     moves: null,
     drain,
     ports: [],
-  } as unknown as StageSlotsOptions);
-  slots.progressed(inbox as unknown as Inbox, false);
+  } as never);
+  slots.progressed(inbox as never, false);
   t.deepEqual(reported, []);
-  slots.progressed(inbox as unknown as Inbox, true);
+  slots.progressed(inbox as never, true);
   t.deepEqual(reported, [2]);
 });
 
@@ -115,4 +114,16 @@ test('a savepoint waits for the last part of a flush', (t) => {
     });
   });
   t.deepEqual(problems, ['s0 has not written all of its results', null]);
+});
+
+test('a query is settled only when its present process has had a marker and wants no more', (t) => {
+  const operator = { restarts: 0 };
+  const markers = new QueryMarkers(operator, true);
+  t.true(markers.isSettled);
+  operator.restarts += 1;
+  t.false(markers.isSettled);
+  t.truthy(markers.next(false));
+  t.true(markers.isSettled);
+  markers.hasParts = true;
+  t.false(markers.isSettled);
 });

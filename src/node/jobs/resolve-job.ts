@@ -141,10 +141,7 @@ export async function resolveJob(
   ];
   const found = { exactlyOnce, sources: sources.map(({ source }) => source), stages: keys.stages };
   await refuseCutJson({ ...spec, ...found }, fs);
-  const completed = await compiledJob({ id, fs, host }, { ...spec, ...found }, job, {
-    facts,
-    clock,
-  });
+  const completed = await compiledJob({ id, fs, host }, { ...spec, ...found }, job, facts, clock);
   const withSinks = await resolveSinks(completed.spec, streams, (numbers) =>
     readColumns(optionsOf, found.sources, numbers),
   );
@@ -202,7 +199,8 @@ async function compiledJob(
   sampled: Place,
   resolved: JobSpec,
   job: OpenedJob,
-  { facts, clock }: { readonly facts: InputFacts; readonly clock: Clock },
+  facts: InputFacts,
+  clock: Clock,
 ): Promise<ResolvedJob> {
   if (!isQueried(job)) return { spec: resolved, notes: [] };
   const compiled = await withQueries(resolved, job, { clock, stored: facts.queries, sampled });

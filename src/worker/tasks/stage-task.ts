@@ -26,7 +26,7 @@ import { type Fault, failpoint, fault } from '../../core/index.ts';
 import { queriesOf, stageSpecOf, type TaskRetries, taskName } from '../../job/index.ts';
 import type { InputFeedback, Operator, OperatorCommand, Watermark } from '../../operator/index.ts';
 import { Inbox } from '../channels/inbox.ts';
-import { CLOSING, type InboxBatch, RESTORED } from '../channels/input-queue.ts';
+import type { InboxBatch } from '../channels/input-queue.ts';
 import { feedsElastic, type SlotChange } from '../channels/output-slots.ts';
 import { QueuePace, sentTo } from '../channels/queue-pace.ts';
 import { RoundPace } from '../channels/round-pace.ts';
@@ -44,6 +44,7 @@ import { LateOperator } from './late-operator.ts';
 import { type OutputSample, OutputSamples } from './output-samples.ts';
 import { Pipeline } from './pipeline.ts';
 import { unreadProducers } from './producers.ts';
+import { QueryMarkers } from './query-markers.ts';
 import { sentCounts } from './sent-counts.ts';
 import { makeStageOperator } from './stage-operator.ts';
 import { StageSlots } from './stage-slots.ts';
@@ -93,12 +94,8 @@ export class StageTask implements Task {
   /** The producers from which the operator wants nothing for now. */
   #paused: readonly number[] = [];
   #external: ExternalSink | null = null;
-  /** The operator's restarts when its process last had nothing postponed (T9); null without a query. */
-  #flushedAt: number | null = null;
-  /** The operator has more parts of a large flush (T10). */
-  #hasParts = false;
-  /** The operator's restarts when it was told that no input follows. */
-  #closedAt = -1;
+  /** Null without a query. */
+  #markers: QueryMarkers | null = null;
   operator = '';
   /** The newest watermark that the operator has reported in this attempt. */
   watermark: Watermark | null = null;
@@ -300,7 +297,7 @@ export class StageTask implements Task {
     await operator.start();
     moves?.use(operator);
     if (queriesOf(plan.spec, stageSpecOf(plan, attempt.stage)).length > 0)
-      this.#flushedAt = recovered.isFresh && plan.spec.savepoint === undefined ? 0 : -1;
+      this.#markers = new QueryMarkers(operator, recovered.isFresh && !plan.spec.savepoint);
     const { inbox: opened, slots } = this.#receive(outputs);
     inbox = opened;
     const hasSteps = stageSpecOf(plan, attempt.stage).part !== undefined;
@@ -315,7 +312,7 @@ export class StageTask implements Task {
       ...(hasSteps && { sampleRound: () => this.#samples.round }),
       answered: (feedback) => {
         if (feedback !== undefined) this.#hear(feedback, opened);
-        this.#hasParts = feedback?.postponed === true;
+        if (this.#markers) this.#markers.hasParts = feedback?.postponed === true;
         this.#resume();
       },
       committed: (inputs, staged) => {
@@ -409,7 +406,7 @@ export class StageTask implements Task {
     const takes = this.#pause === 'none' || this.#pause === 'draining';
     if (takes && phase.kind === 'running') this.#sendMarker(phase.live);
     while (takes && pipeline !== null && !pipeline.full && !this.#isBackpressured(outputs)) {
-      if (this.#hasParts || (pipeline.isSupplied && !inbox.hasLargeBatch)) break;
+      if (this.#markers?.hasParts || (pipeline.isSupplied && !inbox.hasLargeBatch)) break;
       const batch = inbox.take(pipeline.tuplesMax);
       if (batch === null) break;
       failpoint('task.first-block');
@@ -420,7 +417,7 @@ export class StageTask implements Task {
     const worked = (inbox.empty || !takes) && (pipeline?.idle ?? true);
     const isOver = inbox.finished && slots.isOver;
     if (phase.kind === 'running' && takes && worked && isOver) {
-      if (!this.#hasParts && !this.#close(phase.live)) this.#end(phase.live);
+      if (!this.#markers?.hasParts && !this.#close(phase.live)) this.#end(phase.live);
     } else if (phase.kind === 'ending') {
       if (!this.#endsGiven || !outputs.isFlushed || this.#external?.end() === false) return;
       this.#life.enter({ kind: 'finished', counts: this.counts });
@@ -429,28 +426,24 @@ export class StageTask implements Task {
     }
   }
 
-  #isSettled({ operator, pipeline }: Live): boolean {
-    if (this.#flushedAt === null || this.#moves === null || pipeline === null) return true;
-    return pipeline.idle && !this.#hasParts && operator?.restarts === this.#flushedAt;
+  /** Only a keyed task moves state, and so has to wait for its query (T10). */
+  #isSettled({ pipeline }: Live): boolean {
+    if (this.#markers === null || this.#moves === null || pipeline === null) return true;
+    return pipeline.idle && this.#markers.isSettled;
   }
 
   /** Lets a query emit what it has postponed (T9, T10). */
-  #sendMarker({ operator, pipeline, outputs }: Live): void {
-    if (this.#flushedAt === null || operator === null || pipeline === null) return;
-    const isPartDue = this.#hasParts && pipeline.idle && !this.#isBackpressured(outputs);
-    if (!isPartDue && operator.restarts === this.#flushedAt) return;
-    this.#flushedAt = operator.restarts;
-    pipeline.run(RESTORED);
+  #sendMarker({ pipeline, outputs }: Live): void {
+    const marker =
+      pipeline && this.#markers?.next(pipeline.idle && !this.#isBackpressured(outputs));
+    if (marker) pipeline.run(marker);
   }
 
-  /** Tells a query that no input follows. False if that is done, or there is none. */
-  #close({ operator, pipeline }: Live): boolean {
-    if (this.#flushedAt === null || operator === null || operator.restarts === this.#closedAt)
-      return false;
-    if (this.#moves !== null) return false; // its last round has told it, or it has no keys
-    this.#closedAt = operator.restarts;
-    pipeline?.run(CLOSING);
-    return true;
+  /** Tells a query that no input follows. False if there is no need: a keyed task learns it from its last round. */
+  #close({ pipeline }: Live): boolean {
+    const marker = this.#moves === null && this.#markers?.closing();
+    if (marker) pipeline?.run(marker);
+    return Boolean(marker);
   }
 
   #doing({ inbox, outputs, pipeline }: Live): Doing {

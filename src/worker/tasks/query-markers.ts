@@ -1,0 +1,40 @@
+/** The markers that let a query emit what it has postponed (T9 and T10 of `stage-task.ts`). */
+import type { Operator } from '../../operator/index.ts';
+import { CLOSING, type InboxBatch, RESTORED } from '../channels/input-queue.ts';
+
+export class QueryMarkers {
+  readonly #operator: Pick<Operator, 'restarts'>;
+  /** The operator's restarts when its process last got a marker, or needed none. */
+  #flushedAt: number;
+  /** The same, when it was told that no input follows. */
+  #closedAt = -1;
+  /** The operator has more parts of a large flush. */
+  hasParts = false;
+
+  /** @param isFresh its first process restores no state */
+  constructor(operator: Pick<Operator, 'restarts'>, isFresh: boolean) {
+    this.#operator = operator;
+    this.#flushedAt = isFresh ? 0 : -1;
+  }
+
+  /** Whether the query is known to have nothing postponed, once all batches have been answered. */
+  get isSettled(): boolean {
+    return !this.hasParts && this.#operator.restarts === this.#flushedAt;
+  }
+
+  /** The marker that is due. @param canCommit there is room for another part of a flush */
+  next(canCommit: boolean): InboxBatch | null {
+    const { restarts } = this.#operator;
+    if (!(this.hasParts && canCommit) && restarts === this.#flushedAt) return null;
+    this.#flushedAt = restarts;
+    return RESTORED;
+  }
+
+  /** The marker that says that no input follows; null if this process has had it. */
+  closing(): InboxBatch | null {
+    const { restarts } = this.#operator;
+    if (restarts === this.#closedAt) return null;
+    this.#closedAt = restarts;
+    return CLOSING;
+  }
+}
