@@ -87,7 +87,9 @@ class StepState:
     def close(self, name: Any) -> dict[Any, Any] | ColdTable:
         """Delete a table's values and return them. They can be read until the end of the batch."""
         table = self.temporary(name)
-        cold, values = table.cold, table.clear(logs_keys=not self.store.has_ended)
+        cold, values = table.cold, table.clear()
+        if self.store.has_ended:
+            table.gone = []
         if not self.is_logged:
             self.prune([name])
         if cold is None:

@@ -129,11 +129,11 @@ class Table:
             if self.cold is not None:
                 self.cold.places.pop(key, None)
 
-    def clear(self, logs_keys: bool = True) -> dict[Any, Any]:
+    def clear(self) -> dict[Any, Any]:
         """Delete and return the values in memory, in the order in which their keys were added."""
         values, self.data = self.data, {}
         if self.is_logged:
-            self.gone += values if logs_keys else ()
+            self.gone += values
             values.update(self.fresh)
             self.fresh = {}
         return values
