@@ -30,7 +30,7 @@ import { benchOptions, machineLine, peakMebibytes, print } from './harness.ts';
 
 const { small } = benchOptions();
 /** A point of the curve follows each of these. */
-const POINT_RECORDS = small ? 20_000 : 1_000_000;
+const POINT_RECORDS = small ? 50_000 : 1_000_000;
 /** The job is still busy at the last point. */
 const RECORDS = 10.5 * POINT_RECORDS;
 const START_MS = 1_800_000_000_000;

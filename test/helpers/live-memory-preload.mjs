@@ -1,4 +1,4 @@
-/** Preloaded into a process that `LiveMemoryProbe` measures: on SIGUSR2 it collects garbage and reports what is left. */
+/** Preloaded into a process that `LiveMemoryProbe` measures: on SIGURG it collects garbage and reports what is left. */
 import { renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setFlagsFromString } from 'node:v8';
@@ -18,4 +18,4 @@ function report() {
   renameSync(`${path}.new`, path);
 }
 
-if (isMainThread) process.on('SIGUSR2', report);
+if (isMainThread) process.on('SIGURG', report);

@@ -23,11 +23,11 @@ export class LiveMemoryProbe {
     return { NODE_OPTIONS: options, LIVE_MEMORY_FOLDER: this.#folder };
   }
 
-  /** Null if the process ends first. It must have started its program, or the signal would kill it. */
+  /** Null if the process ends first. One that is exiting ignores this signal, whereas SIGUSR2 would kill it. */
   async measure(pid: number): Promise<LiveMemory | null> {
     const path = join(this.#folder, `${pid}.json`);
     rmSync(path, { force: true });
-    signal(pid, 'SIGUSR2');
+    signal(pid, 'SIGURG');
     await until(() => existsSync(path) || !existsSync(`/proc/${pid}`), {
       what: `the memory report of process ${pid}`,
     });
