@@ -6,7 +6,6 @@ OPTIONS is a JSON object with keyword arguments of `rainstorm.sql`.
 from __future__ import annotations
 
 import json
-import os
 import sys
 
 from rainstorm import Stream, sql  # first, because it starts loading DuckDB
@@ -43,9 +42,4 @@ if __name__ == '__main__':
     except (SqlError, GraphError) as error:
         print(error, file=sys.stderr)
         sys.exit(UNAVAILABLE if isinstance(error.__context__ or error, LibraryError) else INVALID)
-    try:
-        stream.run()
-    except SystemExit as end:
-        if end.code:
-            raise
-        os._exit(0)  # the engine waits for this; it removes spilled files, and no user code needs a clean shutdown
+    stream.run()  # nothing may follow, or the engine keeps the process for the code after run()
