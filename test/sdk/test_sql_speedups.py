@@ -36,6 +36,23 @@ class Speedups(unittest.TestCase):
                 self.assertTrue(found == expected, (longest, layout))
                 self.assertEqual([place for place, _ in rejected], bad)
 
+    @mock.patch.object(input_formats, '_cores', lambda: 3)
+    @mock.patch.object(input_formats, 'PART_BYTES', 1 << 15)
+    def test_threads_stay_out_of_a_query_whose_result_depends_on_the_order_of_rows(self):
+        data = b''.join(b'%d,%d\n' % (n % 7, n) for n in range(20_000))
+        for query, threads in {
+            'SELECT k, sum(n) FROM t GROUP BY k': 3,
+            'FROM t QUALIFY n = max(n) OVER (PARTITION BY k)': 3,
+            'SELECT k, list(n) FROM t GROUP BY k': 1,
+            'FROM t QUALIFY row_number() OVER (PARTITION BY k) = 1': 1,
+            'SELECT k, sum(n) FROM t GROUP BY k LIMIT 2': 1,
+            'SELECT sum(n) OVER (ORDER BY k ROWS 2 PRECEDING) FROM t': 1,
+            'FROM t, range(2)': 1,
+        }.items():
+            with closing(View(compile_query(query, {'t': Table({'k': 'int64', 'n': 'int64'})}))) as view:
+                view.absorb('t', data, Csv(['k', 'n']), may_reorder=True)
+                self.assertEqual(view._database.value("SELECT current_setting('threads')::BIGINT"), threads, query)
+
     def test_a_row_that_the_query_filters_out_is_still_checked(self):
         table = Table({'n': 'int64', 's': 'string'}, True)
         for condition in ("s = 'a'", "s IN ('a', 'c', 'd', 'e', 'f', 'g', 'h', 'i')"):

@@ -215,6 +215,7 @@ def _combine(
     counts_values = any('DISTINCT' in one for one in finals)
     rule = 'keeps a count for each value' if counts_values else 'keeps partial results'
     operator = Recomputation('aggregate', body, labels, range(groups), merge, rule, is_small=not counts_values)
+    operator = replace(operator, is_orderless=True)
     if not split.values and all(map(_EXACT.fullmatch, all_types)):
         operator = replace(operator, difference=lambda rows: _difference(rows, key, len(stored), finals))
     return builder.recompute(operator, partials)

@@ -67,6 +67,8 @@ class Recomputation:
     # Saves storing the output of an operator with a key. It gets a query for the stored rows of the keys that changed,
     # with the column `is_old`, and returns the changes of the output. It must repeat an earlier output exactly.
     difference: Callable[[str], str] | None = None
+    # Whether its output is the same for any order of its input, ties included.
+    is_orderless: bool = False
 
 
 class Builder:
@@ -77,6 +79,7 @@ class Builder:
         self.operators: list[Operator] = []
         # Whether a rule relies on static relations being complete in the first flush.
         self.waits = False
+        self.needs_order = False
         self.partitioner = Partitioner()
         # The stores that a flush both fills and empties.
         self.scratch: list[str] = []
@@ -219,6 +222,7 @@ class Builder:
     def recompute(self, operator: Recomputation, *inputs: Relation) -> Relation:
         """The general rule: run the operator on the rows of the keys that changed, and subtract its earlier output."""
         key = [f'c{n}' for n in operator.key]
+        self.needs_order |= not operator.is_orderless
         output = self._recomputed(operator, key, inputs)
         return self.keyed([(one, key) for one in inputs], output, [frozenset({n}) for n in operator.key])
 

@@ -297,6 +297,7 @@ class _Compiler:
             waits_for=[name for name, is_static in zip(self.tables, static) if is_static and builder.waits],
             order=commas(rows.order),
             is_whole=is_whole,
+            needs_order=builder.needs_order,
             partitioning=None if isinstance(decision, str) else decision,
             obstacle=decision if isinstance(decision, str) else '',
         )

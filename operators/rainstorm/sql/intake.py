@@ -11,7 +11,7 @@ from .input_formats import Format, Parquet, threads_for
 from .libc import reuse_freed_memory
 from .new_fields import warn_of_new_fields
 from .optimizers import checking_every_row
-from .plan import Input
+from .plan import RESULT, Input
 from .state import State
 from .text import bind, commas
 from .typed_rows import TypedRows
@@ -43,7 +43,8 @@ class Intake:
         spec, threads = self._spec, threads_for(data, input_format)
         if threads > 1:
             reuse_freed_memory()
-        is_shared = threads > 1 and may_reorder and not self._has_join
+        has_results = any(store == RESULT for store, _ in spec.inserts)  # these keep the order of the input
+        is_shared = threads > 1 and may_reorder and not (has_results and self._has_join)
         self._database.use_threads(threads if is_shared else 1)
         needs_rows = len(spec.inserts) != 1 or spec.time is not None or spec.changing
         return not needs_rows and (threads == 1 or is_shared) and not self._has_join

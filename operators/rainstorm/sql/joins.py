@@ -121,6 +121,7 @@ class _JoinRule:
     def _describe(self, rule: str, state: str) -> None:
         name = {'MARK': 'subquery', 'SINGLE': 'subquery'}.get(self.spec.kind, self.spec.kind.lower())
         key = [self.builder.label(self.spec.left, one.left) for one in self.equalities]
+        self.builder.needs_order |= self.spec.is_asof or self.spec.kind == 'SINGLE'
         self.builder.describe(f'{"as-of " * self.spec.is_asof}{name} join', rule, key, state)
 
     def key_columns(self) -> list[frozenset[int]]:

@@ -136,6 +136,8 @@ class Plan:
     order: str
     # Whether the statements contain the user's query as it was written, and so need all of DuckDB's optimizers.
     is_whole: bool
+    # Whether a result depends on the order of the rows, as with list(), LIMIT or a tie in row_number().
+    needs_order: bool
     # None if the query needs a single task, and then `obstacle` says why.
     partitioning: Partitioning | None = None
     obstacle: str = ''

@@ -13,6 +13,7 @@ from .syntax import Tree, arguments, column, column_index, columns_in, compariso
 from .text import as_columns, commas, consolidated, union_all
 
 _RANKS = ('row_number', 'rank', 'dense_rank', 'rank_dense')
+_ORDERLESS = ('rank', 'dense_rank', 'rank_dense', 'min', 'max', 'sum', 'avg', 'count', 'count_star')
 
 
 def distinct(builder: Builder, relation: Relation) -> Relation:
@@ -27,6 +28,7 @@ def distinct(builder: Builder, relation: Relation) -> Relation:
         lambda rows: consolidated(rows, ['h', *names]),
         'keeps a count for each row',
         only_adds=relation.append_only,
+        is_orderless=True,
     )
     return replace(builder.recompute(operator, relation), keys=(frozenset(everything),), not_null=relation.not_null)
 
@@ -73,6 +75,7 @@ def set_operation(builder: Builder, kind: str, keeps_duplicates: bool, inputs: S
         first.labels,
         range(first.width),
         only_adds=first.append_only and others_only_add,
+        is_orderless=True,
     )
     keys = first.keys or (() if keeps_duplicates else (frozenset(range(first.width)),))
     return replace(builder.recompute(operator, *inputs), keys=keys, not_null=first.not_null)
@@ -96,7 +99,7 @@ def window(builder: Builder, relation: Relation, calls: list[Tree], condition: T
         return f'SELECT {selected} FROM ({rows}){f" QUALIFY {qualify}" if qualify else ""}'
 
     labels = [*stored.labels, *(builder.label(relation, one) for one in calls)]
-    operator = Recomputation('window', body, labels, key)
+    operator = Recomputation('window', body, labels, key, is_orderless=all(map(_treats_ties_alike, calls)))
     if winners and relation.append_only:
         operator = _top(operator, winners)
     keys = list(stored.keys)
@@ -105,6 +108,11 @@ def window(builder: Builder, relation: Relation, calls: list[Tree], condition: T
             keys.append(frozenset(key if is_first else [*key, stored.width + n]))
     output = replace(builder.recompute(operator, stored), keys=smallest_keys(keys), not_null=stored.not_null)
     return output.pick([*range(width), *range(stored.width, output.width)])
+
+
+def _treats_ties_alike(call: Tree) -> bool:
+    is_by_rows = any('ROWS' in call[edge] for edge in ('start', 'end')) or call['exclude_clause'] != 'NO_OTHER'
+    return call['function_name'] in _ORDERLESS and not is_by_rows
 
 
 def _winners(builder: Builder, calls: list[Tree], condition: Tree | None, width: int) -> tuple[str | None, bool]:

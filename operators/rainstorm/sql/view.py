@@ -116,7 +116,7 @@ class View:
         if not data:
             return Absorbed(0, [], None)
         with _reported():
-            is_direct = self._intakes[index].prepare(data, format, may_reorder)
+            is_direct = self._intakes[index].prepare(data, format, may_reorder and not self._plan.needs_order)
             if is_direct and (added := self._intakes[index].insert_directly(data, format)):
                 self._added(*added)
                 self._state.compact()
