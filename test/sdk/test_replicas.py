@@ -143,7 +143,7 @@ class Totals:
 class Client:
     def ask(self):
         time.sleep(1)
-client = Client()
+client, NOTHING = Client(), object()
 def double(size):
     return 2 * size
 def fetch():
@@ -170,12 +170,13 @@ s.to('out')
             with self.subTest(body):
                 self.assertEqual(self.modes(body), ['replicated'])
 
-    def test_a_step_that_may_be_slow_gets_tasks(self):
+    def test_a_step_that_may_be_slow_or_uses_a_marker_gets_tasks(self):
         for body in (
             'sleep(1)',
             'fetch()',
             "hashlib.scrypt(b'')",
             'import time',
+            'state = 0 if state is NOTHING else state',
             'state += sum(range(10**6))',
             'while state < 10**6: state += 1',
         ):
