@@ -165,6 +165,7 @@ s.to('out')
         for body in (
             "state += max(double(record['size']), math.floor(RATES['EUR']))",
             "state += sum(item['size'] for item in record['items'])",
+            "try: state += int(record['size'])\n    except ValueError: state = time.gmtime(0)\n    state *= 2",
             'Totals().add(datetime.date.today().day)',
         ):
             with self.subTest(body):

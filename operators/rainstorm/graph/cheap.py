@@ -1,6 +1,6 @@
 """Guesses from its bytecode whether a function takes only microseconds. The guess chooses a plan, never a result.
 
-A function is cheap if it has no `while` loop and no import, and names only plain data, the built-ins and standard
+A function is cheap if it has no `while` loop, import or sleep, and names only plain data, the built-ins and standard
 modules below, and other cheap functions and classes.
 """
 
@@ -15,11 +15,12 @@ from .._steps import undecorated
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Iterator
+    from dis import Instruction
     from typing import Any
 
 MODULES = frozenset(
-    'abc array bisect builtins collections copy dataclasses datetime decimal enum fractions heapq json math operator '
-    'rainstorm re statistics typing zoneinfo'.split()
+    'abc array bisect builtins calendar collections copy dataclasses datetime decimal enum fractions functools heapq '
+    'ipaddress itertools json math operator rainstorm re statistics string time typing urllib.parse zoneinfo'.split()
 )
 SLOW_BUILT_INS = frozenset(('__import__', 'eval', 'exec', 'input', 'open', 'range'))
 _JUMPS = frozenset((*hasjabs, *hasjrel))
@@ -48,14 +49,14 @@ def is_cheap(value: Any, seen: set[int]) -> bool:
         return all(is_cheap(one, seen) for one in methods if not _is_generated(one))
     if isinstance(value, (BuiltinFunctionType, MethodDescriptorType)):
         owner = getattr(value, '__objclass__', None) or type(getattr(value, '__self__', None))
-        return _is_known(getattr(value, '__module__', None) or owner.__module__)
+        return value.__name__ != 'sleep' and _is_known(getattr(value, '__module__', None) or owner.__module__)
     # A state that holds a marker such as `object()` would lose its identity on the way to another process.
     is_marker = type(value) is object or (type(value).__eq__ is object.__eq__ and not _is_known(type(value).__module__))
     return not is_marker and is_cheap(type(value), seen)
 
 
 def _is_known(module: str | None) -> bool:
-    return (module or '').partition('.')[0].lstrip('_') in MODULES
+    return module in MODULES or (module or '').partition('.')[0].lstrip('_') in MODULES
 
 
 def _is_generated(method: Any) -> bool:
@@ -67,19 +68,28 @@ def _is_generated(method: Any) -> bool:
 def _is_cheap_function(fn: FunctionType, seen: set[int]) -> bool:
     names: set[str] = set()
     for code in _codes_in(fn.__code__):
-        steps = {step.offset: step for step in get_instructions(code)}
-        for step in steps.values():
-            is_loop = step.opcode in _JUMPS and step.argval <= step.offset and 'NO_INTERRUPT' not in step.opname
-            if step.opname == 'IMPORT_NAME' or (is_loop and steps[step.argval].opname not in _FOR_STARTS):
-                return False
-            if step.opname in _GLOBAL_LOADS:
-                names.add(step.argval)
+        steps = list(get_instructions(code))
+        if 'sleep' in code.co_names or _has_while(steps) or any(step.opname == 'IMPORT_NAME' for step in steps):
+            return False
+        names.update(step.argval for step in steps if step.opname in _GLOBAL_LOADS)
     try:
         values = [cell.cell_contents for cell in fn.__closure__ or ()]
     except ValueError:  # a variable that has no value yet
         return False
     values += [fn.__globals__[name] for name in names if name in fn.__globals__]
     return names.isdisjoint(SLOW_BUILT_INS) and all(is_cheap(value, seen) for value in values)
+
+
+def _has_while(steps: list[Instruction]) -> bool:
+    """A jump back. From Python 3.12 on, an `except` clause also ends with one."""
+    by_offset = {step.offset: step.opname for step in steps}
+    return any(
+        step.opcode in _JUMPS
+        and step.argval <= step.offset
+        and by_offset[step.argval] not in _FOR_STARTS
+        and all(earlier.opname != 'POP_EXCEPT' for earlier in steps[max(0, place - 5) : place])
+        for place, step in enumerate(steps)
+    )
 
 
 def _codes_in(code: CodeType) -> Iterator[CodeType]:
