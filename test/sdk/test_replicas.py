@@ -85,7 +85,7 @@ class Engine:
 
 
 # With ten records in a batch, replicas would never pay.
-KEEP = 'from rainstorm.hosts import replicas; replicas.MEASURED_TURNS = 10**6\n'
+KEEP = 'from rainstorm.hosts import replicas; replicas.LOSS_SECONDS = 10**6\n'
 
 
 class Turns(unittest.TestCase):
@@ -121,11 +121,12 @@ class Turns(unittest.TestCase):
         self.assertEqual((engine.found, set(engine.pids)), (engine.expected, {engine.process.child.pid}))
 
     def test_replicas_end_when_following_them_costs_more_than_they_gain(self):
-        slow = 'from itertools import count; from rainstorm.hosts import replicas; replicas.MEASURED_TURNS = 2\n'
+        slow = 'from itertools import count; from rainstorm.hosts import replicas\n'
         engine = Engine(self, 2, slow + 'replicas.thread_time = count(step=1000).__next__')
         engine.until_shared()
         (replica,) = set(engine.pids) - {engine.process.child.pid}
         engine.until(lambda: not os.path.exists(f'/proc/{replica}'))
+        engine.round()
         self.assertEqual((engine.found, set(engine.pids)), (engine.expected, {engine.process.child.pid}))
 
 

@@ -51,8 +51,9 @@ def is_cheap(value: Any, seen: set[int]) -> bool:
         owner = getattr(value, '__objclass__', None) or type(getattr(value, '__self__', None))
         return value.__name__ != 'sleep' and _is_known(getattr(value, '__module__', None) or owner.__module__)
     # A state that holds a marker such as `object()` would lose its identity on the way to another process.
-    is_marker = type(value) is object or (type(value).__eq__ is object.__eq__ and not _is_known(type(value).__module__))
-    return not is_marker and is_cheap(type(value), seen)
+    kind: Any = type(value)
+    is_marker = kind is object or (kind.__eq__ is object.__eq__ and not _is_known(kind.__module__))
+    return not is_marker and is_cheap(kind, seen)
 
 
 def _is_known(module: str | None) -> bool:

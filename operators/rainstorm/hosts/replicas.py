@@ -38,7 +38,8 @@ SIGKILL = 9  # importing `signal` would import `enum`
 BACKLOG_BYTES = 64 << 20
 # How long an idle first process waits for a batch before it looks for an answer again.
 IDLE_SECONDS = 0.002
-# The turns over which cost and gain are compared (6).
+# The replicas end once they have lost this much time within so many turns of the first process (6).
+LOSS_SECONDS = 0.1
 MEASURED_TURNS = 12
 
 
@@ -234,7 +235,7 @@ class Replicas:
 
         self._worker.handle(own.head, own.data, catch_up)
         self._slots.popleft()
-        if len(self._balances) == MEASURED_TURNS and sum(self._balances) < 0:
+        if sum(self._balances) < -LOSS_SECONDS:
             self._is_sharing = False
 
     def _finish_first(self) -> None:
