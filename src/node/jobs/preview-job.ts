@@ -12,7 +12,7 @@ import { dataDir } from '../data-dir.ts';
 import { checkSources } from './checks.ts';
 import { OperatorCommands, pythonEnvironments } from './operators.ts';
 import { type ResolvedJob, resolveJob, resolveStages } from './resolve-job.ts';
-import { isShort, replicationOf } from './resolve-order.ts';
+import { measureInput } from './resolve-order.ts';
 import { type DescribedJob, describeJob } from './streams/describe-job.ts';
 import { hasQuery } from './streams/limit-tasks.ts';
 import type { InputFacts } from './streams/plan-streams.ts';
@@ -128,11 +128,7 @@ async function inputFacts(
     const sources = spec.sources.map(async (source) => {
       return { ...source, pattern: (await listFiles(spec, source, fs)) !== null };
     });
-    return {
-      sources: await Promise.all(sources),
-      anyOrder: await isShort(job, { fs, clock }),
-      replicated: await replicationOf(job, { fs, clock }),
-    };
+    return { sources: await Promise.all(sources), ...(await measureInput(job, { fs, clock })) };
   } catch (error) {
     if (isFault(error, 'SOURCE_MISSING') || isFault(error, 'SOURCE_NO_MATCH')) return null;
     throw error;

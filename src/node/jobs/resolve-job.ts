@@ -30,7 +30,7 @@ import type { JobOperators } from './operators.ts';
 import { withPartitionedQueries } from './partition-queries.ts';
 import { readColumns } from './read-columns.ts';
 import { notesOnMirrors } from './resolve-mirror.ts';
-import { isShort, replicationOf } from './resolve-order.ts';
+import { measureInput } from './resolve-order.ts';
 import { resolveParquetSinks } from './resolve-parquet.ts';
 import { withDetectedFormats, withQueries } from './resolve-queries.ts';
 import { resolveSinks } from './resolve-sink.ts';
@@ -109,10 +109,7 @@ export async function resolveJob(
   const host = connectorHost(options, id);
   const measured = { ...job, spec: { ...job.spec, sources: listed } };
   const measuring = { fs, clock, host, stdinBytes: job.stdinBytes };
-  const decided = job.inherited ?? {
-    anyOrder: await isShort(measured, measuring),
-    replicated: await replicationOf(measured, measuring),
-  };
+  const decided = job.inherited ?? (await measureInput(measured, measuring));
   const facts = { ...decided, sources: listed };
   const planned = await planStreams(job, facts, clock);
   checkStorable(planned.spec);

@@ -15,6 +15,7 @@ import { isPipe, type JobSpec } from '../../job/index.ts';
 import { isShortInput } from '../../operator/index.ts';
 import type { DescribedJob } from './streams/describe-job.ts';
 import { isParallel } from './streams/part-settings.ts';
+import type { InputFacts } from './streams/plan-streams.ts';
 
 /** Files that are measured at once. The rest are skipped as soon as the input is too long. */
 const FILES_AT_ONCE = 64;
@@ -30,8 +31,16 @@ export interface MeasureOptions {
   readonly stdinBytes?: number | undefined;
 }
 
+/** What the size of its input decides for a new job. */
+export async function measureInput(
+  job: DescribedJob,
+  options: MeasureOptions,
+): Promise<Pick<InputFacts, 'anyOrder' | 'replicated'>> {
+  return { anyOrder: await isShort(job, options), replicated: await replicationOf(job, options) };
+}
+
 /** True if the job has a Python stream whose package calls the input short. */
-export async function isShort(
+async function isShort(
   { spec, streams, commands }: DescribedJob,
   options: MeasureOptions,
 ): Promise<boolean> {
@@ -51,7 +60,7 @@ export async function isShort(
  * `InputFacts.replicated` for a new job. A replicated part cannot be rescaled or spread over nodes, so it is only for
  * a local job with one Python stage, which reads large files to their end.
  */
-export async function replicationOf(
+async function replicationOf(
   { spec, written }: DescribedJob,
   options: MeasureOptions,
 ): Promise<'preferred' | []> {
