@@ -55,6 +55,18 @@ class Background(unittest.TestCase):
             self.totals(batches=1)
         self.assertEqual(events[1:3], ['waited', 'all'])
 
+    def test_a_snapshot_keeps_its_rows_while_a_copy_is_made(self):
+        plan = compile_query(SUMS, {'a': Table({'k': 'int64', 'v': 'int64'}, followed=True)})
+        with closing(View(plan, slack=0)) as first, closing(View(plan)) as second:
+            with mock.patch.object(BackgroundStatement, 'is_done', True):
+                for _ in range(3):
+                    first.absorb('a', b'1,20\n', Csv(['k', 'v']))
+                first.checkpoint()
+                pieces = first.snapshot()
+                first.absorb('a', b'1,5\n', Csv(['k', 'v']))
+            second.restore(b''.join(pieces) + first.checkpoint())
+            self.assertEqual(rows_of(second), [{'k': 1, 'n': 4, 'total': 65}])
+
     def test_cancelling_ends_a_long_statement(self):
         with closing(Database()) as database:
             endless = f'CREATE TABLE never AS SELECT max(hash(n)) FROM range({1 << 60}) t(n)'

@@ -3,7 +3,7 @@
 1. A step ends with each flush and each checkpoint. An entry has the rows of the steps since the previous one.
 2. Weights must not be added twice, so `restore` skips an entry whose steps it has, and refuses a gap.
 3. Dropping dead rows and merging never change what a store means, so neither is logged.
-4. Stores are only appended to between compactions. A snapshot therefore postpones compaction, and copies nothing.
+4. Stores are only appended to between compactions. A snapshot therefore pins their tables, and copies nothing.
 5. The rows of a large flush are logged in parts, one with each entry. Until the last, entries and snapshots describe
    the state as if the flush had not run, and `restore` keeps its rows aside. After a crash it simply runs again.
 
@@ -28,8 +28,9 @@ from .stores import StoredRows
 
 PIECE_BYTES = 4 << 20
 _FIRST_PIECE_ROWS = 4096
-# Input waits while a piece is written, for about 10 ms.
-_PIECE_ROWS_MAX = 1 << 16
+_PIECE_ROWS_MAX = 1 << 20
+# Input waits while a piece is written, for about 10 ms. Between large batches, such pieces would come too slowly.
+_PIECE_ROWS_BETWEEN_SMALL_CHANGES = 1 << 16
 # Only a flush looks up rows, and it lets many die. Until then the slack is larger by this factor.
 _SLACK_BETWEEN_FLUSHES = 25
 # Precedes the name of a store for the rows of a large flush (5).
@@ -135,13 +136,14 @@ class State:
     def compact(self, follows_flush: bool = False) -> None:
         progress = self.progress
         is_in_parts = self.large_flush or self._staged_step is not None or progress.sent is not None
-        if not is_in_parts and not any(getattr(one, 'gi_frame', None) for one in self._snapshots):
-            values = progress.parameters()
+        if not is_in_parts:
+            is_pinned = any(getattr(one, 'gi_frame', None) for one in self._snapshots)  # (4)
+            values, boundaries = progress.parameters(), {progress.flushed, progress.logged, progress.step}
             for name, store in self.stores.items():
                 slack = self._slack * (1 if follows_flush and name != RESULT else _SLACK_BETWEEN_FLUSHES)
                 if not self.is_spent(name, progress):
-                    store.compact_if_due(slack, {progress.flushed, progress.logged, progress.step}, values)
-                elif store.count > self._slack:
+                    store.compact_if_due(slack, boundaries, values, is_pinned)
+                elif store.count > self._slack and not is_pinned:
                     store.clear()
 
     def cancel_compactions(self) -> None:
@@ -231,6 +233,7 @@ class State:
         for name, start, count, condition in ranges:
             store, rows = self.stores[name.removeprefix(_STAGED)], _FIRST_PIECE_ROWS
             while start < count:
+                rows = min(rows, _PIECE_ROWS_BETWEEN_SMALL_CHANGES) if store.has_small_changes else rows
                 end = min(count, start + rows)
                 data = store.export(f'{_between(start, end)} AND {condition}', values)
                 start, rows = end, max(1, min(4 * rows, rows * PIECE_BYTES // max(len(data), 1), _PIECE_ROWS_MAX))

@@ -108,42 +108,46 @@ class StoredRows:
             self._database.run(f'DROP TABLE staged_{name}')
 
     @property
-    def _has_small_changes(self) -> bool:
+    def has_small_changes(self) -> bool:
         return 0 < self._last_inserted <= FEW_ROWS
 
     @property
     def _wants_sorting(self) -> bool:
         """Order helps only the lookup of a few keys. A very large store is sorted in advance, since that takes long."""
-        return self._layout.is_sorted and (self._has_small_changes or self.count > PRESORTED_ROWS_MIN)
+        return self._layout.is_sorted and (self.has_small_changes or self.count > PRESORTED_ROWS_MIN)
 
     def _is_due(self, slack: int) -> bool:
         layout, kept = self._layout, self._count_after_compaction
         unsorted = self.count - kept * self._sorts
-        if layout.is_sorted and self._has_small_changes:
+        if layout.is_sorted and self.has_small_changes:
             if unsorted > max(kept // 8, UNSORTED_ROWS_MIN, slack):
                 return True
         is_useful = layout.merge or layout.dead or self._wants_sorting
         return self.count > 2 * kept + slack and bool(is_useful)
 
-    def compact_if_due(self, slack: int, boundaries: set[int], values: Mapping[str, str]) -> None:
+    def compact_if_due(self, slack: int, boundaries: set[int], values: Mapping[str, str], is_pinned: bool) -> None:
         """Drops dead rows and merges the others. Rows on different sides of a step in `boundaries` stay apart.
 
         A large store is copied in the background. A later call adds the newer rows to the copy, and switches to it.
+        While the table `is_pinned`, such a copy may begin, but no row moves.
         """
         layout, database = self._layout, self._database
         may_wait = bool(layout.merge or layout.is_sorted) and self.count >= BACKGROUND_ROWS_MIN
         if self._compaction is not None:
             statement, count = self._compaction
-            if not statement.is_done and self.count <= 2 * count + slack:
+            if is_pinned or (not statement.is_done and self.count <= 2 * count + slack):
                 return
             may_wait = self._switch_to_copy(statement, count) and may_wait
         if not self._is_due(slack):
+            return
+        may_wait = may_wait and database.has_ample_memory
+        if is_pinned and not may_wait:
             return
         self._sorts = self._wants_sorting
         if not self._first_run < self.count <= 2 * self._first_run:
             self._first_run = 0
         rows = self._compacted(boundaries, values)
-        if may_wait and database.has_ample_memory:
+        if may_wait:
             statement = BackgroundStatement(database, f'CREATE TABLE compacted_{layout.name} AS {rows}')
             self._compaction = statement, self.count
         else:
