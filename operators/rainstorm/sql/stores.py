@@ -63,7 +63,7 @@ class StoredRows:
         if self._database.value(f'SELECT count(*) FROM {name} WHERE {condition}'):
             self.cancel_compaction()
             self.count = self._database.run(f'CREATE OR REPLACE TABLE {name} AS FROM {name} WHERE NOT ({condition})')
-            self._count_after_compaction = min(self._count_after_compaction, self.count)
+            self._count_after_compaction, self._first_run = min(self._count_after_compaction, self.count), 0
 
     def live_count(self, values: Mapping[str, str]) -> int:
         if not self._layout.dead or not self.count:
