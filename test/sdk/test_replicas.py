@@ -133,7 +133,7 @@ class Turns(unittest.TestCase):
 class Choice(unittest.TestCase):
     def modes(self, body, before='', after=''):
         script = f"""
-import dataclasses, datetime, hashlib, math, time, rainstorm
+import collections, dataclasses, datetime, decimal, enum, hashlib, math, re, time, typing, rainstorm
 from time import sleep
 RATES = {{'EUR': 1}}
 @dataclasses.dataclass
@@ -145,6 +145,26 @@ class Client:
     def ask(self):
         time.sleep(1)
 client, NOTHING = Client(), object()
+Color, WORD, IDLE = enum.Enum('Color', 'RED BLUE'), re.compile('[a-z]+'), 'idle'
+class Phase: pass
+class Door:
+    OPEN = Phase()
+PHASES, FEES = {{'shop': [Phase()]}}, {{'shop': [decimal.Decimal(1), Color.RED, Totals()]}}
+@dataclasses.dataclass
+class Visit:
+    first: object = NOTHING
+@dataclasses.dataclass
+class Basket:
+    items: list = dataclasses.field(default_factory=list)
+    @property
+    def size(self):
+        return len(self.items)
+class Pair(typing.NamedTuple):
+    low: int = 0
+def start(phase=Phase(), counts=collections.defaultdict(int)):
+    return phase
+def is_unset(value, unset=NOTHING):
+    return value == unset
 def double(size):
     return 2 * size
 def fetch():
@@ -168,6 +188,8 @@ s.to('out')
             "state += sum(item['size'] for item in record['items'])",
             "try: state += int(record['size'])\n    except ValueError: state = time.gmtime(0)\n    state *= 2",
             'Totals().add(datetime.date.today().day)',
+            "state = FEES['shop'], Basket().size, Pair(), start(), WORD.match('a')",
+            'state = state is Color.RED, type(state) is int, state is not None',
         ):
             with self.subTest(body):
                 self.assertEqual(self.modes(body), ['replicated'])
@@ -179,6 +201,11 @@ s.to('out')
             "hashlib.scrypt(b'')",
             'import time',
             'state = 0 if state is NOTHING else state',
+            "state = PHASES['shop'][0]",
+            'state = Door.OPEN',
+            'state = Visit()',
+            'is_unset(state)',
+            'state = IDLE if state is IDLE else 0',
             'state += sum(range(10**6))',
             'while state < 10**6: state += 1',
         ):
