@@ -31,6 +31,19 @@ class Timers(unittest.TestCase):
         for second, counts in (59, [2]), (60, [1, 1]), (61, [1, 1]):
             self.assertEqual([count for _, count in results_of(counted, 0, second, ttl='1min')], counts)
 
+    def test_a_timer_has_the_key_that_set_it_after_its_heap_is_rebuilt(self):
+        def armed(record, count=0):
+            yield rainstorm.timer('1min', name=record['name'])
+            return count + 1
+
+        setters = [(1, 'a'), (1.0, 'b'), (True, 'c'), (2.0, 'a'), (2, 'a'), ((3,), 'a'), ((3.0,), 'a')]
+        replaced = [('busy', 'a')] * 1100  # so many stale entries cause a rebuild, as a restore does
+        stream = rainstorm.jsonl().timed('at')
+        stream.transform(lambda record: {**record, 'name': (setters + replaced)[record['n']][1]})
+        stream.process(armed, key=lambda record: (setters + replaced)[record['n']][0], on_timer=due)
+        results = stream.test(*({'n': n, 'at': START} for n in range(len(setters + replaced))))
+        self.assertEqual([repr(key) for key, _ in results], ['1', '1.0', 'True', '2', '(3.0,)', "'busy'"])
+
     def test_a_timer_that_is_not_yielded_ends_the_run_and_names_its_line(self):
         def arm():
             rainstorm.timer('1min')

@@ -42,8 +42,10 @@ if TYPE_CHECKING:
     Due = tuple[int, Cause]
     Pending = tuple[int, Any, int, Any, Optional[str]]  # a `Due`, a unique number, the key and the timer's name
 
-# A key is stored as a list of these.
-STATE, TIMERS, EXPIRY = range(3)
+# A key is stored as a list of these. Equal keys can look different, like 1 and 1.0, so `SETTERS` has the key of the
+# call that set each timer. It is absent while all calls have had a key of `_PLAIN_KEYS`.
+STATE, TIMERS, EXPIRY, SETTERS = range(4)
+_PLAIN_KEYS = frozenset((str, int, type(None)))
 _AFTER_ALL_TIMERS = (FOREVER,)
 # The cause in the heap's entry for the keys on disk.
 _BEFORE_ALL_TIMERS = ()
@@ -57,6 +59,16 @@ def _deadline(entry: list[Any]) -> int:
     times: list[int] = [at for at, _ in entry[TIMERS].values()]
     times.append(FOREVER if entry[EXPIRY] is None else entry[EXPIRY])
     return min(times)
+
+
+def _note_setter(entry: list[Any], key: Any, requests: list[tuple[str | None, int | None]], may_set: bool) -> None:
+    if len(entry) == SETTERS:
+        entry.append({})
+    for name, at in requests:
+        if at is None:
+            entry[SETTERS].pop(name, None)
+        elif may_set:
+            entry[SETTERS][name] = key
 
 
 class ProcessOperator(StatefulOperator):
@@ -168,7 +180,8 @@ class ProcessOperator(StatefulOperator):
                     heappush(heap, (entry[EXPIRY], cause, next(self._pushes), key, None))
             elif entry[TIMERS].get(name) == (at, cause):
                 del entry[TIMERS][name]
-                self._fire(key, name, at, cause, has_ended)
+                setter = entry[SETTERS].pop(name, key) if len(entry) > SETTERS else key
+                self._fire(setter, name, at, cause, has_ended)
 
     def _fire(
         self, key: Any, name: str | None, at: int, cause: Cause, has_ended: bool, now: int = NEVER, rank: Any = None
@@ -251,6 +264,8 @@ class ProcessOperator(StatefulOperator):
             undo.follow(saved, new)
         entry = entry or [new, {}, None]
         entry[STATE] = new
+        if self.node.on_timer is not None and (len(entry) > SETTERS or type(key) not in _PLAIN_KEYS):
+            _note_setter(entry, key, requests, cause is not None)
         for number, (name, at) in enumerate(requests):
             if at is None:
                 entry[TIMERS].pop(name, None)
