@@ -36,12 +36,20 @@ function isUsable(path: string): boolean {
   return existsSync(path) && readFileSync(path).includes('--pdeathsig keep|clear|<signame>');
 }
 
+/** A command that the kernel kills when the process that has started it dies (1). */
+export function boundToParent(
+  argv: readonly string[],
+  setpriv: string | null = findSetpriv(),
+): string[] {
+  return [...(setpriv === null ? [] : [setpriv, '--pdeathsig', 'KILL', '--']), ...argv];
+}
+
 /** `argv` inside its wrapper; the first element is the program to spawn. */
 export function wrapCommand(
   argv: readonly string[],
   nodePid: number,
   setpriv: string | null = findSetpriv(),
 ): string[] {
-  const bound = setpriv === null ? [] : [setpriv, '--pdeathsig', 'KILL', '--'];
-  return [...bound, '/bin/sh', '-c', WRAPPER, 'rainstorm-operator', String(nodePid), ...argv];
+  const wrapper = ['/bin/sh', '-c', WRAPPER, 'rainstorm-operator', String(nodePid)];
+  return boundToParent([...wrapper, ...argv], setpriv);
 }

@@ -1,6 +1,8 @@
 /** A large local file with `--tasks`, whose processes take turns with the state. Results are those of one process. */
 import { existsSync } from 'node:fs';
+import { constants } from 'node:os';
 import test from 'ava';
+import { findSetpriv } from '../../src/operator/launch.ts';
 import { until } from '../helpers/poll.ts';
 import { Place, range } from './helpers/place.ts';
 
@@ -11,7 +13,7 @@ const WAITING = 8000;
 const RUN = ['run', 'j.py', 'in.log', '--to', 'out.txt', '--tasks', '2', '--quiet'];
 
 /** The first replica dies on its first record. The job is slow until the next one works, and waits at `WAITING`. */
-const script = (dir: string, more = ''): string => `import os, time, rainstorm
+const script = (dir: string, more = ''): string => `import ctypes, os, time, rainstorm
 lines = rainstorm.lines()
 is_replica = os.getpgrp() != os.getpid()
 
@@ -24,6 +26,11 @@ def is_first(name):
 
 def has(name):
     return os.path.exists(os.path.join(${JSON.stringify(dir)}, name))
+
+if is_replica:
+    death_signal, PR_GET_PDEATHSIG = ctypes.c_int(), 2
+    ctypes.CDLL(None).prctl(PR_GET_PDEATHSIG, ctypes.byref(death_signal))
+    is_first(f'signal-{death_signal.value}')
 
 @lines.transform
 def parse(line):
@@ -82,6 +89,8 @@ test('a replicated job survives a crash, and keeps its plan when it resumes with
   running.interrupt();
   await running.ended;
   t.true(existsSync(place.path('died')) && existsSync(place.path('shared')));
+  const signal = findSetpriv() === null ? 0 : constants.signals.SIGKILL;
+  t.true(existsSync(place.path(`signal-${signal}`)), 'a replica dies with the first process');
 
   place.write('resumed', '');
   place.write('j.py', script(place.dir, 'time.sleep(0)'));

@@ -16,6 +16,7 @@
 import { assert, reasonOf, spareBytes } from '../../core/index.ts';
 import { cutRows, Messages, rowsAsJson } from '../../tuples/index.ts';
 import type { BatchTags } from '../batch-tags.ts';
+import { boundToParent } from '../launch.ts';
 import type { Exit, ProcessOwner } from '../operator-process.ts';
 import type {
   AnswerBreach,
@@ -68,7 +69,9 @@ export function batchProtocol(options: OperatorPoolOptions): Protocol {
   const isSectioned = opening !== undefined && hasSections(opening.part);
   const { argv, env, cwd } = command;
   const isReplicated = opening?.part.plan.replicated === true && options.restore !== undefined;
-  const replicas = isReplicated ? { processes: options.processes ?? 1, argv, env, cwd } : undefined;
+  const replicas = isReplicated
+    ? { processes: options.processes ?? 1, argv: boundToParent(argv), env, cwd }
+    : undefined;
   const open = {
     undo: options.restore === undefined ? undefined : 'none',
     ...(opening ?? { records, times }),
