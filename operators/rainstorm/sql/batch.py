@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from contextlib import nullcontext
+from dataclasses import replace
 
 from .database import Database
 from .errors import DuckError, MalformedError, SqlError
@@ -10,6 +11,7 @@ from .input_formats import Changes, Format, Parquet, threads_for
 from .new_fields import warn_of_new_fields
 from .optimizers import keeping_order
 from .plan import Input
+from .row_groups import RowGroups
 from .text import columns, commas
 from .typed_rows import DELETES, TRUNCATIONS, TypedRows
 
@@ -56,6 +58,10 @@ class Batch:
         try:
             return self._stage(self._data)
         except DuckError as error:
+            is_text = 'Invalid string encoding' in error.summary
+            if is_text and isinstance(self._format, RowGroups) and not self._format.has_invalid_text:
+                self._format = replace(self._format, has_invalid_text=True)
+                return self._stage_leniently(repairs)
             if isinstance(self._format, Parquet):
                 raise SqlError(f'cannot read the Parquet data of {self._spec.name}: {error.summary}') from None
             if not error.is_about_data:

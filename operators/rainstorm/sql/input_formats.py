@@ -42,6 +42,8 @@ class Raw:
     typed: frozenset[int] = frozenset()
     # Whether long numbers in the JSON have been marked.
     is_marked: bool = False
+    # An expression for why a row is unreadable, or null.
+    problem: str | None = None
 
 
 @dataclass(frozen=True)

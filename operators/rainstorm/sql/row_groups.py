@@ -25,11 +25,13 @@ class RowGroups(Parquet):
         types: The name and type of each column of their files.
         constants: The name and JSON value of each other field.
         rows: The numbers of the wanted rows of each group, or None for all.
+        has_invalid_text: Whether a string is not UTF-8. The groups are then read twice to find its row.
     """
 
     types: tuple[tuple[str, str], ...]
     constants: tuple[tuple[str, str], ...]
     rows: range | None
+    has_invalid_text: bool = False
 
     @staticmethod
     def of(block: bytes) -> tuple[RowGroups, bytes] | None:
@@ -48,10 +50,10 @@ class RowGroups(Parquet):
         for number, group in enumerate(_groups_in(data)):
             database.group_files[number].write(group)
             paths.append(literal(database.group_files[number].path))
-        names = commas(f'f{n}' for n in range(len(self.types)))
-        table = f'read_parquet([{commas(paths)}], hive_partitioning = false) AS stored({names})'
-        if self.rows is not None:
-            table += f' WHERE file_row_number >= {self.rows.start} AND file_row_number < {self.rows.stop}'
+        table, problem = self._table(paths, 'f', 'strict'), None
+        if self.has_invalid_text:
+            marked, stripped = self._table(paths, 'f', 'replace'), self._table(paths, 'g', 'ignore')
+            table, problem = f'(FROM {marked}) POSITIONAL JOIN (FROM {stripped})', self._invalid_text()
         stored = {name: (f'f{n}', to_duck(parse_type(kind))) for n, (name, kind) in enumerate(self.types)}
         values, typed = [], set()
         for n, (name, data_type) in enumerate(wanted.items()):
@@ -61,7 +63,24 @@ class RowGroups(Parquet):
             if name in stored and duck == to_duck(data_type):
                 typed.add(n)
             values.append(value if n in typed else _raw(value, duck, data_type))
-        return Raw(table, values, frozenset(typed))
+        return Raw(table, values, frozenset(typed), problem=problem)
+
+    def _table(self, paths: list[str], prefix: str, validation: str) -> str:
+        names = commas(f'{prefix}{n}' for n in range(len(self.types)))
+        options = f'hive_partitioning = false, utf8_validation = {literal(validation)}'
+        table = f'read_parquet([{commas(paths)}], {options}) AS stored({names})'
+        if self.rows is None:
+            return table
+        return f'{table} WHERE file_row_number >= {self.rows.start} AND file_row_number < {self.rows.stop}'
+
+    def _invalid_text(self) -> str:
+        """A string is invalid if replacing its invalid bytes and leaving them out give different results."""
+        cases = (
+            f'WHEN f{n} <> g{n} THEN {literal(f"column {name}: the text is not valid UTF-8")}'
+            for n, (name, kind) in enumerate(self.types)
+            if kind == 'string'
+        )
+        return f'CASE {" ".join(cases)} END'
 
 
 def _raw(value: str, duck: str, data_type: DataType) -> str:

@@ -48,6 +48,9 @@ class TypedRows:
             self._add_change_fields(raw.is_marked, raws, values, problems, kept)
         elif self._is_strict and isinstance(self._format, JsonLines) and names:
             problems.append(f"WHEN {' AND '.join(f'r{n} IS NULL' for n in range(len(names)))} THEN ''")
+        if raw.problem is not None:
+            raws.append(f'{raw.problem} AS unreadable')
+            problems.insert(0, 'WHEN unreadable IS NOT NULL THEN unreadable')
         rows = f'SELECT {commas("*", values)} FROM (SELECT {commas(raws, "true")} FROM {raw.table})'
         return f'SELECT {commas(kept, f"{self._first_of(problems)} AS problem")} FROM ({rows})'
 

@@ -34,6 +34,7 @@ table = pa.table(
         'single': column(pa.float32(), number),
         'double': column(pa.float64(), number),
         'text': column(pa.string(), lambda: rng.choice(['', 'ä\n"x', 'NA'])),
+        'note': pa.array([b'caf\xe9' if n == 12_000 else b'why?' for n in range(COUNT)]).view(pa.string()),
         'day': column(pa.date32(), lambda: rng.randrange(-99_999, 99_999)),
         'local': column(pa.timestamp('ms'), lambda: micros() // 1000),
         'exact': column(pa.timestamp('ns'), lambda: micros() * 1001),

@@ -39,11 +39,12 @@ testUnless(
       return { typed, text: stdout.split('\n'), input };
     });
     const [large, small] = await Promise.all(outcomes);
-    t.deepEqual([large.typed.length, large.text.length], [17_000, 17_001]);
+    t.deepEqual([large.typed.length, large.text.length], [16_999, 17_000]);
     for (const form of ['typed', 'text'] as const) {
       t.deepEqual(large[form].slice(0, 50), small[form].slice(0, 50));
       t.true(large[form].join() === small[form].join());
     }
+    t.false(large.text.some((line) => line.startsWith('{"id":12000,')));
     t.is(large.input, small.input);
     t.true(small.typed.some((line) => line.includes('"double":"NaN"')));
     t.regex(large.input, /^line 9001 of .*id\\":9000,/);
