@@ -35,6 +35,10 @@ class RandomGraphs(unittest.TestCase):
     def test_a_retried_record_counts_once_or_stays_in_the_queue(self):
         self.passes('retry', 20, {'crash', 'retried record', 'retry that came too late'})
 
+    def test_a_retry_cannot_reopen_a_window_in_a_task_that_has_just_received_its_keys(self):
+        trial = TRIALS['retry']
+        self.assertEqual(trial.problems(trial.job(81057), random.Random(81057)), [])
+
     def test_plain_python_equals_the_model(self):
         self.passes('plain', 20)
 

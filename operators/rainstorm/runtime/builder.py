@@ -433,10 +433,17 @@ class Builder:
         outlet = Outlet(self.context, upstream, self._edge(node, side), port, self.part.mode == 'keyed', progress)
         outlet.has_times = self._needs_times(upstream) or self._is_reloaded(node, side)
         outlet.key = node.keys[side] if node.is_keyed else None
+        outlet.stored_watermark = lambda: self._watermark_at(upstream)
         if revision := self._dropped_in(node):
             outlet.edge += f'#{revision}'
         self.outlets.append(outlet)
         return outlet
+
+    def _watermark_at(self, node: Node) -> int:
+        """The watermark that the last step with state, up to `node`, has passed on."""
+        nodes = self.graph.upstream(node)
+        found = [one for one in self.operators if isinstance(one, StatefulOperator) and one.node in nodes]
+        return found[-1].watermark if found else NEVER
 
     def inlet(self, upstream: Node, node: Node, side: int) -> Operator:
         from .exchange import Inlet

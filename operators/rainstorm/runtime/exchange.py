@@ -29,7 +29,7 @@ from .operator import Operator
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Sequence
+    from collections.abc import Callable, Iterable, Sequence
     from typing import Any
 
     from ..graph.keys import Key
@@ -138,8 +138,12 @@ class Outlet(Operator):
         self._position, self._count = NEVER, 0
         self._finite, self._has_ended = NEVER, False
         self._sent: dict[int, int] = {}
+        self.stored_watermark: Callable[[], int] = lambda: NEVER  # unlike `_finite`, it survives a restart
 
     def push(self, side: int, chunk: Chunk) -> None:
+        if self.context.is_retried and self.progress == 'owners' and (watermark := self.stored_watermark()) < FOREVER:
+            self.advance(side, watermark)
+            self.flush()  # a task that has just received its first keys does not know which windows have closed
         size, position = len(chunk.values), self.context.position
         if position != self._position:
             self._position, self._count = position, 0
