@@ -17,7 +17,7 @@ from .typed_rows import DELETES, TRUNCATIONS, TypedRows
 
 
 class Batch:
-    """A staged batch, without the rows that do not fit. With `is_unusual`, the strict query is known to fail."""
+    """A staged batch, without the rows that do not fit. With `is_unusual`, the strict query is not tried."""
 
     def __init__(
         self,

@@ -21,6 +21,7 @@ from .types import to_duck
 class Intake:
     def __init__(self, database: Database, state: State, spec: Input, index: int) -> None:
         self._database, self._state, self._spec, self._index = database, state, spec, index
+        self.had_problems = False  # after a batch with rejected rows, the strict statement would probably fail
 
     def _values(self, rows: str) -> dict[str, str]:
         return {**self._state.progress.parameters(), f'batch{self._index}': rows}

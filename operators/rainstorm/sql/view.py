@@ -116,12 +116,13 @@ class View:
         if not data:
             return Absorbed(0, [], None)
         with _reported():
-            is_direct = self._intakes[index].prepare(data, format, may_reorder and not self._plan.needs_order)
-            if is_direct and (added := self._intakes[index].insert_directly(data, format)):
+            intake = self._intakes[index]
+            is_direct = intake.prepare(data, format, may_reorder and not self._plan.needs_order)
+            if is_direct and not intake.had_problems and (added := intake.insert_directly(data, format)):
                 self._added(*added)
                 self._state.compact()
                 return Absorbed(0, [], None)
-            batch = Batch(self._database, spec, data, format, repairs, is_unusual=is_direct)
+            batch = Batch(self._database, spec, data, format, repairs, is_unusual=is_direct or intake.had_problems)
             if batch.is_truncating:
                 self.truncate(table)
             if isinstance(format, Changes) and (b'\\' in data or b'unchanged' in data):
@@ -135,7 +136,9 @@ class View:
             if spec.late is not None and split is None and is_ordered and highest is not None:
                 self.advance(table, progress.highest[''] - spec.late)
             self._state.compact()
-        return Absorbed(late, batch.rejected(), highest, batch.is_truncating)
+        rejected = batch.rejected()
+        intake.had_problems = bool(rejected)
+        return Absorbed(late, rejected, highest, batch.is_truncating)
 
     def _added(self, store: str, count: int) -> None:
         self._state.added(store, count)

@@ -18,12 +18,13 @@ import {
 import type { CutRecords, RecordCutterOptions } from '../text/record-cutter.ts';
 import { checkBoundColumns } from './folder-types.ts';
 import { type ParquetFile, ParquetRows } from './read-parquet.ts';
+import type { FieldChoice } from './source-fields.ts';
 
 const NO_TEXT = new Uint8Array(0);
 
 export interface ParquetRecordsOptions extends Omit<RecordCutterOptions, 'text'> {
   readonly input: ParquetFile;
-  readonly source: SourceSpec;
+  readonly source: SourceSpec & FieldChoice;
   /** Whether its Python stage can read columns. */
   readonly takesColumns: boolean;
   /** Whether only a query reads them, which decodes large row groups itself. */

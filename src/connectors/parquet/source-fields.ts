@@ -6,12 +6,14 @@ import { type ColumnBuilder, flatBuilder, JsonBuilder } from './column-builder.t
 import type { ColumnCursor } from './column-cursor.ts';
 import { hyparquet } from './hyparquet.ts';
 import { appendAscii } from './json-values.ts';
-import { fileFields } from './row-writer.ts';
+import { type FileField, fileFields } from './row-writer.ts';
 import { NO_METADATA, type RangeIndex, writerMetadata } from './writer-metadata.ts';
 
 export interface FieldChoice {
   /** Absent: all. One that the file lacks is null in every row. */
   readonly columns?: readonly string[] | undefined;
+  /** As in SQL: a column that the file lacks may be there in another case. */
+  readonly ignoresCase?: boolean | undefined;
   /** From the names of its folders. */
   readonly fields?: readonly PartitionField[] | undefined;
   /** As in data format 3, whose positions count the bytes of the rows as JSON. */
@@ -38,7 +40,8 @@ export interface SourceField {
 
 export function sourceFields(file: FileMetaData, choice: FieldChoice): SourceField[] {
   const { leaves, indexes, zones } = choice.ignoresMetadata ? NO_METADATA : writerMetadata(file);
-  const wanted = fileFields(hyparquet().parquetSchema(file), leaves).filter(
+  const all = fileFields(hyparquet().parquetSchema(file), leaves);
+  const wanted = (choice.ignoresCase ? respelled(all, choice.columns ?? []) : all).filter(
     ({ name }) => choice.columns?.includes(name) ?? true,
   );
   const stored = wanted.map((field): SourceField => {
@@ -59,6 +62,15 @@ export function sourceFields(file: FileMetaData, choice: FieldChoice): SourceFie
   }
   const names = choice.columns ?? [...byName.keys()];
   return names.map((name) => byName.get(name) ?? constantField({ name, value: null }));
+}
+
+/** Gives a field the name of a column that differs only in case, unless either has an exact match. */
+function respelled(fields: readonly FileField[], columns: readonly string[]): FileField[] {
+  const missing = columns.filter((column) => !fields.some(({ name }) => name === column));
+  return fields.map((field) => {
+    const name = missing.find((column) => column.toLowerCase() === field.name.toLowerCase());
+    return name === undefined || columns.includes(field.name) ? field : { ...field, name };
+  });
 }
 
 function indexField({ name, start, step }: RangeIndex): SourceField {

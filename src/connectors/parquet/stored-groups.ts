@@ -50,7 +50,8 @@ export function canPassOn(
 }
 
 function isPlain({ name, type, flat }: SourceField): boolean {
-  if (!flat || type === null || name.toLowerCase() === 'file_row_number') return false;
+  if (flat?.name !== name || type === null || name.toLowerCase() === 'file_row_number')
+    return false;
   const isFixed = flat.type === 'FIXED_LEN_BYTE_ARRAY' || flat.type === 'INT96';
   if (type.kind === 'decimal') return TYPES.test(formatType(type)) && (flat.precision ?? 99) <= 38;
   if (type.kind === 'string') return !isFixed && logicalTypeOf(flat)?.type === 'STRING';

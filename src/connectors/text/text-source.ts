@@ -177,7 +177,7 @@ export class TextSource implements Source {
       const records = (await countsRows(source, input))
         ? await ParquetRecords.open({
             ...cutting,
-            source: { ...source, columns: source.columns ?? queried },
+            source: { ...source, columns: source.columns ?? queried, ignoresCase: !!queried },
             input: parquetFile(input, await extent.findEnd()),
             takesColumns: asColumns,
             isQueried: queried !== undefined,

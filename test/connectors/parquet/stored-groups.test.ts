@@ -17,10 +17,10 @@ async function placeWith(t: ExecutionContext, rows: number) {
   return place;
 }
 
-function rowsOf(bytes: Uint8Array): Promise<ParquetRows> {
+function rowsOf(bytes: Uint8Array, choice = {}): Promise<ParquetRows> {
   const read = async (into: Uint8Array, offset: number) =>
     Buffer.from(bytes).copy(into, 0, offset, offset + into.length);
-  return ParquetRows.open({ name: 'part.parquet', size: bytes.length, read });
+  return ParquetRows.open({ name: 'part.parquet', size: bytes.length, read }, choice);
 }
 
 testUnless(
@@ -57,3 +57,13 @@ testUnless(toolsMissing, 'a row group with a wrong checksum is not passed on', a
   bytes[1000] ^= 1;
   await t.throwsAsync((await rowsOf(bytes)).stored(20_000), { message: /wrong checksum/ });
 });
+
+testUnless(
+  toolsMissing,
+  'a query finds a column that a later file spells in another case',
+  async (t) => {
+    const bytes = (await placeWith(t, 4000)).bytes(`sales/${FILE}`);
+    const rows = await rowsOf(bytes, { columns: ['ID'], ignoresCase: true });
+    t.is(Buffer.from(await rows.lines({ rows: 2, bytes: 100 })).toString(), '{"ID":0}\n{"ID":1}\n');
+  },
+);
