@@ -1,9 +1,13 @@
 /** A large local file with `--tasks`, whose processes take turns with the state. Results are those of one process. */
+import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { constants } from 'node:os';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
 import test from 'ava';
 import { findSetpriv } from '../../src/operator/launch.ts';
 import { until } from '../helpers/poll.ts';
+import { projectRoot } from '../helpers/processes.ts';
 import { Place, range } from './helpers/place.ts';
 
 const RECORDS = 9000;
@@ -98,4 +102,22 @@ test('a replicated job survives a crash, and keeps its plan when it resumes with
   t.deepEqual(place.lines(), expected(), stderr);
   const letters = await place.run(['dlq', 'show', 'j']);
   t.regex(letters.stdout, /ValueError.*'none'/);
+});
+
+test('crash-test finds the same results when it kills processes that take turns', async (t) => {
+  const place = new Place(t);
+  // Without a backlog, the first process waits until its replica has started.
+  const job = `import rainstorm
+from rainstorm.hosts import replicas
+replicas.BACKLOG_BYTES, replicas.LOSS_SECONDS = -1, 1000
+lines = rainstorm.lines()
+lines.aggregate({'n': rainstorm.agg.count()}, key=lambda line: line[0])
+lines.run()
+`;
+  place.write('j.py', job);
+  place.write('in.log', input(RECORDS));
+  const words = [join(projectRoot, 'src/main.ts'), 'crash-test', 'j.py', 'in.log', '--tasks', '2'];
+  t.timeout(600_000);
+  const { stdout } = await promisify(execFile)(process.execPath, words, { cwd: place.dir });
+  t.regex(stdout, /^2 tasks.* kills .* same$/m);
 });

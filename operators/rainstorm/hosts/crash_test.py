@@ -5,6 +5,7 @@
 2. Each answer has a checksum of each step's output. The engine commits it with the results, so it is exact although
    records are processed again after a kill. The files in `steps/` have those repeats, and only provide examples.
 3. A kill belongs to an input position. The batch is answered up to there, so even a tiny input is interrupted.
+   A batch that runs ahead (`replicas.py`) can only be answered whole, so its kill comes at its end.
 """
 
 from __future__ import annotations
@@ -125,7 +126,7 @@ class CrashTestWorker(Worker):
     def _locate(self, head: Head, done: int = 0) -> None:
         """Called before each slice. The record at the position of a kill gets a slice and an answer of its own."""
         self._kills = [kill for kill in self._kills if os.path.exists(kill['token'])]
-        if self._kills:
+        if self._kills and not self._await_turn:
             distance = self._kills[0]['at'] - self._first - done
             if distance <= 0 and done > self._answered:
                 self._answer(done - self._answered)
