@@ -23,7 +23,7 @@ const opening: PartOpening = {
 };
 
 function started(kind = 'transform') {
-  const protocol = batchProtocol({ opening } as OperatorPoolOptions);
+  const protocol = batchProtocol({ opening, command: {} } as OperatorPoolOptions);
   const session = protocol.open({ write: () => {}, endInput: () => {} });
   const say = (head: object, data = ''): void => {
     session.push(Buffer.concat([frameHead(head, data.length), Buffer.from(data)]));
