@@ -75,6 +75,10 @@ def open_part(graph: Graph, head: dict[str, Any], failed: Callable[[Failure], No
         from ..runtime.query_parts import QueryPartBuilder
 
         make_builder = QueryPartBuilder
+    elif 'firstTasks' in head and any(node.kind == 'timed' for node in graph.nodes):
+        from ..runtime.forwarding import ForwardingBuilder
+
+        return ForwardingBuilder(context, parts, part, lambda node: sink(context, node), head['firstTasks'])
     return make_builder(context, parts, part, lambda node: sink(context, node))
 
 

@@ -140,16 +140,20 @@ class Outlet(Operator):
         self._sent: dict[int, int] = {}
         self.stored_watermark: Callable[[], int] = lambda: NEVER  # unlike `_finite`, it survives a restart
 
-    def push(self, side: int, chunk: Chunk) -> None:
+    def begin(self, size: int) -> tuple[str, int, int]:
+        """Prepare to send `size` records. Return their edge and position, and the number of the first."""
         if self.context.is_retried and self.progress == 'owners' and (watermark := self.stored_watermark()) < FOREVER:
             self.advance(side, watermark)
             self.flush()  # a task that has just received its first keys does not know which windows have closed
-        size, position = len(chunk.values), self.context.position
+        position = self.context.position
         if position != self._position:
             self._position, self._count = position, 0
-        head = self.edge + RETRIED * self.context.is_retried, position, self._count
-        times = chunk.times if self.has_times else None
         self._count += size
+        return self.edge + RETRIED * self.context.is_retried, position, self._count - size
+
+    def push(self, side: int, chunk: Chunk) -> None:
+        size = len(chunk.values)
+        head, times = self.begin(size), chunk.times if self.has_times else None
         failed: list[Failed] = []
         routes: Sequence[Sequence[int]] = [range(size)]
         slots = None

@@ -101,6 +101,17 @@ def count_steps(operator: Operator, nodes: Sequence[Node], reached: Sequence[int
             operator.count(node, taken, given)
 
 
+def write_key(loop: Loop, key: Key, has_rows: bool, check: Callable[[Any], object]) -> None:
+    """Add the lines that assign the canonical key to `k`. `check` raises for a key that cannot be used."""
+    role = f'the key of {key.step}'
+    key.write(loop, has_rows)
+    skipped, known = loop.bind(key.clashes.skipped), loop.bind(key.clashes.known)
+    loop.enter(f'if k not in {known} and {loop.bind(type)}(k) not in {skipped}:', role)
+    loop.add(f'{loop.bind(check)}(k)', role)
+    loop.add(f'k = {loop.bind(key.clashes.add)}(k)', role)
+    loop.leave()
+
+
 class Mapping(Operator):
     """Filters and transforms, of which the last may be a generator.
 
@@ -143,13 +154,7 @@ class Mapping(Operator):
             return loop.function('remaining, results, left, notes', ['r = None']), loop
         prologue = ['r = None']
         if self.key is not None:
-            role = f'the key of {self.key.step}'
-            self.key.write(loop, self.has_rows)
-            skipped, known = loop.bind(self.key.clashes.skipped), loop.bind(self.key.clashes.known)
-            loop.enter(f'if k not in {known} and {loop.bind(type)}(k) not in {skipped}:', role)
-            loop.add(f'{loop.bind(self.check_key)}(k)', role)
-            loop.add(f'k = {loop.bind(self.key.clashes.add)}(k)', role)
-            loop.leave()
+            write_key(loop, self.key, self.has_rows, self.check_key)
             loop.add('notes.append(k)')
         elif self.timed is not None:
             self.timed.write(loop, self.has_rows)
