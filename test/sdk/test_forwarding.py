@@ -36,17 +36,17 @@ def visits_of(dice, disorder=6, faults=0.02):
 
 
 class EvenEngine(FakeEngine):
-    """Its slot tables are those with which the real engine begins."""
+    """It begins with the same slot tables as the real engine."""
 
     def __init__(self, steps, visits, dice):
         files = {'visits.jsonl': ''.join(json.dumps(visit) + '\n' for visit in visits)}
         super().__init__(SCRIPT.format(steps), files, 2, dice)
 
     def table(self, tasks):
-        return [slot % tasks for slot in range(SLOTS)]
+        return super().table(tasks) if hasattr(self, 'tables') else [slot % tasks for slot in range(SLOTS)]
 
     def outcome(self):
-        self.run(moves_slots=False)
+        self.run()
         failures = sorted((one['step'], one['reason'], one['value']) for one in self.failures)
         return sorted(map(json.dumps, self.sinks['out.jsonl'])), self.late_records, failures
 

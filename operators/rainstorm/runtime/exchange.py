@@ -143,7 +143,7 @@ class Outlet(Operator):
     def begin(self, size: int) -> tuple[str, int, int]:
         """Prepare to send `size` records. Return their edge and position, and the number of the first."""
         if self.context.is_retried and self.progress == 'owners' and (watermark := self.stored_watermark()) < FOREVER:
-            self.advance(side, watermark)
+            self.advance(0, watermark)
             self.flush()  # a task that has just received its first keys does not know which windows have closed
         position = self.context.position
         if position != self._position:

@@ -159,13 +159,13 @@ class ForwardingOutlet(Outlet):
         if sum(size for *_, own in planned for _, size, _ in own) > DECODED_PER_RECORD * len(slots):
             return False
         head = self.begin(len(slots))
-        for task, picks, places, own in planned:
-            pick, times, events = picker(picks), None, None
+        for task, indexes, places, own in planned:
+            pick, times, events = picker(indexes), None, None
             if self.has_times:
                 times = pick(chunk.times)
                 events = times if chunk.events is chunk.times else chunk.events and pick(chunk.events)
-            message = record_message(*head, picks, (times, None, None, events, places), pick(slots), own)
-            port.add(task, message, len(picks))
+            message = record_message(*head, indexes, (times, None, None, events, places), pick(slots), own)
+            port.add(task, message, len(indexes))
         return True
 
 
