@@ -91,6 +91,14 @@ class Forwarding(unittest.TestCase):
         self.assertEqual(sum(not item.is_control for task in engine.tasks[2:] for item, _ in task.channels[0]), 181)
         self.assertFalse(decode.called)
 
+    def test_few_blocks_are_made_for_records_that_will_wait(self):
+        dice = random.Random(1)
+        engine = EvenEngine(STRICT.replace("late='3s'", "late='1d'"), visits_of(dice, 0, 0), dice)
+        engine.batch_sizes, engine.fault_rate = (20,), 0
+        with spy(forwarding.blocks, 'encode_block') as encode:
+            engine.read_all()
+        self.assertIn(sum(len(call.args[2]) for call in encode.call_args_list), range(1, 30))
+
     def test_an_update_applies_to_the_records_on_their_way_to_timed(self):
         for old, new in ("'at'", "'sent'"), ("'page'", "'host'"):
             dice, updated = random.Random(2), LENIENT.replace(old, new)

@@ -6,7 +6,8 @@ of the user's is involved then, so it does not matter which process reads them, 
 1. The processes before `timed` read the times and keys, and encode the records in blocks (`blocks.py`), one for each
    task that the keyed part had at first. If a time or key of a chunk fails, they send the chunk in the usual form.
 2. The clock works on the places of the records in their blocks. Each keyed task gets places, and the blocks for them.
-3. A block is decoded for the records that enter the clock's buffer, so the state never has a place.
+3. A block is decoded for the records that enter the clock's buffer, so the state never has a place. While the
+   times are so dense that most records would enter it, few blocks are made.
 4. Messages are decoded and take the usual path if an update has changed how times or keys are read, or if the web UI
    wants samples. So do results whose blocks have too many records for other tasks or messages, as after rescaling.
 """
@@ -48,6 +49,10 @@ if TYPE_CHECKING:
 DECODED_PER_RECORD = 3
 # A block is repeated in each message that has one of its records, so these messages are larger than others.
 MESSAGE_FACTOR = 4
+# If `late` spans more records than this, most of them wait beyond their batch, and blocks would only cost time.
+# The density of the times is then measured again after some chunks.
+WAITING_RECORDS = 4096
+UNREAD_CHUNKS = 30
 
 
 def reading_of(graph: Graph, timed: Node) -> str:
@@ -92,14 +97,26 @@ class ReadingOutlet(Outlet):
 
     timed: Timed
     _read: Any = None
+    _unread = 0  # how many of the next records are sent in the usual form
 
     def push(self, side: int, chunk: Chunk) -> None:
+        chunk.events = chunk.keys = None
+        if self._unread > 0:
+            self._unread -= len(chunk.values)
+        else:
+            self._annotate(chunk)
+        super().push(side, chunk)
+
+    def _annotate(self, chunk: Chunk) -> None:
         self._read = self._read or self._compile()
         events: list[int] = []
         keys: list[Any] = []
         self._read(iter(chunk.values), lambda error, record: None, events, keys)  # `timed` reports the failures
-        chunk.events, chunk.keys = (events, keys) if len(keys) == len(chunk.values) else (None, None)
-        super().push(side, chunk)
+        if len(keys) < len(chunk.values):
+            return
+        chunk.events, chunk.keys = events, keys
+        if self.timed.sorts and self.timed.late * (len(events) - 1) > WAITING_RECORDS * (max(events) - min(events)):
+            self._unread = UNREAD_CHUNKS * len(events)
 
     def _compile(self) -> Any:
         loop, graph = Loop(), self.context.graph
