@@ -61,7 +61,7 @@ def _rows(operator: StatefulOperator, table: Any, key: Any, value: Any) -> Itera
     if isinstance(operator, Windowed):
         yield from _windows(operator, table, key, value)
     elif table == 'keys' and node.kind == 'process':
-        state, timers, expiry = value
+        state, timers, expiry = value[:3]
         due = [{'name': name, 'at': iso(at)} for name, (at, _) in sorted(timers.items(), key=lambda one: one[1])]
         yield {'key': key, 'state': state, 'timers': due, **_time('expires', expiry)}
     elif table == 'keys':

@@ -70,8 +70,8 @@ class Portable:
         if table == 'windows':
             return key, [*value[:2], self.order(*value[2])]
         if table == 'keys' and self._is_process:
-            state, timers, expiry = value
-            return key, [state, {name: self._timer(*timer) for name, timer in timers.items()}, expiry]
+            state, timers, *rest = value
+            return key, [state, {name: self._timer(*timer) for name, timer in timers.items()}, *rest]
         return key, self.order(*value) if isinstance(table, tuple) else value  # when the key entered a window
 
     def _window(self, window: Any) -> Any:
