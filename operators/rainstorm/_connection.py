@@ -177,7 +177,7 @@ def serve(graph: Graph, caller: FrameType) -> None:
                          droppable=not isinstance(error, IncompatibleJobError))
         sys.exit(1)
     except Rollback as error:
-        connection.write('rollback', undo=error.args[0])
+        connection.write('rollback', **dict(zip(('undo', 'alone'), error.args)))
         os._exit(1)  # the script must not go on, nor wait for its threads
     except RetryUnsafeError as error:
         connection.write('refused', step='', reason=str(error), cause='retry')

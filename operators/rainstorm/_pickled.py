@@ -1,29 +1,83 @@
 """States and records as bytes, for other processes of the same file.
 
 `pickle` finds functions by their names, so it refuses the one in `defaultdict(lambda: 0)`. Such functions travel as
-their code (`_function_code.py`); nothing else pays for that.
+their code (`_function_code.py`); nothing else pays for that. Markers travel by name (`_markers.py`).
 """
 from __future__ import annotations
 
+import copyreg
 import pickle
 from io import BytesIO
+from operator import methodcaller
 from types import CellType, FunctionType
+
+from ._markers import markers, may_be_marker
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
+    from collections.abc import Callable, Iterable
     from typing import Any
 
 PROTOCOL = 5
 loads = pickle.loads
 
 
-def dumps(value: Any) -> bytes:
+class Reducers(dict):  # type: ignore[type-arg]
+    """A `dispatch_table`. The pickler does not consult it for strings, numbers and the built-in containers."""
+
+    def __missing__(self, kind: type) -> Callable[[Any], Any]:
+        if kind in copyreg.dispatch_table or issubclass(kind, type):
+            return copyreg.dispatch_table[kind]  # after a KeyError, the pickler stores a class by name
+        reduce = self[kind] = _reduce_marker if may_be_marker(kind) else methodcaller('__reduce_ex__', PROTOCOL)
+        return reduce
+
+
+_reducers = Reducers()
+
+
+def dumps(value: Any, reducers: Any = _reducers) -> bytes:
     try:
-        return pickle.dumps(value, PROTOCOL)
+        return _dump(pickle.Pickler, reducers, value)
     except Exception:
-        file = BytesIO()
-        Pickler(file, PROTOCOL).dump(value)
-        return file.getvalue()
+        return _dump(Pickler, reducers, value)
+
+
+def _dump(kind: type[pickle.Pickler], reducers: Any, value: Any) -> bytes:
+    file = BytesIO()
+    pickler = kind(file, PROTOCOL)
+    pickler.dispatch_table = reducers
+    pickler.dump(value)
+    return file.getvalue()
+
+
+def dumps_each(values: Iterable[Any]) -> list[bytes]:
+    """A pickle of each value. Faster than `dumps`, but it refuses functions without a name."""
+    file, ends = BytesIO(), [0]
+    pickler = pickle.Pickler(file, PROTOCOL)
+    pickler.dispatch_table = _reducers
+    for value in values:
+        pickler.dump(value)
+        pickler.memo = {}  # `clear_memo` would keep the size that the largest value has needed
+        ends.append(file.tell())
+    return list(map(file.getvalue().__getitem__, map(slice, ends, ends[1:])))
+
+
+def _reduce_marker(value: Any) -> Any:
+    path = markers.path_of(value)
+    return value.__reduce_ex__(PROTOCOL) if path is None else (marker_at, (path, _contents(value)))
+
+
+def _contents(marker: Any) -> bytes:
+    return dumps(marker, copyreg.dispatch_table)
+
+
+def marker_at(path: str, contents: bytes) -> Any:
+    marker, copy = markers.at(path), loads(contents)
+    if type(marker) is type(copy) and _contents(marker) == contents:
+        return marker
+    if type(copy) is object:
+        raise LookupError(f'it holds the marker {path.partition(":")[2]}, which the code no longer has')
+    return copy
 
 
 class Pickler(pickle.Pickler):

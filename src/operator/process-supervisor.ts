@@ -329,9 +329,9 @@ export class ProcessSupervisor {
     this.#options.onEvent({ kind: 'exited', pid: exit.pid, how: exit.how });
     const phase = this.#phase;
     if (phase.kind === 'closed' || phase.kind === 'leaving') return this.#close(session);
-    if (session.protocol.wantsRollback === true) {
+    if (session.protocol.rollback !== undefined) {
       this.#queue.takeBack(true); // rerun undelivered batches from the start (L4)
-      this.#restart({ ...exit, how: 'returned to its last commit to undo a failed call' });
+      this.#restart({ ...exit, how: `returned to its last commit ${session.protocol.rollback}` });
       return session.wake();
     }
     if (phase.kind === 'ending') return this.#onEnded(session, exit);

@@ -119,8 +119,8 @@ export interface ProtocolSession {
   readonly hasEnded?: boolean;
   /** It does not exit then, but waits to run the code after `run()`. */
   readonly isKept?: boolean;
-  /** The process exits so that another one repeats its uncommitted work. No input is to blame. */
-  readonly wantsRollback?: boolean;
+  /** Why the process exits so that another one repeats its uncommitted work. No input is to blame. */
+  readonly rollback?: string | undefined;
   /** The process has written answers, or parts of one, that were not taken. */
   readonly hasOutput: boolean;
   send(text: Buffer, inputs: number, tags?: BatchTags): void;

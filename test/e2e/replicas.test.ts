@@ -104,6 +104,42 @@ test('a replicated job survives a crash, and keeps its plan when it resumes with
   t.regex(letters.stdout, /ValueError.*'none'/);
 });
 
+test('a job that changes an undeclared variable continues in one process, also after a suspension', async (t) => {
+  const place = new Place(t);
+  const job = `import os, time, rainstorm
+from rainstorm.hosts import replicas
+replicas.BACKLOG_BYTES, replicas.LOSS_SECONDS = -1, 1000
+lines, seen = rainstorm.lines(), []
+
+@lines.filter
+def waits(line):
+    if '8000' <= line[:4] < '9' and line[4] == ' ' and not os.path.exists(${JSON.stringify(place.path('resumed'))}):
+        open(${JSON.stringify(place.path('waiting'))}, 'w').close()
+        time.sleep(0.002)
+    return True
+
+lines.aggregate({'n': rainstorm.agg.count()}, emit='each')
+
+@lines.transform
+def thousands(result):
+    if result.n > 3000 and result.n % 1000 == 0:
+        getattr(seen, 'append')(result.n)
+        return str(sum(seen))
+
+lines.run()
+`;
+  place.write('j.py', job);
+  place.write('in.log', input(RECORDS));
+  const running = place.start(RUN);
+  await until(() => existsSync(place.path('waiting')), { what: 'the last records' });
+  running.interrupt();
+  await running.ended;
+  place.write('resumed', '');
+  const { stderr } = await place.run(RUN);
+  t.regex((await place.run(['plan', 'j.py', 'in.log', '--tasks', '2'])).stdout, /take turns/);
+  t.deepEqual(place.lines(), ['4000', '9000', '15000', '22000', '30000', '39000'], stderr);
+});
+
 test('crash-test finds the same results when it kills processes that take turns', async (t) => {
   const place = new Place(t);
   // Without a backlog, the first process waits until its replica has started.

@@ -14,11 +14,15 @@ from local_process import LocalProcess
 
 JOB = """
 import os, rainstorm
-numbers = rainstorm.lines()
+numbers, CLASH = rainstorm.lines(), False
 
 @numbers.transform
 def parse(line):
     return int(line)
+
+@numbers.process(key=lambda number: '7' if CLASH and 'REPLICA' in os.environ else 7)
+def look_alike(number, state=None):
+    yield number
 
 @numbers.aggregate(key=lambda number: number % 3, emit='each')
 def chain(number, seen=0):
@@ -120,6 +124,12 @@ class Turns(unittest.TestCase):
         engine.round()
         self.assertEqual((engine.found, set(engine.pids)), (engine.expected, {engine.process.child.pid}))
 
+    def test_keys_that_look_the_same_are_reported_if_different_processes_meet_them(self):
+        engine = Engine(self, 2, KEEP + 'CLASH = True')
+        engine.until_shared()
+        engine.round()
+        self.assertRegex(engine.warnings['key clash in look_alike'], "the keys 7 and '7'")
+
     def test_replicas_end_when_following_them_costs_more_than_they_gain(self):
         slow = 'from itertools import count; from rainstorm.hosts import replicas\n'
         engine = Engine(self, 2, slow + 'replicas.thread_time = count(step=1000).__next__')
@@ -146,13 +156,7 @@ class Client:
         time.sleep(1)
 client, NOTHING = Client(), object()
 Color, WORD, IDLE = enum.Enum('Color', 'RED BLUE'), re.compile('[a-z]+'), 'idle'
-class Phase: pass
-class Door:
-    OPEN = Phase()
-PHASES, FEES = {{'shop': [Phase()]}}, {{'shop': [decimal.Decimal(1), Color.RED, Totals()]}}
-@dataclasses.dataclass
-class Visit:
-    first: object = NOTHING
+FEES = {{'shop': [decimal.Decimal(1), Color.RED, Totals()]}}
 @dataclasses.dataclass
 class Basket:
     items: list = dataclasses.field(default_factory=list)
@@ -161,10 +165,8 @@ class Basket:
         return len(self.items)
 class Pair(typing.NamedTuple):
     low: int = 0
-def start(phase=Phase(), counts=collections.defaultdict(int)):
+def start(phase=Totals(), counts=collections.defaultdict(int)):
     return phase
-def is_unset(value, unset=NOTHING):
-    return value == unset
 def double(size):
     return 2 * size
 def fetch():
@@ -189,22 +191,17 @@ s.to('out')
             "try: state += int(record['size'])\n    except ValueError: state = time.gmtime(0)\n    state *= 2",
             'Totals().add(datetime.date.today().day)',
             "state = FEES['shop'], Basket().size, Pair(), start(), WORD.match('a')",
-            'state = state is Color.RED, type(state) is int, state is not None',
+            'state = state is Color.RED, type(state) is int, state is not None, state is NOTHING',
         ):
             with self.subTest(body):
                 self.assertEqual(self.modes(body), ['replicated'])
 
-    def test_a_step_that_may_be_slow_or_uses_a_marker_gets_tasks(self):
+    def test_a_step_that_may_be_slow_or_compares_strings_by_identity_gets_tasks(self):
         for body in (
             'sleep(1)',
             'fetch()',
             "hashlib.scrypt(b'')",
             'import time',
-            'state = 0 if state is NOTHING else state',
-            "state = PHASES['shop'][0]",
-            'state = Door.OPEN',
-            'state = Visit()',
-            'is_unset(state)',
             'state = IDLE if state is IDLE else 0',
             'state += sum(range(10**6))',
             'while state < 10**6: state += 1',

@@ -3,17 +3,16 @@
 A function is cheap if it has no `while` loop, import or sleep, and names only plain data, the built-ins and standard
 modules below, and other cheap functions and classes.
 
-Replicas pass each other pickled state, which loses its identity. A function therefore also fails the test if it can
-reach a marker, which is an object that equals only itself, or if it uses `is` on a value that a pickle would copy.
+Replicas pass each other pickled state, in which only markers keep their identity (`_markers.py`). A function therefore
+also fails the test if it uses `is` on what may be a string, a tuple or another value that a pickle would copy.
 """
 
 from __future__ import annotations
 
 import builtins
 from dis import get_instructions, hasjabs, hasjrel
-from enum import Enum, EnumMeta
+from enum import EnumMeta
 from functools import partial
-from gc import get_referents
 from types import BuiltinFunctionType, CodeType, FunctionType, MethodDescriptorType, MethodType, ModuleType
 
 from .._steps import undecorated
@@ -32,8 +31,6 @@ SLOW_BUILT_INS = frozenset(('__import__', 'eval', 'exec', 'input', 'open', 'rang
 _JUMPS = frozenset((*hasjabs, *hasjrel))
 _FOR_STARTS = ('FOR_ITER', 'EXTENDED_ARG')
 _GLOBAL_LOADS = ('LOAD_GLOBAL', 'LOAD_NAME')
-_SCALARS = frozenset((str, bytes, int, float, bool, type(None)))
-_CONTAINERS = frozenset((dict, list, tuple, set, frozenset))
 
 
 def is_cheap(value: Any, seen: set[int]) -> bool:
@@ -55,33 +52,11 @@ def is_cheap(value: Any, seen: set[int]) -> bool:
         kinds = [kind for kind in value.__mro__ if not _is_known(kind.__module__)]
         members = [item for kind in kinds for item in vars(kind).items()]
         used = [one for name, one in members if callable(one) or not name.startswith('__')]
-        return all(_are_cheap_defaults(one, seen) if _is_generated(one) else is_cheap(one, seen) for one in used)
+        return all(_is_generated(one) or is_cheap(one, seen) for one in used)
     if isinstance(value, (BuiltinFunctionType, MethodDescriptorType)):
         owner = getattr(value, '__objclass__', None) or type(getattr(value, '__self__', None))
         return value.__name__ != 'sleep' and _is_known(getattr(value, '__module__', None) or owner.__module__)
-    kind: Any = type(value)
-    is_marker = kind.__eq__ is object.__eq__ and not _is_known(kind.__module__) and not isinstance(value, Enum)
-    return not is_marker and _is_cheap_copy(value, seen)
-
-
-def _is_cheap_copy(value: Any, seen: set[int]) -> bool:
-    """Examines the class and the contents of an object, a level at a time because a table may be large."""
-    if type(value) is object or not is_cheap(type(value), seen):
-        return False
-    level = [value]
-    while level:
-        found = {id(one): one for one in get_referents(*level) if type(one) not in _SCALARS}
-        level = [one for key, one in found.items() if type(one) in _CONTAINERS and key not in seen]
-        seen.update(map(id, level))
-        if not all(is_cheap(one, seen) for key, one in found.items() if key not in seen):
-            return False
-    return True
-
-
-def _are_cheap_defaults(fn: Any, seen: set[int]) -> bool:
-    """An initial state is copied for each key anyway, so it may be of any cheap class."""
-    defaults = [*(getattr(fn, '__defaults__', None) or ()), *(getattr(fn, '__kwdefaults__', None) or {}).values()]
-    return all(is_cheap(one, seen) if callable(one) else _is_cheap_copy(one, seen) for one in defaults)
+    return is_cheap(type(value), seen)
 
 
 def _is_known(module: str | None) -> bool:
@@ -108,12 +83,12 @@ def _is_cheap_function(fn: FunctionType, seen: set[int]) -> bool:
     except ValueError:  # a variable that has no value yet
         return False
     values += [fn.__globals__[name] for name in names if name in fn.__globals__]
-    is_plain = names.isdisjoint(SLOW_BUILT_INS) and _are_cheap_defaults(fn, seen)
-    return is_plain and all(is_cheap(value, seen) for value in values)
+    values += [*(fn.__defaults__ or ()), *(fn.__kwdefaults__ or {}).values()]
+    return names.isdisjoint(SLOW_BUILT_INS) and all(is_cheap(value, seen) for value in values)
 
 
 def _compares_identity(steps: list[Instruction], names: dict[str, Any]) -> bool:
-    """Whether `is` is followed by anything but None, a boolean, a class or a member of an enum."""
+    """Whether `is` is followed by anything but None, a boolean, a class, an `object()` or a member of an enum."""
 
     def loads(step: Instruction, kind: type) -> bool:
         return step.opname in _GLOBAL_LOADS and isinstance(names.get(step.argval), kind)
@@ -121,6 +96,7 @@ def _compares_identity(steps: list[Instruction], names: dict[str, Any]) -> bool:
     return not all(
         (operand.opname == 'LOAD_CONST' and isinstance(operand.argval, (bool, type(None))))
         or loads(operand, type)
+        or (operand.opname in _GLOBAL_LOADS and type(names.get(operand.argval)) is object)
         or (operand.opname == 'LOAD_ATTR' and loads(owner, EnumMeta))
         for owner, operand, step in zip(steps, steps[1:], steps[2:])
         if step.opname == 'IS_OP'

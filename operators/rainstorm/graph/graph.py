@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from .._bytecode import kept_bytecode
+from .._markers import markers
 from .lookups import check_reloads
 from .nodes import Node, Sink, Source, keeps_records
 from .routes import Route, depends_on_order, is_direct, routes_of
@@ -67,6 +69,17 @@ class Graph:
         for node in self.nodes if followed else ():
             if node.kind == 'join' and not node.uses_time and set(followed) & set(self.upstream(node.inputs[0])):
                 raise node.unbounded_error()  # type: ignore[attr-defined]
+
+    def keep_markers(self) -> None:
+        """From now on, pickles and copies keep the identity of the markers in the user's code."""
+
+        def search() -> dict[str, object]:
+            with kept_bytecode():
+                from ..variables.constants import find_markers
+
+            return find_markers({self.names[node]: node.functions() for node in self.nodes})
+
+        markers.use(search)
 
     def user_steps(self) -> list[Step]:
         return [step for node in self.nodes for step in node.steps()]

@@ -23,6 +23,7 @@ class InitialState:
             )
         self.value = defaults[1]
         self.is_constant = _is_constant(self.value)
+        self._markers: dict[int, object] | None = None  # by id, each plain `object()` in it, which a copy must keep
 
     def new(self) -> Any:
         """The state of a new key."""
@@ -32,7 +33,11 @@ class InitialState:
             return type(self.value)()
         from copy import deepcopy
 
-        return deepcopy(self.value)
+        if self._markers is None:
+            memo: dict[int, Any] = {}
+            deepcopy(self.value, memo)
+            self._markers = {id(one): one for one in memo.get(id(memo), ()) if type(one) is object}
+        return deepcopy(self.value, self._markers.copy())
 
     def next(self, state: Any, returned: Any) -> Any:
         """The state after a call. A function may change a container in place and return nothing."""

@@ -30,6 +30,8 @@ def open_part(graph: Graph, head: dict[str, Any], failed: Callable[[Failure], No
     """Raises IncompatibleJobError if the file has been edited so that the job's stages no longer fit it."""
     if uninstalled := os.environ.get('RAINSTORM_UNINSTALLED'):
         warn('dependencies', uninstalled)
+    if 'dataFormat' in head:  # earlier releases could not load such pickles
+        graph.keep_markers()
     wanted = head['part']
     graph.is_per_file = wanted['plan'].get('perFile', False)
     sources = _sources_by_name(graph, head)

@@ -11,6 +11,8 @@
 4. Any other frame is handled by the first process after all earlier ones. Only a snapshot lets later batches run ahead.
 5. If a replica dies with a batch, the first process dies in the same way, and the engine recovers as usual.
 6. If applying the changes takes longer than the stateless steps, the replicas cost more than they gain, and are ended.
+7. If a step changes its own variables, the process asks for a rollback, after which the first one runs alone.
+8. Each process sees only some keys enter the state, so the replicas report theirs for the check of `KeyClashes`.
 """
 
 from __future__ import annotations
@@ -21,6 +23,7 @@ from collections import deque
 from time import monotonic, thread_time
 
 from .._batch import PIECE_BYTES
+from .._pickled import dumps, loads
 from .._warnings import warn
 
 TYPE_CHECKING = False
@@ -29,7 +32,7 @@ if TYPE_CHECKING:
     from typing import Any, NoReturn
 
     from .._connection import Connection
-    from .worker import Connection as Engine
+    from ..state.key_clashes import KeyClashes
     from .worker import Head, Worker
 
 SOCKET_FD = 3
@@ -49,6 +52,10 @@ def follow(worker: Worker, entry: bytes) -> None:
     worker.context.store.relieve()
 
 
+def _clashes_of(worker: Worker) -> list[KeyClashes]:
+    return [key.clashes for node in worker.graph.nodes for key in node.keys]
+
+
 def serve_as_replica(worker: Worker) -> None:
     """Handle the frames of the first process until it closes the socket."""
 
@@ -58,6 +65,16 @@ def serve_as_replica(worker: Worker) -> None:
         if frame is None:
             raise SystemExit(0)
 
+    def report_keys(_: bytes) -> None:
+        if any(new_keys.values()):
+            worker.connection.write('keys', dumps(list(new_keys.values())))
+        for keys in new_keys.values():
+            keys.clear()
+
+    new_keys: dict[KeyClashes, list[Any]] = {clashes: [] for clashes in _clashes_of(worker)}
+    for clashes, keys in new_keys.items():
+        clashes.on_new = keys.append
+    worker.has_replicas, worker.on_logged = True, report_keys
     while frame := worker.connection.read():
         handle_as_replica(worker, frame[0], frame[1], catch_up)
 
@@ -110,14 +127,18 @@ class Replica:
         for head, data in backlog:
             self.send(head, data)
 
-    def answer(self, engine: Engine) -> tuple[Head, bytes]:
+    def answer(self, worker: Worker) -> tuple[Head, bytes]:
         """The results of its batch. Its heartbeats, and a refusal or a rollback, go to the engine."""
         while frame := self.connection.read():
             head, data = frame
             if head['kind'] == 'results':
                 return head, data
-            if head['kind'] != 'confirmed':
-                engine.write(data=data, **head)
+            if head['kind'] == 'keys':
+                for clashes, keys in zip(_clashes_of(worker), loads(data)):
+                    for key in keys:
+                        clashes.add(key)
+            elif head['kind'] != 'confirmed':
+                worker.connection.write(data=data, **head)
         self._die_alike()
 
     def _die_alike(self) -> NoReturn:
@@ -156,7 +177,7 @@ class Replicas:
         self._has_answered = False  # the first batch may also take what a savepoint has left waiting
         self._has_input = True
         self._balances: deque[float] = deque(maxlen=MEASURED_TURNS)  # seconds gained by each turn
-        worker.on_logged = self._publish
+        worker.has_replicas, worker.on_logged = bool(self._replicas), self._publish
         self._send_all(opening)
 
     def serve(self) -> None:
@@ -255,7 +276,7 @@ class Replicas:
             os.waitpid(replica.pid, 0)
 
     def _take_answer(self, owner: Replica) -> None:
-        head, data = owner.answer(self._engine)
+        head, data = owner.answer(self._worker)
         entry = data[len(data) - head.get('state', 0) :]
         self._slots.popleft()
         self._publish(entry, owner)
@@ -275,6 +296,7 @@ class Replicas:
 
     def _close(self) -> list[Replica]:
         ended, self._replicas, self._is_sharing = self._replicas, [], False
+        self._worker.has_replicas = False
         for replica in ended:
             replica.close()
         return ended

@@ -223,6 +223,7 @@ def process(graph: Graph, paths: Sequence[tuple[Source, str]], results: _Writer 
         name = report.source = inputs[index].name
         context.detach = lambda at: None if at < 0 else (name, piece.line_of, at)
 
+    graph.keep_markers()
     parts = plan(graph)
     runner = Runner(Builder(context, parts, parts[0], lambda node: results.sink(context, node)))
     readers = [reader(source, path, one.name) for (source, path), one in zip(paths, inputs)]

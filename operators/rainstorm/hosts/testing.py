@@ -34,6 +34,7 @@ def run_test(graph: Graph, records: Sequence[Any], named: Mapping[str, Iterable[
     sizes = (None if until is not None or source.follow or source.function else 0 for source in graph.sources)
     context = Context(graph, inputs, _raise, is_short=is_short(sizes))
     context.returns_results = True
+    graph.keep_markers()
     parts = plan(graph)
     runner = Runner(Builder(context, parts, parts[0], lambda sink: ListSink(context, sink, results)))
     clocks = runner.built.clocks

@@ -21,7 +21,7 @@ from ..graph.aggregate import Aggregate
 from ..graph.description import describe_parts
 from ..graph.planner import Part, plan, prefers_replicas
 from ..graph.short_input import is_short
-from ..runtime.context import Failure
+from ..runtime.context import Failure, Rollback
 from ..runtime.runner import Runner
 from ..runtime.sinks import LineSink
 from ..state.codec import Codec
@@ -86,6 +86,7 @@ class Worker:
         self.may_continue = False  # the outputs are complete, and this process is to run that code
         self.store: Store | None = None
         self.done: Callable[[], int] | None = None  # how many records of the batch are through
+        self.has_replicas = False  # other processes run this task too
         self.on_logged: Callable[[bytes], None] | None = None  # gets each entry of the changelog
         self._await_turn: Callable[[], None] | None = None  # set while a batch runs ahead (`replicas.py`)
         self._lines: dict[Node, list[bytes]] = {}  # by sink, the results that have not been sent
@@ -458,6 +459,8 @@ class Worker:
         if self.built.queries and self.runner.has_parts:
             members['postponed'] = True
         if own_state := self._guard.state():
+            if self.has_replicas:
+                raise Rollback(context.undo, True)
             members['ownState'] = own_state
             context.store.memory = None  # the variables may share objects with the state of keys
         if self.watch.size > CHEAP_CHECK_REFERENCES:

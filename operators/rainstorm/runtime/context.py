@@ -30,7 +30,7 @@ class RetryUnsafeError(BaseException):
 
 
 class Rollback(BaseException):
-    """Only a return to the last commit can undo a failed call. Its argument is `undo` for the next process."""
+    """Asks for a return to the last commit. The arguments are the next process's `undo`, and whether it runs alone."""
 
 
 class TooLateError(Exception):

@@ -10,7 +10,6 @@
 
 from __future__ import annotations
 
-import pickle
 import sys
 from array import array
 from bisect import bisect_right
@@ -20,7 +19,7 @@ from operator import itemgetter
 from struct import Struct
 from zlib import crc32
 
-from .._pickled import PROTOCOL, loads
+from .._pickled import dumps_each, loads
 from . import disk as limits
 from .codec import pickled
 from .disk import INDEX_ENTRY, POSITION_BITS, POSITION_MASK, Block, packed_hashes
@@ -204,7 +203,7 @@ class ColdTable:
         done, size = 0, min(16, limits.BLOCK_ENTRIES)
         while part := entries[done : done + size]:
             try:
-                pickles = list(map(pickle.dumps, part, repeat(PROTOCOL)))
+                pickles = dumps_each(part)
             except Exception:
                 pickles = [pickled(self.step.name, entry) for entry in part]
             offsets = list(accumulate(map(len, pickles), initial=0))

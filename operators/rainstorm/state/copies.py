@@ -12,6 +12,7 @@ from gc import is_tracked
 from itertools import chain
 
 from .._classes import is_subclass
+from .._markers import markers, may_be_marker
 from .._rows import Row
 from ..formats.record import Record
 
@@ -81,6 +82,8 @@ def _plan(value: Any, seen: set[int]) -> Copier | None:
             return partial(_copy_tuple, kind, list(value), nested) if nested else None
         if is_immutable(kind) or kind is frozenset and SCALARS.issuperset(map(type, value)):
             return None
+        if _may_be_marker(kind) and markers.path_of(value):
+            return None
     if id(value) in seen:
         raise SharedObject
     seen.add(id(value))
@@ -126,6 +129,9 @@ def _deep_copy(value: Any) -> Any:
         if isinstance(value, (dict, list, tuple, set)):
             raise
         return value  # a file, lock or connection is a resource, not data, and has no copy
+
+
+_may_be_marker = lru_cache(maxsize=1024)(may_be_marker)
 
 
 @lru_cache(maxsize=1024)

@@ -8,6 +8,7 @@ from .nan_keys import NEVER_NAN, canonical
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
+    from collections.abc import Callable
     from typing import Any
 
 # Distinct keys that are compared. The limit keeps the memory of an endless stream bounded.
@@ -24,6 +25,7 @@ class KeyClashes:
         self.name = name
         self.skipped: set[type] = set()
         self.known: set[Any] = set()
+        self.on_new: Callable[[Any], None] = self._compare
         self._by_text: dict[Any, Any] = {}
 
     def add(self, key: Any) -> Any:
@@ -32,7 +34,7 @@ class KeyClashes:
         if self.skipped or key in self.known:
             return key
         self.known.add(key)
-        self._compare(key)
+        self.on_new(key)
         if len(self.known) >= COMPARED_KEYS:
             self.skipped.update(NEVER_NAN)
             self.known.clear()

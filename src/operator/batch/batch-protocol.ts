@@ -12,6 +12,7 @@
  *       is given that back. After the end of the input nothing of it is needed: the last batch is one commit.
  *   B5  A process need not prepare to undo failed calls. It may ask for a `rollback` instead, and say how
  *       the processes that replace it must prepare. Each asks for more than it was given, so that happens twice at most.
+ *       A replicated part also asks for one, once, if it finds state in its own variables.
  */
 import { assert, reasonOf, spareBytes } from '../../core/index.ts';
 import { cutRows, Messages, rowsAsJson } from '../../tuples/index.ts';
@@ -125,7 +126,7 @@ export function batchProtocol(options: OperatorPoolOptions): Protocol {
 
 interface SessionOptions {
   /** The members of the `open` frame. */
-  readonly open: { undo: string | undefined };
+  readonly open: { undo: string | undefined; replicas: { processes: number } | undefined };
   readonly isSectioned: boolean;
   readonly blame: CrashBlame | undefined;
   readonly refusesOwnState: string | undefined;
@@ -153,7 +154,7 @@ class BatchSession implements ProtocolSession {
   hasEnded = false;
   isKept = false;
   hasBegun = false;
-  wantsRollback = false;
+  rollback: string | undefined;
   answered = 0;
   progress = 0;
   breach: AnswerBreach | null = null;
@@ -272,8 +273,7 @@ class BatchSession implements ProtocolSession {
         return;
       }
       case 'rollback':
-        this.#options.open.undo = message.undo; // tells its replacements how to prepare (B5)
-        this.wantsRollback = true;
+        this.#rollBack(message.undo, message.alone === true);
         return;
       case 'refused':
         this.#refuse(refusalOf(message));
@@ -292,6 +292,14 @@ class BatchSession implements ProtocolSession {
     if (hasMore) this.#lastCounted.push([AFTER_RUN, 1]);
     else this.#process.endInput();
     if (hasMore && this.#hasOwnState) this.#lastCounted.push([AFTER_RUN_WITH_STATE, 1]);
+  }
+
+  /** Tells the replacements of this process how to prepare (B5). */
+  #rollBack(undo: string, isAlone: boolean): void {
+    const { open } = this.#options;
+    open.undo = undo;
+    if (isAlone && open.replicas !== undefined) open.replicas.processes = 1;
+    this.rollback = isAlone ? 'to continue without replicas' : 'to undo a failed call';
   }
 
   #refuse(refused: Refusal): void {

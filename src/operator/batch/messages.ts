@@ -102,7 +102,11 @@ const refused = z.object({
   droppable: z.boolean().default(true),
 });
 
-const rollback = z.object({ kind: z.literal('rollback'), undo: z.enum(['journal', 'copy']) });
+const rollback = z.object({
+  kind: z.literal('rollback'),
+  undo: z.enum(['none', 'journal', 'copy']),
+  alone: z.boolean().optional(),
+});
 const confirmed = z.object({ kind: z.literal('confirmed') });
 const alive = z.object({ kind: z.literal('alive'), records: count });
 /** `silent`: steps whose function returns nothing, by which no record has passed them. */

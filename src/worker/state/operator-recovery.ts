@@ -41,7 +41,10 @@ export function processesOf(plan: JobPlan, stage: number): number {
 /** Why state in a Python stream's own variables could not be exact in this stage; null if it can. */
 function obstacleToOwnState({ plan, attempt }: TaskContext): string | null {
   if (stageOf(plan, attempt.stage).tasks > 1) return 'the stage can have several tasks';
-  if (processesOf(plan, attempt.stage) > 1) return 'the stage runs in several processes';
+  // A replicated part ends its other processes when it finds such state.
+  const mayShrink = stageSpecOf(plan, attempt.stage).part?.mode === 'replicated';
+  if (processesOf(plan, attempt.stage) > 1 && !(mayShrink && isStateful(plan, attempt.stage)))
+    return 'the stage runs in several processes';
   if (!plan.spec.exactlyOnce) return 'the job is at-least-once';
   const isLost = plan.spec.pythonApi === undefined && !replaysAllInput(plan, attempt.stage);
   return isLost ? 'an earlier release started the job and did not log that state' : null;

@@ -1,0 +1,77 @@
+"""Finds the markers (`_markers.py`) that the user's modules and step functions can reach."""
+
+from __future__ import annotations
+
+import sys
+from collections import deque
+from functools import partial
+from types import FunctionType, MappingProxyType, MethodType, ModuleType
+
+from .._markers import may_be_marker
+from .unwatched import UNWATCHED
+from .user_code import is_user_class, is_user_function, is_user_module
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Mapping, Sequence
+    from typing import Any
+
+_SCALARS = frozenset((str, bytes, int, float, bool, type(None)))
+_CODE = (type, FunctionType, MethodType, ModuleType)
+
+
+def find_markers(functions: Mapping[str, Sequence[Any]]) -> dict[str, object]:
+    """By path, the shortest first. `functions` are those of each step. An unwatched cache differs between processes."""
+    modules = [(name, module) for name, module in sorted(sys.modules.items()) if is_user_module(module)]
+    queue = deque((f'{name}:{key}', value) for name, module in modules for key, value in _named(vars(module)))
+    queue += [(f':{step}[{place}]', fn) for step, own in functions.items() for place, fn in enumerate(own)]
+    found: dict[str, object] = {}
+    seen: dict[int, object] = dict(UNWATCHED)
+    while queue:
+        path, value = queue.popleft()
+        if may_be_marker(type(value)) and not issubclass(type(value), _CODE) and id(value) not in UNWATCHED:
+            found[path] = value
+        if id(value) not in seen:
+            seen[id(value)] = value
+            queue += [(path + step, part) for step, part in _parts(value) if type(part) not in _SCALARS]
+    return found
+
+
+def _named(namespace: Mapping[str, Any]) -> list[tuple[str, Any]]:
+    return [(name, value) for name, value in namespace.items() if not (name[:2] == name[-2:] == '__')]
+
+
+def _parts(value: Any) -> Iterable[tuple[str, Any]]:
+    """What a value holds, each with the rest of its path."""
+    kind = type(value)
+    if issubclass(kind, (dict, MappingProxyType)):
+        return [
+            part
+            for place, (key, item) in enumerate(value.items())
+            if not (type(key) in _SCALARS and type(item) in _SCALARS)
+            for part in ((f'<{place}>', key), (f'[{key!r}]' if type(key) in _SCALARS else f'[<{place}>]', item))
+        ]
+    if issubclass(kind, (list, tuple, deque)):
+        return [(f'[{place}]', item) for place, item in enumerate(value) if type(item) not in _SCALARS]
+    if kind is FunctionType:
+        return _held_by(value) if is_user_function(value) or hasattr(value, '__wrapped__') else ()
+    if kind is MethodType:
+        return ('.__self__', value.__self__), ('.__func__', value.__func__)
+    if kind is partial:
+        return ('.func', value.func), ('.args', value.args), ('.keywords', value.keywords)
+    if issubclass(kind, type):
+        return [(f'.{name}', item) for name, item in vars(value).items()] if is_user_class(value) else ()
+    if not is_user_class(kind) and kind.__module__ != 'types':
+        return ()
+    return [('.__class__', kind), *((f'.{name}', item) for name, item in getattr(value, '__dict__', {}).items())]
+
+
+def _held_by(fn: FunctionType) -> Iterable[tuple[str, Any]]:
+    code = fn.__code__
+    defaults = zip(code.co_varnames[: code.co_argcount][::-1], (fn.__defaults__ or ())[::-1])
+    yield from ((f'.{name}', value) for name, value in (*defaults, *(fn.__kwdefaults__ or {}).items()))
+    for name, cell in zip(code.co_freevars, fn.__closure__ or ()):
+        try:
+            yield f'.{name}', cell.cell_contents
+        except ValueError:  # a variable that has no value yet
+            continue
