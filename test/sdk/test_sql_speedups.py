@@ -25,7 +25,7 @@ def block_of(columns):
 
 class Speedups(unittest.TestCase):
     @mock.patch.object(input_formats, '_cores', lambda: 3)
-    @mock.patch.object(input_formats, 'PART_BYTES', 1 << 15)
+    @mock.patch.object(input_formats, 'PART_BYTES', 1 << 13)
     def test_threads_keep_the_order_of_rows_and_the_places_of_rejected_ones(self):
         plan = compile_query('SELECT n, length(s) AS s FROM t', {'t': Table({'n': 'int64', 's': 'string'}, True)})
         for longest, bad in ((9, [7, 4007, 8007]), (1 << 16, [7, 4007, 8007]), (9, [])):
@@ -37,7 +37,7 @@ class Speedups(unittest.TestCase):
                 self.assertEqual([place for place, _ in rejected], bad)
 
     @mock.patch.object(input_formats, '_cores', lambda: 3)
-    @mock.patch.object(input_formats, 'PART_BYTES', 1 << 15)
+    @mock.patch.object(input_formats, 'PART_BYTES', 1 << 13)
     def test_threads_stay_out_of_a_query_whose_result_depends_on_the_order_of_rows(self):
         data = b''.join(b'%d,%d\n' % (n % 7, n) for n in range(20_000))
         for query, threads in {
@@ -68,6 +68,33 @@ class Speedups(unittest.TestCase):
         found, rejected = outcome(plan, b'{"n":1.0000000000000000001,"s":"10.0.0.1"}\n', JSON_LINES)
         self.assertEqual((found, len(rejected)), ([], 1))
 
+    def test_the_shortcuts_for_usual_spellings_accept_no_value_that_a_cast_would_change(self):
+        day = '2026-03-01 '
+        cases = {
+            'timestamp': (
+                ['17:00:00', '17:00:00.125', '17:00:00.123456', '17:00:00.1234560', '17:00:00 UTC', '17:00'],
+                ['5:00:00 PM', '17:00:00+02', '17:00:00.1+02', '17:00:00.12 EST', '7:0:0.1234567', '17:00:00.123+02'],
+            ),
+            'timestamptz': (
+                ['17:00:00+02', '17:00:00.125Z', '17:00:00.123456Z', '17:00:00.123456+02:00', '17:00:00.123456000Z'],
+                ['17:00:00.1234567', '17:00:00.1234567Z', '7:00:00.1234567Z', '17:00:00.1234567+02:00'],
+            ),
+            'decimal(9,2)': (['18', '18.5', '-0.25', '18.500', '1e2'], ['18.505', '1_000', '-0.001', '1e-3']),
+        }
+        for kind, (exact, inexact) in cases.items():
+            plan = compile_query('FROM t', {'t': Table({'v': kind}, True)})
+            for text in exact + inexact:
+                _, rejected = outcome(plan, f'{day * kind.startswith("time")}{text}\n'.encode(), Csv(['v']))
+                self.assertEqual(bool(rejected), text in inexact, (kind, text))
+
+    def test_a_fraction_in_json_may_be_a_number_or_a_string_but_no_boolean(self):
+        plan = compile_query('FROM t', {'t': Table({'x': 'double', 'd': 'decimal(30,20)'}, True)})
+        spellings = b'2.5', b'"\\u0032.5"', b'1e-7', b'""', b'null', b'true'
+        lines = [b'{"x":%b,"d":%b}\n' % (one, one) for one in spellings]
+        found, rejected = outcome(plan, lines, JSON_LINES)
+        values = [2.5, 2.5, 1e-7, None, None]
+        self.assertEqual((found, [place for place, _ in rejected]), ([{'x': one, 'd': one} for one in values], [5]))
+
     def test_a_null_line_is_rejected_while_blank_lines_and_empty_objects_are_not(self):
         plan = compile_query('FROM t', {'t': Table({'n': 'int64'}, True)})
         found, rejected = outcome(plan, b'{"n":1}\n\n \r\n{}\nnull\n{"n":0.5}\n', JSON_LINES)
@@ -95,7 +122,7 @@ class Speedups(unittest.TestCase):
         names = ['\ufeffä,"b"\r', '', 'left out', '']
         blocks = [(block([-1, -2, -3, -4], b'\0\0\0\1', names), 4), (block(range(3000), b'', range(3000)), 3000)]
         layout = ColumnBlocks.of(blocks[0][0], types)
-        found, rejected = outcome(plan, b''.join(layout.framed(*one) for one in blocks), layout)
+        found, rejected = outcome(plan, [layout.framed(*one) for one in blocks], layout)
         same = {'load': 0.10000000149011612, 'day': '2026-03-01', 'year': 2026}
         rows = [(-1, 7, names[0]), (-2, 7, ''), (-4, None, None), *((n, 7, str(n)) for n in range(3000))]
         self.assertTrue(found == [{'id': n, 'km': km, 'name': name, **same} for n, km, name in rows], found[:4])

@@ -10,7 +10,7 @@ if TYPE_CHECKING:
 
 # About the most output of one answer.
 OUTPUT_BYTES_MAX = 16 << 20
-# The most input. With one more batch, it still fits into a block of malloc's heap.
+# The most input.
 INPUT_BYTES_MAX = 28 << 20
 # Batches that have to be read record by record fill those slowly.
 SECONDS_MAX = 0.5

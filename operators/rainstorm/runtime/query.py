@@ -127,7 +127,7 @@ class QueryOperator(StatefulOperator):
 
     def _take_columns(self, side: int, block: bytes, count: int, read: Callable[[], Piece]) -> None:
         if stored := RowGroups.of(block):  # the engine decodes the rows for their dead letters
-            self._queue(side, stored[0], QueuedBatch(stored[1], count, self.context.unanswered, lambda: _undecoded))
+            self._queue(side, stored, QueuedBatch(block, count, self.context.unanswered, lambda: _undecoded))
             if len(self._queues[side].batches) == GROUP_FILES:
                 self._absorb_queues()
             return
@@ -154,9 +154,9 @@ class QueryOperator(StatefulOperator):
             self._absorb_queue(side, queue)
 
     def _absorb_queue(self, side: int, queue: Queue) -> None:
-        data, (first, *others) = b''.join(batch.data for batch in queue.batches), queue.batches
+        blocks, (first, *others) = [batch.data for batch in queue.batches], queue.batches
         try:
-            rejected = self._absorb(side, data, queue.format, queue.is_ordered, not (others or first.read_rows))
+            rejected = self._absorb(side, blocks, queue.format, queue.is_ordered, not (others or first.read_rows))
         except MalformedError:  # finding such rows is slow, so it is done only in the batches that have one
             if first.read_rows and not others:
                 self.count(self.node, -first.count, 0)
@@ -213,15 +213,15 @@ class QueryOperator(StatefulOperator):
 
     def _absorb_lines(self, side: int, data: bytes) -> list[tuple[int, Exception]]:
         layout = JSON_LINES if self.state.binding.schemas[side].form == ROWS else CHANGES
-        return self._absorb(side, data, layout, self._is_ordered(side))
+        return self._absorb(side, [data], layout, self._is_ordered(side))
 
     def _absorb(
-        self, side: int, data: bytes, layout: Format, is_ordered: bool, repairs: bool = True
+        self, side: int, blocks: list[bytes], layout: Format, is_ordered: bool, repairs: bool = True
     ) -> list[tuple[int, Exception]]:
         table = self.node.tables[side]
         may_reorder = not self.context.graph.user_steps()  # a function's own state is recovered by a replay
         with refusing():
-            absorbed = self.state.view.absorb(table.name, data, layout, None, is_ordered, repairs, may_reorder)
+            absorbed = self.state.view.absorb(table.name, blocks, layout, None, is_ordered, repairs, may_reorder)
         if absorbed.is_truncating and self.state.binding.schemas[side].is_partitioned:
             raise UnsupportedError(
                 f'{table.name} has a truncate event, which has no order among the changes in its other partitions; '

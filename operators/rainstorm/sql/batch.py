@@ -7,7 +7,7 @@ from dataclasses import replace
 
 from .database import Database
 from .errors import DuckError, MalformedError, SqlError
-from .input_formats import Changes, Format, Parquet, threads_for
+from .input_formats import Blocks, Changes, Format, Parquet, threads_for
 from .new_fields import warn_of_new_fields
 from .optimizers import keeping_order
 from .plan import Input
@@ -23,15 +23,15 @@ class Batch:
         self,
         database: Database,
         spec: Input,
-        data: bytes,
+        blocks: Blocks,
         input_format: Format,
         repairs: bool,
         is_unusual: bool = False,
     ) -> None:
-        self._database, self._spec, self._data, self._format = database, spec, data, input_format
+        self._database, self._spec, self._blocks, self._format = database, spec, blocks, input_format
         self._problems: dict[int, str] = {}
         self._malformed: list[tuple[int, str]] = []
-        # The position in `data` of each staged row, if that has been worked out.
+        # The position in the batch of each staged row, if that has been worked out.
         self._positions: list[int] | None = None
         self._last_truncation: int | None = None
         self.is_truncating = False
@@ -48,7 +48,7 @@ class Batch:
 
     def _stage_strictly(self) -> int | None:
         try:
-            return self._stage(self._data, is_strict=True)
+            return self._stage(self._blocks, is_strict=True)
         except DuckError as error:
             if not (error.is_about_data or isinstance(self._format, Parquet)):
                 raise
@@ -56,7 +56,7 @@ class Batch:
 
     def _stage_leniently(self, repairs: bool) -> int:
         try:
-            return self._stage(self._data)
+            return self._stage(self._blocks)
         except DuckError as error:
             is_text = 'Invalid string encoding' in error.summary
             if is_text and isinstance(self._format, RowGroups) and not self._format.has_invalid_text:
@@ -68,18 +68,18 @@ class Batch:
                 raise
             if not repairs:
                 raise MalformedError from None
-        return self._stage(self._repaired())
+        return self._stage([self._repaired()])
 
     def _repaired(self) -> bytes:
         assert not isinstance(self._format, Parquet)
-        rows = list(enumerate(self._format.repair(self._data)))
+        rows = list(enumerate(self._format.repair(b''.join(self._blocks))))
         self._malformed = [(n, str(row)) for n, row in rows if isinstance(row, ValueError)]
         self._positions = [n for n, row in rows if isinstance(row, bytes)]
         return b''.join(row + b'\n' for _, row in rows if isinstance(row, bytes))
 
-    def _stage(self, data: bytes, is_strict: bool = False) -> int:
-        database, threads = self._database, threads_for(data, self._format)
-        rows = TypedRows(self._spec, self._format, is_strict).read(database, data)
+    def _stage(self, blocks: Blocks, is_strict: bool = False) -> int:
+        database, threads = self._database, threads_for(blocks, self._format)
+        rows = TypedRows(self._spec, self._format, is_strict).read(database, blocks)
         is_plain = is_strict and not isinstance(self._format, Changes)
         with nullcontext() if is_plain else keeping_order(database), database.at_least(threads):
             count = database.run(f'CREATE OR REPLACE TEMP TABLE staged AS {rows}')
@@ -122,7 +122,8 @@ class Batch:
     def rejected(self) -> list[tuple[int, str]]:
         """The position in the data and the problem of each rejected row. Blank lines have a position too."""
         if self._problems and self._positions is None and not isinstance(self._format, Parquet):
-            if self._data.count(b'\n') + (not self._data.endswith(b'\n')) != self.count:
-                self._positions = [n for n, row in enumerate(self._format.repair(self._data)) if row is not None]
+            data = b''.join(self._blocks)
+            if data.count(b'\n') + (not data.endswith(b'\n')) != self.count:
+                self._positions = [n for n, row in enumerate(self._format.repair(data)) if row is not None]
         found = [(n if self._positions is None else self._positions[n], text) for n, text in self._problems.items()]
         return sorted(found + self._malformed)

@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping
 from dataclasses import dataclass
 
 from ..formats.data_types import parse_type
 from ..formats.row_columns import StoredColumn, stored_columns
 from .conversion import is_nested
 from .database import Database
-from .input_formats import Columns, Parquet, Raw
+from .input_formats import Blocks, Columns, Parquet, Raw
 from .text import commas, literal
 from .types import INTEGERS, to_duck
 
@@ -27,7 +27,7 @@ _PREFIX_BYTES = 4
 
 @dataclass(frozen=True)
 class ColumnBlocks(Parquet):
-    """Blocks that `framed` has made, one after the other. `kinds` has the kind of each wanted column in all of them."""
+    """Blocks that `framed` has made. `kinds` has the kind of each wanted column in all of them."""
 
     kinds: tuple[str, ...]
 
@@ -45,10 +45,10 @@ class ColumnBlocks(Parquet):
 
     @staticmethod
     def framed(block: bytes, count: int) -> bytes:
-        return b''.join([count.to_bytes(_PREFIX_BYTES, 'little'), len(block).to_bytes(_PREFIX_BYTES, 'little'), block])
+        return count.to_bytes(_PREFIX_BYTES, 'little') + block
 
-    def read(self, database: Database, data: bytes, wanted: Columns) -> Raw:
-        blocks = [(count, [stored[name] for name in wanted]) for count, stored in _blocks_in(data)]
+    def read(self, database: Database, framed: Blocks, wanted: Columns) -> Raw:
+        blocks = [(count, [stored[name] for name in wanted]) for count, stored in map(_opened, framed)]
         total = sum(count for count, _ in blocks)
         numbers: dict[str, tuple[str, bytes]] = {}
         texts: list[memoryview] = []
@@ -72,7 +72,7 @@ class ColumnBlocks(Parquet):
             database.load_columns('numbers', numbers, total)
             tables.append('numbers')
         if texts:
-            database.input.write(b''.join(texts))
+            database.input.write(*texts)
             lines = f'SELECT string_split(content, chr(10)) AS lines FROM read_text({literal(database.input.path)})'
             tables.append(f'(SELECT {commas(selected)} FROM ({lines}))')
         return Raw(' POSITIONAL JOIN '.join(tables) or f'range({total})', values, frozenset(typed))
@@ -89,10 +89,5 @@ def _as_text(value: str, kind: str, may_be_empty: bool) -> str:
     return text if may_be_empty else f"nullif({text}, '')"
 
 
-def _blocks_in(data: bytes) -> Iterator[tuple[int, Mapping[str, StoredColumn]]]:
-    rest = memoryview(data)
-    while rest:
-        count, size = (int.from_bytes(rest[at : at + _PREFIX_BYTES], 'little') for at in (0, _PREFIX_BYTES))
-        rest = rest[2 * _PREFIX_BYTES :]
-        yield count, stored_columns(rest[:size])
-        rest = rest[size:]
+def _opened(framed: bytes) -> tuple[int, Mapping[str, StoredColumn]]:
+    return int.from_bytes(framed[:_PREFIX_BYTES], 'little'), stored_columns(memoryview(framed)[_PREFIX_BYTES:])

@@ -70,24 +70,35 @@ def _is_exact(raw: str, value: str, data_type: DataType, is_inferred: bool) -> s
         return f'CASE WHEN {value}::VARCHAR = {raw} THEN true ELSE {is_whole} END'
     if kind == 'decimal':
         scale = decimal_shape(data_type)[1]
-        return f'CASE WHEN {value}::VARCHAR = {raw} THEN true ELSE {_has_scale(raw, scale)} AND NOT {is_code} END'
+        is_plain = f'starts_with({value}::VARCHAR, {raw})'
+        return f'CASE WHEN {is_plain} THEN true ELSE {_has_scale(raw, scale)} AND NOT {is_code} END'
     if kind in ('float', 'double'):
-        is_suspect = f"length({raw}) > 15 OR {raw} < '1'" if is_inferred else 'false'
+        is_suspect = f"strlen({raw}) > 15 OR {raw} < '1'" if is_inferred else 'false'
         whole = f"CASE WHEN regexp_full_match({raw}, '-?\\d+') THEN TRY_CAST({raw} AS HUGEINT) END"
         is_kept = f'NOT {is_code} AND coalesce({whole} = TRY_CAST({value} AS HUGEINT), true)'
         return f"CASE WHEN isinf({value}) THEN {raw} ILIKE '%inf%' WHEN {is_suspect} THEN {is_kept} ELSE true END"
     if kind == 'date':
-        return f"CASE WHEN length({raw}) <= 10 THEN true ELSE NOT regexp_matches({raw}, '\\d[T ].*[1-9]') END"
-    if kind.startswith('time'):
-        lost = [f'\\.\\d{{{9 if kind.endswith("_ns") else 6}}}\\d*[1-9]']
-        if 'tz' not in kind:
-            # DuckDB skips a word after the time, such as EST, PM or BC.
-            lost.append(r':\d\d(\.\d*)? ?([+-][0:]*[1-9]|[A-Za-z]{2})')
-            raw = f"replace(replace({raw}, ' UTC', ''), ' GMT', '')"
-        if not kind.startswith('timestamp'):
-            return f'NOT regexp_matches({raw}, {literal("|".join([*lost, "^[0-9]+-"]))})'
-        return f'CASE WHEN length({raw}) < 17 THEN true ELSE NOT regexp_matches({raw}, {literal("|".join(lost))}) END'
-    return None
+        return f"CASE WHEN strlen({raw}) <= 10 THEN true ELSE NOT regexp_matches({raw}, '\\d[T ].*[1-9]') END"
+    return _keeps_time(raw, kind) if kind.startswith('time') else None
+
+
+def _keeps_time(raw: str, kind: str) -> str:
+    """Whether the cast has dropped no digit and no time zone. Usual spellings avoid the slow regular expression."""
+    lost, text = [f'\\.\\d{{{9 if kind.endswith("_ns") else 6}}}\\d*[1-9]'], raw
+    if 'tz' in kind:
+        longest = f"CASE WHEN suffix({raw}, 'Z') THEN 27 WHEN suffix({raw}, ':00') THEN 32 ELSE 26 END"
+        usual = [f"NOT contains({raw}, '.')", f"strlen({raw}) <= {longest} AND {raw} GLOB '{'?' * 19}.*'"]
+    else:
+        # DuckDB skips a word after the time, such as EST, PM or BC.
+        lost.append(r':\d\d(\.\d*)? ?([+-][0:]*[1-9]|[A-Za-z]{2})')
+        text = f"replace(replace({raw}, ' UTC', ''), ' GMT', '')"
+        fractions = {19: '', 23: '.' + '[0-9]' * 3, 26: '.' + '[0-9]' * 6}
+        shapes = (f"WHEN {size} THEN {raw} GLOB '????-??-?????:??:??{one}'" for size, one in fractions.items())
+        usual = [f'CASE strlen({raw}) {" ".join(shapes)} ELSE strlen({raw}) < 17 END']
+    if not kind.startswith('timestamp'):
+        return f'NOT regexp_matches({text}, {literal("|".join([*lost, "^[0-9]+-"]))})'
+    cases = ' '.join(f'WHEN {one} THEN true' for one in usual)
+    return f'CASE {cases} ELSE NOT regexp_matches({text}, {literal("|".join(lost))}) END'
 
 
 def _has_scale(raw: str, scale: int) -> str:

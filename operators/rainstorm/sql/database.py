@@ -56,11 +56,12 @@ class MemoryFile:
             self.path = os.path.join(self._folder.name, 'batch')
             self._file = open(self.path, 'w+b', buffering=0)
 
-    def write(self, data: bytes | memoryview) -> None:
+    def write(self, *blocks: bytes | memoryview) -> None:
         self._file.seek(0)
-        rest = memoryview(data)
-        while rest:
-            rest = rest[self._file.write(rest) :]
+        for block in blocks:
+            rest = memoryview(block)
+            while rest:
+                rest = rest[self._file.write(rest) :]
         self._file.truncate()
 
     def read(self) -> bytes:

@@ -84,7 +84,7 @@ def infer_columns(data: bytes, format: Format) -> tuple[dict[str, str], dict[str
         strings = {name: kind for name, kind in types.items() if kind == ('string',)}
         doubts = dict.fromkeys(strings, '')
         if rows and strings:
-            raw = format.read(database, b'\n'.join(rows) + b'\n', strings)
+            raw = format.read(database, [b'\n'.join(rows) + b'\n'], strings)
             database.run(f'CREATE TABLE sample AS SELECT {commas(as_columns(raw.values))} FROM {raw.table}')
             names = list(strings)
             types.update((names[n], kind) for n, kind in _text_types(database, len(names), patterns))

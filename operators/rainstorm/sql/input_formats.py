@@ -21,11 +21,16 @@ from .text import commas, distinct_names, identifier, json_pointer, literal
 from .types import DataType, parse_duck, to_duck
 
 Columns = Mapping[str, DataType]
+# A batch as it has arrived, in blocks of whole rows. Joining them would cost as much as a tenth of parsing them.
+Blocks = Sequence[bytes]
 # A row as valid input, or why it is malformed, or None for a blank line.
 Repaired = Union[bytes, ValueError, None]
 _BUFFER_BYTES_MIN = 1 << 16
-# Threads share a batch in parts of this size, which no row may exceed.
-PART_BYTES = 2 << 20
+# DuckDB reads a batch, and threads share it, in parts of at least this size. Larger buffers fall out of the
+# processor's cache, and their pages are mapped again for each statement.
+PART_BYTES = 512 << 10
+# A batch gets one thread for each so many parts.
+_PARTS_PER_THREAD = 4
 # Reading keeps the order of the rows, so it uses several cores even if the query has a single thread.
 THREADS_MAX = 4
 # About how many bytes of text have as many rows as one of Parquet.
@@ -55,12 +60,13 @@ class Csv:
     quote: str = '"'
     has_line_breaks: bool = True  # whether a quoted field may have one
 
-    def read(self, database: Database, data: bytes, wanted: Columns) -> Raw:
-        database.input.write(data)
+    def read(self, database: Database, blocks: Blocks, wanted: Columns) -> Raw:
+        database.input.write(*blocks)
         fields = commas(f"f{n}: 'VARCHAR'" for n in range(len(self.columns)))
         # DuckDB would have to guess whether a part begins inside quotes.
-        is_parallel = not (self.has_line_breaks and self.quote.encode() in data) and _has_parts(data)
-        size = PART_BYTES if is_parallel else max(len(data) + 1, _BUFFER_BYTES_MIN)
+        may_split = not (self.has_line_breaks and any(self.quote.encode() in one for one in blocks))
+        part = _part_bytes(blocks) if may_split else None
+        size, is_parallel = part or max(size_of(blocks) + 1, _BUFFER_BYTES_MIN), part is not None
         table = (
             f'read_csv({literal(database.input.path)}, columns = {{{fields}}}, header = false, auto_detect = false, '
             f'delim = {literal(self.delimiter)}, quote = {literal(self.quote)}, escape = {literal(self.quote)}, '
@@ -93,20 +99,20 @@ class JsonLines:
 
     is_empty_null: bool = False
 
-    def read(self, database: Database, data: bytes, wanted: Columns, is_strict: bool = False) -> Raw:
+    def read(self, database: Database, blocks: Blocks, wanted: Columns, is_strict: bool = False) -> Raw:
         """With `is_strict`, the caller refuses rows of nulls, and values that may have been rounded."""
-        if not (is_strict and wanted) and (b'\nnull' in data or data.startswith(b'null')):
-            data = b'[]'  # DuckDB would read a row of nulls. This makes it fail, so that `repair` is asked.
+        if not (is_strict and wanted) and any(b'\nnull' in one or one.startswith(b'null') for one in blocks):
+            blocks = [b'[]']  # DuckDB would read a row of nulls. This makes it fail, so that `repair` is asked.
         exact = {name: kind for name, kind in wanted.items() if not (is_strict and shows_rounding(kind))}
-        marked = mark_lines(data, exact)
-        database.input.write(marked)
+        marked = [mark_lines(one, exact) for one in blocks]
+        database.input.write(*marked)
         arguments, fields = self._layout(wanted)
-        size = PART_BYTES if _has_parts(marked) else max(len(marked) * 2, _BUFFER_BYTES_MIN)
+        size = _part_bytes(marked) or max(size_of(marked) * 2, _BUFFER_BYTES_MIN)
         table = (
             f"read_json({literal(database.input.path)}, {arguments}, format = 'newline_delimited', "
             f'maximum_object_size = {size}) AS raw'
         )
-        is_marked = marked is not data
+        is_marked = any(one is not block for one, block in zip(marked, blocks))
         values = [self.value(field, kind, is_marked) for field, kind in zip(fields, wanted.values())]
         return Raw(table, values, is_marked=is_marked)
 
@@ -117,7 +123,7 @@ class JsonLines:
         # Slower, but DuckDB has no columns whose names are empty or differ only in case.
         line = "CASE WHEN json_type(raw.line) = 'OBJECT' THEN raw.line ELSE error('not an object') END"
         members = ((f'json_extract({line}, {json_pointer(name)})', kind) for name, kind in wanted.items())
-        fields = [f"nullif({member}, 'null')" if is_nested(kind) else f"({member}->>'$')" for member, kind in members]
+        fields = [f"nullif({one}, 'null')" if _stays_json(kind) else f"({one}->>'$')" for one, kind in members]
         return "columns = {'line': 'JSON'}, records = false", fields
 
     def value(self, field: str, data_type: DataType, is_marked: bool) -> str:
@@ -128,6 +134,8 @@ class JsonLines:
                 if self.is_empty_null
                 else field
             )
+        if _stays_json(data_type):
+            field = f"CASE WHEN starts_with({field}, '\"') THEN {field}->>'$' ELSE {field}::VARCHAR END"
         field = unmarked(field) if is_marked else field
         return f"nullif({field}, '')" if self.is_empty_null or data_type[0] not in ('string', 'binary') else field
 
@@ -167,8 +175,8 @@ class Changes(JsonLines):
 class Parquet:
     """A whole Parquet file. A column that it lacks is null."""
 
-    def read(self, database: Database, data: bytes, wanted: Columns) -> Raw:
-        database.input.write(data)
+    def read(self, database: Database, blocks: Blocks, wanted: Columns) -> Raw:
+        database.input.write(*blocks)
         table = f'read_parquet({literal(database.input.path)})'
         found = {name: parse_duck(kind) for name, kind in database.describe(f'FROM {table}')}
         values, typed = [], set()
@@ -192,10 +200,14 @@ CHANGES = Changes()
 PARQUET = Parquet()
 
 
-def threads_for(data: bytes, input_format: Format) -> int:
+def size_of(blocks: Blocks) -> int:
+    return sum(map(len, blocks))
+
+
+def threads_for(blocks: Blocks, input_format: Format) -> int:
     """How many threads can share a batch."""
-    size = len(data) * (_PARQUET_DENSITY if isinstance(input_format, Parquet) else 1)
-    return min(_cores(), THREADS_MAX, size // PART_BYTES + 1)
+    size = size_of(blocks) * (_PARQUET_DENSITY if isinstance(input_format, Parquet) else 1)
+    return min(_cores(), THREADS_MAX, size // (_PARTS_PER_THREAD * PART_BYTES) + 1)
 
 
 def _cores() -> int:
@@ -207,14 +219,23 @@ def _columns_argument(fields: Mapping[str, str]) -> str:
     return f'columns = {{{listed}}}, records = true'
 
 
-def _has_parts(data: bytes) -> bool:
-    """Whether a batch is large, and each of its lines takes less than half of a part."""
-    step = PART_BYTES // 4
-    return len(data) > PART_BYTES and all(data.find(b'\n', at, at + step) >= 0 for at in range(0, len(data), step))
+def _part_bytes(blocks: Blocks) -> int | None:
+    """A size of which each line takes less than half, or None if the batch would then have a single part."""
+    step, size = PART_BYTES // 4, size_of(blocks)
+    while 4 * step < size:
+        if all(one.find(b'\n', at, at + step) >= 0 for one in blocks for at in range(0, len(one) - step, step)):
+            return 4 * step
+        step *= 4
+    return None
+
+
+def _stays_json(data_type: DataType) -> bool:
+    """Whether a field is read as JSON. DuckDB's JSON writer prints a fraction several times faster than its cast."""
+    return is_nested(data_type) or data_type[0] in ('float', 'double', 'decimal')
 
 
 def _fields(wanted: Columns) -> dict[str, str]:
-    return {name: 'JSON' if is_nested(kind) else 'VARCHAR' for name, kind in wanted.items()}
+    return {name: 'JSON' if _stays_json(kind) else 'VARCHAR' for name, kind in wanted.items()}
 
 
 def _without_duplicates(pairs: list[tuple[str, Any]]) -> dict[str, Any]:

@@ -7,7 +7,7 @@ from functools import cached_property
 from ..formats.data_types import parse_type
 from .database import Database
 from .errors import DuckError
-from .input_formats import Format, Parquet, threads_for
+from .input_formats import Blocks, Format, Parquet, threads_for
 from .libc import reuse_freed_memory
 from .new_fields import warn_of_new_fields
 from .optimizers import checking_every_row
@@ -39,9 +39,9 @@ class Intake:
         )
         return any('_JOIN' in plan or 'CROSS_PRODUCT' in plan for plan in plans)
 
-    def prepare(self, data: bytes, input_format: Format, may_reorder: bool) -> bool:
+    def prepare(self, blocks: Blocks, input_format: Format, may_reorder: bool) -> bool:
         """Sets the threads until the next batch. True if one statement can read this batch and insert it."""
-        spec, threads = self._spec, threads_for(data, input_format)
+        spec, threads = self._spec, threads_for(blocks, input_format)
         if threads > 1:
             reuse_freed_memory()
         has_results = any(store == RESULT for store, _ in spec.inserts)  # these keep the order of the input
@@ -50,11 +50,11 @@ class Intake:
         needs_rows = len(spec.inserts) != 1 or spec.time is not None or spec.changing
         return not needs_rows and (threads == 1 or is_shared) and not self._has_join
 
-    def insert_directly(self, data: bytes, input_format: Format) -> tuple[str, int] | None:
+    def insert_directly(self, blocks: Blocks, input_format: Format) -> tuple[str, int] | None:
         """Returns the store and the number of its new rows. None if a row is unusual; nothing is inserted then."""
         database, ((store, query),) = self._database, self._spec.inserts
         try:
-            typed = TypedRows(self._spec, input_format, is_strict=True).read(database, data)
+            typed = TypedRows(self._spec, input_format, is_strict=True).read(database, blocks)
             statement = bind(query, self._values(f'(FROM ({typed}) WHERE problem IS NULL)'))
             with checking_every_row(database):
                 count = self._state.stores[store].insert(statement, self._state.progress.step)

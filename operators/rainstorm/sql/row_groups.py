@@ -3,13 +3,12 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterator
 from dataclasses import dataclass
 
 from ..formats.data_types import parse_type
 from .conversion import is_nested
 from .database import Database
-from .input_formats import Columns, Parquet, Raw
+from .input_formats import Blocks, Columns, Parquet, Raw
 from .results import json_text
 from .text import commas, literal
 from .types import DataType, parse_duck, to_duck
@@ -19,7 +18,7 @@ _LENGTH_BYTES = 4
 
 @dataclass(frozen=True)
 class RowGroups(Parquet):
-    """Groups that `of` has framed, one after the other, and at most `GROUP_FILES` of them.
+    """At most `GROUP_FILES` blocks, each with a header and a Parquet file of one row group.
 
     Attributes:
         types: The name and type of each column of their files.
@@ -34,21 +33,19 @@ class RowGroups(Parquet):
     has_invalid_text: bool = False
 
     @staticmethod
-    def of(block: bytes) -> tuple[RowGroups, bytes] | None:
-        """The format of a block and its framed file, or None for a block of decoded columns."""
+    def of(block: bytes) -> RowGroups | None:
+        """The format of a block, or None for a block of decoded columns."""
         if block[_LENGTH_BYTES : _LENGTH_BYTES + 1] != b'{':
             return None
-        start = _LENGTH_BYTES + int.from_bytes(block[:_LENGTH_BYTES], 'little')
-        header = json.loads(block[_LENGTH_BYTES:start])
+        header = json.loads(block[_LENGTH_BYTES : _file_start(block)])
         rows = range(header['skip'], header['until'])
         types, constants = (tuple((name, text) for name, text in header[one]) for one in ('types', 'constants'))
-        framed = b''.join([(len(block) - start).to_bytes(_LENGTH_BYTES, 'little'), memoryview(block)[start:]])
-        return RowGroups(types, constants, None if len(rows) == header['rows'] else rows), framed
+        return RowGroups(types, constants, None if len(rows) == header['rows'] else rows)
 
-    def read(self, database: Database, data: bytes, wanted: Columns) -> Raw:
+    def read(self, database: Database, blocks: Blocks, wanted: Columns) -> Raw:
         paths = []
-        for number, group in enumerate(_groups_in(data)):
-            database.group_files[number].write(group)
+        for number, block in enumerate(blocks):
+            database.group_files[number].write(memoryview(block)[_file_start(block) :])
             paths.append(literal(database.group_files[number].path))
         table, problem = self._table(paths, 'f', 'strict'), None
         if self.has_invalid_text:
@@ -100,9 +97,5 @@ def _raw(value: str, duck: str, data_type: DataType) -> str:
     return text if data_type[0] in ('string', 'binary') else f"nullif({text}, '')"
 
 
-def _groups_in(data: bytes) -> Iterator[memoryview]:
-    rest = memoryview(data)
-    while rest:
-        end = _LENGTH_BYTES + int.from_bytes(rest[:_LENGTH_BYTES], 'little')
-        yield rest[_LENGTH_BYTES:end]
-        rest = rest[end:]
+def _file_start(block: bytes) -> int:
+    return _LENGTH_BYTES + int.from_bytes(block[:_LENGTH_BYTES], 'little')

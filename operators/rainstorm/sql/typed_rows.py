@@ -5,7 +5,7 @@ from __future__ import annotations
 from ..formats.data_types import parse_type
 from .conversion import MISSING, checked_cast, converted
 from .database import Database
-from .input_formats import Changes, Format, JsonLines
+from .input_formats import Blocks, Changes, Format, JsonLines
 from .long_numbers import may_be_rounded_text
 from .plan import Input
 from .text import columns, commas, identifier, literal
@@ -26,13 +26,13 @@ class TypedRows:
         self._spec, self._format, self._is_strict = spec, input_format, is_strict
         self._types = {name: parse_type(kind) for name, kind in spec.columns.items()}
 
-    def read(self, database: Database, data: bytes) -> str:
+    def read(self, database: Database, blocks: Blocks) -> str:
         """Puts the batch into the database's input file, and returns the query."""
         spec, names = self._spec, list(self._types)
         if self._is_strict and isinstance(self._format, JsonLines):
-            raw = self._format.read(database, data, self._types, is_strict=True)
+            raw = self._format.read(database, blocks, self._types, is_strict=True)
         else:
-            raw = self._format.read(database, data, self._types)
+            raw = self._format.read(database, blocks, self._types)
         raws = [f'{one} AS r{n}' for n, one in enumerate(raw.values)]
         values = [
             f'{f"r{n}" if n in raw.typed else self._typed(name, f"r{n}")} AS c{n}' for n, name in enumerate(names)

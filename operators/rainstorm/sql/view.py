@@ -11,7 +11,7 @@ from .absorbing import Insertion, drop_late
 from .batch import Batch
 from .database import Database
 from .errors import DuckError, SqlError
-from .input_formats import Changes, Format
+from .input_formats import Blocks, Changes, Format
 from .intake import Intake
 from .library import LIBRARY_VERSION
 from .optimizers import FOR_CHANGES, allow_optimizers
@@ -89,7 +89,7 @@ class View:
     def absorb(
         self,
         table: str,
-        data: bytes,
+        data: bytes | Blocks,
         format: Format,
         split: str | None = None,
         is_ordered: bool = True,
@@ -100,7 +100,7 @@ class View:
 
         Args:
             table: The table's name in the query.
-            data: Whole rows.
+            data: Whole rows, or several blocks of them.
             format: A `Csv`, `JSON_LINES`, `CSV_OBJECTS`, `PARQUET`, or for a changing table `CHANGES`.
             split: The file or partition. A row is late if it is too far behind an earlier one of its split. With a
                 split, the caller advances the table's watermark, since only it knows which splits are to come.
@@ -113,19 +113,20 @@ class View:
         spec, progress = self._plan.inputs[index], self._state.progress.tables[index]
         if progress.has_ended or (isinstance(format, Changes) and not spec.changing):
             raise ValueError(f'{table} {"has ended" if progress.has_ended else "is not a changing table"}')
-        if not data:
+        blocks = [data] if isinstance(data, bytes) else data
+        if not any(blocks):
             return Absorbed(0, [], None)
         with _reported():
             intake = self._intakes[index]
-            is_direct = intake.prepare(data, format, may_reorder and not self._plan.needs_order)
-            if is_direct and not intake.had_problems and (added := intake.insert_directly(data, format)):
+            is_direct = intake.prepare(blocks, format, may_reorder and not self._plan.needs_order)
+            if is_direct and not intake.had_problems and (added := intake.insert_directly(blocks, format)):
                 self._added(*added)
                 self._state.compact()
                 return Absorbed(0, [], None)
-            batch = Batch(self._database, spec, data, format, repairs, is_unusual=is_direct or intake.had_problems)
+            batch = Batch(self._database, spec, blocks, format, repairs, is_unusual=is_direct or intake.had_problems)
             if batch.is_truncating:
                 self.truncate(table)
-            if isinstance(format, Changes) and (b'\\' in data or b'unchanged' in data):
+            if isinstance(format, Changes) and any(b'\\' in one or b'unchanged' in one for one in blocks):
                 batch.reject(fill_unchanged(self._database, spec, bind(spec.known, self._state.progress.parameters())))
             late, highest = 0, None
             if spec.time is not None:
