@@ -40,16 +40,28 @@ export class Bank {
     this.checked = `${name}_checked`;
   }
 
+  /**
+   * Every sink of the database updates the progress table, but only a transaction that has written the mirror records
+   * its state. Another could see the state before a commit, and record it after that commit has recorded its own.
+   */
   async create(): Promise<void> {
     const { table, checked } = this;
     await this.#server.sql(`CREATE TABLE ${table} (${COLUMNS});
       ALTER TABLE ${table} ALTER note SET STORAGE EXTERNAL;
       CREATE TABLE ${checked} (${COLUMNS}, grade int, seen date);
-      CREATE TABLE ${checked}_commits (total numeric, wrong int);
+      CREATE TABLE ${checked}_commits (total numeric, wrong int, number serial);
       CREATE TABLE IF NOT EXISTS rainstorm_progress (
         writer text PRIMARY KEY, job text NOT NULL, epoch bigint NOT NULL, delivered bigint NOT NULL);
-      CREATE FUNCTION ${checked}() RETURNS trigger LANGUAGE plpgsql AS
-        'BEGIN INSERT INTO ${checked}_commits ${STATE} FROM ${checked}; RETURN NULL; END';
+      CREATE FUNCTION ${checked}_written() RETURNS trigger LANGUAGE plpgsql AS
+        $$ BEGIN SET LOCAL written.${checked} = 'yes'; RETURN NULL; END $$;
+      CREATE TRIGGER written AFTER INSERT OR UPDATE OR DELETE OR TRUNCATE ON ${checked}
+        EXECUTE FUNCTION ${checked}_written();
+      CREATE FUNCTION ${checked}() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+        IF current_setting('written.${checked}', true) = 'yes' THEN
+          INSERT INTO ${checked}_commits ${STATE} FROM ${checked};
+        END IF;
+        RETURN NULL;
+      END $$;
       CREATE CONSTRAINT TRIGGER ${checked} AFTER UPDATE ON rainstorm_progress INITIALLY DEFERRED
         FOR EACH ROW EXECUTE FUNCTION ${checked}();
       ${this.#transaction([this.#insert(1, ACCOUNTS)])}`);
@@ -102,7 +114,7 @@ export class Bank {
   /** Adds the states that the trigger has recorded. */
   async readCommits(): Promise<void> {
     for (const state of await this.#server.sql(
-      `SELECT * FROM ${this.checked}_commits ORDER BY ctid`,
+      `SELECT total, wrong FROM ${this.checked}_commits ORDER BY number`,
     ))
       this.#saw('a commit', ...state.split('|'));
   }

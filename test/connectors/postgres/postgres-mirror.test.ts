@@ -8,8 +8,17 @@ import { Bank, comparable } from './bank.ts';
 import { PASSWORD, PostgresServer, postgresMissing } from './server.ts';
 
 const server = new PostgresServer();
+const [bank, ledger] = ['accounts', 'ledger'].map(
+  (name) => new Bank(server, name, seededRandom(1)),
+);
 
-test.before(() => (postgresMissing === null ? server.start() : undefined));
+// A bank locks the progress table while it is created, which must not happen beside a test.
+test.before(async () => {
+  if (postgresMissing !== null) return;
+  await server.start();
+  await bank.create();
+  await ledger.create();
+});
 test.after.always(() => server.remove());
 
 /** A Python file `job.py`, in which `changes` are those of `table`, and `url(name)` is another table. */
@@ -70,8 +79,6 @@ testUnless(
   postgresMissing,
   'mirrors follow every kind of change, and show only whole transactions',
   async (t) => {
-    const bank = new Bank(server, 'accounts', seededRandom(1));
-    await bank.create();
     const job = new Job(t, 'accounts');
     const sinks = [
       "url('copy')",
@@ -113,6 +120,25 @@ testUnless(
     await bank.readCommits();
     t.true(bank.reads > 3);
     t.deepEqual(bank.violations, []);
+  },
+);
+
+testUnless(
+  postgresMissing,
+  'the check of commits reports an emptied mirror, but not a concurrent commit of another sink',
+  async (t) => {
+    const advance = (writer: string) =>
+      `UPDATE rainstorm_progress SET delivered = delivered + 1 WHERE writer = '${writer}'`;
+    await server.sql("INSERT INTO rainstorm_progress VALUES ('a', '', 0, 0), ('b', '', 0, 0)");
+    const commit = await server.begin(`INSERT INTO ${ledger.checked} SELECT * FROM ledger;
+      ${advance('a')}; SET CONSTRAINTS ALL IMMEDIATE`);
+    await server.sql(advance('b'));
+    await commit();
+    await ledger.readCommits();
+    t.deepEqual(ledger.violations, []);
+    await server.sql(`${advance('a')}; DELETE FROM ${ledger.checked}`);
+    await ledger.readCommits();
+    t.regex(ledger.violations.join(), /^a commit has the total NULL[^,]*,[^,]*$/);
   },
 );
 
