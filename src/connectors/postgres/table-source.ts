@@ -102,7 +102,9 @@ export class TableSource implements Source {
   }
 
   get isInTransaction(): boolean {
-    return this.position.kind === 'changes' && this.position.partial !== null;
+    const at = this.position;
+    if (at.kind === 'snapshot') return this.#downstream.mirrors !== 'none' && at.offset < at.end;
+    return at.kind === 'changes' && at.partial !== null;
   }
 
   async unreadBytes(): Promise<number> {
@@ -195,7 +197,8 @@ export class TableSource implements Source {
     const { position } = this;
     const stale = position.kind === 'changes' ? position.marks?.stale : undefined;
     if (stale === undefined || this.isInTransaction) return takeChanges(stream, most);
-    await this.#warn({ topic: 'copied', message: `${stale}, so the table is copied again` });
+    const message = `${stale}, so the table is copied again`;
+    await this.#warn({ topic: message, message });
     // The source is opened again once the new position is durable, and only then drops its slot.
     this.#fail(temporary(this.#context, 'the table is copied again'));
     return { lines: [], rejected: [], position: { kind: 'start', isRepeated: true } };

@@ -59,6 +59,17 @@ testSource(
   },
 );
 
+testSource('a stop has to wait for the snapshot of a mirror, but for no other', async (t) => {
+  await sql(`CREATE TABLE shelves (id int PRIMARY KEY); ${insert('shelves', 1, 3)}`);
+  for (const apply of [true, false]) {
+    const reader = await (await submit(t, 'shelves', { follow: false, apply })).open();
+    await reader.read(2);
+    t.is(reader.source.isInTransaction, apply);
+    await reader.read(1);
+    t.false(reader.source.isInTransaction);
+  }
+});
+
 testSource(
   'every row arrives once, although attempts end within the snapshot and within transactions',
   async (t) => {

@@ -64,8 +64,10 @@ export async function submitSource(
   table: string,
   settings: Record<string, unknown> = {},
 ) {
-  const { follow = true, user = 'test', job = JOB, url: given, ...options } = settings;
-  const plan = planJob('j', parseJobFile(String(job), 'job.yaml', '/'));
+  const { follow = true, user = 'test', job = JOB, url: given, apply, ...options } = settings;
+  const parsed = parseJobFile(String(job), 'job.yaml', '/');
+  const sink = present(parsed.sink, 'the job has one sink');
+  const plan = planJob('j', apply === true ? { ...parsed, sink: { ...sink, apply } } : parsed);
   const usual = follow ? server.directUrl(table, String(user)) : server.url(table, String(user));
   const url = String(given ?? usual);
   const spec = { ...plan.spec.sources[0], follow: follow === true };
