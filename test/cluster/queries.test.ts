@@ -126,7 +126,8 @@ test.serial(
     place.write('visits.csv', `page,seen\n${visits.join('')}`);
     place.write(
       'hours.sql',
-      "SELECT page, date_trunc('hour', seen) AS hour FROM timed('visits.csv', 'seen') GROUP BY ALL",
+      `SELECT page, strftime(start, '%H:%M') AS hour
+       FROM (SELECT page, date_trunc('hour', seen) AS start FROM timed('visits.csv', 'seen') GROUP BY ALL)`,
     );
     const stage = { name: 'hours', type: 'aggregate', run: 'hours.sql', tasks: 2, tasksMax: 3 };
     const sink = { file: 'out.txt', format: 'value' };
@@ -134,7 +135,7 @@ test.serial(
     await place.done(t, ['run', 'job.yaml']);
     t.deepEqual(
       place.lines().map((line) => JSON.parse(line).hour),
-      hours,
+      hours.map((hour) => hour.slice(11, 16)),
     );
   },
 );

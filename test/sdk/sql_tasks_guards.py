@@ -159,6 +159,18 @@ class Guards(unittest.TestCase):
             with self.subTest(steps.__name__):
                 run(steps)
 
+    def test_buckets_that_close_together_are_merged_in_time_order(self):
+        def three_buckets(scenario, job):
+            for second in range(3):
+                scenario.put(second=second)
+
+        for bucket in ['epoch({})::BIGINT', 'second({})']:
+            time = "date_trunc('second', ts)"
+            sql = f'SELECT {bucket.format(time)} AS b, k FROM a GROUP BY {time}, k'
+            with self.subTest(bucket):
+                buckets = [line['b'] for line in Scenario(three_buckets, sql, 'timed').run(2).lines]
+                self.assertEqual((len(buckets), buckets), (24, sorted(buckets)))
+
     def test_planted_bugs_are_detected(self):
         for title, steps, *bug in BUGS:
             with self.subTest(title), mock.patch.object(*bug), self.assertRaises(AssertionError):

@@ -29,6 +29,11 @@ class Rule(unittest.TestCase):
                 else:
                     self.assertIn(expected, plan.obstacle)
 
+    def test_a_key_is_shown_as_the_query_has_it(self):
+        for key in ['to_seconds(id + k)', '(id + k) % 10', "lower(k || 'x')"]:
+            sql = f'SELECT count(*) FROM a GROUP BY {key}'
+            self.assertEqual(compile_query(sql, {'a': trial.table('appending')}).partitioning.key, [key])
+
     def test_slots_never_change(self):
         """Stored rows would be in the wrong task. DuckDB does not promise to keep its hash function."""
         keys = {

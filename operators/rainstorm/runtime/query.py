@@ -384,8 +384,7 @@ class QueryOperator(StatefulOperator):
     def _drain(self) -> None:
         binding = self.state.binding
         assert binding.plan is not None
-        is_followed = any(one.followed for one in binding.schemas)
-        self._results = self._results or Results(self, binding.plan, is_followed, is_merged=self.role is not None)
+        self._results = self._results or Results(self, binding.plan, any(one.followed for one in binding.schemas))
         is_first = 'has flushed' not in self.state.task.data
         with refusing():
             self.count(self.node, 0, self._results.drain(self.state.view, is_first))

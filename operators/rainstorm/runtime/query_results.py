@@ -31,7 +31,7 @@ _decode_digits = json.JSONDecoder(parse_float=Digits, parse_int=Digits).decode
 
 
 class Results:
-    def __init__(self, operator: Operator, plan: Plan, is_followed: bool, is_merged: bool) -> None:
+    def __init__(self, operator: Operator, plan: Plan, is_followed: bool) -> None:
         self._operator, self._plan = operator, plan
         consumers = [consumer for consumer, _ in operator.outputs]
         sinks = [one for one in consumers if isinstance(one, LineSink)]
@@ -44,7 +44,7 @@ class Results:
         self._upserting = [one for one in sinks if not plan.append_only and not isinstance(one.key, str)]
         self._appending = [one for one in sinks if one not in self._upserting]
         self._atomic = _sinks_after(operator) if is_followed else []
-        self._times = _event_times(operator, plan, is_merged)
+        self._times = _event_times(operator, plan)
         self._types = json.dumps(plan.columns)
         row = format_type(('struct', {name: parse_type(kind) for name, kind in plan.columns.items()}))
         self._change_types = json.dumps({'op': 'string', 'before': row, 'after': row})
@@ -153,11 +153,8 @@ def _lines_in(blocks: Iterable[bytes]) -> Iterator[str]:
     return (line for data in blocks for line in data.decode().split('\n')[:-1])
 
 
-def _event_times(operator: Operator, plan: Plan, is_merged: bool) -> list[str]:
-    """The columns from which later steps take event time. Unsorted, the rows of a join or aggregate would be late.
-
-    The merged results of a timed query are sorted too, because they arrive as one task's after another's.
-    """
+def _event_times(operator: Operator, plan: Plan) -> list[str]:
+    """The columns from which later steps take event time. Unsorted, the rows of a join or aggregate would be late."""
     if not plan.statements:  # the rows keep the order of the input
         return []
     times: list[Any] = []
@@ -168,8 +165,7 @@ def _event_times(operator: Operator, plan: Plan, is_merged: bool) -> list[str]:
             times += [table.time for table in find_tables(node.text) if table.time]
     named = [one for one in times if isinstance(one, str) and one in plan.columns]
     # A function or an earlier step computes the time, from a column that is not declared.
-    needs_order = bool(times) or (is_merged and any(table.time is not None for table in plan.inputs))
-    return named or [name for name, kind in plan.columns.items() if needs_order and kind in TIME_TYPES]
+    return named or [name for name, kind in plan.columns.items() if times and kind in TIME_TYPES]
 
 
 def _is_query(operator: Operator) -> bool:

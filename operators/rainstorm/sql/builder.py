@@ -14,7 +14,7 @@ from .plan import START, TIME, Input, Operator, Statement, StoreLayout
 from .relation import Relation, Step, Term, smallest_keys
 from .sliding import is_unnest, projected_bounds
 from .stores import create_store
-from .syntax import Syntax, Tree, column_index, columns_in, comparisons, walk
+from .syntax import Syntax, Tree, arguments, column_index, columns_in, comparisons, function_name, walk
 from .text import as_columns, bind, columns, commas, consolidated, expanded, hashed, parameter, union_all, with_keys_of
 
 Merge = Callable[[str], str]
@@ -103,14 +103,26 @@ class Builder:
         self._store_keys = {}
 
     def label(self, relation: Relation, expression: Tree) -> str:
-        """A short name for an expression, such as `time_bucket(ts)`."""
+        """A short name for an expression, such as `time_bucket(ts)` or `id % 10`. DuckDB's conversions are left out."""
+        name, given = function_name(expression), arguments(expression)
         if expression['class'] == 'CAST':
             return self.label(relation, expression['child'])
         if (index := column_index(expression)) is not None:
-            return relation.labels[index]
-        name = str(expression.get('function_name', ''))
-        operands = commas(relation.labels[n] for n in columns_in(expression) if n < relation.width)
-        return f'{name if name.isidentifier() else "expression"}({operands})'
+            return relation.labels[index] if index < relation.width else ''
+        if name.isidentifier():
+            operands = commas(self.label(relation, one) for one in given if columns_in(one))
+            return operands if name in ('normalized_interval', 'invoke') else f'{name}({operands})'
+        if name and len(given) == 2:
+            return f' {name} '.join(self._operand(relation, one) for one in given)
+        return f'expression({commas(relation.labels[n] for n in columns_in(expression) if n < relation.width)})'
+
+    def _operand(self, relation: Relation, expression: Tree) -> str:
+        if expression['class'] == 'CAST':
+            return self._operand(relation, expression['child'])
+        if not columns_in(expression):
+            return self.syntax.text(expression) if expression['class'] == 'CONSTANT' else '...'
+        label, name = self.label(relation, expression), function_name(expression)
+        return f'({label})' if name and not name.isidentifier() else label
 
     def filter(self, relation: Relation, condition: Tree | None) -> Relation:
         if condition is None:

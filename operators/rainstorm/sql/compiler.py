@@ -17,6 +17,7 @@ from .errors import DuckError, SqlError, UnreadablePlan, at_place
 from .library import LIBRARY_VERSION
 from .new_fields import known_fields, widened
 from .optimizers import FOR_PLANNING, allow_optimizers
+from .partitioning import with_event_time
 from .plan import RESULT, Input, Plan, Table
 from .reader import PlanReader, Sorted, used_columns
 from .references import Query, Reference, input_name
@@ -277,13 +278,13 @@ class _Compiler:
 
     def _plan(self, builder: Builder, rows: Sorted, static: list[bool], warnings: list[str], is_whole: bool) -> Plan:
         names = distinct_names(name for name, _ in self.described)
-        result = with_types(builder, rows.relation, [kind for _, kind in self.described])
+        result, time = with_event_time(with_types(builder, rows.relation, [kind for _, kind in self.described]))
         builder.store(result, dead=f'step <= {parameter("released")}', name=RESULT)
         builder.stores[-1].merge = None  # Merging would mix released rows with others.
         keys = [key for key in result.keys if all(n < len(names) for n in key)]
         if not builder.operators:
             builder.describe('select', 'applies to each change', (), 'none')
-        decision = builder.partitioner.decide(result, builder.stores[self._table_stores :], builder.scratch)
+        decision = builder.partitioner.decide(result, time, builder.stores[self._table_stores :], builder.scratch)
         return Plan(
             version=LIBRARY_VERSION,
             columns={name: format_type(from_duck(parse_duck(kind))) for name, (_, kind) in zip(names, self.described)},

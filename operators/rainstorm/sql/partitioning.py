@@ -11,7 +11,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from .plan import RESULT, START, Partitioning, StoreLayout
-from .relation import Origin, Relation, plain_column
+from .relation import EVENT_TIME, Origin, Relation, plain_column
 from .text import commas
 
 SLOTS = 1024
@@ -20,6 +20,14 @@ SLOTS = 1024
 def slot_of(key: Sequence[str]) -> str:
     """DuckDB's hash tables use the lowest and the highest bits, so those must not be alike in the rows of a task."""
     return f'((hash({commas(key)}) >> 32) % {SLOTS})::SMALLINT'
+
+
+def with_event_time(result: Relation) -> tuple[Relation, int | None]:
+    """The results, and a column that rises with event time. If the query selects none, a hidden one is added."""
+    if result.floors or not result.append_only or len(result.terms) > 1 or not (term := result.terms[0]).timed:
+        return result, min(result.floors, default=None)
+    query = f'SELECT {commas(result.columns, f"{EVENT_TIME} AS c{result.width}", "w")} FROM ({term.timed})'
+    return replace(result, terms=(replace(term, query=query),), labels=(*result.labels, '')), result.width
 
 
 @dataclass(frozen=True)
@@ -51,9 +59,13 @@ class Partitioner:
             return output
         origins = (Origin(len(self._operators), tuple(key)),)
         self._operators.append(operator)
-        return replace(output, terms=tuple(replace(term, origins=origins) for term in output.terms))
+        timed = f'SELECT *, c{min(output.floors)} AS {EVENT_TIME} FROM ({{}})' if output.floors else ''
+        terms = tuple(replace(term, origins=origins, timed=timed.format(term.query)) for term in output.terms)
+        return replace(output, terms=terms)
 
-    def decide(self, result: Relation, stores: Sequence[StoreLayout], local: Sequence[str]) -> Partitioning | str:
+    def decide(
+        self, result: Relation, time: int | None, stores: Sequence[StoreLayout], local: Sequence[str]
+    ) -> Partitioning | str:
         """The partitioning, or why there is none. `local` names the stores that hold no rows between two flushes."""
         if obstacle := self._obstacle(result):
             return obstacle
@@ -73,7 +85,7 @@ class Partitioner:
         if any(one.name not in (*slots, *local, RESULT) for one in stores):
             return 'a part of its state has no key'
         key = [self._operators[0].labels[position] for position in shared[0]]
-        return Partitioning(key, slots, [one.name for one in stores])
+        return Partitioning(key, slots, [one.name for one in stores], time)
 
     def _obstacle(self, result: Relation) -> str | None:
         if not self._operators:

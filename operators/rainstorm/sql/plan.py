@@ -108,6 +108,8 @@ class Partitioning:
     slots: dict[str, str]
     # All stores of the keyed part. The others belong to changing tables.
     stores: list[str]
+    # A column of the result's store that rises with event time. The results of all tasks are merged in its order.
+    time: int | None = None
 
 
 @dataclass

@@ -11,6 +11,7 @@ from .text import as_columns, columns, commas
 
 # More alternatives would only slow the compilation of large joins.
 KEYS_MAX = 16
+EVENT_TIME = 'event_time'
 
 
 @dataclass(frozen=True)
@@ -21,9 +22,9 @@ class Step:
     condition: str | None = None
     joined: str = ''
 
-    def applied_to(self, rows: str) -> str:
+    def applied_to(self, rows: str, kept: str = 'w') -> str:
         where = f' WHERE {self.condition}' if self.condition else ''
-        return f'SELECT {commas(as_columns(self.expressions), "w")} FROM ({rows}){self.joined}{where}'
+        return f'SELECT {commas(as_columns(self.expressions), kept)} FROM ({rows}){self.joined}{where}'
 
     @property
     def can_fail(self) -> bool:
@@ -58,10 +59,13 @@ class Term:
     is_costly: bool = False
     # Empty if the rows have passed no operator that keeps state.
     origins: tuple[Origin, ...] = ()
+    # `query` with the further column `EVENT_TIME`, if the last such operator had a column that rises with event time.
+    timed: str = ''
 
     def then(self, step: Step) -> Term:
         origins = tuple(one.then(step) for one in self.origins)
-        return replace(self, query=step.applied_to(self.query), steps=(*self.steps, step), origins=origins)
+        timed = self.timed and step.applied_to(self.timed, f'{EVENT_TIME}, w')
+        return replace(self, query=step.applied_to(self.query), steps=(*self.steps, step), origins=origins, timed=timed)
 
 
 @dataclass(frozen=True)
