@@ -6,7 +6,7 @@ import copy
 import ctypes
 import os
 import struct
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from ctypes import byref, c_void_p
 from typing import TYPE_CHECKING, Any
@@ -86,8 +86,9 @@ class Database:
             raise DuckError('cannot connect to DuckDB')
         # Batches have a file of their own, which keeps its pages from one to the next.
         self.file, self.input = MemoryFile(), MemoryFile()
-        # Only the engine sends row groups, and it runs where memory files are cheap.
+        # For row groups, which only the engine sends, and for the parts of a batch of lines.
         self.group_files = [MemoryFile() for _ in range(GROUP_FILES if hasattr(os, 'memfd_create') else 0)]
+        self.lines = '[]'  # the files that `write_lines` has last filled, as an SQL list
         self._files = [self.file, self.input, *self.group_files]
         if threads != 1:
             self.run(f'SET threads = {threads}')
@@ -148,6 +149,27 @@ class Database:
             yield
         finally:
             self.run(f'SET threads = {self._threads}')
+
+    def write_lines(self, blocks: Sequence[bytes], part_bytes: int) -> int:
+        """Spreads blocks of whole lines over files of about `part_bytes`. Returns the size of the largest.
+
+        DuckDB's threads cannot share less than 16 MiB of one JSON file, but each can read a file of its own.
+        """
+        size = sum(map(len, blocks))
+        files = [self.input, *self.group_files][: size // part_bytes or 1]
+        parts: list[list[memoryview]] = [[] for _ in files]
+        offset = 0
+        for block in blocks:
+            start = 0
+            while start < len(block):
+                end = block.find(b'\n', start + part_bytes // 4) + 1 or len(block)
+                parts[(offset + start) * len(files) // size].append(memoryview(block)[start:end])
+                start = end
+            offset += len(block)
+        for file, part in zip(files, parts):
+            file.write(*part)
+        self.lines = f'[{commas(literal(file.path) for file in files)}]'
+        return max(sum(map(len, part)) for part in parts)
 
     def load_columns(self, table: str, columns: Mapping[str, tuple[str, bytes]], count: int) -> None:
         """Replaces a table. Each column has a type of fixed width, and `count` values as they are in memory."""

@@ -26,8 +26,7 @@ Blocks = Sequence[bytes]
 # A row as valid input, or why it is malformed, or None for a blank line.
 Repaired = Union[bytes, ValueError, None]
 _BUFFER_BYTES_MIN = 1 << 16
-# DuckDB reads a batch, and threads share it, in parts of at least this size. Larger buffers fall out of the
-# processor's cache, and their pages are mapped again for each statement.
+# Threads share a batch in parts of at least this size.
 PART_BYTES = 512 << 10
 # A batch gets one thread for each so many parts.
 _PARTS_PER_THREAD = 4
@@ -105,11 +104,10 @@ class JsonLines:
             blocks = [b'[]']  # DuckDB would read a row of nulls. This makes it fail, so that `repair` is asked.
         exact = {name: kind for name, kind in wanted.items() if not (is_strict and shows_rounding(kind))}
         marked = [mark_lines(one, exact) for one in blocks]
-        database.input.write(*marked)
+        size = max(2 * database.write_lines(marked, 2 * PART_BYTES), _BUFFER_BYTES_MIN)
         arguments, fields = self._layout(wanted)
-        size = _part_bytes(marked) or max(size_of(marked) * 2, _BUFFER_BYTES_MIN)
         table = (
-            f"read_json({literal(database.input.path)}, {arguments}, format = 'newline_delimited', "
+            f"read_json({database.lines}, {arguments}, format = 'newline_delimited', "
             f'maximum_object_size = {size}) AS raw'
         )
         is_marked = any(one is not block for one, block in zip(marked, blocks))

@@ -18,6 +18,8 @@ from .library import load_library
 _INSTANCES_PER_QUERY = 4
 _SETTINGS = {
     b'threads': b'1',
+    b'async_threads': b'0',  # all files are in memory, so reading ahead gains nothing
+    b'read_ahead_depth': b'0',
     b'autoinstall_known_extensions': b'false',
     b'autoload_known_extensions': b'false',
     b'temp_directory': b'',

@@ -11,7 +11,7 @@ from ..formats.data_types import parse_type
 from .database import Database
 from .input_formats import Changes, Csv, Format, JsonLines
 from .plan import Input, Table
-from .text import json_pointer, literal
+from .text import json_pointer
 from .types import DataType
 
 # Bounds the warnings about objects whose keys are data.
@@ -39,7 +39,7 @@ def _wider(data_type: DataType) -> DataType:
 
 
 def warn_of_new_fields(database: Database, spec: Input, input_format: Format) -> None:
-    """Call this while the batch is in the database's input file."""
+    """Call this while the batch is in the database's input files."""
     if not spec.known_fields or len(_reported) >= REPORTED_MAX:
         return
     known = {name: parse_type(kind) for name, kind in spec.known_fields.items()}
@@ -62,7 +62,7 @@ def _shapes(database: Database, known: Mapping[str, DataType], input_format: For
         yield dict.fromkeys(input_format.columns)
     if not isinstance(input_format, JsonLines):
         return
-    lines = f'read_ndjson_objects({literal(database.input.path)}, ignore_errors = true)'
+    lines = f'read_ndjson_objects({database.lines}, ignore_errors = true)'
     row = "json_extract(json, '$.after')" if isinstance(input_format, Changes) else 'json'
 
     def distinct(expression: str) -> list[str]:

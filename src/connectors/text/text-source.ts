@@ -52,9 +52,9 @@ const TEXT_READ_BYTES = 2 * 1024 * 1024;
 const TEXT_READ_BYTES_ALL = 4 * TEXT_READ_BYTES;
 /**
  * The same for a single process. Each batch costs a commit and a call of every batch step. A channel's credit holds two
- * of these, which is too few to keep several processes busy.
+ * of these, which is too few to keep several processes busy. With its header, a block fits a spare buffer of 3.5 MiB.
  */
-const SOLE_READ_BYTES = 3.5 * 1024 * 1024;
+const SOLE_READ_BYTES = 3.5 * 1024 * 1024 - 4096;
 /** Tasks of one stage that `READ_BYTES` are enough for. */
 const TASKS_PER_READ = 8;
 /** Jobs that end earlier need no checksum of their file, and would take a tenth longer with it. */
