@@ -33,7 +33,9 @@ def total(options):
 
 
 class Job:
-    """The parts of a job in a row. Each keyed part has two tasks, of which only the first owns keys."""
+    """The parts of a job in a row. Each keyed part has two tasks, of which only `owner` has keys."""
+
+    owner = 0
 
     def __init__(self, steps, is_parallel, has_splits=False):
         self.steps, self.has_splits = steps, has_splits
@@ -83,7 +85,8 @@ class Job:
 
     def send(self, task, lines, **tags):
         part, position = self.tasks[task][0], self.positions.get(task, 0)
-        slots = {one['name']: {'tasks': 2, 'table': [0] * 1024} for one in self.parts if one['mode'] == 'keyed'}
+        table = [self.owner] * 1024
+        slots = {one['name']: {'tasks': 2, 'table': table} for one in self.parts if one['mode'] == 'keyed'}
         slots = {one['name']: slots[one['name']] for one in part['outputs'] if one['name'] in slots}
         head = {'kind': 'batch', 'records': len(lines), 'position': position} if lines else {'kind': 'end'}
         self.positions[task], done = position + len(lines or ()), 0
@@ -231,6 +234,17 @@ class OtherSteps(unittest.TestCase):
         job = Job(PARSE + TIMED + "s.unique('price', ttl='100s')", False).feed((0, '7'), (90, '$7'), (160, '5'))
         self.assertEqual([one['price'] for one in job.retry().feed((161, '7')).end().results], [7, 5, 7])
         self.assertEqual(len(job.letters), 1)
+
+    def test_unique_knows_when_the_task_began_that_it_has_taken_slots_from(self):
+        steps = PARSE + TIMED + "s.unique('price', ttl='100s')"
+        job = Job(steps, True).feed((0, '7'), (90, '$7'), (160, '5'))
+        old, new = (task for task, (part, _) in enumerate(job.tasks) if part['mode'] == 'keyed')
+        while (moved := job.processes[old].ask({'kind': 'release', 'shares': [list(range(1024))]})[0])[1]:
+            job.logs.setdefault(new, []).append(moved[1][: len(moved[1]) - moved[0]['state']])
+        job.owner = 1
+        job.load(False)
+        self.assertEqual([one['price'] for one in job.feed((161, '6'), (175, '4')).retry().end().results], [7, 5, 6, 4])
+        self.assertRegex(''.join(job.reasons()), 'could duplicate have expired')
 
     def test_a_record_does_not_count_in_a_state_that_began_after_its_ttl(self):
         counted = "@s.process(ttl='100s')\ndef summed(r, n=0):\n"

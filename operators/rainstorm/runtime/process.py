@@ -344,6 +344,12 @@ class UniqueOperator(StatefulOperator):
         self.expiries = self.state.table('keys')
         self._queue: deque[tuple[int, Any]] = deque()
         self.state.order_of, self.state.on_spill = {'keys': lambda expiry: expiry or 0}.get, lambda: self._queue.clear()
+        self.state.passed_on = self._beginnings
+
+    def _beginnings(self) -> dict[str, int]:
+        """When this task, and each that it has taken slots from, began. No key expires until `ttl` after the first."""
+        known = {name: time for name, time in self.state.task.data.items() if name.startswith('began ')}
+        return known or ({'began earlier': NEVER} if self.node.ttl and self.expiries.size() else {})
 
     def rebuild(self) -> None:
         super().rebuild()
@@ -355,9 +361,11 @@ class UniqueOperator(StatefulOperator):
         expiries, ttl, picks = self.expiries, self.node.ttl, []
         expiries.fetch(chunk.keys or ())
         times, has_ended = chunk.times or repeat(0), self.watermark == FOREVER
-        if ttl and chunk.times and 'first' not in self.state.task.data:  # until `ttl` after it, nothing has expired
-            self.state.task.put('first', NEVER if expiries.size() else chunk.times[0])
-        first = self.state.task.data.get('first', NEVER)
+        first = min(self._beginnings().values(), default=FOREVER)
+        if ttl and chunk.times:  # a retried record may be the earliest
+            first = min(first, min(chunk.events or chunk.times[:1]))
+            if f'began {first}' not in self.state.task.data:
+                self.state.task.put(f'began {first}', first)
         for index, (key, time, own) in enumerate(zip(chunk.keys or (), times, chunk.events or times)):
             is_new = key not in expiries.data or ttl and expiries.data[key] <= time
             if ttl and (own + ttl <= time or has_ended or is_new and own < time and first + ttl <= time):

@@ -52,6 +52,7 @@ class StepState:
     group_of  For the name of a table, what its values can also be found by on disk; None if only by their keys.
     on_load   Is given each key and value that returns to memory.
     on_spill  Is called when all keys have left it.
+    passed_on Returns the entries of `task` that the new owners of its slots need too.
     """
 
     def __init__(self, store: Store, name: str, signature: str) -> None:
@@ -63,6 +64,7 @@ class StepState:
         self.group_of: Callable[[Any], Callable[[Any], Any] | None] = lambda name: None
         self.on_load: Callable[[Any, Any], None] | None = None
         self.on_spill: Callable[[], None] | None = None
+        self.passed_on: Callable[[], dict[str, Any]] = dict
         self._relieved_at: Any = None
         self.tables: dict[Any, Table] = {}
         self.deltas: Deltas | None = None  # shortens values that only grow
@@ -231,6 +233,9 @@ class Store:
         """Delete the state of the keys in some slots, and yield it in parts, each with the index of its share."""
         share_of = {slot: share for share, slots in enumerate(shares) for slot in slots}
         for step in self.steps.values():
+            if entries := step.passed_on():
+                changes: Changes = {step.name: (step.signature, {TASK: (entries, [])})}
+                yield from ((share, changes) for share, slots in enumerate(shares) if slots)
             for name, table in [named for named in step.tables.items() if named[0] != TASK]:
                 leaving: dict[int, list[Any]] = {}
                 for key, value in table.items():
