@@ -69,18 +69,10 @@ class ColdTable:
         bucket, tag = disk.buckets[bits & disk.mask], pack_hash(bits)[TAG]
         at = bucket.find(tag)
         while at >= 0:
-            if not at % 6:
-                number = read_index_entry(bucket, at)[1]
-                block, position = disk.numbered[number >> POSITION_BITS], number & POSITION_MASK
-                if block is not None and block.owner is self and block.alive[position]:
-                    start = block.offsets[position]
-                    data = block.file.read(block.start + start, block.offsets[position + 1] - start)
-                    try:
-                        order, found, value = loads(data)
-                    except Exception as error:
-                        raise UnreadableStateError(self.step.name, error) from error
-                    if found == key or (found,) == (key,):  # a tuple also finds NaN by identity
-                        break
+            if not at % 6 and (entry := self._read(read_index_entry(bucket, at)[1])):
+                block, position, (order, found, value) = entry
+                if found == key or (found,) == (key,):  # a tuple also finds NaN by identity
+                    break
             at = bucket.find(tag, at + 1)
         else:
             return default
@@ -96,6 +88,18 @@ class ColdTable:
         elif self.step.on_load is not None:
             self.step.on_load(found, value)
         return value
+
+    def _read(self, number: int) -> tuple[Block, int, tuple[Any, Any, Any]] | None:
+        """The block, position and content of an entry of the index; None if it is dead or another table's."""
+        block, position = self.disk.numbered[number >> POSITION_BITS], number & POSITION_MASK
+        if block is None or block.owner is not self or not block.alive[position]:
+            return None
+        start = block.offsets[position]
+        data = block.file.read(block.start + start, block.offsets[position + 1] - start)
+        try:
+            return block, position, loads(data)
+        except Exception as error:
+            raise UnreadableStateError(self.step.name, error) from error
 
     def pop(self, key: Any) -> Any:
         """For a closed table, whose keys are read once."""
@@ -114,18 +118,11 @@ class ColdTable:
         bucket, tag = disk.buckets[bits & disk.mask], pack_hash(bits)[TAG]
         found, size, at = {}, 0, bucket.find(tag)
         while at >= 0:
-            if not at % 6:
-                number = read_index_entry(bucket, at)[1]
-                block, position = disk.numbered[number >> POSITION_BITS], number & POSITION_MASK
-                if block is not None and block.owner is self and block.alive[position]:
-                    start = block.offsets[position]
-                    data = block.file.read(block.start + start, block.offsets[position + 1] - start)
-                    try:
-                        value = loads(data)[2]
-                    except Exception as error:
-                        raise UnreadableStateError(self.step.name, error) from error
-                    if group_of(value) == group:
-                        found[number], size = value, size + len(data)
+            if not at % 6 and (entry := self._read(read_index_entry(bucket, at)[1])):
+                block, position, (_, _, value) = entry
+                if group_of(value) == group:
+                    found[id(block), position] = value
+                    size += block.offsets[position + 1] - block.offsets[position]
             at = bucket.find(tag, at + 1)
         return list(found.values()), size
 
