@@ -18,11 +18,11 @@ TEXTS = ['a', '', '""', '"b,c"', '"d""e"', '"f\ng"', ' "h"', '"i" ', '"j"k', 'l"
 ODD_ROWS = ['', ' ,', '7', '7,a,', '7,a,b', '7,a,""', 'n,s', '"n","s"', '\ufeffn,s', '\ufeff7,a', '1.5,a', '"7",a']
 
 
-def outcome(batches):
+def outcome(batches, layout=LAYOUT):
     process = LocalProcess(SCRIPT)
     [part] = process.ask({'kind': 'plan', **PLAN})[0][0]['parts']
     [name] = part['sources']
-    source = {'source': name, 'name': 'in', 'records': LAYOUT, 'bounded': False, 'splits': False}
+    source = {'source': name, 'name': 'in', 'records': layout, 'bounded': False, 'splits': False}
     wanted = {'name': part['name'], 'plan': PLAN, 'outputs': part['outputs']}
     process.ask({'kind': 'open', 'part': wanted, 'inputs': [source], 'followed': [name], 'dataFormat': 4})
     lines, failed, marks, answered = b'', [], 0, 0
@@ -49,6 +49,11 @@ class DirectCsv(unittest.TestCase):
             expected = outcome(batches)
         self.assertEqual(outcome(batches), expected)
         self.assertTrue(len(expected[0]) > 100 and expected[1] and expected[2])
+
+    def test_a_header_may_differ_from_the_columns_in_case(self):
+        batches = [['a,1'], ['b,2'], [' "c",3']]  # DuckDB does not read the last one itself
+        lines, *_ = outcome(batches, {**LAYOUT, 'names': ['S', 'N']})
+        self.assertEqual([line[:7] for line in lines], [b'{"n":1,', b'{"n":2,', b'{"n":3,'])
 
 
 if __name__ == '__main__':

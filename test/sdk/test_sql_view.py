@@ -57,6 +57,11 @@ class Views(unittest.TestCase):
             restored.restore(view.checkpoint())
             self.assertEqual(output(restored), f'{{{",".join(shown)}}}\n')
 
+    def test_a_year_beyond_the_range_of_nanoseconds_has_a_remedy(self):
+        view = self.view('FROM t', {'t': Table({'due': 'timestamp_ns'})})
+        [(_, problem)] = view.absorb('t', b'{"due":"9999-12-31T00:00:00"}\n', JSON_LINES).rejected
+        self.assertIn('the years 1678 to 2261; declare due=TIMESTAMP', str(problem))
+
     def test_long_numbers_keep_their_digits_in_json_and_in_csv(self):
         columns = {'j': 'json', 's': 'string', 'd': 'list<decimal(30,20)>'}
         view = self.view('FROM t', {'t': Table(columns, followed=True)})

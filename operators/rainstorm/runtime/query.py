@@ -25,7 +25,7 @@ from .operator import StatefulOperator
 from .query_binding import SAMPLE_BYTES, Binding, Schema, compile_final, compile_known
 from .query_queue import Queue, QueuedBatch
 from .query_results import Results
-from .query_rows import is_plain_csv, is_plain_json, rows_of, with_spelled_floats
+from .query_rows import as_columns, is_plain_csv, is_plain_json, rows_of, with_spelled_floats
 from .query_state import ViewState
 
 TYPE_CHECKING = False
@@ -112,7 +112,8 @@ class QueryOperator(StatefulOperator):
             if schema.form != ROWS or not is_plain_csv(data, form):
                 return False
             has_line_breaks = b'"' in data and data.count(b'\n') != count
-            layout = Csv(tuple(form['names']), form['delimiter'], has_line_breaks=has_line_breaks)
+            names = as_columns(tuple(form['names']), self._columns(side))
+            layout = Csv(names, form['delimiter'], has_line_breaks=has_line_breaks)
         elif form.get('isText') or schema.is_csv or not is_plain_json(data, schema.form):
             return False
         else:
@@ -124,6 +125,11 @@ class QueryOperator(StatefulOperator):
         read_rows = (lambda: list(read().records)) if form['format'] == 'csv' else None
         self._queue(side, layout, QueuedBatch(data, count, self.context.unanswered, open_records, read_rows))
         return True
+
+    def _columns(self, side: int) -> tuple[str, ...]:
+        binding = self.state.binding
+        used = binding.plan.used.get(self.node.tables[side].name, ()) if binding.plan else ()
+        return (*(binding.schemas[side].columns or ()), *used)
 
     def _take_columns(self, side: int, block: bytes, count: int, read: Callable[[], Piece]) -> None:
         if stored := RowGroups.of(block):  # the engine decodes the rows for their dead letters
@@ -185,7 +191,7 @@ class QueryOperator(StatefulOperator):
             self._take_upstream_plans()
         if schema.columns is None and records:
             schema.is_csv = isinstance(records[0], Row) and not getattr(getattr(table.origin, 'form', 0), 'typed', 0)
-        rows = rows_of(records, table, schema.form, schema.is_csv)
+        rows = rows_of(records, table, schema.form, schema.is_csv, self._columns(side))
         if self.context.is_retried and (reason := self._obstacle_to_retry(side)):
             rows.data, rows.failed = b'', [(index, RowError(reason), one) for index, one in enumerate(records)]
         if rows.data and self.state.binding.plan is None:

@@ -6,6 +6,7 @@ import csv
 import re
 from codecs import BOM_UTF8
 from contextlib import suppress
+from functools import lru_cache
 from math import isfinite
 
 from .._results import lines_of
@@ -65,6 +66,13 @@ def _has_skipped_row(data: bytes, delimiter: bytes, header: Sequence[str] | None
     return bool(suspect and re.compile(b'\n(?:%b)' % b'|'.join(starts)).search(data, suspect.start()))
 
 
+@lru_cache(maxsize=64)
+def as_columns(header: tuple[str, ...], columns: tuple[str, ...]) -> tuple[str, ...]:
+    """The names of a file, spelled as the columns of its table. SQL ignores case, and a later file may use another."""
+    missing = {name.lower(): name for name in reversed(columns) if name not in header}
+    return tuple(name if name in columns else missing.pop(name.lower(), name) for name in header)
+
+
 def with_spelled_floats(row: Row) -> Row:
     """A row of Parquet with NaN and infinities as the text that DuckDB reads. As JSON they would become null."""
     return row_of(row._names, [str(one) if isinstance(one, float) and not isfinite(one) else one for one in row])
@@ -80,7 +88,7 @@ class Rows:
         self.failed: list[tuple[int, Exception, Any]] = []
 
 
-def rows_of(records: Sequence[Any], table: TableInput, form: str, is_csv: bool) -> Rows:
+def rows_of(records: Sequence[Any], table: TableInput, form: str, is_csv: bool, columns: tuple[str, ...] = ()) -> Rows:
     """A text record is a line of JSON, unless it comes from `lines()`; then it is the column `line`."""
     rows, objects, envelopes = Rows(), [], Envelopes()
     is_text = getattr(getattr(table.origin, 'form', None), 'kind', '') == 'lines'
@@ -89,7 +97,7 @@ def rows_of(records: Sequence[Any], table: TableInput, form: str, is_csv: bool) 
             if form == CHANGES:
                 fields = _change_of(record, envelopes)
             else:
-                fields = {'line': record} if is_text else _fields_of(record, is_csv)
+                fields = {'line': record} if is_text else _fields_of(record, is_csv, columns)
             if fields is not None and form == MESSAGES:
                 fields = _message_change(fields, table, envelopes)
         except ValueError as error:
@@ -108,10 +116,11 @@ def rows_of(records: Sequence[Any], table: TableInput, form: str, is_csv: bool) 
     return rows
 
 
-def _fields_of(record: Any, is_csv: bool) -> Any:
+def _fields_of(record: Any, is_csv: bool, columns: tuple[str, ...]) -> Any:
     """None for a blank line."""
     if isinstance(record, Row):
-        return {name: None if is_csv and value == '' else value for name, value in zip(record._names, record)}
+        fields = zip(as_columns(record._names, columns), record)
+        return {name: None if is_csv and value == '' else value for name, value in fields}
     if isinstance(record, str):
         if not record.strip():
             return None

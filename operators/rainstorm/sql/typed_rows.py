@@ -14,6 +14,7 @@ from .types import to_duck
 DELETES = "('d', 'delete')"
 TRUNCATIONS = "('t', 'truncate')"
 _PUTS = "('c', 'u', 'r', 'insert', 'update', 'snapshot')"
+_MICROSECONDS = {'timestamp_ns': 'TIMESTAMP', 'timestamptz_ns': 'TIMESTAMPTZ'}
 
 
 class TypedRows:
@@ -79,6 +80,8 @@ class TypedRows:
         message = f'{literal(f"column {name}: ")} || to_json(left({raw}::VARCHAR, 80)) || '
         shown = to_duck(data_type).lower() if data_type[0] == 'decimal' else self._spec.columns[name]
         remedy = ', which was inferred from the first rows; declare a wider one' if name in self._spec.inferred else ''
+        if data_type[0] in _MICROSECONDS and not remedy:
+            remedy = f', which holds the years 1678 to 2261; declare {name}={_MICROSECONDS[data_type[0]]} for others'
         message += literal(f' does not fit the type {shown}{remedy}')
         return f'WHEN {value} IS NULL AND {raw}::VARCHAR NOT IN ({commas(map(literal, MISSING))}) THEN {message}'
 
