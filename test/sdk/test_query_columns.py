@@ -6,11 +6,15 @@ import io
 import tempfile
 import unittest
 from pathlib import Path
+from types import SimpleNamespace
 
 import rainstorm
 from rainstorm import _warnings
+from rainstorm.graph import query as forms
 from rainstorm.graph.nodes import GraphError
 from rainstorm.runtime.context import UnsupportedError
+from rainstorm.runtime.query_binding import Schema
+from rainstorm.runtime.query_rows import sample_of
 from rainstorm.sql import new_fields
 from rainstorm.sql.api import CHANGES, CSV_OBJECTS, JSON_LINES, Csv, Table, View, compile_query, infer_columns
 
@@ -47,6 +51,20 @@ class MissingValues(unittest.TestCase):
         query = "SELECT sum(mm) AS mm, max(year(day)) AS y, max(upper(land)) AS land FROM 'rain.csv' WHERE wind > 2"
         for text in ('land,day,mm,wind\n', 'land,day,mm,wind\nDE,,,\n'):
             self.assertEqual(over_file(query, text), [{'mm': None, 'y': None, 'land': None}])
+
+
+class Samples(unittest.TestCase):
+    def columns(self, form, *lines):
+        schema = Schema(form, followed=True)
+        schema.sample(*sample_of(lines, SimpleNamespace(origin=None), form, is_csv=False))
+        return schema.columns
+
+    def test_malformed_lines_are_left_out(self):
+        odd = '', '{"mm": "cut', '[7]', r'{"mm": "\ud800"}'
+        self.assertEqual(self.columns(forms.ROWS, '{"mm": 9}', *odd, '{"mm": 9.5}'), {'mm': 'double'})
+        self.assertIsNone(self.columns(forms.ROWS, '{"mm": "cut'))
+        changes = '{"op": "d", "after": null}', '{"after": {"mm": "no op"}}', '{"op": "c", "after": {"mm": 9}}'
+        self.assertEqual(self.columns(forms.CHANGES, *changes, *odd), {'mm': 'int64'})
 
 
 class NumbersAsText(unittest.TestCase):

@@ -11,7 +11,7 @@ from ..formats.data_types import format_type, parse_type
 from ..graph.nodes import Source
 from ..graph.query import CHANGES, MESSAGES, OPTIONS, ROWS, Query
 from ..runtime.query_binding import Binding, Schema, compile_known, summary_of
-from ..runtime.query_rows import rows_of
+from ..runtime.query_rows import sample_of
 from ..sql.api import SqlError, find_tables, is_row_by_row
 
 TYPE_CHECKING = False
@@ -135,8 +135,8 @@ def _schema(graph: Graph, table: TableInput, sources: Mapping[str, Head], sample
         schema.key = _key_of(table, facts) if facts.get('connector') == 'postgres' and facts['isSole'] else []
     elif 'sample' in facts:
         records = _records(facts, samples[slice(*facts['sample'])])
-        rows = rows_of(records, table, schema.form, schema.is_csv)
-        schema.sample(rows.data, declared or rows.types)
+        data, types = sample_of(records, table, schema.form, schema.is_csv)
+        schema.sample(data, declared or types)
         if schema.columns is None and schema.is_csv and not facts['follow']:
             schema.take_header(facts['csv']['names'])
     if schema.columns is not None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import csv
+import json
 import re
 from codecs import BOM_UTF8
 from contextlib import suppress
@@ -186,12 +187,22 @@ def _detected_key(text: str, is_single: bool) -> Any:
     return text
 
 
+def sample_of(records: Sequence[Any], table: TableInput, form: str, is_csv: bool) -> tuple[bytes, dict[str, str]]:
+    """JSON Lines for the first records of a source, and the types that they declare. Lines may be malformed."""
+    if set(map(type, records)) == {str} and rows_of(records[:1], table, form, is_csv).data:
+        data = '\n'.join([*records, '']).encode(errors='surrogatepass')
+        if is_plain_json(data, form) and data.count(b'\n') == len(records):
+            return data, {}
+    rows = rows_of(records, table, form, is_csv)
+    return rows.data, rows.types
+
+
 def current_rows(data: bytes) -> bytes:
     """The rows in lines of changes, as a sample."""
-    changes = [decode_exactly(line) for line in data.decode().split('\n')[:-1]]
-    rows = [one['after'] for one in changes if isinstance(one.get('after'), dict)]
-    return lines_of(rows, False, _ignore)[1]
-
-
-def _ignore(error: Exception, record: Any) -> None:
-    """The record fails again when the job reads it."""
+    rows = []
+    for line in data.decode().split('\n'):
+        with suppress(ValueError, RecursionError):  # the line fails again when the job reads it
+            change = json.loads(line)
+            if isinstance(change, dict) and 'op' in change and isinstance(change.get('after'), dict):
+                rows.append(json.dumps(change['after']) + '\n')
+    return ''.join(rows).encode()

@@ -41,8 +41,6 @@ _LOOKS_ORDERED = (
     r"[\s(+\-−\p{Sc}]*\p{Nd}[\p{Nd}.．,'’\p{Zs}]*[\s)\-%\p{Sc}]*"
     r'|\d{1,4}[/.-]\d\d?[/.-]\d{1,4}([T ].*)?|\d\d?\.?[ -]\pL{3,9}\.?[ -]\d{2,4}.*|\pL{3,9}\.? \d\d?,? \d{4}.*'
 )
-# Compiling the class of all letters takes longer than the rest of the inference, so ASCII text does without it.
-_ASCII_LOOKS_ORDERED = _LOOKS_ORDERED.replace(r'\pL', '[A-Za-z]')
 
 
 def parse_sql_type(text: str) -> str:
@@ -79,7 +77,7 @@ def infer_columns(data: bytes, format: Format) -> tuple[dict[str, str], dict[str
         types: dict[str, DataType] = dict.fromkeys(format.columns, ('string',)) if isinstance(format, Csv) else {}
         patterns = _TEXT_PATTERNS
         if isinstance(format, JsonLines):
-            types = _json_columns([json.loads(row) for row in rows])
+            types = _json_columns(json.loads(b'[%b]' % b','.join(rows)))
             patterns = _TEXT_PATTERNS if format.is_empty_null else _TIME_PATTERNS
         strings = {name: kind for name, kind in types.items() if kind == ('string',)}
         doubts = dict.fromkeys(strings, '')
@@ -110,9 +108,12 @@ def _doubts(database: Database, columns: Sequence[int]) -> dict[int, str | None]
     if not columns:
         return doubts
     values = _values(columns)
-    # A value that matches by its letters also has a digit.
-    is_ascii = not database.value(f"SELECT count(*) {values} AND strlen(c) > length(c) AND regexp_matches(c, '\\d')")
-    looks_ordered = f'regexp_full_match(c, {literal(_ASCII_LOOKS_ORDERED if is_ascii else _LOOKS_ORDERED)})'
+    # Compiling the class of all letters would take longer than the rest of the inference, so it has only these.
+    may_be_date = "strlen(c) > length(c) AND regexp_matches(c, '\\d')"
+    foreign = database.text(f"SELECT coalesce(string_agg(c, ''), '') {values} AND {may_be_date}")
+    letters = ''.join(filter(str.isalpha, set(foreign)))
+    pattern = _LOOKS_ORDERED.replace(r'\pL', f'[A-Za-z{letters}]')
+    looks_ordered = f'regexp_full_match(c, {literal(pattern)})'
     is_code = "bool_and(regexp_full_match(c, '\\d+')) AND min(length(c)) = max(length(c))"
     is_readable = 'coalesce(TRY_CAST(c AS DOUBLE)::VARCHAR, TRY_CAST(c AS DATE)::VARCHAR) IS NOT NULL'
     example = f'left(arg_min(c, ({is_readable}, place)), 40)'

@@ -145,8 +145,9 @@ class JsonLines:
                 yield ValueError(f'the line is not a valid JSON object: {error}')
 
     def _checked(self, line: bytes) -> bytes:
-        value = json.loads(line.decode(), object_pairs_hook=_without_duplicates, parse_int=str)
-        json.dumps(value, ensure_ascii=False).encode()  # refuses half of a surrogate pair
+        value = _decode_strictly(line.decode())
+        if b'\\u' in line:
+            json.dumps(value, ensure_ascii=False).encode()  # refuses half of a surrogate pair
         self._check_shape(value)
         return line
 
@@ -241,3 +242,6 @@ def _without_duplicates(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
     if len(fields) < len(pairs):
         raise ValueError('it has a field twice')
     return fields
+
+
+_decode_strictly = json.JSONDecoder(object_pairs_hook=_without_duplicates, parse_int=str).decode
