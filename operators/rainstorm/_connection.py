@@ -83,20 +83,26 @@ class Connection:
 
     def read(self) -> tuple[dict[str, Any], bytes] | None:
         """The next frame, or None at the end."""
-        frame = self.peeked.pop() if self.peeked else self.frames.get()
+        frame = self.peeked.pop(0) if self.peeked else self.frames.get()
         return None if frame is None else (decode_head(frame[0]), frame[1])
 
     def has_frame(self) -> bool:
         """Whether `read` would return at once."""
         return bool(self.peeked) or not self.frames.empty()
 
-    def has_batch(self, seconds: float) -> bool:
-        """Whether the next frame is a batch, and arrives within `seconds`."""
+    def has_batch(self, seconds: float, is_next: bool = False) -> bool:
+        """Whether a batch arrives within `seconds`. Unless it `is_next`, a request for a snapshot may precede it."""
+        kind = self.peek(0, seconds)
+        return (self.peek(1, seconds) if kind == 'snapshot' and not is_next else kind) == 'batch'
+
+    def peek(self, index: int, seconds: float) -> str | None:
+        """The kind of the next frame, or after that of a later one; None if it does not arrive."""
         try:
-            self.peeked = self.peeked or [self.frames.get(timeout=seconds)]
+            self.peeked += [] if index < len(self.peeked) else [self.frames.get(timeout=seconds)]
         except Empty:
-            return False
-        return self.peeked[0] is not None and decode_head(self.peeked[0][0])['kind'] == 'batch'
+            return None
+        frame = self.peeked[index]
+        return None if frame is None else str(decode_head(frame[0])['kind'])
 
     def read_ahead(self) -> None:
         while sizes := self.exactly(SIZES.size):

@@ -46,6 +46,8 @@ export const IN_FLIGHT_BYTES_MAX = 8 * 1024 * 1024;
 const CRASH_LIMIT = 3;
 /** A replica answers a batch only as a whole, so the first ones must be small in case the steps are slow. */
 const REPLICATED_FIRST_TUPLES = 256;
+/** A query's first answer includes its start-up, so it would pace the next batches far too slowly. */
+const QUERY_FIRST_TUPLES = 8 * TEXT_TUPLES;
 /** Dispatched and not delivered, as a multiple of what the processes may hold (2, 3). */
 const UNDELIVERED_FACTOR = 2;
 
@@ -108,7 +110,8 @@ export class OperatorPool implements Operator {
   get firstTuples(): number {
     if (!this.#protocol.answersAtOnce) return 1;
     if (this.#options.opening?.part.plan.replicated === true) return REPLICATED_FIRST_TUPLES;
-    return this.#protocol.form === 'records' ? TEXT_TUPLES : BLOCK_TUPLES_MAX;
+    if (this.#protocol.form !== 'records') return BLOCK_TUPLES_MAX;
+    return this.#options.opening?.queries === undefined ? TEXT_TUPLES : QUERY_FIRST_TUPLES;
   }
 
   /**

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import socket
 import unittest
 from contextlib import redirect_stderr
 from functools import cache
@@ -13,6 +14,7 @@ from unittest import mock
 from channel import data_of
 from harness import opens_many_workers
 from local_process import LocalProcess
+from rainstorm._connection import SIZES, Connection
 from rainstorm.api import query as api
 from rainstorm.hosts import combining
 from rainstorm.runtime import query, query_binding
@@ -57,7 +59,7 @@ class Task:
 
     def send(self, *numbers: float | str, is_busy: bool = False, **tags: Any) -> Task:
         """Without numbers, the batch is a marker. With `is_busy`, another batch is waiting."""
-        self.process.has_batch = lambda seconds: is_busy
+        self.process.has_batch = lambda *_: is_busy
         head = {'kind': 'batch', 'records': len(numbers) or 1, 'position': self.position, 'marker': not numbers, **tags}
         self.position += len(numbers)
         for answer, data in self.process.ask(head, data_of([f'{{"n":{n}}}'.encode() for n in numbers])):
@@ -161,6 +163,31 @@ class Guards(unittest.TestCase):
     def test_a_part_of_a_batch_gets_an_answer_of_its_own(self) -> None:
         task = Task().send(1).send(2, 1.5, is_busy=True).send(1.5, is_busy=True, partial=True).send(4)
         self.assertEqual((task.sums[-1], task.answered[1:]), (7, [(2, [1]), (1, [0]), (1, [])]))
+
+    def test_changing_results_take_a_tenth_of_the_time_while_batches_are_waiting(self) -> None:
+        now = [1.0]
+
+        def slowly(view: View, flush: Any = View.flush, **options: Any) -> None:
+            flush(view, **options)
+            now[0] += 0.1
+
+        with mock.patch.object(query, 'monotonic', lambda: now[0]), mock.patch.object(View, 'flush', slowly):
+            task = Task().send(1)
+            for _ in range(4):
+                task.send(1, is_busy=True, partial=True)
+                now[0] += 0.4
+            self.assertEqual(task.sums, [1, 5])
+            self.assertEqual(task.send(2).send(3).sums, [1, 5, 7, 10])
+
+    def test_a_waiting_batch_is_seen_behind_a_request_for_a_snapshot(self) -> None:
+        ours, theirs = socket.socketpair()
+        with theirs:
+            connection = Connection(ours.detach())
+            for head in (b'{"kind":"snapshot"}', b'{"kind":"batch"}'):
+                theirs.sendall(SIZES.pack(len(head), 0) + head)
+            self.assertEqual((connection.has_batch(60), connection.has_batch(60, is_next=True)), (True, False))
+        self.assertEqual([head['kind'] for head, _ in iter(connection.read, None)], ['snapshot', 'batch'])
+        connection.socket.close()
 
     def test_planted_bugs_are_detected(self) -> None:
         for title, scenario, *bug in BUGS:

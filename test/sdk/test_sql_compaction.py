@@ -67,6 +67,17 @@ class Background(unittest.TestCase):
             second.restore(b''.join(pieces) + first.checkpoint())
             self.assertEqual(rows_of(second), [{'k': 1, 'n': 4, 'total': 65}])
 
+    def test_replaced_rows_are_dropped_once_their_flush_is_logged(self):
+        table = Table({'k': 'int64', 'v': 'int64'}, followed=True, key=('k',), changing=True)
+        with closing(View(compile_query('FROM a', {'a': table}), slack=1)) as view:
+            view.checkpoint()
+            with mock.patch.object(stores, 'BACKGROUND_ROWS_MIN', 100):
+                for data in (b'1,20\n', b'1,30\n'):
+                    view.absorb('a', data, Csv(['k', 'v']))
+                    rows_of(view)
+                    view.checkpoint()
+            self.assertEqual(view._state.stores['store1'].count, 1)
+
     def test_cancelling_ends_a_long_statement(self):
         with closing(Database()) as database:
             endless = f'CREATE TABLE never AS SELECT max(hash(n)) FROM range({1 << 60}) t(n)'

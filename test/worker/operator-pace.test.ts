@@ -35,6 +35,19 @@ test('a slow first answer does not keep batches small', (t) => {
   t.is(run({ tupleMs, processes: 1, rounds: 12 }).batch, 8192);
 });
 
+test('a query may have several seconds of work queued, and a replica only one', (t) => {
+  const isFullAfter = (processes: number, windowScale: number): boolean => {
+    let now = 0;
+    const clock = { ...systemClock, now: () => now };
+    const pace = new OperatorPace({ clock, processes, windowScale });
+    pace.given(3100);
+    now = 100;
+    pace.answered(100);
+    return pace.full;
+  };
+  t.deepEqual([isFullAfter(1, 9), isFullAfter(4, 4), isFullAfter(4, 1)], [false, true, true]);
+});
+
 test('an overhead that the operator reports does not shrink its batches', (t) => {
   let now = 0;
   const pace = new OperatorPace({ clock: { ...systemClock, now: () => now }, processes: 1 });

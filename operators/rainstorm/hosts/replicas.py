@@ -188,7 +188,7 @@ class Replicas:
             if own is not None and own is not slots[0]:
                 self._run_ahead(own)
             elif self._is_idle():
-                self._engine.has_batch(IDLE_SECONDS)
+                self._engine.has_batch(IDLE_SECONDS, is_next=True)
             else:
                 self._finish_first()
 

@@ -59,7 +59,7 @@ if TYPE_CHECKING:
 
         def read(self) -> tuple[Head, bytes] | None: ...
         def has_frame(self) -> bool: ...
-        def has_batch(self, seconds: float) -> bool: ...
+        def has_batch(self, seconds: float, is_next: bool = False) -> bool: ...
         def write(self, kind: str, data: bytes = b'', **members: Any) -> None: ...
 
 
@@ -286,7 +286,7 @@ class Worker:
         if head.get('ended'):
             self.runner.end_input(index)
         has_room = combination.add(len(data)) and is_combinable and self._answered <= 0 and not self._blanks
-        if has_room and not self.runner.is_flush_overdue and self.connection.has_batch(combination.patience):
+        if has_room and not self.runner.is_flush_overdue and self.connection.has_batch(combination.patience, True):
             combination.records += records
         else:
             self._settle(is_whole=True, is_closing=head.get('closing', False))

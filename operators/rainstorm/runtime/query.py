@@ -2,7 +2,8 @@
 
 1. A batch is only absorbed. Results come from a flush, which never happens inside a source's transaction.
 2. A flush is postponed only while another batch is waiting, so that none is left over when the input pauses.
-3. Flushes take at most half of the time. Until the next one is due, the host waits for more input.
+3. Flushes take at most half of the time. Until the next one is due, the host waits for more input. While batches
+   are waiting, they take a tenth if their results change, because the next flush would retract many of them.
 4. Until the columns of all tables are known, their records wait in the store.
 5. The text of batches that are answered together is queued, and absorbed at once before anything that follows it.
 6. A large flush is logged, and then emitted, one part with each answer. Input is only absorbed meanwhile.
@@ -38,6 +39,8 @@ if TYPE_CHECKING:
 
 # How long results may be postponed while batches keep coming.
 FLUSH_SECONDS = 0.05
+# Results that change are postponed for so many times the last flush, within this limit (3).
+BACKLOG_REST_FACTOR, BACKLOG_REST_SECONDS_MAX = 9, 1.0
 TIME_RANGE = (-(1 << 62), 1 << 62)
 
 
@@ -77,7 +80,7 @@ class QueryOperator(StatefulOperator):
         self._results: Results | None = None
         self._sources = set(context.graph.upstream(node))
         self._pending_since: float | None = None
-        self._rests_until = 0.0
+        self._rests_until = self._yields_until = 0.0  # when the next flush is due, without and with waiting batches
         context.chunk_records = None
         context.least_records = 1 << 30 if not context.graph.user_steps() else context.least_records
 
@@ -356,7 +359,7 @@ class QueryOperator(StatefulOperator):
         """Whether a flush is possible, and has been postponed for long enough."""
         if self._pending_since is None or self._task('open') or self.has_parts:
             return False
-        return monotonic() >= max(self._pending_since + FLUSH_SECONDS, self._rests_until)
+        return monotonic() >= max(self._pending_since + FLUSH_SECONDS, self._yields_until)
 
     @property
     def has_parts(self) -> bool:
@@ -375,7 +378,10 @@ class QueryOperator(StatefulOperator):
             self.state.view.flush(in_parts=self.context.commits_parts)
         if not self.has_parts:
             self._drain()
-        self._pending_since, self._rests_until = None, 2 * monotonic() - began
+        now, plan = monotonic(), self.state.binding.plan
+        seconds = now - began
+        longer = min(BACKLOG_REST_FACTOR * seconds, BACKLOG_REST_SECONDS_MAX) if plan and not plan.append_only else 0
+        self._pending_since, self._rests_until, self._yields_until = None, now + seconds, now + max(seconds, longer)
 
     def _continue_flush(self) -> bool:
         """Emit the next part of a large flush, or the rest if no later commit can take it. True once it is over."""

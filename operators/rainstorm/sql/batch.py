@@ -39,12 +39,10 @@ class Batch:
         self.count = self._stage_leniently(repairs) if count is None else count
         warn_of_new_fields(database, spec, input_format)
         self._reject_problems()
+        self._table, self._number = 'staged', 'rowid'
+        self.rows = '(SELECT rowid AS n, *, true AS is_put FROM staged)'
         if isinstance(input_format, Changes):
-            self._split_changes()
-        self._table, self._number = ('changes', 'n') if isinstance(input_format, Changes) else ('staged', 'rowid')
-        self.rows = (
-            'changes' if isinstance(input_format, Changes) else '(SELECT rowid AS n, *, true AS is_put FROM staged)'
-        )
+            self.rows = self._split_changes()
 
     def _stage_strictly(self) -> int | None:
         try:
@@ -90,21 +88,25 @@ class Batch:
             self._last_truncation = max((n for n, problem in found if problem is None), default=None)
         return count
 
-    def _split_changes(self) -> None:
+    def _split_changes(self) -> str:
         """Makes a delete of the old key and a put of each change. What precedes a truncation is dropped."""
-        database, key = self._database, self._spec.key
-        last = self._last_truncation
+        key, last = self._spec.key, self._last_truncation
         self.is_truncating = last is not None
         rows = f'FROM staged WHERE rowid > {-1 if last is None else last}'
         is_delete = f'coalesce(op IN {DELETES}, false)'
         is_moved = ' OR '.join(f'k{n} <> c{n}' for n in key)
         old_key = commas(f'k{n}' for n in key)
         deleted = commas(f'k{n}' if n in key else 'NULL' for n in range(len(self._spec.columns)))
-        database.run(
-            f'CREATE OR REPLACE TEMP TABLE changes AS SELECT rowid AS n, {commas(columns(len(self._spec.columns)))}, '
+        return (
+            f'(SELECT rowid AS n, {commas(columns(len(self._spec.columns)))}, '
             f'true AS is_put, unchanged, {old_key} {rows} AND NOT {is_delete} UNION ALL '
-            f'SELECT rowid, {deleted}, false, [], {old_key} {rows} AND ({is_delete} OR {is_moved})'
+            f'SELECT rowid, {deleted}, false, [], {old_key} {rows} AND ({is_delete} OR {is_moved}))'
         )
+
+    def store_changes(self) -> None:
+        """Copies the rows to the table `changes`, in which they can be updated."""
+        self._database.run(f'CREATE OR REPLACE TEMP TABLE changes AS FROM {self.rows}')
+        self.rows, self._table, self._number = 'changes', 'changes', 'n'
 
     def _reject_problems(self) -> None:
         if self._problems:

@@ -7,7 +7,7 @@ from functools import cached_property
 from ..formats.data_types import parse_type
 from .database import Database
 from .errors import DuckError
-from .input_formats import Blocks, Format, Parquet, threads_for
+from .input_formats import Blocks, Format, Parquet
 from .libc import reuse_freed_memory
 from .new_fields import warn_of_new_fields
 from .optimizers import checking_every_row
@@ -39,9 +39,9 @@ class Intake:
         )
         return any('_JOIN' in plan or 'CROSS_PRODUCT' in plan for plan in plans)
 
-    def prepare(self, blocks: Blocks, input_format: Format, may_reorder: bool) -> bool:
+    def prepare(self, threads: int, may_reorder: bool) -> bool:
         """Sets the threads until the next batch. True if one statement can read this batch and insert it."""
-        spec, threads = self._spec, threads_for(blocks, input_format)
+        spec = self._spec
         if threads > 1:
             reuse_freed_memory()
         has_results = any(store == RESULT for store, _ in spec.inserts)  # these keep the order of the input

@@ -55,7 +55,8 @@ def _upserts(builder: Builder, table: int, batch: Relation) -> Relation:
     shown = [batch.labels[n] for n in spec.key]
 
     def latest(rows: str) -> str:
-        return f'SELECT * FROM ({rows}) QUALIFY {position} = max({position}) OVER (PARTITION BY {commas(key)})'
+        last = f'SELECT max({position}) AS {position} FROM ({rows}) GROUP BY {commas(key)}'
+        return f'SELECT * FROM ({rows}) SEMI JOIN ({last}) USING ({position})'  # no two rows share a position
 
     events = (
         f'SELECT {commas(names)}, {parameter(f"position{table}")} + 2 * n + is_put::BIGINT AS {position}, '

@@ -11,7 +11,7 @@ from .absorbing import Insertion, drop_late
 from .batch import Batch
 from .database import Database
 from .errors import DuckError, SqlError
-from .input_formats import Blocks, Changes, Format
+from .input_formats import Blocks, Changes, Format, threads_for
 from .intake import Intake
 from .library import LIBRARY_VERSION
 from .optimizers import FOR_CHANGES, allow_optimizers
@@ -74,6 +74,8 @@ class View:
         self._plan, self._indexes = plan, {one.name: n for n, one in enumerate(plan.inputs)}
         self._lines: NumberedLines | None = None
         self._small_flush = 0  # the last one whose results were measured, and need no parts
+        self._threads = 1  # for the largest batch since the last flush
+        self._has_unlogged_flush = False
         with _reported():
             self._database = Database(threads, memory_limit, spill_directory)
             self._state = State(self._database, plan, SLACK_ROWS if slack is None else slack)
@@ -117,8 +119,10 @@ class View:
         if not any(blocks):
             return Absorbed(0, [], None)
         with _reported():
-            intake = self._intakes[index]
-            is_direct = intake.prepare(blocks, format, may_reorder and not self._plan.needs_order)
+            intake, may_reorder = self._intakes[index], may_reorder and not self._plan.needs_order
+            # A small batch must not take the threads from the flush of the large ones before it.
+            self._threads = max(threads_for(blocks, format), self._threads * may_reorder)
+            is_direct = intake.prepare(self._threads, may_reorder)
             if is_direct and not intake.had_problems and (added := intake.insert_directly(blocks, format)):
                 self._added(*added)
                 self._state.compact()
@@ -127,6 +131,7 @@ class View:
             if batch.is_truncating:
                 self.truncate(table)
             if isinstance(format, Changes) and any(b'\\' in one or b'unchanged' in one for one in blocks):
+                batch.store_changes()
                 batch.reject(fill_unchanged(self._database, spec, bind(spec.known, self._state.progress.parameters())))
             late, highest = 0, None
             if spec.time is not None:
@@ -219,8 +224,10 @@ class View:
                 table.flushed_watermark, table.had_ended, table.cut = table.watermark, table.has_ended, -1
             if in_parts:
                 self._divide_if_large(before, counts)
+            # Rows that are not in the changelog cannot be merged with those that they retract.
+            self._threads, self._has_unlogged_flush = 1, progress.logged > 0 and not is_last
             if not is_last:
-                state.compact(follows_flush=True)
+                state.compact(follows_flush=not self._has_unlogged_flush)
 
     def _divide_if_large(self, before: Progress, counts: dict[str, int]) -> None:
         """`counts` has the rows of each store before the flush."""
@@ -305,7 +312,11 @@ class View:
     def checkpoint(self) -> bytes:
         """The next entry of the changelog, which is empty if nothing has changed."""
         with _reported():
-            return self._state.checkpoint()
+            entry = self._state.checkpoint()
+            if self._has_unlogged_flush:
+                self._has_unlogged_flush = False
+                self._state.compact(follows_flush=True)
+            return entry
 
     def snapshot(self) -> Iterator[bytes]:
         """The state at the checkpoint that was just taken, in pieces. Other calls may come between the pieces."""

@@ -15,6 +15,7 @@ export class OperatorPace {
   readonly #clock: Clock;
   readonly #processes: number;
   readonly #firstTuples: number;
+  readonly #aheadMs: number;
   /** Time per record; 0 before the first answer. */
   #tupleMs = 0;
   #batchMs = BATCH_MS;
@@ -28,13 +29,16 @@ export class OperatorPace {
   /**
    * @param options.firstTuples size of the first batches; 1 unless a batch has a fixed cost
    * @param options.restartsPerBatch whether the operator is started for each batch
+   * @param options.windowScale see `window-scale.ts`; what exceeds the processes deepens the queue
    */
   constructor(options: {
     readonly clock: Clock;
     readonly processes: number;
     readonly firstTuples?: number | undefined;
     readonly restartsPerBatch?: boolean | undefined;
+    readonly windowScale?: number | undefined;
   }) {
+    this.#aheadMs = AHEAD_MS * Math.max(1, (options.windowScale ?? 1) / options.processes);
     this.#firstTuples = options.firstTuples ?? 1;
     this.#runs = options.restartsPerBatch === true ? new RunCost() : null;
     this.#clock = options.clock;
@@ -46,7 +50,7 @@ export class OperatorPace {
    */
   get full(): boolean {
     if (this.#tupleMs === 0) return this.#waiting >= this.#processes * this.#firstTuples;
-    return this.#waiting >= this.#processes && this.#waiting * this.#tupleMs >= AHEAD_MS;
+    return this.#waiting >= this.#processes && this.#waiting * this.#tupleMs >= this.#aheadMs;
   }
 
   /** How many records the next batch may have. */

@@ -97,9 +97,8 @@ export class Pipeline {
 
   constructor(options: PipelineOptions) {
     this.#options = options;
-    const { clock, processes, operator } = options;
-    const { firstTuples, restartsPerBatch } = operator;
-    this.#pace = new OperatorPace({ clock, processes, firstTuples, restartsPerBatch });
+    const { firstTuples, restartsPerBatch } = options.operator;
+    this.#pace = new OperatorPace({ ...options, firstTuples, restartsPerBatch });
   }
 
   /** No room for another batch now (P2). */

@@ -30,7 +30,7 @@ class Task:
     def ask(self, head, data=b''):
         if self.process is None:
             self.process = LocalProcess(self.job.script)
-            self.process.has_batch = lambda seconds: False
+            self.process.has_batch = lambda *_: False
             self.process.ask({'kind': 'open', **self.opening()})
             for entry in self.log:
                 self.process.ask({'kind': 'restore'}, entry)
