@@ -36,7 +36,7 @@ def small_limits(random):
         (session_timers, {'GROUP_SESSIONS': size}),
         (exchange, {'CACHED_KEYS': size}),
         (context, {'CACHED_RECORDS': random.choice((1, 3, 1000))}),
-        (clock, {'HELD_RECORDS': 3 * size, 'HELD_CHUNKS': 2 * size}),
+        (clock, {'HELD_RECORDS': 3 * size}),
         (disk, {'BUCKETS': 4, 'BLOCK_ENTRIES': min(size, 5), 'FILE_BYTES': 300}),
         (memory, {'monotonic': lambda: 0}),
         (spill, {'PART_BYTES': 50 * size, 'CHAIN_FACTOR': 20}),

@@ -6,7 +6,7 @@
 3. The clock of an aggregate with `time=` rejects nothing. It passes such a record on at the watermark's time, and the
    aggregate counts it if its window is still open.
 4. That clock does not wait for splits that have been read to their end either, unless `idle` is set.
-5. Between the chunks of one piece, waiting records are held in columns, because most of them leave with the next chunk.
+5. Between the chunks of one piece, waiting records are held in columns, because most leave before the piece ends.
    `park` moves them to the buffer, which is part of the state, before anything else happens.
 6. A retried record belongs to no split. It is never late, and moves no watermark.
 7. A file that reaches the clock by several routes has a split for each (`graph/routes.py`).
@@ -26,10 +26,11 @@ from time import time_ns
 from .._time import iso
 from ..graph.time import ARRIVAL
 from ..state.buffer import SortBuffer
-from .chunk import ALONE, END, FOREVER, NEVER, SCATTERED, Chunk, chunks_of, picker
+from .chunk import ALONE, END, FOREVER, NEVER, SCATTERED, Chunk, chunks_of
 from .context import NO_FILE, UnsupportedError
+from .held import Held
 from .operator import Operator, StatefulOperator
-from .stamps import joined, peak_if_punctual, traced, warn_of_late
+from .stamps import peak_if_punctual, warn_of_late
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -50,9 +51,8 @@ WHOLE_STREAM = (-1, None)
 NEWEST, ORDER, IS_DRAINED, ACTIVE_AT, NEWEST_UNORDERED = range(5)
 ENDED = 2  # in place of IS_DRAINED (8)
 _SPLITS_PER_INPUT = 1 << 32
-# Held records are sorted again with each chunk, and their origins are traced through all chunks since.
-HELD_RECORDS = 1024
-HELD_CHUNKS = 64
+# In the worst case, all held records are sorted again with each chunk.
+HELD_RECORDS = 32_768
 WAITING_RECORDS = 1_000_000
 
 
@@ -89,8 +89,8 @@ class Clock(StatefulOperator):
         self.buffer = SortBuffer(self.state)
         self.held_by: SplitId | None = None
         self.changed: dict[SplitId, int] = {}  # the newest times that the host has not reported yet
-        self._held: Chunk | None = None
-        self._held_order = self._held_chunks = 0
+        self._held = Held()
+        self._held_order = 0
         self.rebuild()
 
     def rebuild(self) -> None:
@@ -126,17 +126,16 @@ class Clock(StatefulOperator):
         split[NEWEST] = self.changed[split_id] = peak if peak and peak > newest else max(_newest(split), max(events))
         chunk = self._stamp(chunk, newest, peak is not None)
         is_alone = len(self._ranks) <= 1 and len(self.splits.data) == 1
-        if is_alone and not (self.buffer.size or self._held) and not (self.sorts and self.late):
+        if is_alone and not (self.buffer.size or self._held.times) and not (self.sorts and self.late):
             self._give(chunk)
             self._release()
             return
         if split[ORDER] != self._held_order:
             self.park()
         self._sort(chunk, split[ORDER])
-        self._held_chunks += 1
-        if not context.may_hold or self._held_chunks > HELD_CHUNKS or len((self._held or chunk).values) > HELD_RECORDS:
+        if not context.may_hold or len(self._held.times) > HELD_RECORDS:
             self.park()
-        if self.buffer.size > self._most_waiting:
+        if self.buffer.size + len(self._held.times) > self._most_waiting:
             self._stop_waiting()
 
     def _stop_waiting(self) -> None:
@@ -236,28 +235,18 @@ class Clock(StatefulOperator):
     def _sort(self, chunk: Chunk, split_order: int) -> None:
         """Records that are later than all buffered ones, and not later than the watermark, bypass the buffer."""
         watermark, order = self._output_mark()
-        parts = [chunk] if self._held is None else [self._held, chunk]
         if self._siblings == ALONE and chunk.siblings != ALONE:
             self._siblings = SCATTERED
             self.state.task.put('siblings', SCATTERED)
-        merged = chunk if self._held is None else joined(self._held, chunk)
-        unsorted = merged.times or []
-        picks = sorted(range(len(unsorted)), key=unsorted.__getitem__)
-        pick = picker(picks)
-        values, times = pick(merged.values), pick(unsorted)
-        events = merged.events and merged.events is not unsorted and pick(merged.events)
-
-        def between(start: int, end: int) -> Chunk:
-            part = Chunk(values[start:end], list(times[start:end]), None, traced(parts, picks[start:end]))
-            part.events, part.siblings = events[start:end] if events else merged.events and part.times, self._siblings
-            return part
-
-        end = (bisect_right if split_order <= order else bisect_left)(times, watermark)
-        start = min(end, bisect_right(times, self.buffer.latest)) if self.buffer.size else 0
-        self._held, self._held_order = between(end, len(times)) if end < len(times) else None, split_order
-        self._give_ready(self._entries(between(0, start)) if start else [], watermark, order)
+        held, self._held_order = self._held, split_order
+        held.add(chunk)
+        end = (bisect_right if split_order <= order else bisect_left)(held.times, watermark)
+        start = min(end, bisect_right(held.times, self.buffer.latest)) if self.buffer.size else 0
+        entries = self._entries(held.take(start, self._siblings)) if start else []
+        ready = held.take(end - start, self._siblings)
+        self._give_ready(entries, watermark, order)
         if start < end:
-            self._give(between(start, end))
+            self._give(ready)
         self._flush([], watermark, order)
 
     def _entries(self, chunk: Chunk) -> list[tuple[Any, ...]]:
@@ -265,9 +254,8 @@ class Clock(StatefulOperator):
         return list(zip(*columns, chunk.origins or repeat(None), chunk.events or repeat(None)))
 
     def park(self) -> None:
-        if self._held is not None:
-            self.buffer.exchange(self._entries(self._held), (), self.context.detach)
-        self._held, self._held_chunks = None, 0
+        if size := len(self._held.times):
+            self.buffer.exchange(self._entries(self._held.take(size, self._siblings)), (), self.context.detach)
 
     def _stamp(self, chunk: Chunk, newest: int, is_punctual: bool) -> Chunk:
         """Set the times at which the records leave, and remove those that are rejected."""

@@ -4,12 +4,10 @@ from __future__ import annotations
 
 from .._time import iso
 from .._warnings import warn
-from .chunk import Chunk, gather
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
-    from typing import Any
+    from collections.abc import Sequence
 
 
 def peak_if_punctual(events: Sequence[int], newest: int, late: int) -> int | None:
@@ -21,30 +19,6 @@ def peak_if_punctual(events: Sequence[int], newest: int, late: int) -> int | Non
         elif time < oldest:
             return None
     return newest
-
-
-def joined(first: Chunk, second: Chunk) -> Chunk:
-    """Two stamped chunks of one clock as one, without origins."""
-    chunk = Chunk([*first.values, *second.values], [*(first.times or ()), *(second.times or ())])
-    if first.events is first.times and second.events is second.times:
-        chunk.events = chunk.times
-    elif first.events is not None:
-        chunk.events = [*first.events, *(second.events or ())]
-    return chunk
-
-
-def traced(parts: Sequence[Chunk], picks: Sequence[int]) -> Callable[[], list[Any] | None]:
-    """The origins of some records of consecutive chunks. It does not refer to a chunk that has none of them."""
-    skipped = len(parts[0].values) if len(parts) > 1 and min(picks) >= len(parts[0].values) else 0
-    tracers = [(part.tracer(), len(part.values)) for part in parts[bool(skipped) :]]
-
-    def origins() -> list[Any] | None:
-        found = [None] * skipped
-        for trace, size in tracers:
-            found += trace() or [None] * size
-        return gather(found, picks)
-
-    return origins
 
 
 def warn_of_late(step: str, time: int, newest: int) -> None:
