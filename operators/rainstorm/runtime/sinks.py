@@ -20,6 +20,7 @@ if TYPE_CHECKING:
     Failed = Callable[[Exception, Any], None]
     Run = tuple[int, bytes, str]  # the number of lines, the lines, and the JSON text of their field types or ''
 
+MANY_RESULTS = 10_000  # for fewer, importing orjson takes longer than it saves
 CHANGES = __name__.replace('runtime.sinks', '_changes')
 APPENDS_ONLY = "the sink only appends; write to a file or table with keep='last', or filter the deletions out"
 
@@ -54,6 +55,7 @@ class LineSink(Operator):
         self.keeps_infinity = False
         self.is_forwarded = False
         self.default_types = ''  # of results that declare none
+        self._results = 0
         self._counts_texts = node.path in (None, '-')
         self.name = f'sink {self.name}'
         self.write = write
@@ -62,7 +64,8 @@ class LineSink(Operator):
 
     def push(self, side: int, chunk: Chunk) -> None:
         results = chunk.values
-        if self.context.inliner is not None:
+        self._results += len(results)
+        if self.context.inliner is not None and (self._results >= MANY_RESULTS or 'orjson' in sys.modules):
             from ..formats.fast_json import flat_array, flat_lines
 
             if data := (flat_array if self.write_array else flat_lines)(results):

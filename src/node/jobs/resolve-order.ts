@@ -19,8 +19,8 @@ import type { InputFacts } from './streams/plan-streams.ts';
 
 /** Files that are measured at once. The rest are skipped as soon as the input is too long. */
 const FILES_AT_ONCE = 64;
-/** A smaller input takes about a second with any plan, so a trial run shows the stages that a cluster would run. */
-const LARGE_BYTES = 8 * 1024 * 1024;
+/** A smaller input takes about half a second with any plan, so a trial run shows the stages that a cluster would run. */
+const LARGE_BYTES = 1024 * 1024;
 
 export interface MeasureOptions {
   readonly fs: FileSystem;

@@ -143,7 +143,7 @@ export class InputQueue {
 
   /**
    * The next blocks to process, up to `BATCH_BYTES` and `tuplesMax` records in total. A block with
-   * more records is split across batches. A large part of a text block is taken alone.
+   * more records is split evenly across batches. A large part of a text block is taken alone.
    */
   take(tuplesMax: number): InboxBatch | null {
     let lane = this.#oldest();
@@ -214,6 +214,11 @@ function haveSameLayout(a: Uint8Array, b: Uint8Array): boolean {
   return JSON.stringify(noticeOf(a)?.layout) === JSON.stringify(noticeOf(b)?.layout);
 }
 
+/** The size of equal parts of at most `most`. With a small rest, processes that alternate would get unequal work. */
+function evenPart(count: number, most: number): number {
+  return count <= most ? most : Math.ceil(count / Math.ceil(count / most));
+}
+
 /** A batch under construction. */
 class GrowingBatch implements InboxBatch {
   readonly blocks: SequencedBlock[] = [];
@@ -237,7 +242,7 @@ class GrowingBatch implements InboxBatch {
     const { bytes, firstSeq, takenSeq, lastSeq } = item;
     if (this.blocks.length > 0 && !haveSameLayout(this.blocks[0].bytes, bytes)) return false;
     const left = lastSeq - takenSeq;
-    const room = this.tuples === 0 ? this.#wanted : this.#tuplesMax - this.tuples;
+    const room = this.tuples === 0 ? evenPart(left, this.#wanted) : this.#tuplesMax - this.tuples;
     const taken = full ? 0 : Math.min(left, room);
     if (taken <= 0) return false;
     const untilSeq = takenSeq + taken;
