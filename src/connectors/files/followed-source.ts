@@ -5,6 +5,7 @@
 import type { SourceSpec } from '../../job/index.ts';
 import { sourceFormat } from '../../kernels/index.ts';
 import type { Source, SourceOptions, SourceStep } from '../source.ts';
+import { readBytesFor } from '../text/text-source.ts';
 import { FileWatch } from './file-watch.ts';
 import { FollowedLog, type FollowedLogOptions } from './followed-log.ts';
 import { ContentReplaced } from './growing-file.ts';
@@ -178,7 +179,11 @@ export function recordsOf(
   const { sources } = plan.spec;
   const formatOf = (source: SourceSpec) => sourceFormat(plan.spec, index, source);
   const fileNumber = ofMany?.number;
-  const readBytes = ofMany?.readBytes;
+  // A query that is behind wants large batches, and each block costs a write to the task's log.
+  const isForQuery = ofMany === null && plan.spec.queries !== undefined;
+  const readBytes = isForQuery
+    ? readBytesFor(formatOf(sources[index]), { plan, index })
+    : ofMany?.readBytes;
   return {
     source: sources[index],
     formatOf,

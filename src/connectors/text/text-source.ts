@@ -389,9 +389,9 @@ function readScale({ spec }: SourceOptions['plan']): number {
   return Math.ceil(Math.max(1, ...spec.stages.map(({ tasks }) => tasks)) / TASKS_PER_READ);
 }
 
-function readBytesFor(
+export function readBytesFor(
   { kind }: Pick<RecordFormat, 'kind'>,
-  { plan, index }: SourceOptions,
+  { plan, index }: Pick<SourceOptions, 'plan' | 'index'>,
 ): number {
   const { sources, stages } = plan.spec;
   const readers = sourceReaders(stages, index).map((stage) => stages[stage - 1]);
