@@ -77,16 +77,14 @@ def _decimal_text(value: str, digits: int, scale: int) -> str:
 
 
 def _timestamp_text(value: str, kind: str) -> str:
-    def quoted(text: str, end: str = '"') -> str:
-        return f"""'"' || replace({text}, ' ', 'T') || '{end}'"""
-
-    if 'ZONE' not in kind and 'TZ' not in kind:
-        return quoted(f'{value}::VARCHAR')
-    general = quoted(f"replace({value}::VARCHAR, '+00', 'Z')")
-    if kind not in ('TIMESTAMPTZ', 'TIMESTAMP WITH TIME ZONE'):
+    has_zone = 'ZONE' in kind or 'TZ' in kind
+    text = f"replace({value}::VARCHAR, '+00', 'Z')" if has_zone else f'{value}::VARCHAR'
+    general = f"""'"' || replace({text}, ' ', 'T') || '"'"""
+    if kind not in ('TIMESTAMP', 'TIMESTAMPTZ', 'TIMESTAMP WITH TIME ZONE'):
         return general
-    # In UTC, a calendar is not needed, and it would take half of the time.
-    plain = quoted(f'make_timestamp(epoch_us({value}))::VARCHAR', 'Z"')
+    # Without a calendar and without replacing characters, it takes a third of the time.
+    utc, end = f'make_timestamp(epoch_us({value}))', 'Z"' if has_zone else '"'
+    plain = f"""concat('"', {utc}::DATE, 'T', {utc}::TIME, '{end}')"""
     return f'CASE WHEN epoch_us({value}) BETWEEN 0 AND {_YEAR_10000_MICROSECONDS} THEN {plain} ELSE {general} END'
 
 
