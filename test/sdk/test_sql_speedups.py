@@ -6,7 +6,7 @@ import unittest
 from contextlib import closing
 from unittest import mock
 
-from rainstorm.sql import input_formats, stores
+from rainstorm.sql import aggregates, input_formats, stores
 from rainstorm.sql.api import JSON_LINES, ColumnBlocks, Csv, Table, View, compile_query
 
 
@@ -94,6 +94,34 @@ class Speedups(unittest.TestCase):
         found, rejected = outcome(plan, lines, JSON_LINES)
         values = [2.5, 2.5, 1e-7, None, None]
         self.assertEqual((found, [place for place, _ in rejected]), ([{'x': one, 'd': one} for one in values], [5]))
+
+    def test_grouping_panes_before_the_join_with_constants_changes_no_result(self):
+        table = Table({'n': 'int64', 'v': 'int64', 'span': 'interval'})
+        data = b'1,5,P1M\n2,,P30D\n3,7,P1M\n12,5,\n,1,P1D\n'
+        calls = 'count(*), count(v), sum(v), avg(v), min(v), count(DISTINCT v), max(v) FILTER (n > 1)'
+        for selected, offsets, has_panes in (
+            (f'n // 10 - i, 1, {calls}', 'range(3)', True),
+            (f'i * 2, v, {calls}', 'range(2)', True),
+            (f'n // 10 - i, 1, {calls}', 'range(0)', False),
+            ('n // 10 - i, 1, sum(v * i)', 'range(3)', False),
+            ('n - i + v, 1, count(*)', 'range(3)', False),
+            ('CASE WHEN i > 5 THEN (n * 100)::TINYINT END, 1, count(*)', 'range(3)', False),
+            ("span + (TIMESTAMP '2026-02-01' + to_days(i::INT)), 1, count(*)", 'range(2)', False),
+        ):
+            query = f'SELECT {selected} FROM t, {offsets} r(i) GROUP BY 1, 2 ORDER BY 1, 2'
+            plan = compile_query(query, {'t': table})
+            with mock.patch.object(aggregates, 'panes_of', lambda *_: None):
+                plain = compile_query(query, {'t': table})
+            self.assertEqual(plan.fingerprint != plain.fingerprint, has_panes, query)
+            self.assertEqual(*(outcome(one, data, Csv(list(table.columns))) for one in (plan, plain)), query)
+
+    def test_timestamps_are_written_alike_with_and_without_the_calendar(self):
+        times = ['1969-12-31T23:59:59.5', '1970-01-01T00:00:00', '2026-03-01T07:08:09.0001', '12026-03-01T00:00:00']
+        for kind, zone in (('timestamp', ''), ('timestamptz', 'Z')):
+            texts = [*(one + zone for one in times), 'infinity', '-infinity']
+            plan = compile_query('FROM t', {'t': Table({'v': kind}, True)})
+            found, _ = outcome(plan, ''.join(f'{one}\n' for one in [*texts, 'NA']).encode(), Csv(['v']))
+            self.assertEqual([row['v'] for row in found], [*texts, None])
 
     def test_a_null_line_is_rejected_while_blank_lines_and_empty_objects_are_not(self):
         plan = compile_query('FROM t', {'t': Table({'n': 'int64'}, True)})

@@ -7,7 +7,8 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from .builder import Builder, Recomputation
-from .relation import Relation, Step, smallest_keys
+from .panes import panes_of
+from .relation import Relation, Step, Term, smallest_keys
 from .rules import distinct
 from .syntax import Tree, arguments, column, columns_in, function_name, substituted
 from .text import as_columns, columns, commas
@@ -188,17 +189,27 @@ def _combine(
     firsts = commas(key, split.values, [first for first, _ in split.partials], weight)
     grouping = f'GROUP BY {commas(str(n + 1) for n in range(len(by))) or "()"}'
     aliases = commas(by, stored, 'w')
-    terms = tuple(
-        replace(
-            term,
-            query=f'FROM (SELECT {firsts} FROM ({term.query}) {grouping} HAVING count(*) > 0) t({aliases})',
-        )
-        for term in rows.terms
-    )
+
+    def grouped(selected: str, source: str, names: str = aliases) -> str:
+        return f'FROM (SELECT {selected} FROM {source} {grouping} HAVING count(*) > 0) t({names})'
+
+    terms = tuple(replace(term, query=grouped(firsts, f'({term.query})')) for term in rows.terms)
     partials = replace(rows, terms=terms, labels=('',) * len(by + stored), keys=())
     all_types = builder.expression_types(partials, by + stored)
     types = all_types[len(by) :]
     combined = [f'{how}({name})::{kind} AS {name}' for name, kind, (_, how) in zip(stored, types, split.partials)]
+
+    def by_panes(term: Term) -> str | None:
+        panes = panes_of(builder.syntax, term, groups) if split.append_only else None
+        if panes is None or not all(map(_EXACT.fullmatch, builder.types_of(panes.rows)[:groups])):
+            return None
+        names = [f'pane{n}' for n in range(len(by + stored))]
+        totals = [f'{how}({name})::{kind}' for name, kind, (_, how) in zip(names[len(by) :], types, split.partials)]
+        source = grouped(firsts, f'({panes.rows})', commas(names, 'w'))
+        selected = commas(panes.groups, names[groups : len(by)], totals, 'sum(w)::BIGINT')
+        return grouped(selected, f'({source}){panes.joined}')
+
+    terms = tuple(replace(term, query=by_panes(row) or term.query) for term, row in zip(terms, rows.terms))
     # An update leaves the count alone and changes a sum, so a row is dropped only if all of it is zero.
     remains = ' OR '.join(f'sum(t.{name}) <> 0' for name in ['w', *([] if split.append_only else stored)])
 
@@ -215,10 +226,10 @@ def _combine(
     counts_values = any('DISTINCT' in one for one in finals)
     rule = 'keeps a count for each value' if counts_values else 'keeps partial results'
     operator = Recomputation('aggregate', body, labels, range(groups), merge, rule, is_small=not counts_values)
-    operator = replace(operator, is_orderless=True)
+    operator = replace(operator, is_orderless=True, needs_merge=not split.append_only)
     if not split.values and all(map(_EXACT.fullmatch, all_types)):
         operator = replace(operator, difference=lambda rows: _difference(rows, key, len(stored), finals))
-    return builder.recompute(operator, partials)
+    return builder.recompute(operator, replace(partials, terms=terms))
 
 
 def _difference(rows: str, key: list[str], partials: int, finals: Sequence[str]) -> str:

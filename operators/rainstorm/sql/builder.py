@@ -69,6 +69,8 @@ class Recomputation:
     difference: Callable[[str], str] | None = None
     # Whether its output is the same for any order of its input, ties included.
     is_orderless: bool = False
+    # False if `body` gives the same output for rows that `merge` has not shrunk.
+    needs_merge: bool = True
 
 
 class Builder:
@@ -216,15 +218,15 @@ class Builder:
         own = {name: one for name, one in self._store_keys.items() if len(one) == len(key)}
         return self.partitioner.add(KeyedOperator(described.name, described.key, inputs, own), output, key)
 
-    def once(self, relation: Relation, key: Sequence[str], merge: Merge | None = None) -> str:
+    def once(self, relation: Relation, key: Sequence[str], merge: Merge | None = None, needs_merge: bool = True) -> str:
         """All rows of a static relation, for use in the first flush. They are stored only if they arrive in batches."""
         self.waits = True
         if all(term.causes for term in relation.terms):
             rows = union_all(f"SELECT {commas('0::UBIGINT AS h', relation.columns, 'w')} FROM ({term.query})"
                              for term in relation.terms)  # fmt: skip
-            return merge(rows) if merge else rows
+            return merge(rows) if merge and needs_merge else rows
         store = self.store(relation, key, merge=merge, dead='true', is_hashed=False)
-        return store.merge(store.all)
+        return store.merge(store.all) if needs_merge else store.all
 
     def static(self, query: str, labels: Sequence[str], *inputs: Relation) -> Relation:
         """The relation for a query, without weights, over static relations."""
@@ -242,7 +244,7 @@ class Builder:
         shown = [operator.labels[n] for n in operator.key]
         if all(one.is_static for one in inputs):
             self.describe(operator.name, ONCE, shown, 'bounded')
-            query = operator.body(*(self.once(one, key, operator.merge) for one in inputs))
+            query = operator.body(*(self.once(one, key, operator.merge, operator.needs_merge) for one in inputs))
             return self.static(query, operator.labels, *inputs)
         if len(inputs) == 1 and any(n in inputs[0].floors for n in operator.key):
             self.describe(operator.name, 'emits each key once, when the watermark has passed it', shown, 'bounded')
@@ -259,7 +261,7 @@ class Builder:
             aged = f'SELECT *, step <= {FLUSHED} AS is_old FROM {stores[0].name}'
             term = Term(operator.difference(with_keys_of(aged, changed)), frozenset({stores[0].name}), is_costly=True)
             return Relation((term,), tuple(operator.labels), False)
-        rows = [_body_rows(operator, one, store.merge(affected(store))) for one, store in zip(inputs, stores)]
+        rows = [_body_rows(operator, one, store, affected(store)) for one, store in zip(inputs, stores)]
         causes = frozenset([store.name for store in stores] + [START] * (not key))
         fresh = Term(f'SELECT *, 1::BIGINT AS w FROM ({operator.body(*rows)})', causes)
         output = self.replacing(fresh, len(operator.labels), key, affected)
@@ -283,10 +285,11 @@ class Builder:
             return f'({" OR ".join(floor.exceeds(f"c{n}", when) for n, floor in floors.items())})'
 
         store = self.store(relation, key, merge=operator.merge, dead=closed(BEFORE), is_hashed=False)
-        rows = store.merge(f'{store.all} WHERE {closed(NOW)} AND NOT {closed(BEFORE)}')
-        query = f'SELECT *, 1::BIGINT AS w FROM ({operator.body(_body_rows(operator, relation, rows))})'
+        rows = _body_rows(operator, relation, store, f'{store.all} WHERE {closed(NOW)} AND NOT {closed(BEFORE)}')
+        query = f'SELECT *, 1::BIGINT AS w FROM ({operator.body(rows)})'
         return Relation((Term(query, frozenset({TIME}), is_costly=True),), tuple(operator.labels), True, floors=floors)
 
 
-def _body_rows(operator: Recomputation, relation: Relation, rows: str) -> str:
+def _body_rows(operator: Recomputation, relation: Relation, store: Store, rows: str) -> str:
+    rows = store.merge(rows) if operator.needs_merge else rows
     return rows if operator.merge or relation.append_only else expanded(rows)

@@ -170,7 +170,9 @@ class _JoinRule:
         right = self.spec.right
         rows = union_all(f'SELECT {commas("0", right.columns, "w")} FROM ({term.query})' for term in right.terms)
         self._describe('joins each change with constant rows', 'none')
-        output = self.spec.left.then(Step(tuple(self.outputs), joined=self._clause(rows)), self.spec.labels)
+        is_cross = self.spec.kind == 'INNER' and self.on == 'true' and not self.spec.is_asof
+        step = Step(tuple(self.outputs), None, self._clause(rows), self.spec.left.width if is_cross else None)
+        output = self.spec.left.then(step, self.spec.labels)
         inner = range(right.width if self.spec.is_inner else 0)
         domains = {self.spec.left.width + n: f'SELECT c{n} FROM ({rows})' for n in inner}
         return replace(output, domains={**output.domains, **domains})

@@ -21,6 +21,8 @@ class Step:
     expressions: tuple[str, ...]
     condition: str | None = None
     joined: str = ''
+    # If `joined` pairs each row with all rows of a constant table, the number of that table's first column.
+    first_constant: int | None = None
 
     def applied_to(self, rows: str, kept: str = 'w') -> str:
         where = f' WHERE {self.condition}' if self.condition else ''

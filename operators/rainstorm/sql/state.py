@@ -33,8 +33,8 @@ _PIECE_ROWS_MAX = 1 << 20
 _PIECE_ROWS_BETWEEN_SMALL_CHANGES = 1 << 16
 # Only a flush looks up rows, and it lets many die. Until then the slack is larger by this factor.
 _SLACK_BETWEEN_FLUSHES = 25
-# And by this one for a store that the next flush empties anyway, once flushes have begun.
-_SLACK_UNTIL_EMPTIED = 4
+# And by this one where the next flush will drop most rows anyway, once flushes have begun.
+_SLACK_OF_DYING_ROWS = 4
 # Precedes the name of a store for the rows of a large flush (5).
 _STAGED = '+'
 
@@ -143,7 +143,7 @@ class State:
             values, boundaries = progress.parameters(), {progress.flushed, progress.logged, progress.step}
             for name, store in self.stores.items():
                 slack = self._slack * (1 if follows_flush and name != RESULT else _SLACK_BETWEEN_FLUSHES)
-                slack *= _SLACK_UNTIL_EMPTIED if store.is_transient and progress.flushed else 1
+                slack *= _SLACK_OF_DYING_ROWS if store.has_dying_rows and progress.flushed and not follows_flush else 1
                 if not self.is_spent(name, progress):
                     store.compact_if_due(slack, boundaries, values, is_pinned)
                 elif store.count > self._slack and not is_pinned:

@@ -35,6 +35,7 @@ class StoredRows:
         self._database, self._layout = database, layout
         self.count = 0
         self.is_transient = layout.dead == 'true'  # each row dies in its flush
+        self.has_dying_rows = layout.dead is not None
         self._count_after_compaction = 0
         self._first_run = 0  # the rows that were last sorted together; newer ones form a second sorted run
         self._sorts = False  # whether the latest compaction does
