@@ -118,6 +118,7 @@ export type {
   OperatorCommand,
   OperatorEvent,
   OperatorPoolOptions,
+  Preview,
   ReleasedStates,
   SnapshotPart,
   TaskLogSink,

@@ -11,7 +11,7 @@ export function openOperator(options: OperatorPoolOptions): Operator {
     case 'lines':
       return new OperatorPool(options, lineProtocol);
     case 'batch':
-      return new OperatorPool(options, batchProtocol);
+      return new OperatorPool(options, (own, _, preview) => batchProtocol(own, preview));
     case 'text':
       return new TextOperator(options);
     case 'none':

@@ -34,6 +34,7 @@ import type {
   Operator,
   OperatorEvent,
   OperatorPoolOptions,
+  Preview,
   ReleasedStates,
   SnapshotPart,
   TaskLogSink,
@@ -55,7 +56,11 @@ const UNDELIVERED_FACTOR = 2;
 const PART_MS = 150;
 
 /** Makes the protocol of a pool; `crashLimit` says how often an input may kill its operator. */
-export type OpenProtocol = (options: OperatorPoolOptions, crashLimit: number) => Protocol;
+export type OpenProtocol = (
+  options: OperatorPoolOptions,
+  crashLimit: number,
+  preview: Preview,
+) => Protocol;
 
 interface Ticket {
   readonly job: PendingBatch;
@@ -87,13 +92,16 @@ export class OperatorPool implements Operator {
   #partTimer: Timer | null = null;
   /** When the first batch became the first, or last delivered a part. */
   #partAt = 0;
+  #preview: Preview | undefined;
 
   constructor(options: OperatorPoolOptions, openProtocol: OpenProtocol) {
     const isStateful = (options.restore ?? options.rebuild) !== undefined;
     const processes = isStateful ? 1 : (options.processes ?? 1);
     assert(processes >= 1, 'a pool has a process');
     this.#options = options;
-    this.#protocol = openProtocol(options, options.crashLimit ?? CRASH_LIMIT);
+    this.#protocol = openProtocol(options, options.crashLimit ?? CRASH_LIMIT, (outputs) =>
+      this.#preview?.(outputs),
+    );
     this.#inFlightMax = options.maxInFlightBytes ?? IN_FLIGHT_BYTES_MAX;
     const { log, clock, logger } = options;
     this.#ownLog = typeof log === 'string' ? new TaskLog({ path: log, clock, logger }) : null;
@@ -173,7 +181,8 @@ export class OperatorPool implements Operator {
    * processes. They may still be leaving, which `kill` waits for.
    * @throws the fault that ended the pool, such as OPERATOR_END_FAILED
    */
-  async finish(tags?: BatchTags): Promise<LastAnswer> {
+  async finish(tags?: BatchTags, preview?: Preview): Promise<LastAnswer> {
+    this.#preview = preview;
     while (this.#state.kind === 'open' && this.#tickets.length > 0) await this.#wake.promise;
     if (this.#state.kind !== 'open') {
       await this.kill();

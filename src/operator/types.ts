@@ -109,6 +109,8 @@ export interface LastOutputs {
   readonly count: number;
 }
 
+export type Preview = (outputs: LastOutputs) => void;
+
 /** A failure that belongs to no input of its answer: of a record that waited in a buffer, or of a derived value. */
 export interface DetachedFailure {
   /** the record as that step saw it, shortened */
@@ -158,8 +160,11 @@ export interface Operator {
   start(): Promise<void>;
   /** Queues a batch, whose text must not change until all of it is answered. */
   submit(batch: InputBatch): Promise<BatchAnswer>;
-  /** Waits for every answer, ends the input, and returns the answers that follow. */
-  finish(tags?: BatchTags): Promise<LastAnswer>;
+  /**
+   * Waits for every answer, ends the input, and returns the answers that follow.
+   * @param preview may get outputs as they arrive; those of a process that then dies are not returned
+   */
+  finish(tags?: BatchTags, preview?: Preview): Promise<LastAnswer>;
   /**
    * The next part of a snapshot of its state, made between two batches; empty behind the last part. Null when no
    * process can go on with it. With `restore`.

@@ -31,6 +31,9 @@ import type { OutputFile } from './file-destination.ts';
 import { markExported } from './markers.ts';
 import { type LocalOptions, replaceFile } from './replace-file.ts';
 
+/** A sync starts in the background after this many bytes, so that the one at the end has little left to write. */
+const SYNC_BYTES = 16 * 1024 * 1024;
+
 export class LocalFile implements OutputFile {
   readonly delay = 0;
   earlier: EarlierResults;
@@ -40,6 +43,9 @@ export class LocalFile implements OutputFile {
   #width: number;
   /** Where the next row goes; null until the file has been compared (X2). */
   #end: number | null = null;
+  #unsyncedBytes = 0;
+  /** The last background sync. The kernel reports a failed write only once, so its error must not be lost. */
+  #syncing: Promise<void> = Promise.resolve();
 
   private constructor(options: LocalOptions, handle: FileHandle, earlier: EarlierResults) {
     this.#options = options;
@@ -88,6 +94,7 @@ export class LocalFile implements OutputFile {
   }
 
   async finish(isComplete: boolean): Promise<void> {
+    await this.#syncing;
     await this.#handle.sync();
     await this.close();
     // the marker follows the sync, so a power cut cannot leave it without its file (X3)
@@ -143,6 +150,14 @@ export class LocalFile implements OutputFile {
       if (bytesWritten === 0) throw fault('DISK_FULL', { path });
       at += bytesWritten;
     }
+    this.#unsyncedBytes += bytes.length;
+    if (this.#unsyncedBytes < SYNC_BYTES) return;
+    await this.#syncing;
+    this.#unsyncedBytes = 0;
+    this.#syncing = this.#handle.datasync().catch((error: unknown) => {
+      throw writeFault(path, error);
+    });
+    this.#syncing.catch(() => {}); // thrown before the next sync
   }
 }
 

@@ -34,6 +34,7 @@ import type {
   LastWords,
   NamedCount,
   OperatorPoolOptions,
+  Preview,
   ReleasedStates,
   SnapshotPart,
 } from '../types.ts';
@@ -62,7 +63,7 @@ const FAILURES_MAX = 1000;
 const SHOWN_MAX = 200;
 const OPAQUE_INPUT = 'a result of an earlier step';
 
-export function batchProtocol(options: OperatorPoolOptions): Protocol {
+export function batchProtocol(options: OperatorPoolOptions, preview?: Preview): Protocol {
   const { command, opening, times, refusesOwnState } = options;
   const records = options.records ?? { format: 'lines' };
   const mayKeep = options.keep !== undefined;
@@ -120,7 +121,7 @@ export function batchProtocol(options: OperatorPoolOptions): Protocol {
     answersIn: () => null,
     start: (process) => startStream(command, { ...process, owner: tidying(process.owner) }),
     open: (process) =>
-      new BatchSession(process, { open, isSectioned, blame, refusesOwnState, mayKeep }),
+      new BatchSession(process, { open, isSectioned, blame, refusesOwnState, mayKeep, preview }),
   };
 }
 
@@ -132,6 +133,7 @@ interface SessionOptions {
   readonly refusesOwnState: string | undefined;
   /** Whether the process stays for the code after `run()`, if its file has any. */
   readonly mayKeep: boolean;
+  readonly preview: Preview | undefined;
 }
 
 class BatchSession implements ProtocolSession {
@@ -223,12 +225,7 @@ class BatchSession implements ProtocolSession {
   }
 
   lastWords(): LastWords {
-    const outputs = this.#options.isSectioned
-      ? this.#last
-      : this.#last.flatMap(({ answers }) =>
-          outputPieces(Buffer.from(answers.buffer, answers.byteOffset, answers.length)),
-        );
-    return { outputs, failed: this.#lastFailed, counted: this.#lastCounted };
+    return { outputs: this.#last, failed: this.#lastFailed, counted: this.#lastCounted };
   }
 
   #take(message: ProcessMessage, data: Buffer): void {
@@ -322,7 +319,7 @@ class BatchSession implements ProtocolSession {
     const lines = message.arrays === undefined ? sent : expandArrays(sent, message.arrays);
     if (lines !== sent) spareBytes.give(data);
     if (records === 0 && this.#isEnding) {
-      if (lines.length > 0) this.#last.push({ answers: lines, count: message.results });
+      if (lines.length > 0) this.#takeLast(lines, message.results);
       this.#lastCounted.push(...counted);
       for (const failure of failed) this.#lastFailed.push(lastFailure(failure));
       return;
@@ -339,6 +336,14 @@ class BatchSession implements ProtocolSession {
       overheadMs: message.overheadMs,
     });
     this.answered += records;
+  }
+
+  #takeLast(answers: Buffer, count: number): void {
+    const { isSectioned, preview } = this.#options;
+    for (const outputs of isSectioned ? [{ answers, count }] : outputPieces(answers)) {
+      this.#last.push(outputs);
+      preview?.(outputs);
+    }
   }
 
   #countsIn(message: ReportedCounts): NamedCount[] {

@@ -22,6 +22,7 @@ import {
   type BatchAnswer,
   type BatchTags,
   hasSections,
+  type LastOutputs,
   type LastWords,
   type NamedCount,
 } from '../../operator/index.ts';
@@ -106,6 +107,7 @@ export class BatchWork {
   readonly #sectioned: PartOutputs | null;
   readonly #tagger: BatchTagger;
   readonly #letters: BatchLetters;
+  readonly #formatted = new WeakMap<LastOutputs, Promise<Shaped>>();
   #position: number;
 
   constructor(context: TaskContext, outputs: TaskOutputs, form: TextForm) {
@@ -234,23 +236,26 @@ export class BatchWork {
     if (merged && !this.#keepsInputs) spareBytes.give(block);
   }
 
+  /** Formats final results for a sink while the operator produces the next ones. Only `stageLast` uses them. */
+  formatAhead(outputs: LastOutputs): void {
+    if (this.#outputs.shape.kind !== 'lines') return; // records for a stage need their place, for their ids
+    const shaped = this.#shapeLast(outputs, 0);
+    shaped.catch(() => {}); // `stageLast` throws it
+    this.#formatted.set(outputs, shaped);
+  }
+
   /** The last batch of the task: what its operator answered after the end of its input. */
   async stageLast({ outputs: last, failed, ...words }: LastWords): Promise<StagedBatch> {
     const counted = [...(words.counted ?? [])];
-    const { stage, index } = this.#context.attempt;
-    const { shape } = this.#outputs;
     const outputs: StagedOutput[] = [];
     let missing: readonly number[] = [];
     let first = 0;
-    for (const { answers, count: lines } of last) {
-      const count = this.#sectioned === null ? lines : 1;
-      const block = lastBlock({ stage, index, first, count });
-      const position = this.#position + first;
-      const shaped = await this.#shape({ shape, block, from: 0, position, count, answers });
+    for (const each of last) {
+      const shaped = await (this.#formatted.get(each) ?? this.#shapeLast(each, first));
       counted.push(...(shaped.counted ?? []));
       outputs.push(...shaped.outputs);
       missing = shaped.missing.map((lacking, field) => lacking + (missing[field] ?? 0));
-      first += this.#sectioned === null ? lines : shaped.out;
+      first += this.#sectioned === null ? each.count : shaped.out;
     }
     await this.#storeWarnings(counted);
     const counts = { tuplesIn: 0, tuplesOut: first, filtered: 0, missing };
@@ -283,6 +288,15 @@ export class BatchWork {
     if (dead.length + detached.length === 0) return [];
     const ofInputs = await this.#letters.ofInputs(batch, dead);
     return ofInputs.concat(await this.#letters.detached(batch, from, detached));
+  }
+
+  /** @param first how many of the final outputs precede these */
+  #shapeLast({ answers, count: lines }: LastOutputs, first: number): Promise<Shaped> {
+    const { stage, index } = this.#context.attempt;
+    const { shape } = this.#outputs;
+    const count = this.#sectioned === null ? lines : 1;
+    const block = lastBlock({ stage, index, first, count });
+    return this.#shape({ shape, block, from: 0, position: this.#position + first, count, answers });
   }
 
   #shape(answered: Answered): Promise<Shaped> {

@@ -8,6 +8,7 @@ import type {
   InputBatch,
   LastAnswer,
   Operator,
+  Preview,
   ReleasedStates,
   SnapshotPart,
 } from '../../operator/index.ts';
@@ -59,10 +60,10 @@ export class LateOperator implements Operator {
     return this.#operator.states?.(mayExtend) ?? Promise.resolve(null);
   }
 
-  async finish(tags?: BatchTags): Promise<LastAnswer> {
+  async finish(tags?: BatchTags, preview?: Preview): Promise<LastAnswer> {
     if (this.#started === null) return { outputs: [], failed: [], sawAll: true };
     await this.#started;
-    return this.#operator.finish(tags);
+    return this.#operator.finish(tags, preview);
   }
 
   kill(): Promise<void> {

@@ -22,6 +22,7 @@ import type {
   InputFeedback,
   LastWords,
   Operator,
+  Preview,
 } from '../../operator/index.ts';
 import type { InboxBatch } from '../channels/input-queue.ts';
 import type { CommitStrategy } from '../commits/commit-strategy.ts';
@@ -174,6 +175,8 @@ export class Pipeline {
   get endTags(): BatchTags {
     return this.#options.work.endTags;
   }
+
+  readonly preview: Preview = (outputs) => this.#options.work.formatAhead(outputs);
 
   /** Commits what the operator answered after the end of its input: nothing follows it. */
   async finish(last: LastWords): Promise<void> {

@@ -486,7 +486,7 @@ export class StageTask implements Task {
   async #commitLast({ operator, pipeline, outputs }: Live): Promise<void> {
     if (operator === null || pipeline === null) return;
     await outputs.moves?.arrive(); // import moved state first (T8)
-    const last = await operator.finish(pipeline.endTags);
+    const last = await operator.finish(pipeline.endTags, pipeline.preview);
     const { plan, attempt } = this.#context;
     const isOrdered = stageSpecOf(plan, attempt.stage).part?.mode === 'ordered';
     const knowsAll = outputs.rebuildsFrom !== null || (outputs.recovered.isFresh && last.sawAll);
