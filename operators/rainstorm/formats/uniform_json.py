@@ -5,6 +5,7 @@ from __future__ import annotations
 from itertools import chain
 from json.encoder import encode_basestring
 from math import isfinite
+from operator import countOf
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -31,7 +32,8 @@ def uniform_lines(records: Sequence[dict[Any, Any]]) -> str | None:
     values, width, fields = list(chain.from_iterable(map(dict.values, records))), len(names), []
     for place, name in enumerate(names):
         column = values[place::width]
-        kinds = set(map(type, column))
+        first = type(column[0])
+        kinds = {first} if countOf(map(type, column), first) == len(column) else set(map(type, column))
         if not kinds <= _WRITERS.keys() or float in kinds and not _are_finite(column, len(kinds) > 1):
             return None
         if kinds == {str} and _needs_no_escape(''.join(column)):
@@ -51,4 +53,4 @@ def _are_finite(column: list[Any], is_mixed: bool) -> bool:
 
 
 def _needs_no_escape(text: str) -> bool:
-    return '"' not in text and '\\' not in text and text.isprintable()
+    return len(encode_basestring(text)) == len(text) + 2

@@ -23,7 +23,7 @@ from .windowed import FINAL, Windowed, result_fields
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
+    from collections.abc import Callable, Iterable, Sequence
     from typing import Any, Optional
 
     from .._inlined import Inliner
@@ -37,6 +37,12 @@ if TYPE_CHECKING:
 
 MISSING = object()
 EACH_WINDOW = 'for a, (state, get, logged, load) in windows:'
+RESULTS = """def results_of(items, a='', b=''):
+    results = []
+    for k, s in items:
+        {}
+        results.append(r)
+    return results"""
 OPENED = 'opened'  # with a window's start: the table of the time and rank at which each key entered it
 
 
@@ -149,23 +155,29 @@ class Aggregation(Windowed):
                 ranks = [(FINAL, cause) for _, cause in part]
                 self._emit_final([(key, states.pop(key)) for key, _ in part], time, ranks, bounds)
         items = iter(states.items())
-        while part := list(islice(items, size)):
-            # In a ranked step, these keys entered the window before an update, when its results were running.
-            ranks = [(FINAL, (END, repr(key))) for key, _ in part] if self.is_ranked else []
-            self._emit_final(part, time, ranks or None, bounds)
+        # In a ranked step, these keys entered the window before an update, when its results were running.
+        while self.is_ranked and (part := list(islice(items, size))):
+            self._emit_final(part, time, [(FINAL, (END, repr(key))) for key, _ in part], bounds)
+        while self._emit_final(islice(items, size), time, None, bounds):
+            pass
 
-    def _emit_final(self, items: list[tuple[Any, Any]], time: int, ranks: Any, bounds: Sequence[str]) -> None:
+    def _emit_final(self, items: Iterable[tuple[Any, Any]], time: int, ranks: Any, bounds: Sequence[str]) -> bool:
+        """Return whether there were any keys and states in `items`."""
         self.context.beats += 1
-        self.count(self.node, 0, len(items))
         self._results_of = self._results_of or self._compile_results()
-        self.emit(Chunk(self._results_of(items, *bounds), [time] * len(items) if self.keeps_times else None, ranks))
+        results = self._results_of(items, *bounds)
+        self.count(self.node, 0, size := len(results))
+        self.emit(Chunk(results, [time] * size if self.keeps_times else None, ranks))
+        return size > 0
 
     def _compile_results(self) -> Any:
-        """Like `result`, for a list of keys and states."""
+        """Like `result`, for many keys and states. Filling a `Record` is faster than copying a dictionary into it."""
         loop = Loop()
-        fields = dictionary(result_fields(self.node, loop.bind, False, 'a', 'b'))
-        result = f'{loop.bind(Record)}({fields})' if self.has_readers else fields
-        return eval(f"lambda items, a='', b='': [{result} for k, s in items]", loop.names)
+        fields = result_fields(self.node, loop.bind, False, 'a', 'b')
+        filled = [f'r = {loop.bind(Record)}()', *(f'r[{name!r}] = {value}' for name, value in fields.items())]
+        body = '; '.join(filled) if self.has_readers else f'r = {dictionary(fields)}'
+        exec(RESULTS.format(body), loop.names)
+        return loop.names['results_of']
 
     # What the loop calls.
 
