@@ -9,11 +9,12 @@
  * 4. Modules of Node.js that few commands use are loaded when something of them is used. A startup snapshot
  *    (launcher.cjs) cannot hold them.
  * 5. What the command line library would need to read a package.json (lists of licences, for the most
- *    part) is left unread until it does, which is never: that was a tenth of the start. Translations of
- *    zod's messages are left out. So is pino's search for its caller, which only its transports need and
+ *    part) is left out, and so are the translations of zod's messages. So is pino's search for its caller, which only its transports need and
  *    which makes V8 index the lines of the whole program.
  * 6. A tight text has no comments and few spaces: each start copies it. Functions keep their names, and lines are
  *    short enough to find the place of an error.
+ * 7. zod generates a function for each schema of an object. That pays only for one that is used often, so it
+ *    interprets the schema until then.
  */
 
 import { readFileSync } from 'node:fs';
@@ -32,6 +33,8 @@ const stubs = [
   'pg-cloudflare',
   'pg-native',
 ];
+/** 7. Generating and warming up the function costs about as much as this many checks. */
+const INTERPRETED_USES = 200;
 const banner = [
   'const __import_meta = { url: require("node:url").pathToFileURL(__filename).href,',
   '  filename: __filename, dirname: __dirname };',
@@ -174,7 +177,7 @@ function gettersOf(path) {
   return names.map((name) => `get ${name}() { return require(${quoted(path)}).${name}; }`);
 }
 
-/** 5. */
+/** 5, 7. */
 const deferring = {
   name: 'deferring',
   setup(build) {
@@ -184,19 +187,32 @@ const deferring = {
     build.onLoad({ filter: /[\\/]pino[\\/]lib[\\/]caller\.js$/ }, () => ({
       contents: 'module.exports = () => [];',
     }));
-    build.onLoad({ filter: /[\\/]meow[\\/]build[\\/]dependencies\.js$/ }, ({ path }) => {
-      const eager = 'const normalizePackageData = getDefaultExportFromCjs(normalizeExports);';
-      const before = `var normalizeExports = requireNormalize();\n${eager}`;
-      const after = 'const normalizePackageData = (...data) => requireNormalize()(...data);';
-      const parts = readFileSync(path, 'utf8').split(before);
-      if (parts.length !== 2)
-        throw new Error(
-          `${path} no longer contains the code that scripts/packaging/bundle.mjs patches; update the patch`,
-        );
-      return { contents: parts.join(after), loader: 'js' };
-    });
+    build.onLoad({ filter: /[\\/]meow[\\/]build[\\/]dependencies\.js$/ }, ({ path }) =>
+      patched(
+        path,
+        'var normalizeExports = requireNormalize();\nconst normalizePackageData = getDefaultExportFromCjs(normalizeExports);',
+        "const normalizePackageData = () => { throw new Error('not packaged: normalize-package-data'); };",
+      ),
+    );
+    build.onLoad({ filter: /[\\/]zod[\\/]v4[\\/]core[\\/]schemas\.js$/ }, ({ path }) =>
+      patched(
+        path,
+        'ctx.jitless !== true) {',
+        `ctx.jitless !== true && (fastpass || (value.uses = (value.uses ?? 0) + 1) > ${INTERPRETED_USES})) {`,
+      ),
+    );
   },
 };
+
+/** The module at `path`, with its only occurrence of `before` replaced. */
+function patched(path, before, after) {
+  const parts = readFileSync(path, 'utf8').split(before);
+  if (parts.length !== 2)
+    throw new Error(
+      `${path} no longer contains the code that scripts/packaging/bundle.mjs patches; update the patch`,
+    );
+  return { contents: parts.join(after), loader: 'js' };
+}
 
 /** The packager runs the program once before it is an executable (compiled-code.mjs). Its assets are still files then. */
 const ASSET_READER = `import { readFileSync } from 'node:fs';

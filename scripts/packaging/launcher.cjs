@@ -7,8 +7,8 @@
  *    refused code costs time, nothing else.
  * L3 Where the packager can run the executable's Node.js, it does this once and keeps the heap with the loaded
  *    program (a startup snapshot), from which each start goes on. That saves half of the start.
- * L4 zod writes a function for each schema of an object when the first one is checked. Those are written for the
- *    snapshot, by checking `{}`.
+ * L4 zod indexes the schema of an object or a union when it is first used. The snapshot has those indexes, from
+ *    checking `{}`.
  */
 const { readFileSync } = require('node:fs');
 const { getRawAsset, isSea } = require('node:sea');
@@ -50,7 +50,7 @@ function load() {
   const { RAINSTORM_TEXT: text, RAINSTORM_COMPILED: compiled } = process.env;
   const script = compile(readFileSync(text, 'latin1'), readFileSync(compiled));
   if (script.cachedDataRejected) throw new Error(`${compiled} was compiled for another program`);
-  compileSchemas();
+  indexSchemas();
   // Node.js would load these during every run: the first for `listen`, the second when it is read.
   builtIn('node:cluster');
   void builtIn('node:fs').ReadStream;
@@ -58,7 +58,7 @@ function load() {
 }
 
 /** L4 */
-function compileSchemas() {
+function indexSchemas() {
   const schemas = [];
   const config = { postProcessor: (schema) => schemas.push(schema) };
   globalThis.__zod_globalConfig = config;
@@ -69,7 +69,7 @@ function compileSchemas() {
 }
 
 function check(schema) {
-  if (schema.def.type !== 'object') return;
+  if (!['object', 'union'].includes(schema.def.type)) return;
   try {
     schema.run({ value: {}, issues: [] }, { async: false });
   } catch {

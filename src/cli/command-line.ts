@@ -65,6 +65,11 @@ function followsFlag(argv: readonly string[], i: number): boolean {
 }
 
 function readFlags(argv: readonly string[]): Omit<CommandLine, 'positional'> {
+  const title = ['rainstorm', ...argv].join(' '); // what `ps` shows
+  if (!argv.some((text) => text.startsWith('-'))) {
+    process.title = title; // as meow does, which takes several milliseconds to find no options
+    return { words: argv, flags: defaults() as Flags, given: [] };
+  }
   refuseMissingValues(argv);
   refuseUnknown(argv);
   const given = argv
@@ -82,7 +87,7 @@ function readFlags(argv: readonly string[]): Omit<CommandLine, 'positional'> {
   const cli = meow('', {
     importMeta: { url: 'file:///rainstorm' } as ImportMeta,
     argv: [...argv],
-    pkg: { name: ['rainstorm', ...argv].join(' ') }, // what `ps` shows
+    pkg: { name: title },
     autoHelp: false,
     autoVersion: false,
     inferType: false,
