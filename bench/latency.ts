@@ -2,7 +2,10 @@
  * Latency at a steady rate: from the moment a tuple was due at its source to the moment its line
  * stands in the destination file, where only durable output is written.
  *
- *   node bench/latency.ts [--small] [--rate 10000] [--seconds 30] [--at-least-once] [--tasks N]
+ *   [RAINSTORM_BASELINE=OTHER] node bench/latency.ts [--small] [--rounds N] [--rate 10000] [--seconds 30]
+ *     [--at-least-once] [--tasks N]
+ *
+ * A baseline executable takes turns with this one.
  *
  * The source is paced at `rate`, two stages of naive Python scripts, exactly-once on. A tuple's due
  * time is origin + i / rate, whether or not the source was on time, so a stall counts for every tuple
@@ -26,18 +29,19 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { build } from 'hdr-histogram-js';
 import { sleep, systemClock } from '../src/core/index.ts';
 import { DiskProbe } from './disk-probe.ts';
-import { machineLine, print } from './harness.ts';
+import { machineLine, median, print, printTable } from './harness.ts';
 
 const { values } = parseArgs({
   options: {
     small: { type: 'boolean', default: false },
     rate: { type: 'string', default: '10000' },
+    rounds: { type: 'string', default: '1' },
     seconds: { type: 'string' },
     tasks: { type: 'string', default: '1' },
     'at-least-once': { type: 'boolean', default: false },
@@ -48,18 +52,44 @@ const seconds = Number(values.seconds ?? (values.small ? 2 : 30));
 const lines = rate * seconds;
 const exactlyOnce = !values['at-least-once'];
 const here = (path: string): string => fileURLToPath(new URL(path, import.meta.url));
-const dir = mkdtempSync(join(tmpdir(), 'rainstorm-latency-'));
+const PERCENTILES = [50, 90, 99, 99.9, 100];
 const LOOK_MS = 5;
 /** The first second warms up Python, the disk and the compiler; it is told apart. */
 const WARM_UP_LINES = rate;
 
 async function main(): Promise<void> {
+  const { RAINSTORM_BIN: executable = '', RAINSTORM_BASELINE: baseline = '' } = process.env;
+  const own =
+    executable === '' ? [process.execPath, here('../src/main.ts')] : [resolve(executable)];
+  const entrants = [
+    { name: 'RainStorm', engine: own },
+    ...(baseline === '' ? [] : [{ name: 'baseline', engine: [resolve(baseline)] }]),
+  ].map((entrant) => ({ ...entrant, rounds: [] as number[][] }));
   print(machineLine());
+  print(
+    `${rate} tuples/s for ${seconds} s, exactly-once ${exactlyOnce ? 'on' : 'off'}, two Python stages`,
+  );
+  for (let round = 1; round <= Number(values.rounds); round++) {
+    for (const { name, engine, rounds } of entrants) {
+      print(`${name}, round ${round}:`);
+      rounds.push(await measure(engine));
+    }
+  }
+  printTable(
+    ['median ms', 'p50', 'p90', 'p99', 'p99.9', 'max'],
+    entrants.map(({ name, rounds }) => [
+      name,
+      ...PERCENTILES.map((_, i) => median(rounds.map((each) => each[i])).toFixed(1)),
+    ]),
+  );
+  print('Not measured: a network, replication, bursts, operators slower than the rate.');
+}
+
+/** Runs the job once, and returns the milliseconds at `PERCENTILES`. */
+async function measure([command, ...first]: readonly string[]): Promise<number[]> {
+  const dir = mkdtempSync(join(tmpdir(), 'rainstorm-latency-'));
   writeFileSync(join(dir, 'in.txt'), inputLines());
   writeFileSync(join(dir, 'job.yaml'), JSON.stringify(job()));
-  const bin = process.env.RAINSTORM_BIN;
-  const [command, ...first] =
-    bin === undefined ? [process.execPath, here('../src/main.ts')] : [bin];
   const data = join(dir, 'data');
   const child = spawn(
     command,
@@ -80,8 +110,9 @@ async function main(): Promise<void> {
     const how = await ended;
     const beside = await disk.end();
     if (how !== 'status 0') throw new Error(`the job ended with ${how}`);
-    report(arrivals, origin);
+    const measured = report(arrivals, origin);
     print(beside);
+    return measured;
   } finally {
     child.kill('SIGKILL');
     rmSync(dir, { recursive: true, force: true });
@@ -177,7 +208,7 @@ async function until(holds: () => boolean, ended: Promise<string>): Promise<void
   }
 }
 
-function report(arrivals: Float64Array, origin: number): void {
+function report(arrivals: Float64Array, origin: number): number[] {
   const histogram = build({ lowestDiscernibleValue: 1, highestTrackableValue: 600_000_000 });
   const warmUp = build({ lowestDiscernibleValue: 1, highestTrackableValue: 600_000_000 });
   let missing = 0;
@@ -191,15 +222,12 @@ function report(arrivals: Float64Array, origin: number): void {
   const at = (percent: number): string =>
     `${(histogram.getValueAtPercentile(percent) / 1000).toFixed(1)} ms`;
   print(
-    `${rate} tuples/s for ${seconds} s, exactly-once ${exactlyOnce ? 'on' : 'off'}, two Python stages`,
-  );
-  print(
     `p50 ${at(50)}  p90 ${at(90)}  p99 ${at(99)} (to reach: 25 ms)  p99.9 ${at(99.9)}  max ${at(100)}`,
   );
   print(`first second apart: p99 ${(warmUp.getValueAtPercentile(99) / 1000).toFixed(1)} ms`);
   print(`arrived ${arrivals.length - missing} of ${arrivals.length}`);
   if (missing > 0) throw new Error('not every tuple arrived');
-  print('Not measured: a network, replication, bursts, operators slower than the rate.');
+  return PERCENTILES.map((percent) => histogram.getValueAtPercentile(percent) / 1000);
 }
 
 await main();

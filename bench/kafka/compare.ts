@@ -2,11 +2,13 @@
  * Kafka to Kafka: JSON orders are filtered and reshaped, exactly-once, on one local broker with three partitions.
  *
  *   sh bench/kafka/install.sh
- *   RAINSTORM_BIN=bin/rainstorm node bench/kafka/compare.ts [throughput] [latency] [--small]
+ *   RAINSTORM_BIN=bin/rainstorm [RAINSTORM_BASELINE=OTHER] node bench/kafka/compare.ts [throughput] [latency]
+ *     [--small] [--rounds N] [--no-quix]
  *
  * throughput  RainStorm and Quix Streams take turns on a filled topic; start and end are counted.
  * latency     Orders arrive at a steady rate. Measured from the producer's call to a `read_committed` consumer.
  *
+ * A baseline executable takes turns with this one in both.
  * An independent consumer checks every result of every run. The broker and the clients share the machine with the
  * engines. KAFKA_BROKER names a running broker to use instead. Not measured: replication, TLS, keys, compression.
  */
@@ -15,22 +17,41 @@ import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
-import { promisify } from 'node:util';
+import { parseArgs, promisify } from 'node:util';
 import { Broker, freePorts } from '../../test/connectors/kafka/servers.ts';
-import { benchOptions, machineLine, median, print, printTable, short } from '../harness.ts';
+import { machineLine, median, print, printTable, short } from '../harness.ts';
 
-const { small, parts } = benchOptions(['throughput', 'latency']);
+const { values, positionals } = parseArgs({
+  allowPositionals: true,
+  options: {
+    small: { type: 'boolean' },
+    rounds: { type: 'string' },
+    'no-quix': { type: 'boolean' },
+  },
+});
+const { small } = values;
+const PARTS = { throughput, latency };
+const unknown = positionals.find((name) => !Object.hasOwn(PARTS, name));
+if (unknown !== undefined) throw new Error(`no part ${unknown}; choose from ${Object.keys(PARTS)}`);
 const ORDERS = small ? 50_000 : 500_000;
-const ROUNDS = small ? 1 : 3;
+const ROUNDS = Number(values.rounds ?? (small ? 1 : 3));
 const RATE = 5000;
 const LATENCY_SECONDS = small ? 5 : 15;
 /** Not counted in the latency: the sink connects, and the runtimes compile their code. */
 const WARM_UP_SECONDS = 3;
 
 const here = (path: string): string => join(import.meta.dirname, path);
-const { RAINSTORM_BIN: executable = '', KAFKA_BROKER: running = '' } = process.env;
+const {
+  RAINSTORM_BIN: executable = '',
+  RAINSTORM_BASELINE: baseline = '',
+  KAFKA_BROKER: running = '',
+} = process.env;
 const engine =
   executable === '' ? [process.execPath, here('../../src/main.ts')] : [resolve(executable)];
+const engines = [
+  { name: 'RainStorm', engine },
+  ...(baseline === '' ? [] : [{ name: 'baseline', engine: [resolve(baseline)] }]),
+];
 const python = here('../../dist/quix/bin/python');
 // Both engines get the same Python and packages. Quix Streams brings orjson.
 process.env.PYTHON = python;
@@ -48,9 +69,9 @@ async function client<T>(...words: readonly (string | number)[]): Promise<T> {
   return JSON.parse(await run([python, '-B', here('client.py'), address, ...words.map(String)]));
 }
 
-function job(input: string, output: string): string[] {
+function job(program: readonly string[], input: string, output: string): string[] {
   const [from, to] = [input, output].map((topic) => `kafka://${address}/${topic}`);
-  return [...engine, 'run', here('paid_orders.py'), from, '--to', to, '--data', join(dir, output)];
+  return [...program, 'run', here('paid_orders.py'), from, '--to', to, '--data', join(dir, output)];
 }
 
 async function throughput(): Promise<void> {
@@ -60,11 +81,18 @@ async function throughput(): Promise<void> {
   const results = await client<number>('fill', input, ORDERS);
   // A new broker creates its internal topics at the first transaction, which neither engine should pay for.
   await client('fill', few, 10);
-  await run(job(few, warm));
+  await run(job(engine, few, warm));
   const quix = [python, '-B', here('quix_orders.py'), address, input];
   const entrants = [
-    { name: 'RainStorm', command: (output: string) => job(input, output) },
-    { name: 'Quix Streams', command: (output: string) => [...quix, output, String(results)] },
+    ...engines.map(({ name, engine }) => ({
+      name,
+      command: (output: string) => job(engine, input, output),
+    })),
+    ...(values['no-quix']
+      ? []
+      : [
+          { name: 'Quix Streams', command: (output: string) => [...quix, output, String(results)] },
+        ]),
   ].map((entrant) => ({ ...entrant, seconds: [] as number[] }));
   for (let round = 0; round < ROUNDS; round++) {
     for (const [i, { command, seconds }] of entrants.entries()) {
@@ -76,22 +104,23 @@ async function throughput(): Promise<void> {
       await client('check', output, ORDERS);
     }
   }
-  const peer = median(entrants[1].seconds);
+  const [own] = entrants;
   print(`${ORDERS} orders, ${results} results; medians of ${ROUNDS}`);
   printTable(
-    ['engine', 'seconds', 'orders/s', 'x Quix Streams', 'each round'],
+    ['engine', 'seconds', 'orders/s', "time / RainStorm's", 'each round'],
     entrants.map(({ name, seconds }) => {
       const took = median(seconds);
       const each = seconds.map((one) => one.toFixed(2)).join(' ');
-      return [name, took.toFixed(2), short(ORDERS / took), (peer / took).toFixed(2), each];
+      const ratio = median(seconds.map((one, round) => one / own.seconds[round]));
+      return [name, took.toFixed(2), short(ORDERS / took), ratio.toFixed(2), each];
     }),
   );
 }
 
-async function latencies(round: number): Promise<number[]> {
-  const [input, output] = ['in', 'out'].map((end) => `${prefix}-${end}-${round}`);
+async function latencies(program: readonly string[], label: string): Promise<number[]> {
+  const [input, output] = ['in', 'out'].map((end) => `${prefix}-${end}-${label}`);
   await client('create', input, output);
-  const [command, ...words] = job(input, output);
+  const [command, ...words] = job(program, input, output);
   const child = spawn(command, [...words, '--follow'], { stdio: ['ignore', 'ignore', 'pipe'] });
   const closed = once(child, 'close');
   let said = '';
@@ -113,25 +142,33 @@ async function latencies(round: number): Promise<number[]> {
 
 async function latency(): Promise<void> {
   const quantiles = [0.5, 0.9, 0.99, 1];
-  const rounds: number[][] = [];
+  const entrants = engines.map((entrant) => ({ ...entrant, rounds: [] as number[][] }));
   for (let round = 0; round < ROUNDS; round++) {
-    const sorted = await latencies(round);
-    rounds.push(quantiles.map((q) => sorted[Math.ceil(q * sorted.length) - 1]));
+    for (const { name, engine, rounds } of entrants) {
+      const sorted = await latencies(engine, `${name}-${round}`);
+      rounds.push(quantiles.map((q) => sorted[Math.ceil(q * sorted.length) - 1]));
+    }
   }
-  const medians = quantiles.map((_, i) => median(rounds.map((each) => each[i])));
   const row = (name: string, ms: number[]): string[] => [name, ...ms.map((v) => v.toFixed(1))];
   print(`${RATE} orders/s for ${LATENCY_SECONDS} s, after ${WARM_UP_SECONDS} s of warm-up`);
   printTable(
     ['ms', 'p50', 'p90', 'p99', 'max'],
-    [...rounds.map((each, i) => row(`round ${i + 1}`, each)), row('median', medians)],
+    entrants.flatMap(({ name, rounds }) => [
+      ...rounds.map((each, i) => row(`${name}, round ${i + 1}`, each)),
+      row(
+        `${name}, median`,
+        quantiles.map((_, i) => median(rounds.map((each) => each[i]))),
+      ),
+    ]),
   );
 }
 
 print(machineLine());
 try {
   await broker?.start();
-  if (parts.has('throughput')) await throughput();
-  if (parts.has('latency')) await latency();
+  for (const [name, measure] of Object.entries(PARTS)) {
+    if (positionals.length === 0 || positionals.includes(name)) await measure();
+  }
 } finally {
   await broker?.kill();
   rmSync(dir, { recursive: true, force: true });
