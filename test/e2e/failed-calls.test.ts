@@ -116,3 +116,33 @@ rainstorm.run()
   const { stdout } = await place.run(['dlq', 'show', 'job', '2400']);
   t.regex(stdout, /its window has closed/);
 });
+
+test.serial('final results of a process that dies among them are written once', async (t) => {
+  const place = new Place(t);
+  const [keys, width] = [3000, 1000];
+  place.write('in.txt', `${range(0, keys).join('\n')}\n`);
+  place.write(
+    'j.py',
+    `import os, rainstorm
+lines = rainstorm.lines()
+
+@lines.aggregate(key=lambda line: int(line))
+def seen(line, count=0): return count + 1
+
+@lines.transform
+def padded(row):
+    is_first = not os.path.exists(${JSON.stringify(place.path('died'))})
+    if is_first and row['key'] == ${keys - 1}:
+        os.mkdir(${JSON.stringify(place.path('died'))})
+        os.kill(os.getpid(), 9)
+    return f"{row['key']} {is_first}".ljust(${width})
+
+lines.run()
+`,
+  );
+  await place.run(['run', 'j.py', 'in.txt', '--to', 'out.txt']);
+  t.deepEqual(
+    place.lines('out.txt').map((line) => line.trimEnd()),
+    range(0, keys).map((key) => `${key} False`),
+  );
+});

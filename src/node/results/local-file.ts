@@ -32,7 +32,7 @@ import { markExported } from './markers.ts';
 import { type LocalOptions, replaceFile } from './replace-file.ts';
 
 /** A sync starts in the background after this many bytes, so that the one at the end has little left to write. */
-const SYNC_BYTES = 16 * 1024 * 1024;
+export const SYNC_BYTES = 16 * 1024 * 1024;
 
 export class LocalFile implements OutputFile {
   readonly delay = 0;

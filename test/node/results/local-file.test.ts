@@ -8,14 +8,16 @@ import {
   truncateSync,
   writeFileSync,
 } from 'node:fs';
+import { open } from 'node:fs/promises';
 import { join } from 'node:path';
+import { mock } from 'node:test';
 import test, { type ExecutionContext } from 'ava';
-import { leftBy, storeEarlier } from '../../../src/connectors/index.ts';
+import { leftBy, resultEncoder, storeEarlier } from '../../../src/connectors/index.ts';
 import { systemClock } from '../../../src/core/index.ts';
 import type { LocalFileSystem } from '../../../src/hydfs/index.ts';
 import { type JobSink, outputFileName, planJob } from '../../../src/job/index.ts';
 import { FileDestination } from '../../../src/node/results/file-destination.ts';
-import { LocalFile } from '../../../src/node/results/local-file.ts';
+import { LocalFile, SYNC_BYTES } from '../../../src/node/results/local-file.ts';
 import { isExported } from '../../../src/node/results/markers.ts';
 import { type Disk, nodeDisk } from '../../../src/storage/index.ts';
 import { sinkOf } from '../../helpers/only-sink.ts';
@@ -152,3 +154,22 @@ test('an append begins at the same byte always, whatever a crash has left behind
     await t.throwsAsync(openFile(files, sinkOf(other), out), { code: 'DESTINATION_CUT' });
   }
 });
+
+test.serial(
+  'a sync that fails in the background fails the export, and nothing is marked',
+  async (t) => {
+    const files = await filesWithOutput(t);
+    const [output, path] = [sinkOf(plan), join(tmpDir(t), 'out')];
+    const file = await LocalFile.open({ fs: files, output, path, disk: nodeDisk });
+    t.teardown(() => file.close());
+    const handle = await open(path);
+    await handle.close();
+    const { mock: datasync } = mock.method(Object.getPrototypeOf(handle), 'datasync', () =>
+      Promise.reject(new Error('EIO')),
+    );
+    t.teardown(() => datasync.restore());
+    await file.write([Buffer.alloc(SYNC_BYTES)], resultEncoder(output.sink));
+    await t.throwsAsync(file.finish(true), { code: 'DISK_FAILED' });
+    t.false(await isExported(files, output));
+  },
+);
