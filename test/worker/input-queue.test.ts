@@ -41,6 +41,16 @@ test('a batch mixes producers in arrival order unless the operator tells them ap
   t.deepEqual(drained(queueOf(2, { separatesProducers: true }, '1 0 1 0.')), ['1 1', '0 0.']);
 });
 
+test('a block that exceeds a batch is split evenly', (t) => {
+  const queue = new InputQueue([false]);
+  const seqs = { firstSeq: 1, takenSeq: 0, lastSeq: 210 };
+  queue.add({ kind: 'block', producer: 0, fromEpoch: 1, bytes: PLAIN, ...seqs });
+  t.deepEqual(
+    [1, 2, 3].map(() => queue.take(100)?.tuples),
+    [70, 70, 70],
+  );
+});
+
 test('a block with a split notice is never merged', (t) => {
   t.deepEqual(drained(queueOf(1, {}, '0 0 0n 0n 0m 0 0')), ['0 0', '0', '0', '0', '0 0']);
 });

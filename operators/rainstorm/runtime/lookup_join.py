@@ -6,8 +6,10 @@ from heapq import merge
 from itertools import chain, repeat
 
 from ..graph.keyed import MAIN, OTHER
+from ..state.table import TASK
 from .chunk import END, FOREVER, NEVER
 from .joins import KEY, VALUE, JoinOperator, agreeing
+from .merge import Merge
 from .results import RECORD, TIMER
 
 TYPE_CHECKING = False
@@ -31,6 +33,18 @@ class LookupJoin(JoinOperator):
         self._by_key = {}
         for record in records:
             self._by_key.setdefault(self.grouping.group(record[KEY]), []).append(record)
+
+    def rebuild_for(self, tables: set[Any]) -> None:
+        """The index of a complete table stays valid. Subclasses keep more in the task's table."""
+        if tables == {TASK} and type(self) is LookupJoin:
+            Merge.rebuild(self)
+        else:
+            self.rebuild()
+
+    def ahead(self, limit: int) -> set[int]:
+        """If this process reads all files to their end, storing main records before the table's end is wasted work."""
+        is_local = not self.context.unbounded and all(one.source for one in self.context.inputs)
+        return super().ahead(0 if is_local and type(self) is LookupJoin else limit)
 
     def accept(self, side: int, chunk: Chunk) -> None:
         self.count(self.node, len(chunk.values), 0)

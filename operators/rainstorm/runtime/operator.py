@@ -189,6 +189,10 @@ class StatefulOperator(Operator):
         self.watermark = self.state.task.data.get('watermark', NEVER)
         self._numbered = self.state.task.data.get('numbered', 0)
 
+    def rebuild_for(self, tables: set[Any]) -> None:
+        """Another process of this task has changed these tables."""
+        self.rebuild()
+
     def holds_states(self, table: Any) -> bool:
         """Whether the values of a table contain states of the user's function."""
         return False

@@ -38,7 +38,7 @@ class Runner:
         context = self.context = builder.context
         self._report, context.failed = context.failed, self._failed
         self._taken = 0
-        self._followed: set[str] = set()
+        self._followed: dict[str, set[Any]] = {}  # by step, the tables that other processes have changed
         self._piece: Piece | None = None
         self._taken_piece: Piece | None = None  # the one whose records may be at the gate
         self._parsed: tuple[Piece | None, Callable[[str], Any] | None] = None, None
@@ -54,11 +54,13 @@ class Runner:
         """Bring the operators up to date after the store has been restored, has lost keys or has followed a replica."""
         store, changed = self.context.store, self._followed
         if store.is_stale or changed:
-            is_stale, store.is_stale, self._followed = store.is_stale, False, set()
+            is_stale, store.is_stale, self._followed = store.is_stale, False, {}
             self.ended = self._state.data.get('ended', frozenset()) if self._state else frozenset()
             for operator in self.built.operators:
-                if is_stale or not isinstance(operator, StatefulOperator) or operator.state.name in changed:
+                if is_stale or not isinstance(operator, StatefulOperator):
                     operator.rebuild()
+                elif operator.state.name in changed:
+                    operator.rebuild_for(changed[operator.state.name])
 
     def follow(self, changes: Changes) -> None:
         """Apply what another process of this task has logged. Only the steps in it need to rebuild their indexes."""
@@ -66,7 +68,8 @@ class Runner:
         was_stale = store.is_stale
         store.apply(changes)
         store.is_stale = was_stale
-        self._followed.update(changes)
+        for name, (_, tables) in changes.items():
+            self._followed.setdefault(name, set()).update(tables)
 
     def _prepare(self, index: int, records: int = 0) -> None:
         context = self.context
