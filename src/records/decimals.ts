@@ -24,6 +24,8 @@ const SURE = /,(?:\d{1,2}|\d{4,})$|^[+-]?0,|[. '\u00a0\u202f]\d{3},/;
 const OPEN = /^[+-]?\d{1,3},\d{3}$/;
 const THOUSANDS = /^[+-]?\d{1,3}(?:\.\d{3})+$/;
 const MILLIONS = /^[+-]?\d{1,3}(?:\.\d{3}){2,}$/;
+/** Without such a field, no column is sure or open, and the start of a job saves the other tests. */
+const SUSPECT = /,|^\s*[+-]?\d{1,3}\.\d{3}/;
 const POINT = /^[+-]?(?:\d+|\d{1,3}(?:,\d{3})+)\.\d+$/;
 /** Digits and what stands between them: a date, a time, a version, a list. */
 const FIGURES = /^[+-]?\d[\d.,:;/'\- \u00a0\u202f]*$/;
@@ -50,6 +52,8 @@ export function decimalsOf(
   width: number,
   delimiter: string,
 ): FoundDecimals {
+  if (!rows.some(({ fields }) => fields.some((text) => SUSPECT.test(text))))
+    return { sure: [], open: [] };
   const kinds = Array.from({ length: width }, (_, column) => kindOf(textsOf(rows, column)));
   const placesOf = (...wanted: readonly Kind[]): number[] =>
     kinds.flatMap((kind, column) => (wanted.includes(kind) ? [column] : []));

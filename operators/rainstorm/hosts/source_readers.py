@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+from functools import partial
+
 from .._batch import lines_in
+from .._pieces import Piece
 from .._rows import row_of
 
 TYPE_CHECKING = False
@@ -10,7 +13,6 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
     from typing import Any
 
-    from .._pieces import Piece
     from ..graph.nodes import Source
     from ..runtime.context import Input
 
@@ -118,9 +120,13 @@ class LayoutReader:
         return piece
 
 
-def origin_of(index: int, first_line: int | None, piece: Piece, at: int) -> tuple[int, int, Any] | None:
-    """Names a record of input `index` for a failure after its batch."""
-    return None if first_line is None or at < 0 else (index, first_line + piece.line_of(at), _original(piece, at))
+def origins_in(index: int, first_line: int | None, piece: Piece) -> Callable[[int], tuple[int, int, Any] | None]:
+    """What names a record of input `index` for a failure after its batch. Each record that is stored needs a call."""
+    if first_line is None:
+        return lambda at: None
+    line_of, is_plain = piece.line_of, not piece.layout and type(piece) is Piece
+    original = piece.origins.__getitem__ if is_plain else partial(_original, piece)
+    return lambda at: None if at < 0 else (index, first_line + line_of(at), original(at))
 
 
 def _original(piece: Piece, at: int) -> Any:

@@ -34,7 +34,7 @@ from .letters import Letters
 from .migration import Migration
 from .opening import open_part
 from .recycling import Recycler
-from .source_readers import SourceReaders, origin_of
+from .source_readers import SourceReaders, origins_in
 from .state_guard import StateGuard
 from .watermarks import lowest_watermark, take_newest
 
@@ -353,17 +353,18 @@ class Worker:
         self._is_opaque = self.context.inputs[index].source is None
         self._blanks = batch.piece.blanks  # a CSV batch is one piece
         self._recycler.keep(batch.piece.origins)
-        self.context.detach = lambda at: origin_of(index, head.get('line'), batch.piece, at)
         self.done = lambda: batch.done(self.runner.done)
         part = begin = self._busy_time()
         before = batch.left()
         while before:
             self._locate(head, records - before)
+            piece = batch.next_piece()
+            self.context.detach = origins_in(index, head.get('line'), piece)
             size = min(before, max(self._slice_records, self.context.least_records))
             if self._is_opaque:
-                self._marks += self.runner.receive(index, batch.next_piece(), size, head.get('retried', False))
+                self._marks += self.runner.receive(index, piece, size, head.get('retried', False))
             else:
-                self.runner.take(index, batch.next_piece(), size, head.get('retried', False))
+                self.runner.take(index, piece, size, head.get('retried', False))
             now, after = self._busy_time(), batch.left()
             fitting = int((before - after) * SLICE_SECONDS * self._stretch() / max(now - begin, 1e-6))
             self._slice_records = max(1, min(fitting, GROWTH * max(before - after, self._slice_records)))
