@@ -45,6 +45,7 @@ class Runner:
         self._parser: ChunkParser | None = None
         self._checks: dict[Source, DecimalCheck | None] = {}
         self._decimals: DecimalCheck | None = None
+        self.has_short_numbers = False  # the engine has found no number in the batch that orjson would round
         self.ended: frozenset[int] = frozenset()
         is_stateful = bool(context.store.steps)
         self._state = context.store.step(' inputs', 'inputs').task if is_stateful else None
@@ -152,7 +153,7 @@ class Runner:
             with kept_bytecode():
                 from ..formats.fast_json import parser_for
 
-            self._parsed = piece, parser_for(piece.origins)
+            self._parsed = piece, parser_for(piece.origins, self.has_short_numbers)
         return self._parsed[1]
 
     def _chunk_parser(self, piece: Piece, source: Source) -> ChunkParser | None:

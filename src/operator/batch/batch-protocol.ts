@@ -43,7 +43,7 @@ import { CrashBlame } from './crash-blame.ts';
 import { startStream } from './describe-stream.ts';
 import { failuresIn, lastFailure } from './failures.ts';
 import { FrameReader, frameHead } from './frames.ts';
-import { expandArrays } from './json-arrays.ts';
+import { expandArrays, hasShortNumbers } from './json-work.ts';
 import {
   type ProcessMessage,
   type ReportedCounts,
@@ -149,6 +149,7 @@ class BatchSession implements ProtocolSession {
   readonly #lastCounted: NamedCount[] = [];
   /** Their names; those that occur again have a number. */
   #steps: readonly string[] = [];
+  #parsesJson = false;
   #alive = 0;
   #isEnding = false;
   #hasLast = false;
@@ -171,7 +172,9 @@ class BatchSession implements ProtocolSession {
   }
 
   send(text: Buffer, inputs: number, tags?: BatchTags): void {
-    const head = { kind: 'batch', records: inputs, ...tags };
+    const shortNumbers =
+      (this.#parsesJson && !tags?.columnar && hasShortNumbers(text)) || undefined;
+    const head = { kind: 'batch', records: inputs, shortNumbers, ...tags };
     this.#process.write(frameHead(head, text.length), text);
   }
 
@@ -235,6 +238,7 @@ class BatchSession implements ProtocolSession {
         this.#options.blame?.described(message);
         this.hasBegun = true;
         this.#steps = stepNames(message);
+        this.#parsesJson = parsesJson(message);
         return;
       case 'alive':
         // a changed record count is progress (B3)
@@ -366,6 +370,12 @@ class BatchSession implements ProtocolSession {
     const sums = checksums.map((sum, i): NamedCount => [`checksum.${i}`, sum]);
     return [...steps, ...lates, ...own, ...sums, ...reported, ...warned];
   }
+}
+
+/** Whether Python may parse JSON lines. DuckDB reads those of a query. */
+function parsesJson({ sources, steps }: StreamDescription): boolean {
+  const hasJson = sources.some(({ options }) => options.format.startsWith('json'));
+  return hasJson && !steps.some(({ kind }) => kind === 'sql');
 }
 
 function stepNames({ steps }: StreamDescription): readonly string[] {
