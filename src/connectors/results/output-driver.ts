@@ -12,7 +12,7 @@
  *    one that the job has ended in, and limits with `splitsTransactions`.
  * 3. One call to the destination is in progress at a time, so the log is read no faster than it is taken.
  */
-import { type Clock, isFault, orAborted, sleep } from '../../core/index.ts';
+import { type Clock, isFault, sleep } from '../../core/index.ts';
 import { lengthOf, type WritableFiles } from '../../hydfs/index.ts';
 import { type JobSink, logFormat } from '../../job/index.ts';
 import type { BatchLimits } from '../destination.ts';
@@ -79,7 +79,7 @@ export class OutputDriver {
   #from: number;
   #mode: Mode = 'batching';
   /** Ends the current wait for results. */
-  #wake = new AbortController();
+  #wake = (): void => {};
 
   constructor(options: OutputDriverOptions) {
     const { output, from, countsResults, signal } = options;
@@ -88,6 +88,7 @@ export class OutputDriver {
     this.#reader = new ResultReader(logFormat(output), from, { countsResults });
     this.#from = from.offset;
     this.#pieces = this.#follow(AbortSignal.any([signal, this.#stop.signal]));
+    signal.addEventListener('abort', () => this.#wake(), { signal: this.#stop.signal });
   }
 
   /** The bytes that are held back because their transaction has not ended. */
@@ -147,7 +148,7 @@ export class OutputDriver {
 
   #enter(mode: Mode): void {
     this.#mode = mode;
-    this.#wake.abort();
+    this.#wake();
   }
 
   #drop(delivered: number): void {
@@ -164,7 +165,6 @@ export class OutputDriver {
       const { limits } = destination;
       const mode = this.#mode;
       const isFlushed = mode === 'flushing' || mode === 'completing';
-      this.#wake = new AbortController();
       const refreshAt = destination.refreshAt ?? Number.POSITIVE_INFINITY;
       if (!isFlushed && refreshAt <= clock.now()) {
         await destination.refresh?.();
@@ -177,6 +177,7 @@ export class OutputDriver {
       if (isFlushed) return to;
       if (to !== null) deadline = Math.min(deadline, clock.now() + limits.waitMs);
       if (to !== null && (mode === 'hurrying' || deadline <= clock.now())) return to;
+      if (mode !== this.#mode || signal.aborted) continue;
       await this.#wait(Math.min(deadline, refreshAt) - clock.now());
     }
   }
@@ -192,13 +193,14 @@ export class OutputDriver {
 
   /** Resolves when the log grows, the mode changes or the signal aborts, or after `ms`. */
   async #wait(ms: number): Promise<void> {
-    const { clock, signal } = this.#options;
-    const done = new AbortController();
-    const late = Number.isFinite(ms) ? [sleep(clock, Math.max(0, ms), done.signal)] : [];
+    const { promise, resolve, reject } = Promise.withResolvers<void>();
+    const timer = Number.isFinite(ms) ? this.#options.clock.timer(Math.max(0, ms), resolve) : null;
+    this.#wake = resolve;
+    this.#more().then(resolve, reject);
     try {
-      await orAborted(orAborted(Promise.race([this.#more(), ...late]), this.#wake.signal), signal);
+      await promise;
     } finally {
-      done.abort();
+      timer?.cancel();
     }
   }
 
