@@ -69,7 +69,7 @@ export {
   type WalRecordKind,
 } from './record.ts';
 export { type FramedRecord, recordBytes, sealedCrc } from './seal-records.ts';
-export { fixedCsvLayout, sourceFormat, takesColumns } from './source-format.ts';
+export { fixedCsvLayout, isCutByStage, sourceFormat, takesColumns } from './source-format.ts';
 export { splitJson } from './split-json.ts';
 export {
   type RecordFormat,

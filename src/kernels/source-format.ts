@@ -78,7 +78,7 @@ function csvLayout({ delimiter, names, decimals, repeated }: TableFormat): CsvLa
 }
 
 /** True when the reader of source `index` is given text, and cuts the records itself. */
-function isCutByStage({ stages }: Sources, index: number): boolean {
+export function isCutByStage({ stages }: Sources, index: number): boolean {
   const readers = sourceReaders(stages, index);
   if (readers.length !== 1) return false;
   const { protocol, movesState, part } = stages[readers[0] - 1];

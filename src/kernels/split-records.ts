@@ -104,7 +104,7 @@ function splitForOperator(
   blockBytes?: number,
 ): SplitSourceResult {
   const consumer = soleConsumer(args);
-  const text = consumer === null ? null : splitText(args, delimiter !== null, blockBytes);
+  const text = consumer === null ? null : splitText(args, delimiter, blockBytes);
   if (consumer !== null && text !== null) {
     return { ...text, blocks: text.blocks.map((block) => ({ ...block, consumer })) };
   }

@@ -4,11 +4,13 @@
  *
  * 1. Records have the same numbers as those of `split-source.ts` and `split-rows.ts`.
  * 2. The memory of a block may be given to `spareBytes` when nobody reads it any more.
- * 3. Where a line is not simply a record, because of a CR or a quote, the piece is left to those.
+ * 3. A block has no CR: lines that end with CR LF lose it.
+ * 4. Where a line is not a record, because of another CR or a line break in quotes, the piece is left to those.
  */
 import { spareBytes } from '../core/index.ts';
 import {
   encodeTextBlock,
+  endOfRow,
   idHiOfFile,
   LINE_BYTES_MAX,
   lineOf,
@@ -27,16 +29,17 @@ const LF = 10;
 const CR = 13;
 const QUOTE = 34;
 
-/** Null when the piece has to be read record by record (3). */
+/** Null when the piece has to be read record by record (4). `delimiter` is that of a table. */
 export function splitText(
   args: SplitSourceArgs,
-  isTable: boolean,
+  delimiter: string | null,
   blockBytes = TEXT_BYTES,
 ): SplitSourceResult | null {
   const { chunk, final, maxTuples } = args;
   const run = textRun(args);
   const { bytes } = bytesOf(chunk);
-  if (bytes.includes(CR) || (isTable && bytes.includes(QUOTE))) return null;
+  const hasCr = bytes.includes(CR);
+  const hasQuotes = delimiter !== null && bytes.includes(QUOTE);
   const blocks: RoutedBlock[] = [];
   const size = bytes.length;
   let [lines, from] = [0, 0];
@@ -51,14 +54,39 @@ export function splitText(
       if (isWhole) [count, end] = [count + 1, newline < 0 ? size : newline + 1];
     }
     if (count === 0) break;
-    const [text, first] = [bytes.subarray(from, end), run.first + lines];
+    const [given, first] = [bytes.subarray(from, end), run.first + lines];
+    const text = hasCr ? withoutCr(given) : given;
+    if (text === null || (hasQuotes && countRows(text, delimiter) !== count)) return null;
     const block = encodeTextBlock({ ...run, count, text, first }, (length) =>
       spareBytes.take(length),
     );
+    if (hasCr) spareBytes.give(text);
     blocks.push({ consumer: 0, count, bytes: block });
     [lines, from] = [lines + count, end];
   }
+  if (lines === 0 && (hasCr || hasQuotes)) return null; // a row may end with a CR, or never
   return { consumedBytes: from, lines, blocks, overlong: null, missing: [] };
+}
+
+/** The text in spare memory, or null if a CR does not precede a LF. */
+function withoutCr(text: Buffer): Buffer | null {
+  const out = spareBytes.take(text.length);
+  let length = 0;
+  for (let at = 0; at < text.length; at++) {
+    if (text[at] !== CR) out[length++] = text[at];
+    else if (text[at + 1] !== LF) return null;
+  }
+  return Buffer.from(out.buffer, out.byteOffset, length);
+}
+
+/** The number of rows in a text without CR, or -1 if a quote is not closed. */
+function countRows(text: Buffer, delimiter: string): number {
+  let rows = 0;
+  for (let at = 0; at < text.length; at++, rows++) {
+    at = endOfRow(text, at, delimiter);
+    if (at < 0) return -1;
+  }
+  return rows;
 }
 
 /** How a text or row block names the records from `firstLine` on. */

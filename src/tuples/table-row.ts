@@ -5,6 +5,8 @@ const CR = 13;
 const BLANK = 32;
 const QUOTE = 34;
 const BACKSLASH = 92;
+/** Within this distance a loop finds a byte sooner than a call of `indexOf`. */
+const NEAR_BYTES = 32;
 
 /** Instead of an offset: the row has a quote that is not closed. */
 export const OPEN_QUOTE = -1;
@@ -51,8 +53,10 @@ export function isRunaway(bytes: Buffer, start: number, close: number, separator
 
 /** Behind the quote that closes the field whose text begins at `from`; a doubled one closes nothing. */
 function behindQuotes(bytes: Buffer, from: number): number {
+  const near = Math.min(bytes.length, from + NEAR_BYTES);
   for (let at = from; ; at += 2) {
-    at = bytes.indexOf(QUOTE, at);
+    while (at < near && bytes[at] !== QUOTE) at += 1;
+    if (at >= near) at = bytes.indexOf(QUOTE, at);
     if (at < 0) return OPEN_QUOTE;
     if (bytes[at + 1] !== QUOTE) return at + 1;
   }

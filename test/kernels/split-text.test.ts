@@ -86,6 +86,14 @@ test('a block of text has the ids and keys of its records', (t) => {
   t.deepEqual(tuplesOf(decodeBlock(text.bytes)), tuplesOf(decodeBlock(columns.bytes)));
 });
 
+test('quotes and CR LF do not keep rows from going as text, unless a row has several lines', (t) => {
+  const isText = (text: string): boolean =>
+    decodeBlock(rows({ ...args, chunk: Buffer.from(text) }).blocks[0].bytes) instanceof TextBlock;
+  const long = 'x'.repeat(40);
+  t.true(isText(`"a,b",5" nail\r\n\r\n"${long}""",c\n"d"`));
+  for (const text of ['"a\nb"\n', `5","${long}\r\n"\r\n`, 'a\rb\n']) t.false(isText(text), text);
+});
+
 test('records go as text only where one task takes them all', (t) => {
   const chunk = Buffer.from('a\nb\nc\nd\n');
   const slots = evenSlots(2, 1).tasks;
