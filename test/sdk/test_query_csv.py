@@ -15,7 +15,9 @@ rainstorm.sql('SELECT n, s FROM t', types={'n': 'INTEGER', 's': 'VARCHAR'}, t=ro
 PLAN = {'parallel': False, 'splitSources': []}
 LAYOUT = {'format': 'csv', 'delimiter': ',', 'names': ['n', 's'], 'repeated': ['n', 's']}
 TEXTS = ['a', '', '""', '"b,c"', '"d""e"', '"f\ng"', ' "h"', '"i" ', '"j"k', 'l"m', '5" nail', '\t"o"', '"p, "', ' q ']
+TEXTS += ['  r', '"2,5"', '"-1.234,5"', '1.234', '1.23', '1\u00a0234', "1'234", '"1,2,3"', '"0.123,4"']
 ODD_ROWS = ['', ' ,', '7', '7,a,', '7,a,b', '7,a,""', 'n,s', '"n","s"', '\ufeffn,s', '\ufeff7,a', '1.5,a', '"7",a']
+ODD_ROWS += [' 7,a', '1.500,a', '"7,0",a']
 
 
 def outcome(batches, layout=LAYOUT):
@@ -45,10 +47,11 @@ class DirectCsv(unittest.TestCase):
             return rng.choice(ODD_ROWS) if rng.random() < 0.2 else f'{rng.randrange(99)},{rng.choice(TEXTS)}'
 
         batches = [['0,first'], *([row() for _ in range(rng.randint(1, 3))] for _ in range(90))]
-        with mock.patch.object(query, 'is_plain_csv', lambda *_: False):
-            expected = outcome(batches)
-        self.assertEqual(outcome(batches), expected)
-        self.assertTrue(len(expected[0]) > 100 and expected[1] and expected[2])
+        for layout in (LAYOUT, {**LAYOUT, 'delimiter': ', ', 'decimals': [0, 1]}):
+            with mock.patch.object(query, 'plain_csv', lambda *_: None):
+                expected = outcome(batches, layout)
+            self.assertEqual(outcome(batches, layout), expected)
+            self.assertTrue(len(expected[0]) > 100 and expected[1] and expected[2])
 
     def test_a_header_may_differ_from_the_columns_in_case(self):
         batches = [['a,1'], ['b,2'], [' "c",3']]  # DuckDB does not read the last one itself

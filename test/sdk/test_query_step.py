@@ -10,7 +10,7 @@ from pathlib import Path
 import rainstorm
 from rainstorm.graph.nodes import GraphError
 from rainstorm.runtime.context import UnsupportedError
-from rainstorm.runtime.query_rows import is_plain_csv
+from rainstorm.runtime.query_rows import plain_csv
 
 
 def change(op, before=None, after=None):
@@ -67,10 +67,12 @@ class Bounded(unittest.TestCase):
 
     def test_only_regular_csv_bypasses_the_reader(self):
         layout = {'delimiter': ',', 'names': ['a', 'b'], 'repeated': ['id', 'name']}
-        self.assertTrue(is_plain_csv(b'1,"x,\n""y"""\n2,\n', layout))
-        self.assertTrue(is_plain_csv(b'"1",name\n2,\n', layout))
+        self.assertTrue(plain_csv(b'1,"x,\n""y"""\n2,\n', layout))
+        self.assertTrue(plain_csv(b'"1",name\n2,\n', layout))
         for data in (b'1,2\n\n', b'1,2\n, \n', b'1, "b"\n', b'id,name\n1,2\n', b'1,2\n"id","name"\n', b'1,\xff\n'):
-            self.assertFalse(is_plain_csv(data, layout), data)
+            self.assertIsNone(plain_csv(data, layout), data)
+        self.assertEqual(plain_csv(b'1, a b\r\n', {**layout, 'delimiter': ', '}), b'1,a b\n')
+        self.assertTrue(plain_csv(b'"1","a, b"\n', {**layout, 'delimiter': ', '}))
 
 
 class Changing(unittest.TestCase):

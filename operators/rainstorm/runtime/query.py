@@ -26,7 +26,7 @@ from .operator import StatefulOperator
 from .query_binding import SAMPLE_BYTES, Binding, Schema, compile_final, compile_known
 from .query_queue import Queue, QueuedBatch
 from .query_results import Results
-from .query_rows import as_columns, is_plain_csv, is_plain_json, rows_of, with_spelled_floats
+from .query_rows import as_columns, is_plain_json, plain_csv, rows_of, with_spelled_floats
 from .query_state import ViewState
 
 TYPE_CHECKING = False
@@ -110,13 +110,11 @@ class QueryOperator(StatefulOperator):
             self._take_columns(side, data, count, read)
             return True
         if form['format'] == 'csv':
-            if b'\r' in data and b'"' not in data:
-                data = data.replace(b'\r\n', b'\n')
-            if schema.form != ROWS or not is_plain_csv(data, form):
+            if schema.form != ROWS or (plain := plain_csv(data, form)) is None:
                 return False
-            has_line_breaks = b'"' in data and data.count(b'\n') != count
+            data, has_line_breaks = plain, b'"' in plain and plain.count(b'\n') != count
             names = as_columns(tuple(form['names']), self._columns(side))
-            layout = Csv(names, form['delimiter'], has_line_breaks=has_line_breaks)
+            layout = Csv(names, form['delimiter'][0], '"', has_line_breaks, tuple(form.get('decimals', ())))
         elif form.get('isText') or schema.is_csv or not is_plain_json(data, schema.form):
             return False
         else:

@@ -40,18 +40,29 @@ def is_plain_json(data: bytes, form: str) -> bool:
     return form != MESSAGES and data[:1] == b'{' and is_utf8(data)
 
 
-def is_plain_csv(data: bytes, layout: Mapping[str, Any]) -> bool:
-    """Whether DuckDB either finds the same rows and fields in a batch as the package's reader would, or fails."""
-    delimiter = layout['delimiter'].encode()
-    if len(delimiter) > 1 or layout.get('decimals') or b'\r' in data or not is_utf8(data):
-        return False
+def plain_csv(data: bytes, layout: Mapping[str, Any]) -> bytes | None:
+    """A batch in which DuckDB either finds the same rows and fields as the package's reader would, or fails.
+
+    None if there is no such text.
+    """
+    delimiter, has_quotes = layout['delimiter'][0].encode(), b'"' in data
+    blank = delimiter + b' ' if len(layout['delimiter']) > 1 else None  # the reader skips blanks before a field
+    if not has_quotes:
+        data = data.replace(b'\r\n', b'\n') if b'\r' in data else data
+        data = data.replace(blank, delimiter) if blank else data
+    if len(delimiter) > 1 or b'\r' in data or not is_utf8(data):
+        return None
     if _has_skipped_row(data, delimiter, layout.get('repeated')):
-        return False
-    if b'"' not in data or not (b' "' in data or b'" ' in data):
-        return True
-    # DuckDB would also skip spaces around quotes, so each quote must belong to a whole field.
+        return None
+    # DuckDB would skip spaces around quotes, so each quote must belong to a whole field.
+    marks = [b' "', b'" '] * has_quotes + ([blank, b'\n '] if blank else [])
+    if blank and data.startswith(b' '):
+        return None
+    if b' ' not in data or not any(mark in data for mark in marks):
+        return data
     escaped = re.escape(delimiter)
-    return b'"' not in re.sub(b'"(?<![^%b\n]")[^"]*(?:""[^"]*)*"(?![^%b\n])' % (escaped, escaped), b'', data)
+    unquoted = re.sub(b'"(?<![^%b\n]")[^"]*(?:""[^"]*)*"(?![^%b\n])' % (escaped, escaped), b'', data)
+    return None if b'"' in unquoted or (blank and (blank in unquoted or b'\n ' in unquoted)) else data
 
 
 def _has_skipped_row(data: bytes, delimiter: bytes, header: Sequence[str] | None) -> bool:

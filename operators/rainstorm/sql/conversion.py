@@ -31,6 +31,15 @@ def is_nested(data_type: DataType) -> bool:
     return data_type[0] in ('list', 'map', 'struct', 'json')
 
 
+def with_decimal_point(text: str) -> str:
+    """An expression that spells 1.234,56 as 1234.56, like `_decimals.with_point`. Any other text stays as it is."""
+    from .._decimals import COMMA_NUMBER, NUMBER_LENGTH
+
+    pattern = literal(COMMA_NUMBER.pattern.replace(r'\u00a0\u202f', '\u00a0\u202f'))
+    is_number = f'length({text}) <= {NUMBER_LENGTH} AND regexp_full_match({text}, {pattern})'
+    return f"CASE WHEN {is_number} THEN replace(regexp_replace({text}, '[^-+,0-9]', '', 'g'), ',', '.') ELSE {text} END"
+
+
 def converted(raw: str, data_type: DataType, is_inferred: bool = False, depth: int = 0) -> str:
     """An expression for a raw value as its type, which is null if the value does not fit."""
     if is_nested(data_type):
@@ -142,35 +151,44 @@ def _interval(raw: str) -> str:
 
 
 def _nested(raw: str, data_type: DataType, is_inferred: bool, depth: int) -> str:
-    kind, item = data_type[0], f'item{depth}'
     if to_duck(data_type) == 'JSON':
         return f'TRY_CAST({unmarked_json(raw)} AS JSON)'
-    if depth == 0 and has_exact_numbers(data_type):
-        # The lambda names the marked text, so that the expression for it is not repeated.
-        value = _nested('whole', data_type, is_inferred, 1)
-        return f'list_transform([{marked_json(raw)}], lambda whole: {value})[1]'
+    kind, whole = data_type[0], f'whole{depth}'
+    value = (_struct if kind == 'struct' else _collection)(whole, data_type, is_inferred, depth)
+    shaped = f"CASE WHEN json_type({whole}) = '{'ARRAY' if kind == 'list' else 'OBJECT'}' THEN {value} END"
+    raw = marked_json(raw) if depth == 0 and has_exact_numbers(data_type) else raw
+    return f'try({_naming(raw, whole, shaped)}::{to_duck(data_type)})'
 
-    def member(json: str, member_type: DataType) -> tuple[str, str]:
-        """A member's value, and whether it fits."""
-        text = f"({json}->>'$')"
-        value = converted(
-            f'CASE WHEN {text} IS NOT NULL THEN {json} END' if is_nested(member_type) else unmarked(text),
-            member_type,
-            is_inferred,
-            depth + 1,
-        )
-        return value, f'({text} IS NULL OR ({value}) IS NOT NULL)'
 
-    if kind == 'struct':
-        fields = {name: member(f'json_extract({raw}, {json_pointer(name)})', one) for name, one in data_type[1].items()}
-        value = f'struct_pack({commas(f"{identifier(name)} := {one}" for name, (one, _) in fields.items())})'
-        fits = ' AND '.join(one for _, one in fields.values())
-    else:
-        element, element_fits = member(item, data_type[-1])
-        items = f"json_extract({raw}, '{'$[*]' if kind == 'list' else '$.*'}')"
-        value = f'list_transform({items}, lambda {item}: {element})'
-        fits = f'false NOT IN list_transform({items}, lambda {item}: {element_fits})'
-        if kind == 'map':
-            value = f'map(list_transform(json_keys({raw}), lambda {item}: {converted(item, data_type[1])}), {value})'
-    shape = 'ARRAY' if kind == 'list' else 'OBJECT'
-    return f"try(CASE WHEN json_type({raw}) = '{shape}' AND {fits} THEN {value} END::{to_duck(data_type)})"
+def _naming(value: str, name: str, body: str) -> str:
+    """`body` with a name for `value`. DuckDB would otherwise evaluate it, and parse its JSON, at each use."""
+    return f'list_transform([{value}], lambda {name}: {body})[1]'
+
+
+def _texts(json: str, paths: str) -> str:
+    return f'list_transform(json_extract_string({json}, {paths}), lambda text: {unmarked("text")})'
+
+
+def _struct(json: str, data_type: DataType, is_inferred: bool, depth: int) -> str:
+    """The fields of an object, or null if one does not fit."""
+    texts, value, fields, fits = f'texts{depth}', f'value{depth}', [], []
+    for n, (name, member_type) in enumerate(data_type[1].items(), 1):
+        member = f"nullif(json_extract({json}, {json_pointer(name)}), 'null')"
+        field = converted(member if is_nested(member_type) else f'{texts}[{n}]', member_type, is_inferred, depth + 1)
+        fields.append(f'{identifier(name)} := {field}')
+        fits.append(f'({texts}[{n}] IS NULL OR struct_extract({value}, {literal(name)}) IS NOT NULL)')
+    checked = _naming(f'struct_pack({commas(fields)})', value, f'CASE WHEN {" AND ".join(fits)} THEN {value} END')
+    return _naming(_texts(json, f'[{commas(map(json_pointer, data_type[1]))}]'), texts, checked)
+
+
+def _collection(json: str, data_type: DataType, is_inferred: bool, depth: int) -> str:
+    """The elements of a list or the entries of a map, or null if one does not fit."""
+    items, values, item = f'items{depth}', f'values{depth}', f'item{depth}'
+    path, result = "'$[*]'", values
+    if data_type[0] == 'map':
+        keys = f'list_transform(json_keys({json}), lambda {item}: {converted(item, data_type[1])})'
+        path, result = "'$.*'", f'map({keys}, {values})'
+    elements = f'list_transform({items}, lambda {item}: {converted(item, data_type[-1], is_inferred, depth + 1)})'
+    checked = _naming(elements, values, f'CASE WHEN list_count({values}) = list_count({items}) THEN {result} END')
+    nested = f"list_transform(json_extract({json}, {path}), lambda {item}: nullif({item}, 'null'))"
+    return _naming(nested if is_nested(data_type[-1]) else _texts(json, path), items, checked)

@@ -13,7 +13,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Union
 
-from .conversion import is_nested
+from .conversion import is_nested, with_decimal_point
 from .database import Database
 from .long_numbers import mark_lines, shows_rounding, unmarked
 from .results import json_text
@@ -58,6 +58,7 @@ class Csv:
     delimiter: str = ','
     quote: str = '"'
     has_line_breaks: bool = True  # whether a quoted field may have one
+    decimals: tuple[int, ...] = ()  # the positions of the columns with a decimal comma
 
     def read(self, database: Database, blocks: Blocks, wanted: Columns) -> Raw:
         database.input.write(*blocks)
@@ -71,9 +72,13 @@ class Csv:
             f'delim = {literal(self.delimiter)}, quote = {literal(self.quote)}, escape = {literal(self.quote)}, '
             f'strict_mode = true, max_line_size = {size}, buffer_size = {size}, parallel = {is_parallel})'
         )
-        return Raw(
-            table, [f'f{self.columns.index(name)}' if name in self.columns else 'NULL::VARCHAR' for name in wanted]
-        )
+        return Raw(table, [self._field(name) for name in wanted])
+
+    def _field(self, name: str) -> str:
+        if name not in self.columns:
+            return 'NULL::VARCHAR'
+        position = self.columns.index(name)
+        return with_decimal_point(f'f{position}') if position in self.decimals else f'f{position}'
 
     def repair(self, data: bytes) -> Iterator[Repaired]:
         csv.field_size_limit(max(csv.field_size_limit(), len(data)))
