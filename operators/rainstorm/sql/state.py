@@ -142,8 +142,12 @@ class State:
             is_pinned = any(getattr(one, 'gi_frame', None) for one in self._snapshots)  # (4)
             values, boundaries = progress.parameters(), {progress.flushed, progress.logged, progress.step}
             for name, store in self.stores.items():
-                slack = self._slack * (1 if follows_flush and name != RESULT else _SLACK_BETWEEN_FLUSHES)
-                slack *= _SLACK_OF_DYING_ROWS if store.has_dying_rows and progress.flushed and not follows_flush else 1
+                # Retractions cannot be merged with logged rows until they are logged too.
+                may_shrink = store.has_dying_rows or not 0 < progress.logged < progress.flushed
+                slack = self._slack
+                if not (follows_flush and may_shrink and name != RESULT):
+                    slack *= _SLACK_BETWEEN_FLUSHES
+                    slack *= _SLACK_OF_DYING_ROWS if store.has_dying_rows and progress.flushed else 1
                 if not self.is_spent(name, progress):
                     store.compact_if_due(slack, boundaries, values, is_pinned)
                 elif store.count > self._slack and not is_pinned:

@@ -224,10 +224,9 @@ class View:
                 table.flushed_watermark, table.had_ended, table.cut = table.watermark, table.has_ended, -1
             if in_parts:
                 self._divide_if_large(before, counts)
-            # Rows that are not in the changelog cannot be merged with those that they retract.
-            self._threads, self._has_unlogged_flush = 1, progress.logged > 0 and not is_last
+            self._threads, self._has_unlogged_flush = 1, not is_last
             if not is_last:
-                state.compact(follows_flush=not self._has_unlogged_flush)
+                state.compact(follows_flush=True)
 
     def _divide_if_large(self, before: Progress, counts: dict[str, int]) -> None:
         """`counts` has the rows of each store before the flush."""
