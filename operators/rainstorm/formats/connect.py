@@ -27,18 +27,14 @@ _TEXT = '__debezium_unavailable_value'
 _BASE64 = b64encode(_TEXT.encode()).decode().rstrip('=')
 _UUID = 'b68a35a7-17ad-35b3-af2a-ae46edb4545a'
 _STRINGS = frozenset((_TEXT, _BASE64 + '==', _TEXT.encode().hex(), _UUID, f'{{"{_TEXT}":"{_TEXT}"}}'))
-_MARKS = (_TEXT, _BASE64, _TEXT.encode().hex(), _UUID, '[95,95,100,', '[95, 95, 100,', '[95.0,95.0,100.0,')
+# Text that has a placeholder has one of these.
+PLACEHOLDER_MARKS = (_TEXT, _BASE64, _TEXT.encode().hex(), _UUID, '[95,95,100,', '[95, 95, 100,', '[95.0,95.0,100.0,')
 
 # As PostgreSQL's JDBC driver has them.
 _INFINITIES = {9223372036825200000: 'infinity', -9223372036832400000: '-infinity'}
 _NANOSECONDS = {'': 1_000_000, 'Micro': 1000, 'Nano': 1}
 _PRIMITIVES = {'bytes': 'binary', 'float32': 'float', 'float64': 'double'}
 _CONNECT, _TIME = 'org.apache.kafka.connect.data.', 'io.debezium.time.'
-
-
-def may_have_placeholder(data: bytes) -> bool:
-    # A single byte is found several times as fast.
-    return any(ord(mark[0]) in data and mark.encode() in data for mark in _MARKS)
 
 
 def is_placeholder(value: Any) -> bool:

@@ -12,8 +12,9 @@ from math import isfinite
 
 from .._results import lines_of
 from .._rows import Row, row_of
-from ..formats.connect import Envelopes, decode_exactly, is_placeholder, may_have_placeholder
+from ..formats.connect import PLACEHOLDER_MARKS, Envelopes, decode_exactly, is_placeholder
 from ..graph.query import CHANGES, MESSAGES
+from ..sql.api import contains
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -24,6 +25,8 @@ if TYPE_CHECKING:
 
 # Control characters, and bytes that are not UTF-8.
 _BINARY = re.compile('[\x00-\x08\udc80-\udcff]')
+# Envelopes, tombstones and placeholders. A search for the first byte alone is several times as fast.
+_UNUSUAL_CHANGES = (b'"payload"', b'\nnull', *(mark.encode() for mark in PLACEHOLDER_MARKS))
 
 
 def is_utf8(data: bytes) -> bool:
@@ -35,7 +38,7 @@ def is_utf8(data: bytes) -> bool:
 
 def is_plain_json(data: bytes, form: str) -> bool:
     """Whether each line of a batch can go to DuckDB as it is."""
-    if form == CHANGES and (b'"payload"' in data or b'\nnull' in data or may_have_placeholder(data)):
+    if form == CHANGES and any(mark[0] in data and contains(data, mark) for mark in _UNUSUAL_CHANGES):
         return False
     return form != MESSAGES and data[:1] == b'{' and is_utf8(data)
 

@@ -17,6 +17,7 @@ from .database import GROUP_FILES
 from .errors import LibraryError, MalformedError, SqlError
 from .inference import infer_columns, parse_sql_type
 from .input_formats import CHANGES, CSV_OBJECTS, JSON_LINES, PARQUET, Csv, Format
+from .libc import contains
 from .library import LIBRARY_VERSION
 from .locate import LIBRARY_VARIABLE
 from .part_plans import KEYED, MERGE, READ
@@ -57,6 +58,7 @@ __all__ = [
     'Table',
     'View',
     'compile_query',
+    'contains',
     'default_alias',
     'find_tables',
     'infer_columns',

@@ -138,9 +138,9 @@ def _text_types(database: Database, count: int, patterns: dict[str, str]) -> Ite
 
 def _json_columns(rows: list[dict[str, Any]]) -> dict[str, DataType]:
     """A marker of a missing value does not make text of a column of numbers."""
-    types = _json_fields(rows)
+    types, missing = _json_fields(rows), ('', *MISSING)
     for name in [name for name, kind in types.items() if kind == ('string',)]:
-        types[name] = _json_type([row[name] for row in rows if row.get(name, '') not in ('', *MISSING)])
+        types[name] = _json_type([row[name] for row in rows if row.get(name, '') not in missing])
     return types
 
 

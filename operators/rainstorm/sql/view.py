@@ -13,6 +13,7 @@ from .database import Database
 from .errors import DuckError, SqlError
 from .input_formats import Blocks, Changes, Format, threads_for
 from .intake import Intake
+from .libc import contains
 from .library import LIBRARY_VERSION
 from .optimizers import FOR_CHANGES, allow_optimizers
 from .plan import RESULT, START, TIME, Plan
@@ -130,7 +131,7 @@ class View:
             batch = Batch(self._database, spec, blocks, format, repairs, is_unusual=is_direct or intake.had_problems)
             if batch.is_truncating:
                 self.truncate(table)
-            if isinstance(format, Changes) and any(b'\\' in one or b'unchanged' in one for one in blocks):
+            if isinstance(format, Changes) and any(b'\\' in one or contains(one, b'unchanged') for one in blocks):
                 batch.store_changes()
                 batch.reject(fill_unchanged(self._database, spec, bind(spec.known, self._state.progress.parameters())))
             late, highest = 0, None
