@@ -35,8 +35,8 @@ class Markers:
         self._paths: dict[int, str] = {}
 
     def _update(self) -> None:
-        self._by_path = self._search()
-        self._paths = {id(marker): path for path, marker in reversed(self._by_path.items())}
+        if (found := self._search()) is not self._by_path:
+            self._by_path, self._paths = found, {id(marker): path for path, marker in reversed(found.items())}
         self._modules = len(sys.modules)
 
     def path_of(self, value: object) -> str | None:

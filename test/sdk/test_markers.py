@@ -14,14 +14,14 @@ from rainstorm._pickled import dumps, loads
 from rainstorm.variables.constants import find_markers
 
 MODULE = """
-import enum, re
+import enum, re, rainstorm
 UNSET = object()
 class Phase:
     def __init__(self, name):
         self.name = name
 class Door:
     OPEN = Phase('open')
-PHASES = {'shop': [Phase('shut')]}
+PHASES = rainstorm.unwatched({'shop': [Phase('shut')]})
 Color = enum.Enum('Color', 'RED')
 def closed():
     hidden = object()
@@ -54,7 +54,7 @@ class Markers(unittest.TestCase):
         self.addCleanup(sys.path.remove, folder.name)
         self.addCleanup(sys.modules.pop, 'doors', None)
         self.addCleanup(markers.use, dict)
-        markers.use(lambda: find_markers({}))
+        markers.use(lambda: find_markers(['doors'], {}))
         return __import__('doors')
 
     def test_every_plan_keeps_them(self):

@@ -72,12 +72,15 @@ class Graph:
 
     def keep_markers(self) -> None:
         """From now on, pickles and copies keep the identity of the markers in the user's code."""
+        found: dict[tuple[str, ...], dict[str, object]] = {}  # by the user's modules
 
         def search() -> dict[str, object]:
             with kept_bytecode():
-                from ..variables.constants import find_markers
+                from ..variables.constants import find_markers, user_modules
 
-            return find_markers({self.names[node]: node.functions() for node in self.nodes})
+            if (modules := tuple(user_modules())) not in found:
+                found[modules] = find_markers(modules, {self.names[node]: node.functions() for node in self.nodes})
+            return found[modules]
 
         markers.use(search)
 

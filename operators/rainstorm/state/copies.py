@@ -82,8 +82,8 @@ def _plan(value: Any, seen: set[int]) -> Copier | None:
             return partial(_copy_tuple, kind, list(value), nested) if nested else None
         if is_immutable(kind) or kind is frozenset and SCALARS.issuperset(map(type, value)):
             return None
-        if _may_be_marker(kind) and markers.path_of(value):
-            return None
+        if _may_be_marker(kind) and not getattr(value, '__dict__', True) and markers.path_of(value):
+            return None  # one with attributes is copied, because the caller may change it
     if id(value) in seen:
         raise SharedObject
     seen.add(id(value))

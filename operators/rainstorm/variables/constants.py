@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import sys
 from collections import deque
-from functools import partial
-from types import FunctionType, MappingProxyType, MethodType, ModuleType
+from functools import cache, partial
+from gc import get_referents
+from types import FunctionType, MappingProxyType, MethodType, ModuleType, SimpleNamespace
 
 from .._markers import may_be_marker
-from .unwatched import UNWATCHED
 from .user_code import is_user_class, is_user_function, is_user_module
 
 TYPE_CHECKING = False
@@ -20,21 +20,35 @@ _SCALARS = frozenset((str, bytes, int, float, bool, type(None)))
 _CODE = (type, FunctionType, MethodType, ModuleType)
 
 
-def find_markers(functions: Mapping[str, Sequence[Any]]) -> dict[str, object]:
-    """By path, the shortest first. `functions` are those of each step. An unwatched cache differs between processes."""
-    modules = [(name, module) for name, module in sorted(sys.modules.items()) if is_user_module(module)]
-    queue = deque((f'{name}:{key}', value) for name, module in modules for key, value in _named(vars(module)))
+def user_modules() -> list[str]:
+    return sorted(name for name, module in list(sys.modules.items()) if is_user_module(module))
+
+
+def find_markers(modules: Iterable[str], functions: Mapping[str, Sequence[Any]]) -> dict[str, object]:
+    """By path, the shortest first. `functions` are those of each step."""
+    queue = deque((f'{name}:{key}', value) for name in modules for key, value in _named(vars(sys.modules[name])))
     queue += [(f':{step}[{place}]', fn) for step, own in functions.items() for place, fn in enumerate(own)]
     found: dict[str, object] = {}
-    seen: dict[int, object] = dict(UNWATCHED)
+    seen: dict[int, object] = {}
     while queue:
         path, value = queue.popleft()
-        if may_be_marker(type(value)) and not issubclass(type(value), _CODE) and id(value) not in UNWATCHED:
+        kind: Any = type(value)
+        if _is_marker_type(kind):
             found[path] = value
         if id(value) not in seen:
             seen[id(value)] = value
-            queue += [(path + step, part) for step, part in _parts(value) if type(part) not in _SCALARS]
+            queue += [(path + step, part) for step, part in _parts(value) if not _is_flat(part)]
     return found
+
+
+@cache
+def _is_marker_type(kind: Any) -> bool:
+    return may_be_marker(kind) and not issubclass(kind, _CODE)
+
+
+def _is_flat(value: Any) -> bool:
+    kind = type(value)
+    return kind in _SCALARS or (kind in (dict, list, tuple) and _SCALARS.issuperset(map(type, get_referents(value))))
 
 
 def _named(namespace: Mapping[str, Any]) -> list[tuple[str, Any]]:
@@ -47,12 +61,12 @@ def _parts(value: Any) -> Iterable[tuple[str, Any]]:
     if issubclass(kind, (dict, MappingProxyType)):
         return [
             part
-            for place, (key, item) in enumerate(value.items())
-            if not (type(key) in _SCALARS and type(item) in _SCALARS)
+            for place, (key, item) in enumerate(dict.items(value) if issubclass(kind, dict) else value.items())
+            if not (_is_flat(key) and _is_flat(item))
             for part in ((f'<{place}>', key), (f'[{key!r}]' if type(key) in _SCALARS else f'[<{place}>]', item))
         ]
     if issubclass(kind, (list, tuple, deque)):
-        return [(f'[{place}]', item) for place, item in enumerate(value) if type(item) not in _SCALARS]
+        return [(f'[{place}]', item) for place, item in enumerate(value) if not _is_flat(item)]
     if kind is FunctionType:
         return _held_by(value) if is_user_function(value) or hasattr(value, '__wrapped__') else ()
     if kind is MethodType:
@@ -61,9 +75,10 @@ def _parts(value: Any) -> Iterable[tuple[str, Any]]:
         return ('.func', value.func), ('.args', value.args), ('.keywords', value.keywords)
     if issubclass(kind, type):
         return [(f'.{name}', item) for name, item in vars(value).items()] if is_user_class(value) else ()
-    if not is_user_class(kind) and kind.__module__ != 'types':
+    if not is_user_class(kind) and kind is not SimpleNamespace:
         return ()
-    return [('.__class__', kind), *((f'.{name}', item) for name, item in getattr(value, '__dict__', {}).items())]
+    attributes = object.__getattribute__(value, '__dict__') if kind.__dictoffset__ else {}
+    return [('.__class__', kind), *((f'.{name}', item) for name, item in attributes.items())]
 
 
 def _held_by(fn: FunctionType) -> Iterable[tuple[str, Any]]:
