@@ -6,7 +6,8 @@
  *   C2  Its files are not synced, so the first run after each boot compares and repairs them. So does a run
  *       that finds one missing, because cache cleaners delete single files.
  *   C3  The cache may be deleted at any time. Python reaches the package through a link in the data directory, and
- *       a run that outlasts `BORROWED_MS` points that link at a copy of its own.
+ *       a run that outlasts `BORROWED_MS` points that link at a copy of its own. It writes one file at a time,
+ *       because all of them would hold up its records for a tenth of a second.
  */
 import { existsSync, mkdirSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, isAbsolute, join } from 'node:path';
@@ -51,9 +52,17 @@ export function cachedOperators(
   const borrowed = operatorsIn(cached, join(directory, PACKAGES));
   let own: BundledOperators | null = null;
   const extract = (): BundledOperators => (own ??= writtenOperators(texts, directory));
+  const unwritten = operatorFiles(texts);
   const leaveCache = (): void => {
     try {
-      extract().packages();
+      const name = own === null ? unwritten.pop() : undefined;
+      if (name === undefined) {
+        own ??= operatorsIn(directory, join(directory, PACKAGES));
+        own.packages();
+      } else {
+        writtenFile(texts, directory, name);
+        timer = clock.timer(0, leaveCache);
+      }
     } catch (error) {
       log.warn('cannot copy the Python package into the data directory', {
         reason: reasonOf(error),
