@@ -197,6 +197,15 @@ export class Leader {
     return this.#requests.stop(job, mode, reason);
   }
 
+  /** Pauses a job, and cancels it if `check` then holds. Otherwise it continues, and the result is false. */
+  cancelIf(job: string, reason: string, check: () => Promise<boolean>): Promise<boolean> {
+    return this.whileResting(job, async () => {
+      const holds = await check();
+      if (holds) await this.#requests.stop(job, 'now', reason);
+      return holds;
+    });
+  }
+
   /**
    * The sources of `job` read nothing new while `work` runs, unless this node loses touch with them. One at a time.
    * The hold ends with this node's leadership, and `checkHeld` then throws CONTROL_UNAVAILABLE.

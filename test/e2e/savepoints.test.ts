@@ -1,5 +1,5 @@
 /** Savepoints, `rainstorm state` and moved projects. Results are compared with counts kept here. */
-import { appendFileSync, cpSync, renameSync, truncateSync } from 'node:fs';
+import { appendFileSync, cpSync, existsSync, renameSync, truncateSync } from 'node:fs';
 import { DatabaseSync } from 'node:sqlite';
 import test, { type ExecutionContext } from 'ava';
 import type { JobView } from '../../src/leader/index.ts';
@@ -76,6 +76,26 @@ test('a followed job moves to another folder with fewer tasks, and resumes there
   await suspend(resumed);
   t.regex((await resumed.ended).stderr, /resumed at in.log line 51/);
   t.deepEqual(place.lines().sort(), counts(cut, 60));
+});
+
+test('a job that is stopped at a savepoint has no results of the records that were in flight', async (t) => {
+  const place = project(t, 2000);
+  // The first record is answered just after a savepoint that does not have it has been written.
+  const slowStart = `open(${JSON.stringify(place.path('waiting'))}, 'w').close()
+    if r['k'] == n == 0:
+        while os.system('grep -rqs "RainStorm savepoint" ${place.path('.rainstorm/hydfs')}'):
+            time.sleep(0.05)
+        time.sleep(0.3)
+    return`;
+  place.write('j.py', `import os, time\n${COUNT.replace('return', slowStart)}`);
+  const stages = [{ name: 's', type: 'aggregate', run: 'j.py' }];
+  const [sources, sink] = [[{ file: 'in.log', rate: 5 }], { file: 'out.txt', format: 'value' }];
+  place.write('job.yaml', JSON.stringify({ name: 'j', sources, stages, sink }));
+  const running = start(t, place, ['run', 'job.yaml']);
+  await until(() => existsSync(place.path('waiting')), { what: 'the first record' });
+  const saved = await place.run(['savepoint', 'j', 'j.sp', '--stop', '--json']);
+  t.regex((await running.ended).stderr, /was stopped at a savepoint/);
+  t.deepEqual(place.lines().sort(), counts(0, JSON.parse(saved.stdout).records));
 });
 
 test('a savepoint that does not fit is refused, and changes nothing', async (t) => {

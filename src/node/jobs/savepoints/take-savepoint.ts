@@ -5,6 +5,8 @@
  *    is resumed for that if it has records in flight, and suspended again.
  * 2. The file counts only if the cut is the same after it has been written.
  * 3. A final savepoint is durable before the job is cancelled, and stays with the job. So the command can be repeated.
+ * 4. The job is paused before it is cancelled, and the cut is checked once more. No log shows the records that a
+ *    replayable source has sent beyond its position, and their results would be repeated by the restored job.
  */
 import { stat } from 'node:fs/promises';
 import { isDeepStrictEqual } from 'node:util';
@@ -117,21 +119,29 @@ class Taking {
   }
 
   async #save(wasResting: boolean, checkHeld: () => void): Promise<void> {
-    const { leader } = this.#options;
     for (let isSaved = false; !isSaved; ) {
       const cut = await this.#consistentCut(wasResting, checkHeld);
       const isWritten = (await unlessMoved(this.#write(cut, wasResting))) !== null;
-      isSaved = isWritten && isDeepStrictEqual(cut, await this.#cut()); // 2
+      const isCurrent = async (): Promise<boolean> => isDeepStrictEqual(cut, await this.#cut());
+      isSaved = isWritten && (await isCurrent()); // 2
+      if (isSaved && this.#isFinal) isSaved = await this.#stopIf(isCurrent);
     }
-    if (!this.#isFinal) return;
-    if (this.#record.state === 'failed') {
+  }
+
+  /** 4. */
+  async #stopIf(isCurrent: () => Promise<boolean>): Promise<boolean> {
+    const { leader } = this.#options;
+    const { id } = this.#plan;
+    const mayStop = (): Promise<boolean> => {
+      if (this.#record.state !== 'failed') return isCurrent();
       throw this.#refused(
         'it has failed, so it cannot be stopped; leave out --stop, or run it again first',
       );
-    }
-    await leader.stop(this.#plan.id, 'now', AT_SAVEPOINT);
+    };
+    if (!(await leader.cancelIf(id, AT_SAVEPOINT, mayStop))) return false;
     this.#hasResumed = false;
-    if (!endedAtSavepoint(await leader.whenEnded(this.#plan.id))) this.#check(null);
+    if (!endedAtSavepoint(await leader.whenEnded(id))) this.#check(null);
+    return true;
   }
 
   #cut(): Promise<Cut | null> {
