@@ -301,7 +301,7 @@ testUnless(
       const { code, stderr } = await new Job(t, table).start(
         `changes.to('out.jsonl', apply=True${options})`,
       ).ended;
-      t.is(code, 2);
+      t.is(code, 2, stderr);
       t.regex(stderr, problem);
     }
   },
