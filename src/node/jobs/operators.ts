@@ -197,7 +197,7 @@ export class OperatorCommands implements JobOperators {
       return commandIn(await hostFor(spec, this.#environments, where, visible));
     }
     const root = projectRoot(script);
-    if (!(await hasScriptBlock(script))) {
+    if (!hasScriptBlock(script)) {
       // A project runs in the user's own environment, as its tests do, unless that lacks a module.
       const command = await commandIn(visible);
       if (root === null || !(await this.#lacksModule(command, root, spec))) return command;

@@ -138,7 +138,7 @@ export class PackagedOperators implements JobOperators {
     try {
       return await withDependencies(environments, { script, root }, environments.host);
     } catch (error) {
-      const isRequired = root === null || isDeclaredProject(root) || (await hasScriptBlock(script));
+      const isRequired = root === null || isDeclaredProject(root) || hasScriptBlock(script);
       if (isRequired || !isFault(error, 'DEPENDENCIES_FAILED')) throw error;
       this.#uninstalled.set(script, `the job has only the node's own packages: ${reasonOf(error)}`);
       return environments.host;

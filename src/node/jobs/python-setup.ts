@@ -29,7 +29,7 @@ export async function withDependencies(
 export async function installedFile(spec: JobSpec): Promise<string | null> {
   if (spec.requirements !== '') return spec.requirements;
   for (const script of await streamsOf(spec)) {
-    const isInstalled = spec.names === 'hydfs' || (await hasScriptBlock(script));
+    const isInstalled = spec.names === 'hydfs' || hasScriptBlock(script);
     if (!isInstalled) continue;
     // The submission reports an invalid file, unless it resumes a released job, which does not use it.
     const found = await declaredDependencies(script, projectRoot(script)).catch(() => null);

@@ -96,8 +96,7 @@ function cachedCopy(
     if (cache === null) return null;
     const copy = join(cache, `operators-${texts[DIGEST]}`);
     const marker = join(copy, VERIFIED + bootId());
-    const exists = (name: string): boolean => existsSync(`${copy}/${name}`);
-    if (existsSync(marker) && operatorFiles(texts).every(exists)) return copy;
+    if (existsSync(marker) && hasAll(copy, operatorFiles(texts))) return copy;
     writtenOperators(texts, copy);
     for (const name of readdirSync(copy)) {
       if (name.startsWith(VERIFIED)) rmSync(join(copy, name), { force: true });
@@ -108,6 +107,18 @@ function cachedCopy(
     log.debug('cannot use the cache of the Python package', { reason: reasonOf(error) });
     return null;
   }
+}
+
+/** Lists each folder once, which is several times as fast as looking for each file. */
+function hasAll(root: string, files: readonly string[]): boolean {
+  const listings = new Map<string, Set<string>>();
+  return files.every((file) => {
+    const cut = file.lastIndexOf('/') + 1;
+    const folder = `${root}/${file.slice(0, cut)}`;
+    const names = listings.get(folder) ?? new Set(existsSync(folder) ? readdirSync(folder) : []);
+    listings.set(folder, names);
+    return names.has(file.slice(cut));
+  });
 }
 
 /** The same folder and rules as `private_folder` in `operators/rainstorm/_code_cache.py`. */

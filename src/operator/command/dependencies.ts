@@ -1,5 +1,5 @@
 /** What a `pyproject.toml`, or the PEP 723 block of a script, declares. */
-import { existsSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { basename, dirname, isAbsolute, join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
@@ -94,8 +94,9 @@ export async function projectSettings(root: string): Promise<Metadata['tool']['r
   return (await parsed(join(root, PROJECT_FILE), metadataSchema())).tool.rainstorm;
 }
 
-export async function hasScriptBlock(script: string): Promise<boolean> {
-  return BLOCK.test(await readFile(script, 'utf8'));
+/** It reads synchronously, so that no other work of a starting node gets ahead of the job's Python process. */
+export function hasScriptBlock(script: string): boolean {
+  return BLOCK.test(readFileSync(script, 'utf8'));
 }
 
 /**
