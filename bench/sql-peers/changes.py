@@ -22,7 +22,7 @@ from pathlib import Path
 from statistics import median
 from typing import Any
 
-from inputs import order_changes
+from inputs import cached, order_changes
 
 QUERY = """SELECT region, count(*) AS n, sum(cents) AS total
     FROM 'changes.jsonl' AS o JOIN 'customers.csv' AS c ON o.customer = c.number GROUP BY 1"""
@@ -81,6 +81,8 @@ def run_both(options: argparse.Namespace, data: Path) -> list[tuple[float, int]]
         command = [options.executable, 'sql', QUERY, '--changes', 'changes.jsonl', '--key', 'changes.jsonl=id']
         command += ['--follow', '--to', str(ours), '--data', f'{work}/data', '--quiet']
         peer = [sys.executable, str(Path(__file__).resolve().with_name('pathway_job.py')), str(theirs)]
+        for folder in (data, data / 'changes'):
+            cached(folder)
         return [measure(command, data, ours), measure([*peer, str(options.commit_ms)], data, theirs)]
 
 

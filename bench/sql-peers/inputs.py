@@ -29,6 +29,16 @@ def generated(files: Mapping[str, str]) -> Path:
     return folder
 
 
+def cached(path: Path) -> Path:
+    """Reads a file or folder into the page cache, so that neither system waits for the disk."""
+    for one in path.iterdir() if path.is_dir() else [path]:
+        if one.is_file():
+            with open(one, 'rb', buffering=0) as file:
+                while file.read(1 << 20):
+                    pass
+    return path
+
+
 def nexmark(events: int) -> Path:
     """Events as operators/examples/nexmark/generate.py makes them. The folder `bids` has the bids in two partitions."""
 

@@ -20,7 +20,7 @@ from statistics import median
 from string import Template
 
 import duckdb
-from inputs import HOME, ROOT, nexmark
+from inputs import HOME, ROOT, cached, nexmark
 
 SCRIPTS = Path(__file__).resolve().parent / 'flink'
 WARM_UP_EVENTS = 50_000
@@ -55,6 +55,7 @@ def run_rainstorm(executable: str, query: str, data: Path) -> tuple[Run, float]:
     with tempfile.TemporaryDirectory(prefix='rainstorm-sql-') as work:
         text = (ROOT / f'operators/examples/nexmark/{query}.sql').read_text().split('\n', 1)[1]
         command = [executable, 'sql', text, '--to', f'{work}/out.jsonl', '--data', f'{work}/data', '--quiet']
+        cached(data)
         began, before = time.perf_counter(), sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2])
         done = subprocess.run(command, cwd=data, stdin=subprocess.DEVNULL, capture_output=True, text=True)
         wall, processor = time.perf_counter() - began, sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2]) - before
@@ -70,8 +71,8 @@ def run_flink(jvm: subprocess.Popen[str], query: str, data: Path, parallelism: i
         script = Template((SCRIPTS / 'tables.sql').read_text() + (SCRIPTS / f'{query}.sql').read_text()).substitute(
             parallelism=parallelism,
             work=work,
-            data=data,
-            bids=data / ('bid.jsonl' if parallelism == 1 else 'bids'),
+            data=cached(data),
+            bids=cached(data / ('bid.jsonl' if parallelism == 1 else 'bids')),
             json="'format' = 'json', 'json.timestamp-format.standard' = 'ISO-8601'",
         )
         Path(work, 'job.sql').write_text(script)
