@@ -14,6 +14,8 @@ from .text import commas, consolidated, expanded, literal
 from .types import INTEGERS, DuckType, parse_duck
 
 PIECE_BYTES = 4 << 20
+# The results of an ordinary flush stay whole up to so many times that, because cutting them means counting their lines.
+_WHOLE_PIECES = 6
 # More rows than these leave DuckDB in several goes, unless their size is known.
 ROWS_AT_ONCE = 100_000
 # A decimal of up to so many digits has 64 bits, and is written four times as fast.
@@ -158,11 +160,12 @@ def lines_query(plan: Plan, form: str, condition: str, times: Sequence[str], is_
 def read_lines(database: Database, query: str, is_small: bool) -> Iterator[Lines]:
     """The lines of a query, which is evaluated before the first piece is returned."""
     if is_small:
-        yield from _pieces(_copied(database, query))
+        yield from _pieces(*_copied(database, query), _WHOLE_PIECES * PIECE_BYTES)
         return
     count = database.run(f'CREATE OR REPLACE TEMP TABLE lines AS {query}')
     for start in range(0, count, ROWS_AT_ONCE):
-        yield from _pieces(_copied(database, f'FROM lines WHERE rowid >= {start} AND rowid < {start + ROWS_AT_ONCE}'))
+        rows = f'FROM lines WHERE rowid >= {start} AND rowid < {start + ROWS_AT_ONCE}'
+        yield from _pieces(*_copied(database, rows), PIECE_BYTES)
     database.run('DROP TABLE lines')
 
 
@@ -178,7 +181,8 @@ class NumberedLines:
         """About `size` bytes from line `start` on."""
         end = start + 1 + size * self.count // self._bytes
         left = 2 * size
-        for lines in _pieces(_copied(self._database, f'FROM lines WHERE rowid >= {start} AND rowid < {end}')):
+        rows = f'FROM lines WHERE rowid >= {start} AND rowid < {end}'
+        for lines in _pieces(*_copied(self._database, rows), PIECE_BYTES):
             yield lines
             left -= len(lines.data)
             if left <= 0:
@@ -188,17 +192,22 @@ class NumberedLines:
         self._database.run('DROP TABLE lines')
 
 
-def _copied(database: Database, query: str) -> bytes:
+def _copied(database: Database, query: str) -> tuple[int, bytes]:
     options = "FORMAT csv, HEADER false, QUOTE '', ESCAPE '', USE_TMP_FILE false"
-    return database.file.read() if database.run(f'COPY ({query}) TO {literal(database.file.path)} ({options})') else b''
+    count = database.run(f'COPY ({query}) TO {literal(database.file.path)} ({options})')
+    return count, database.file.read() if count else b''
 
 
-def _pieces(data: bytes) -> Iterator[Lines]:
+def _pieces(count: int, data: bytes, size: int) -> Iterator[Lines]:
+    """`count` lines in pieces of about `size` bytes."""
+    if count and len(data) <= size and not data.startswith(b'-'):
+        yield Lines('put', count, data)
+        return
     start = 0
     puts = data.find(b'\n', data.rfind(b'\n-') + 1) + 1 if data.startswith(b'-') else 0
     while start < len(data):
         limit = puts if start < puts else len(data)
-        end = data.find(b'\n', min(start + PIECE_BYTES, limit) - 1) + 1
+        end = data.find(b'\n', min(start + size, limit) - 1) + 1
         piece = data[start + 1 : end].replace(b'\n-', b'\n') if start < puts else data[start:end]
         yield Lines('delete' if start < puts else 'put', piece.count(b'\n'), piece)
         start = end
