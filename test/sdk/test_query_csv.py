@@ -20,7 +20,8 @@ ODD_ROWS = ['', ' ,', '7', '7,a,', '7,a,b', '7,a,""', 'n,s', '"n","s"', '\ufeffn
 ODD_ROWS += [' 7,a', '1.500,a', '"7,0",a']
 
 
-def outcome(batches, layout=LAYOUT):
+def outcome(batches, layout=LAYOUT, own=None):
+    """`own` is the layout that comes with each batch."""
     process = LocalProcess(SCRIPT)
     [part] = process.ask({'kind': 'plan', **PLAN})[0][0]['parts']
     [name] = part['sources']
@@ -31,7 +32,8 @@ def outcome(batches, layout=LAYOUT):
     for number, rows in enumerate(batches):
         process.has_batch = mock.Mock(return_value=number + 1 < len(batches))
         text = ''.join(f'{row}\n' for row in rows).encode()
-        for head, data in process.ask({'kind': 'batch', 'records': len(rows), 'input': 0}, text):
+        frame = {'kind': 'batch', 'records': len(rows), 'input': 0, 'layout': {'csv': own} if own else {}}
+        for head, data in process.ask(frame, text):
             lines += data
             failed += [answered + one['record'] for one in head.get('failed', ())]
             marks, answered = marks + head.get('marks', 0), answered + head['records']
@@ -52,6 +54,13 @@ class DirectCsv(unittest.TestCase):
                 expected = outcome(batches, layout)
             self.assertEqual(outcome(batches, layout), expected)
             self.assertTrue(len(expected[0]) > 100 and expected[1] and expected[2])
+
+    def test_partition_folders_add_fields_that_a_file_lacks(self):
+        fields = [{'name': 'S', 'value': "it's"}, {'name': 'n', 'value': '9'}]
+        layout = {'delimiter': ',', 'names': ['n', 'x'], 'fields': fields}
+        lines, failed, *_ = outcome([['1,a'], ['2,b', 'x,c'], [' "3",d', '4,e']], own=layout)
+        self.assertEqual([line[:18] for line in lines], [b'{"n":%d,"s":"it\'s"}' % n for n in (1, 2, 4)])
+        self.assertEqual(failed, [2, 3])
 
     def test_a_header_may_differ_from_the_columns_in_case(self):
         batches = [['a,1'], ['b,2'], [' "c",3']]  # DuckDB does not read the last one itself

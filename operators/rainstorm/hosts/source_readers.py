@@ -71,7 +71,7 @@ class LayoutReader:
         csv = self.layout.get('csv')
         if csv is not None and not csv.get('fields'):
             return {'format': 'csv', **csv}
-        return {'format': 'columns' if is_columnar else 'records', 'isText': csv is not None}
+        return {'format': 'columns' if is_columnar else 'records', 'csv': csv}
 
     def read(self, data: bytes, count: int, is_columnar: bool) -> Piece:
         if is_columnar:

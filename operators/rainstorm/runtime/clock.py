@@ -34,7 +34,7 @@ from .stamps import peak_if_punctual, warn_of_late
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Callable, Sequence
     from typing import Any
 
     from ..graph.routes import Route
@@ -137,6 +137,28 @@ class Clock(StatefulOperator):
             self.park()
         if self.buffer.size + len(self._held.times) > self._most_waiting:
             self._stop_waiting()
+
+    def bypass(self, count: int, absorb: Callable[[int], tuple[int, int] | None]) -> bool:
+        """Let the next step read a batch of `count` records itself, unsorted. False if they must be pushed.
+
+        `absorb` gets the time that makes records late. It returns how many were, and the newest time.
+        """
+        context = self.context
+        if context.input not in self.tracked or context.is_unordered or self.waypoints or self._has_ordered_source:
+            return False
+        split_id, split = self._current_split()
+        floor = max(_newest(split), self.watermark + self.late)
+        if (outcome := absorb(floor)) is None:
+            return False
+        late, newest = outcome
+        split[ACTIVE_AT] = context.now
+        if newest > floor:
+            split[NEWEST] = self.changed[split_id] = newest
+        self.count(self.node, count, count - late)
+        if late:
+            context.late[self.node] += late
+        self._release()
+        return True
 
     def _stop_waiting(self) -> None:
         """Release the oldest records, as far as the splits that have begun allow (10)."""

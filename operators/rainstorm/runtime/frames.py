@@ -62,7 +62,7 @@ class FrameBatches(Batches):
     def parse(self, data: bytes, count: int, form: dict[str, Any], read: Callable[[], Any]) -> Any:
         """The frame of `count` records of source text; None unless the library reads them as the package would."""
         is_csv = form['format'] == 'csv'
-        self._frames.schema.has_typed_rows = not (is_csv or form.get('isText'))
+        self._frames.schema.has_typed_rows = not (is_csv or form.get('csv'))
         if form['format'] in ('columns', 'records'):
             return self._frames.of_columns(read()) if form['format'] == 'columns' else None
         if is_csv:

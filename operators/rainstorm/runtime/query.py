@@ -18,7 +18,7 @@ from .._rows import Row
 from .._warnings import warn
 from ..graph.nodes import Source
 from ..graph.query import ROWS, Query
-from ..sql.api import CHANGES, GROUP_FILES, JSON_LINES, ColumnBlocks, Csv, Format, MalformedError, RowGroups, SqlError
+from ..sql.api import CHANGES, GROUP_FILES, JSON_LINES, ColumnBlocks, Format, MalformedError, RowGroups, Split, SqlError
 from ..state.store import IncompatibleJobError
 from .chunk import FOREVER, Chunk
 from .context import Failure, UnsupportedError
@@ -26,7 +26,7 @@ from .operator import StatefulOperator
 from .query_binding import SAMPLE_BYTES, Binding, Schema, compile_final, compile_known
 from .query_queue import Queue, QueuedBatch
 from .query_results import Results
-from .query_rows import as_columns, is_plain_json, plain_csv, rows_of, with_spelled_floats
+from .query_rows import csv_format, is_plain_json, plain_csv, rows_of, with_spelled_floats
 from .query_state import ViewState
 
 TYPE_CHECKING = False
@@ -77,6 +77,7 @@ class QueryOperator(StatefulOperator):
         self.state.role, context.store.steps[self.state.name] = self.role, self.state
         self._held = self.state.table('held')  # (4)
         self._queues: dict[int, Queue] = {}  # (5)
+        self._split: Split | None = None  # see `absorbing`
         self._results: Results | None = None
         self._sources = set(context.graph.upstream(node))
         self._pending_since: float | None = None
@@ -102,30 +103,44 @@ class QueryOperator(StatefulOperator):
 
     def take_text(self, side: int, data: bytes, count: int, form: Mapping[str, Any], read: Callable[[], Piece]) -> bool:
         """Queue a batch of a source without creating its records. False if they must be read one by one."""
-        if self.state.binding.plan is None or self.node.inputs[side].form.kind == 'lines':  # type: ignore[attr-defined]
+        origin = self.node.tables[side].origin
+        if self.state.binding.plan is None or not isinstance(origin, Source) or origin.form.kind == 'lines':
             return False
         schema = self.state.binding.schemas[side]
         layout: Format
         if form['format'] == 'columns':
             self._take_columns(side, data, count, read)
             return True
-        if form['format'] == 'csv':
-            if schema.form != ROWS or (plain := plain_csv(data, form)) is None:
+        if csv := form if form['format'] == 'csv' else form.get('csv'):
+            if schema.form != ROWS or (plain := plain_csv(data, csv)) is None:
                 return False
-            data, has_line_breaks = plain, b'"' in plain and plain.count(b'\n') != count
-            names = as_columns(tuple(form['names']), self._columns(side))
-            layout = Csv(names, form['delimiter'][0], '"', has_line_breaks, tuple(form.get('decimals', ())))
-        elif form.get('isText') or schema.is_csv or not is_plain_json(data, schema.form):
+            data, layout = plain, csv_format(csv, self._columns(side), b'"' in plain and plain.count(b'\n') != count)
+        elif schema.is_csv or not is_plain_json(data, schema.form):
             return False
         else:
             layout = JSON_LINES if schema.form == ROWS else CHANGES
 
         def open_records() -> Callable[[int], Any]:
-            return (read().origins if form['format'] == 'csv' else data.decode().split('\n')).__getitem__
+            return (read().origins if csv else data.decode().split('\n')).__getitem__
 
-        read_rows = (lambda: list(read().records)) if form['format'] == 'csv' else None
+        read_rows = (lambda: list(read().records)) if csv else None
         self._queue(side, layout, QueuedBatch(data, count, self.context.unanswered, open_records, read_rows))
         return True
+
+    @contextmanager
+    def absorbing(self, split: Split) -> Iterator[None]:
+        """What is taken meanwhile belongs to this split, and is absorbed at the end unless it is malformed."""
+        self._absorb_queues()
+        counts, self._split = list(self.context.counts[self.node]), split
+        try:
+            yield
+            self._absorb_queues()
+        except MalformedError:
+            self.context.counts[self.node][:] = counts
+            raise
+        finally:
+            self._split = None
+        self.count(self.node, -split.dropped, 0)
 
     def _columns(self, side: int) -> tuple[str, ...]:
         binding = self.state.binding
@@ -162,9 +177,12 @@ class QueryOperator(StatefulOperator):
 
     def _absorb_queue(self, side: int, queue: Queue) -> None:
         blocks, (first, *others) = [batch.data for batch in queue.batches], queue.batches
+        repairs = not (others or first.read_rows or self._split)
         try:
-            rejected = self._absorb(side, blocks, queue.format, queue.is_ordered, not (others or first.read_rows))
+            rejected = self._absorb(side, blocks, queue.format, queue.is_ordered, repairs)
         except MalformedError:  # finding such rows is slow, so it is done only in the batches that have one
+            if self._split is not None:
+                raise
             if first.read_rows and not others:
                 self.count(self.node, -first.count, 0)
                 self.push(side, Chunk(first.read_rows()), first.start - self.context.unanswered)
@@ -228,13 +246,15 @@ class QueryOperator(StatefulOperator):
         table = self.node.tables[side]
         may_reorder = not self.context.graph.user_steps()  # a function's own state is recovered by a replay
         with refusing():
-            absorbed = self.state.view.absorb(table.name, blocks, layout, None, is_ordered, repairs, may_reorder)
+            absorbed = self.state.view.absorb(table.name, blocks, layout, self._split, is_ordered, repairs, may_reorder)
         if absorbed.is_truncating and self.state.binding.schemas[side].is_partitioned:
             raise UnsupportedError(
                 f'{table.name} has a truncate event, which has no order among the changes in its other partitions; '
                 'add start=TIME to the URL, with the time of the truncation, and run the job with --restart'
             )
-        if absorbed.late:
+        if self._split is not None:
+            self._split.dropped += absorbed.late
+        elif absorbed.late:
             self.context.late[self.node] += absorbed.late
         return [(index, RowError(message)) for index, message in absorbed.rejected]
 

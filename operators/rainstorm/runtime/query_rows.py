@@ -14,7 +14,7 @@ from .._results import lines_of
 from .._rows import Row, row_of
 from ..formats.connect import PLACEHOLDER_MARKS, Envelopes, decode_exactly, is_placeholder
 from ..graph.query import CHANGES, MESSAGES
-from ..sql.api import contains
+from ..sql.api import Csv, contains
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -66,6 +66,15 @@ def plain_csv(data: bytes, layout: Mapping[str, Any]) -> bytes | None:
     escaped = re.escape(delimiter)
     unquoted = re.sub(b'"(?<![^%b\n]")[^"]*(?:""[^"]*)*"(?![^%b\n])' % (escaped, escaped), b'', data)
     return None if b'"' in unquoted or (blank and (blank in unquoted or b'\n ' in unquoted)) else data
+
+
+def csv_format(layout: Mapping[str, Any], columns: tuple[str, ...], has_line_breaks: bool) -> Csv:
+    """How DuckDB reads the text that `plain_csv` has returned, for a table with these columns."""
+    own, fields = layout['names'], layout.get('fields') or ()
+    names = as_columns((*own, *(field['name'] for field in fields)), columns)
+    constants = tuple(zip(names[len(own) :], (field['value'] for field in fields)))
+    decimals = tuple(layout.get('decimals', ()))
+    return Csv(names[: len(own)], layout['delimiter'][0], '"', has_line_breaks, decimals, constants)
 
 
 def _has_skipped_row(data: bytes, delimiter: bytes, header: Sequence[str] | None) -> bool:

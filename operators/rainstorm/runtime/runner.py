@@ -173,6 +173,12 @@ class Runner:
             if source in query.node.inputs:
                 self._prepare(index)
                 return query.take_text(query.node.inputs.index(source), data, count, form, read)
+        if source is not None and self.built.queries and self.built.clocks:
+            from .query_splits import take_timed_text
+
+            self._prepare(index)
+            if take_timed_text(self.built, source, data, count, form, read):
+                return True
         reader = self.built.frame_readers.get(source)
         frame = reader and reader.parse(data, count, form, read)
         if source is None or reader is None or frame is None:

@@ -3,40 +3,58 @@
 from __future__ import annotations
 
 import re
+from dataclasses import dataclass
 
 from .batch import Batch
 from .database import Database
 from .errors import DuckError
 from .plan import Input
-from .state import State, TableProgress
+from .state import State
 from .text import bind
 
 # Finding out why a row fails takes a statement, so further rows of a batch get a general message.
 EXPLAINED_ROWS_MAX = 100
 
 
+@dataclass
+class Split:
+    """The clock of a file or partition, in microseconds. Absorbing its rows raises `newest`.
+
+    A row is late if it is more than `late` behind `newest`, or behind an earlier row of the batch.
+    """
+
+    late: int
+    newest: int | None
+    dropped: int = 0  # for the caller to count
+    # The time of the first late row, and the newest time before it.
+    first_late: tuple[int, int] | None = None
+
+
 def drop_late(
-    database: Database, batch: Batch, spec: Input, table: TableProgress, split: str, is_ordered: bool
+    database: Database, batch: Batch, spec: Input, watermark: int | None, split: Split | None
 ) -> tuple[int, int | None]:
     """Removes the rows below the watermark of their split or table. Returns their number, and the highest time."""
     times = f'SELECT n, epoch_us(c{spec.time}) AS time FROM {batch.rows} WHERE is_put'
     ((lowest, highest),) = database.rows(f'SELECT min(time), max(time) FROM ({times})')
     if highest is None:
         return 0, None
-    limits = [] if table.watermark is None else [table.watermark]
-    conditions = []
-    if spec.late is not None:
-        if is_ordered:
-            limits += [table.highest[split] - spec.late] if split in table.highest else []
-            if lowest < highest - spec.late:
-                conditions.append(f'time < max(time) OVER (ORDER BY n ROWS UNBOUNDED PRECEDING) - {spec.late}')
-        table.highest[split] = max(highest, table.highest.get(split, highest))
+    limits = [] if watermark is None else [watermark]
+    conditions, earlier = [], None if split is None else split.newest
+    if split is not None:
+        limits += [] if split.newest is None else [split.newest - split.late]
+        if lowest < highest - split.late:
+            conditions.append(f'time < max(time) OVER (ORDER BY n ROWS UNBOUNDED PRECEDING) - {split.late}')
+        split.newest = highest if split.newest is None else max(highest, split.newest)
     if limits and lowest < max(limits):
         conditions.append(f'time < {max(limits)}')
     if not conditions:
         return 0, highest
     late = f'SELECT n FROM (SELECT n, {" OR ".join(conditions)} AS is_late FROM ({times})) WHERE is_late'
     count = database.run(f'CREATE OR REPLACE TEMP TABLE late AS {late}')
+    if count and split is not None and spec.late is None:
+        first = '(SELECT min(n) FROM late)'
+        ((time, newest),) = database.rows(f'SELECT arg_max(time, n), max(time) FROM ({times}) WHERE n <= {first}')
+        split.first_late = time, newest if earlier is None else max(newest, earlier)
     if count:
         batch.remove('FROM late')
     return count, highest

@@ -11,6 +11,7 @@ for lines in view.results('upserts'):
 entry = view.checkpoint()  # View(plan).restore(entry) continues from here
 """
 
+from .absorbing import Split
 from .column_blocks import ColumnBlocks
 from .compiler import compile_query, find_tables, is_row_by_row
 from .database import GROUP_FILES
@@ -54,6 +55,7 @@ __all__ = [
     'Plan',
     'Reference',
     'RowGroups',
+    'Split',
     'SqlError',
     'Table',
     'View',

@@ -284,7 +284,7 @@ class _Compiler:
         keys = [key for key in result.keys if all(n < len(names) for n in key)]
         if not builder.operators:
             builder.describe('select', 'applies to each change', (), 'none')
-        decision = builder.partitioner.decide(result, time, builder.stores[self._table_stores :], builder.scratch)
+        decision = builder.partitioner.decide(result, builder.stores[self._table_stores :], builder.scratch)
         return Plan(
             version=LIBRARY_VERSION,
             columns={name: format_type(from_duck(parse_duck(kind))) for name, (_, kind) in zip(names, self.described)},
@@ -298,6 +298,7 @@ class _Compiler:
             waits_for=[name for name, is_static in zip(self.tables, static) if is_static and builder.waits],
             order=commas(rows.order),
             is_whole=is_whole,
+            time=time,
             needs_order=builder.needs_order,
             partitioning=None if isinstance(decision, str) else decision,
             obstacle=decision if isinstance(decision, str) else '',

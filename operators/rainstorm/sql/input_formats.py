@@ -59,6 +59,7 @@ class Csv:
     quote: str = '"'
     has_line_breaks: bool = True  # whether a quoted field may have one
     decimals: tuple[int, ...] = ()  # the positions of the columns with a decimal comma
+    constants: tuple[tuple[str, str | None], ...] = ()  # further fields of all rows, from partition folders
 
     def read(self, database: Database, blocks: Blocks, wanted: Columns) -> Raw:
         database.input.write(*blocks)
@@ -76,7 +77,8 @@ class Csv:
 
     def _field(self, name: str) -> str:
         if name not in self.columns:
-            return 'NULL::VARCHAR'
+            constant = dict(self.constants).get(name)
+            return f'{literal(constant) if constant else "NULL"}::VARCHAR'
         position = self.columns.index(name)
         return with_decimal_point(f'f{position}') if position in self.decimals else f'f{position}'
 

@@ -59,7 +59,7 @@ def warn_of_new_fields(database: Database, spec: Input, input_format: Format) ->
 def _shapes(database: Database, known: Mapping[str, DataType], input_format: Format) -> Iterator[dict[str, Any]]:
     """Objects that together have every field of the batch."""
     if isinstance(input_format, Csv):
-        yield dict.fromkeys(input_format.columns)
+        yield dict.fromkeys([*input_format.columns, *dict(input_format.constants)])
     if not isinstance(input_format, JsonLines):
         return
     lines = f'read_ndjson_objects({database.lines}, ignore_errors = true)'

@@ -88,13 +88,11 @@ def _keyed(plan: Plan) -> Plan:
 
 
 def _merging(plan: Plan) -> Plan:
-    assert plan.partitioning is not None
-    result, time = plan.stores[-1], plan.partitioning.time
+    result = plan.stores[-1]
     number = f'c{len(result.types)}'
     is_released = f'{number} <= coalesce({parameter(f"{BEFORE}.watermark0")}, 0)'
     is_due = f'{number} <= {parameter(f"{NOW}.watermark0")} AND NOT {is_released}'
     query = f'SELECT * EXCLUDE ({number}, step) FROM {ARRIVED} WHERE {is_due}'
-    query += '' if time is None else f' ORDER BY c{time}, rowid'
     return replace(
         plan,
         inputs=[Input(ROUNDS, {}, [], [], changing=False, time=None, late=None)],

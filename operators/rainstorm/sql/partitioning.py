@@ -63,9 +63,7 @@ class Partitioner:
         terms = tuple(replace(term, origins=origins, timed=timed.format(term.query)) for term in output.terms)
         return replace(output, terms=terms)
 
-    def decide(
-        self, result: Relation, time: int | None, stores: Sequence[StoreLayout], local: Sequence[str]
-    ) -> Partitioning | str:
+    def decide(self, result: Relation, stores: Sequence[StoreLayout], local: Sequence[str]) -> Partitioning | str:
         """The partitioning, or why there is none. `local` names the stores that hold no rows between two flushes."""
         if obstacle := self._obstacle(result):
             return obstacle
@@ -85,7 +83,7 @@ class Partitioner:
         if any(one.name not in (*slots, *local, RESULT) for one in stores):
             return 'a part of its state has no key'
         key = [self._operators[0].labels[position] for position in shared[0]]
-        return Partitioning(key, slots, [one.name for one in stores], time)
+        return Partitioning(key, slots, [one.name for one in stores])
 
     def _obstacle(self, result: Relation) -> str | None:
         if not self._operators:

@@ -108,8 +108,6 @@ class Partitioning:
     slots: dict[str, str]
     # All stores of the keyed part. The others belong to changing tables.
     stores: list[str]
-    # A column of the result's store that rises with event time. The results of all tasks are merged in its order.
-    time: int | None = None
 
 
 @dataclass
@@ -138,6 +136,8 @@ class Plan:
     order: str
     # Whether the statements contain the user's query as it was written, and so need all of DuckDB's optimizers.
     is_whole: bool
+    # A column of the result's store that rises with event time. The rows of a flush leave in its order.
+    time: int | None
     # Whether a result depends on the order of the rows, as with list(), LIMIT or a tie in row_number().
     needs_order: bool
     # None if the query needs a single task, and then `obstacle` says why.
@@ -148,6 +148,11 @@ class Plan:
     def used(self) -> dict[str, list[str]]:
         """The columns that the query reads, by table."""
         return {one.name: list(one.columns) for one in self.inputs}
+
+    @property
+    def is_orderless(self) -> bool:
+        """Whether no result depends on the order of the rows, or is emitted in that order."""
+        return not self.needs_order and all(store != RESULT for one in self.inputs for store, _ in one.inserts)
 
     @property
     def fingerprint(self) -> str:

@@ -137,6 +137,8 @@ def lines_query(plan: Plan, form: str, condition: str, times: Sequence[str], is_
         line = f"""'{{"op":"insert","before":null,"after":' || {row} || '}}'""" if form == 'changes' else row
         order = plan.order or commas(f'c{list(plan.columns).index(name)}' for name in times)
         order += ', rowid' if order and is_repeatable else ''
+        if not order and plan.time is not None and plan.statements:  # threads and splits mix up the closed windows
+            order = f'c{plan.time}, rowid'
         return f'SELECT {line} AS line {rows}{f" ORDER BY {order}" if order else ""}'
     key = [field for name in plan.key or () for field in fields if field[0] == name]
     values = [value for _, value, _ in key]

@@ -48,8 +48,8 @@ class TableProgress:
     # The same two at the last flush.
     flushed_watermark: int | None = None
     had_ended: bool = False
-    # The highest event time of each split.
-    highest: dict[str, int] = field(default_factory=dict)
+    # The highest event time, if the table has a clock of its own.
+    highest: int | None = None
     # For a changing table, the position of the next change, and of the first one after an unflushed truncation.
     position: int = 0
     cut: int = -1

@@ -7,10 +7,10 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
 
-from .absorbing import Insertion, drop_late
+from .absorbing import Insertion, Split, drop_late
 from .batch import Batch
 from .database import Database
-from .errors import DuckError, SqlError
+from .errors import DuckError, MalformedError, SqlError
 from .input_formats import Blocks, Changes, Format, threads_for
 from .intake import Intake
 from .libc import contains
@@ -94,7 +94,7 @@ class View:
         table: str,
         data: bytes | Blocks,
         format: Format,
-        split: str | None = None,
+        split: Split | None = None,
         is_ordered: bool = True,
         repairs: bool = True,
         may_reorder: bool = False,
@@ -105,8 +105,9 @@ class View:
             table: The table's name in the query.
             data: Whole rows, or several blocks of them.
             format: A `Csv`, `JSON_LINES`, `CSV_OBJECTS`, `PARQUET`, or for a changing table `CHANGES`.
-            split: The file or partition. A row is late if it is too far behind an earlier one of its split. With a
-                split, the caller advances the table's watermark, since only it knows which splits are to come.
+            split: The clock of the file or partition, for a table that has none of its own. The caller then advances
+                the table's watermark, since only it knows which splits are to come. A row that does not fit then
+                raises `MalformedError`, because its time would be missing from the clock.
             is_ordered: False for rows without an order, such as a table's snapshot. They do not make each other late.
             repairs: Whether to reject malformed rows. Otherwise they raise `MalformedError`, and nothing is absorbed.
             may_reorder: Whether groups and joined rows may come in another order in each run. A large batch, and the
@@ -129,6 +130,8 @@ class View:
                 self._state.compact()
                 return Absorbed(0, [], None)
             batch = Batch(self._database, spec, blocks, format, repairs, is_unusual=is_direct or intake.had_problems)
+            if split is not None and batch.rejected():
+                raise MalformedError
             if batch.is_truncating:
                 self.truncate(table)
             if isinstance(format, Changes) and any(b'\\' in one or contains(one, b'unchanged') for one in blocks):
@@ -136,12 +139,16 @@ class View:
                 batch.reject(fill_unchanged(self._database, spec, bind(spec.known, self._state.progress.parameters())))
             late, highest = 0, None
             if spec.time is not None:
-                late, highest = drop_late(self._database, batch, spec, progress, split or '', is_ordered)
+                if spec.late is not None and is_ordered:
+                    split = Split(spec.late, progress.highest)
+                late, highest = drop_late(self._database, batch, spec, progress.watermark, split)
             for store, count in Insertion(self._database, self._state, spec, index, batch).run().items():
                 self._added(store, count)
             progress.position += 2 * batch.count * spec.changing
-            if spec.late is not None and split is None and is_ordered and highest is not None:
-                self.advance(table, progress.highest[''] - spec.late)
+            if spec.late is not None and highest is not None:
+                progress.highest = highest if progress.highest is None else max(highest, progress.highest)
+                if is_ordered:
+                    self.advance(table, progress.highest - spec.late)
             self._state.compact()
         rejected = batch.rejected()
         intake.had_problems = bool(rejected)

@@ -1,0 +1,90 @@
+"""A query that reads the text of timed splits itself gives the results of the step that sorts their records."""
+
+import json
+import random
+import unittest
+from collections import Counter
+from unittest import mock
+
+from local_process import LocalProcess
+from rainstorm.runtime import clock, query_splits
+
+SCRIPT = """import rainstorm
+rows = rainstorm.jsonl('in/*', follow=True)
+rainstorm.sql(QUERY, types={'n': 'INTEGER', 'ts': 'TIMESTAMP'}, t=rows).to('out')
+"""
+TIMED = "FROM timed(t, 'ts', late := '3s')"
+WINDOWS = f"SELECT time_bucket(INTERVAL 5 SECOND, ts) AS start, sum(n) AS n {TIMED} GROUP BY 1"
+
+
+def random_batches(rng):
+    """The split, lines and notice of each. One split appears late, and one ends early."""
+    times, batches = dict.fromkeys('ab', 10), []
+    for number in range(24):
+        notice = {'opened': ['a', 'b']} if number == 0 else {}
+        if number == 9:
+            times['c'], notice = min(times.values()) - 4, {'opened': ['c']}
+        split, lines = 'b' if number == 15 else sorted(times)[number % len(times)], []
+        for _ in range(rng.randint(1, 5)):
+            times[split] += rng.randint(0, 3)
+            minutes, seconds = divmod(times[split] - rng.choice((0, 0, 0, 3, 4)), 60)
+            n = 0.5 if number and rng.random() < 0.1 else rng.randrange(1000)
+            lines.append(json.dumps({'n': n, 'ts': f'2026-03-01 10:{minutes:02}:{seconds:02}'}))
+        if number == 15:
+            del times['b']
+            notice = {'ended': ['b']}
+        batches.append((lines, {'split': split, **notice}))
+    return batches
+
+
+def outcome(query, batches, records_min):
+    """The results after each batch, the numbers of late and failed records and the warning; and the batches as text."""
+    process = LocalProcess(f'QUERY = {query!r}\n{SCRIPT}')
+    process.has_batch = lambda _: False
+    [name] = process.ask({'kind': 'plan', 'parallel': False, 'splitSources': []})[0][0]['parts'][0]['sources']
+    plan = {'parallel': False, 'splitSources': [name]}
+    [part] = process.ask({'kind': 'plan', **plan})[0][0]['parts']
+    source = {'source': name, 'name': 'in', 'records': {'format': 'lines'}, 'bounded': False, 'splits': True}
+    wanted = {'name': part['name'], 'plan': plan, 'outputs': part['outputs']}
+    process.ask({'kind': 'open', 'part': wanted, 'inputs': [source], 'followed': [name], 'dataFormat': 4})
+    frames = [
+        ({'kind': 'batch', 'records': len(lines), 'input': 0, 'notice': notice}, '\n'.join([*lines, '']).encode())
+        for lines, notice in batches
+    ]
+    results, late, failed, bypasses, bypass = [], Counter(), 0, [], clock.Clock.bypass
+
+    def counted(*args):
+        bypasses.append(bypass(*args))
+        return bypasses[-1]
+
+    warn = mock.Mock()
+    with (
+        mock.patch.multiple(query_splits, RECORDS_MIN=records_min, warn_of_late=warn),
+        mock.patch.object(clock, 'warn_of_late', warn),
+        mock.patch.object(clock.Clock, 'bypass', counted),
+    ):
+        for frame in [*frames, ({'kind': 'end'}, b'')]:
+            answers = process.ask(*frame)
+            results.append(b''.join(data for _, data in answers).splitlines())
+            for head, _ in answers:
+                late.update(head.get('late', {}))
+                failed += len(head.get('failed', ()))
+    return (results, late, failed, warn.call_args_list[:1]), sum(bypasses)
+
+
+class TimedSplits(unittest.TestCase):
+    def test_windows_close_after_the_same_batches_and_lose_the_same_rows(self):
+        for seed, records_min in ((1, 1), (2, 3)):
+            batches = random_batches(random.Random(seed))
+            expected, _ = outcome(WINDOWS, batches, 99)
+            found, bypassed = outcome(WINDOWS, batches, records_min)
+            self.assertEqual(found, expected)
+            self.assertTrue(bypassed > 5 and sum(map(bool, expected[0])) > 2 and all(expected), (bypassed, expected))
+
+    def test_a_query_that_depends_on_the_order_of_its_rows_gets_them_sorted(self):
+        for query in (f'SELECT n, ts {TIMED}', WINDOWS.replace('sum', 'first')):
+            self.assertEqual(outcome(query, random_batches(random.Random(1))[:5], 1)[1], 0, query)
+
+
+if __name__ == '__main__':
+    unittest.main()
