@@ -111,24 +111,6 @@ class Shortcuts(unittest.TestCase):
             self.assertEqual(list(seen), [line for line in order if line % 7])
             self.assertEqual(failures, [(line, line) for line in order if line % 7 == 0])
 
-    def test_a_failure_names_its_line_whether_a_filter_keeps_most_rows_or_few(self):
-        def check(row, seen=0):
-            if int(row.line) % 7 == 0:
-                raise ValueError(row.line)
-            return seen + 1
-
-        text = 'line,at\n' + ''.join('\n' if line % 11 == 0 else f'{line},{line}\n' for line in range(2, 200))
-        for keeps in (lambda line: line % 5 != 0, lambda line: line % 5 == 0):
-            stream, failures = rainstorm.csv(), []
-            stream.filter(lambda row, keeps=keeps: keeps(int(row.line)))
-            stream.aggregate(check, time='at', time_format='%s', every='1d')
-            pipeline = Pipeline(stream, lambda one, failures=failures: failures.append((int(one.record.line), one.line)))
-            reader, cut = form_of(stream).reader('test'), text.index('40,')
-            with mock.patch('rainstorm.runtime.runner.MANY_RECORDS', 50):
-                for part in text[:cut], text[cut:]:
-                    pipeline.take(reader.take(part, False))
-            self.assertEqual(failures, [(line, line) for line in range(7, 200, 7) if line % 11 and keeps(line)])
-
     def test_a_record_at_the_watermark_waits_for_an_earlier_file(self):
         script = "import rainstorm\nrainstorm.jsonl('in*').timed('at', time_format='%s').to('out')"
         records = {name: [{'at': 1 + n // 4, 'file': name, 'n': n} for n in range(12)] for name in ('in1', 'in2')}

@@ -7,7 +7,7 @@ from operator import itemgetter, length_hint
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Callable, Collection, Iterator, Sequence
+    from collections.abc import Callable, Iterator, Sequence
     from typing import Any, Union
 
     from .._pieces import Piece
@@ -38,8 +38,6 @@ class Chunk:
 
     `originals` gives the records as they were before a step could change them; see `Operator.protect`.
     """
-
-    blanks: Collection[int] = ()  # the indexes that `read` skips
 
     def __init__(
         self,
@@ -127,7 +125,7 @@ class SourceChunk(Chunk):
     def __init__(self, piece: Piece, size: int) -> None:
         super().__init__(piece.origins, None, None, range(piece.size), ALONE)
         self.cursor, self._piece, self._size = piece.cursor, piece, size
-        self._reads_lines, self.blanks = False, piece.blanks
+        self._reads_lines = False
 
     def read(self) -> Iterator[Any]:
         records = self.cursor if self._reads_lines else self._piece.records

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from itertools import filterfalse
-
 from .._loop import Loop
 from .._steps import Filter, Spread, Transform
 from .._unfinished import UNAWAITED
@@ -126,8 +124,8 @@ class Mapping(Operator):
         self.spread = nodes[-1].step if nodes and isinstance(nodes[-1].step, Spread) else None
         self.has_lines = upstream.kind == 'source' and not context.graph.has_rows(upstream)
         self.has_rows = context.graph.has_rows(nodes[-1] if nodes else upstream)
-        self._keeps_most = all(isinstance(node.step, Transform) for node in nodes)
-        self._surplus: int | None = 0  # results minus dropped records, until the loop is compiled for a long run
+        may_skip = upstream.kind == 'source' and not self.has_lines
+        self._keeps_most = not may_skip and all(isinstance(node.step, Transform) for node in nodes)
         self.is_traced = True
         self.discards = True  # the other values of a failed source record are dropped
         self.target: Node | None = None
@@ -138,7 +136,7 @@ class Mapping(Operator):
 
     @property
     def _notes_drops(self) -> bool:
-        """Tracing notes the records with a result or those without, whichever are fewer."""
+        """Without a filter, few records have no result. The loop never sees blank CSV rows, so it cannot note those."""
         return self.is_traced and self._keeps_most
 
     def _write(self, inliner: Inliner | None, variables: str) -> tuple[Any, Loop]:
@@ -174,16 +172,12 @@ class Mapping(Operator):
         results: list[Any] = []
         left: list[int] = []  # how many records were left after each result, or after each record without one
         notes: list[Any] = []
-        if self._surplus is not None and self.context.inliner is not None:
-            self._keeps_most, self._surplus = self._surplus >= 0 and not self.spread, None
         reached, failed = self.loop.run(chunk, {}, results, left, notes)
-        if self._surplus is not None:
-            self._surplus += 2 * len(results) - reached[0]
         last = len(chunk.values) - 1
         if self._notes_drops:
             end = last + 1 - chunk.left()
-            taken, raised, blanks = range(end - reached[0], end), [one[0] for one in failed], chunk.blanks
-            output = chunk.derive(results, lambda: _without(taken, [*map(last.__sub__, left), *raised, *blanks]))
+            taken, missing = range(end - reached[0], end), {*(last - one for one in left), *(one[0] for one in failed)}
+            output = chunk.derive(results, lambda: [at for at in taken if at not in missing] if missing else taken)
         elif self.is_traced:
             output = chunk.derive(results, lambda: [last - one for one in left], TOGETHER if self.spread else ALONE)
         else:
@@ -203,10 +197,6 @@ class Mapping(Operator):
             count_steps(self, self.nodes, reached)
             self.count(self.target, reached[-1] - len(results), 0)
         self.emit(output)
-
-
-def _without(places: range, missing: list[int]) -> Sequence[int]:
-    return list(filterfalse(set(missing).__contains__, places)) if missing else places
 
 
 def refuse_same(result: Any) -> None:
