@@ -123,6 +123,26 @@ class Speedups(unittest.TestCase):
             found, _ = outcome(plan, ''.join(f'{one}\n' for one in [*texts, 'NA']).encode(), Csv(['v']))
             self.assertEqual([row['v'] for row in found], [*texts, None])
 
+    def test_an_object_that_is_read_as_a_struct_has_the_values_and_problems_of_its_json(self):
+        table = Table({'v': 'struct<n:int64,s:string,in:struct<x:double,d:decimal(30,20)>>'}, True)
+        long = '0.12345678901234567891'
+        objects = ['null', '{}', '[]', '"{}"', '{"in":null,"other":1}', '{"in":{}}', '{"in":3}', '{"n":1,"n":2}']
+        objects += [f'{{"n":{one}}}' for one in ('7', '"7"', '1.5', 'true', '""', '"NA"', f'1{long[1:2]}{"0" * 19}1')]
+        objects += [f'{{"s":{one}}}' for one in ('"a"', '""', '1e21', long, '[1, 2]', 'false')]
+        objects += [f'{{"in":{{"x":{one},"d":{one}}}}}' for one in ('2.5', '"2.5"', long, 'true')]
+        plan = compile_query('SELECT v::VARCHAR AS v FROM t', {'t': table})
+        with closing(View(plan)) as strict, closing(View(plan)) as lenient:
+            for text in objects:
+                outcomes, lenient._intakes[0].had_problems, strict._intakes[0].had_problems = [], True, False
+                for view in (strict, lenient):
+                    rejected = view.absorb('t', b'{"v":%b}\n' % text.encode(), JSON_LINES).rejected
+                    view.flush()
+                    outcomes.append((rejected, [lines.data for lines in view.results('rows')]))
+                    view.checkpoint()
+                self.assertEqual(*outcomes, text)
+            usual = [b'{"v":{"n":7,"s":"a","in":{"x":2.5,"d":%b}}}\n' % long.encode()]
+            self.assertTrue(strict._intakes[0].insert_directly(usual, JSON_LINES))
+
     def test_a_null_line_is_rejected_while_blank_lines_and_empty_objects_are_not(self):
         plan = compile_query('FROM t', {'t': Table({'n': 'int64'}, True)})
         found, rejected = outcome(plan, b'{"n":1}\n\n \r\n{}\nnull\n{"n":0.5}\n', JSON_LINES)

@@ -7,7 +7,7 @@ conversion has a condition that checks the text.
 from __future__ import annotations
 
 from .long_numbers import has_exact_numbers, marked_json, unmarked, unmarked_json
-from .text import commas, identifier, json_pointer, literal
+from .text import commas, distinct_names, identifier, json_pointer, literal
 from .types import INTEGERS, DataType, decimal_shape, to_duck
 
 _NUMBER = r"'\s*[+-]?(\d+\.?\d*|\.\d+)([eE][+-]?\d{1,3})?\s*'"
@@ -29,6 +29,17 @@ _ISO_INTERVAL = r"'P(-?\d+[YMWD])*(T(-?\d+[HM])*(-?\d+(\.\d{1,6})?S)?)?'"
 def is_nested(data_type: DataType) -> bool:
     """Whether the raw value is JSON. Other raw values are plain text."""
     return data_type[0] in ('list', 'map', 'struct', 'json')
+
+
+def scalars_of(data_type: DataType) -> dict[str, DataType] | None:
+    """The type at each path, such as `."a"."b"`. None unless the type has only structs and what a cast reads."""
+    if data_type[0] != 'struct':
+        is_cast = not (is_nested(data_type) or data_type[0] == 'binary' or to_duck(data_type) == 'INTERVAL')
+        return {'': data_type} if is_cast else None
+    members = {name: scalars_of(member) for name, member in data_type[1].items()}
+    if not members or not all(members.values()) or distinct_names(members) != list(members):
+        return None
+    return {f'.{identifier(name)}{path}': kind for name, one in members.items() for path, kind in (one or {}).items()}
 
 
 def with_decimal_point(text: str) -> str:

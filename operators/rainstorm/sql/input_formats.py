@@ -13,7 +13,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Union
 
-from .conversion import is_nested, with_decimal_point
+from .conversion import is_nested, scalars_of, with_decimal_point
 from .database import Database
 from .long_numbers import mark_lines, shows_rounding, unmarked
 from .results import json_text
@@ -44,6 +44,8 @@ class Raw:
     values: list[str]
     # The positions of the values that already have their type.
     typed: frozenset[int] = frozenset()
+    # The positions of the values that are structs of text instead of JSON.
+    structs: frozenset[int] = frozenset()
     # Whether long numbers in the JSON have been marked.
     is_marked: bool = False
     # An expression for why a row is unreadable, or null.
@@ -109,17 +111,34 @@ class JsonLines:
         """With `is_strict`, the caller refuses rows of nulls, and values that may have been rounded."""
         if not (is_strict and wanted) and any(b'\nnull' in one or one.startswith(b'null') for one in blocks):
             blocks = [b'[]']  # DuckDB would read a row of nulls. This makes it fail, so that `repair` is asked.
-        exact = {name: kind for name, kind in wanted.items() if not (is_strict and shows_rounding(kind))}
+        structs = self._structs(wanted) if is_strict else {}
+        exact = {
+            name: kind
+            for name, kind in wanted.items()
+            if not (is_strict and all(map(shows_rounding, structs.get(name, {'': kind}).values())))
+        }
         marked = [mark_lines(one, exact) for one in blocks]
         size = max(2 * database.write_lines(marked, 2 * PART_BYTES), _BUFFER_BYTES_MIN)
         arguments, fields = self._layout(wanted)
+        if structs:
+            arguments = _columns_argument({**_fields(wanted), **{name: _struct_type(wanted[name]) for name in structs}})
         table = (
             f"read_json({database.lines}, {arguments}, format = 'newline_delimited', "
             f'maximum_object_size = {size}) AS raw'
         )
         is_marked = any(one is not block for one, block in zip(marked, blocks))
-        values = [self.value(field, kind, is_marked) for field, kind in zip(fields, wanted.values())]
-        return Raw(table, values, is_marked=is_marked)
+        values = [
+            _texts(field, kind, is_marked) if name in structs else self.value(field, kind, is_marked)
+            for field, (name, kind) in zip(fields, wanted.items())
+        ]
+        positions = frozenset(n for n, name in enumerate(wanted) if name in structs)
+        return Raw(table, values, structs=positions, is_marked=is_marked)
+
+    def _structs(self, wanted: Columns) -> dict[str, dict[str, DataType]]:
+        """The scalars of each column that can be read as a struct. As JSON, its text would be parsed twice more."""
+        if self != JSON_LINES or distinct_names(wanted) != list(wanted):
+            return {}
+        return {name: one for name, kind in wanted.items() if kind[0] == 'struct' and (one := scalars_of(kind))}
 
     def _layout(self, wanted: Columns) -> tuple[str, list[str]]:
         """The arguments of `read_json`, and an expression for each field."""
@@ -139,9 +158,7 @@ class JsonLines:
                 if self.is_empty_null
                 else field
             )
-        if _stays_json(data_type):
-            field = f"CASE WHEN starts_with({field}, '\"') THEN {field}->>'$' ELSE {field}::VARCHAR END"
-        field = unmarked(field) if is_marked else field
+        field = _texts(field, data_type, is_marked)
         return f"nullif({field}, '')" if self.is_empty_null or data_type[0] not in ('string', 'binary') else field
 
     def repair(self, data: bytes) -> Iterator[Repaired]:
@@ -238,6 +255,23 @@ def _part_bytes(blocks: Blocks) -> int | None:
 def _stays_json(data_type: DataType) -> bool:
     """Whether a field is read as JSON. DuckDB's JSON writer prints a fraction several times faster than its cast."""
     return is_nested(data_type) or data_type[0] in ('float', 'double', 'decimal')
+
+
+def _struct_type(data_type: DataType) -> str:
+    if data_type[0] != 'struct':
+        return 'JSON' if _stays_json(data_type) else 'VARCHAR'
+    return f'STRUCT({commas(f"{identifier(name)} {_struct_type(kind)}" for name, kind in data_type[1].items())})'
+
+
+def _texts(field: str, data_type: DataType, is_marked: bool) -> str:
+    """A scalar as it was written, or a struct of such texts."""
+    if data_type[0] == 'struct':
+        members = ((identifier(name), kind) for name, kind in data_type[1].items())
+        texts = commas(f'{name} := {_texts(f"{field}.{name}", kind, is_marked)}' for name, kind in members)
+        return f'CASE WHEN {field} IS NOT NULL THEN struct_pack({texts}) END'
+    if _stays_json(data_type):
+        field = f"CASE WHEN starts_with({field}, '\"') THEN {field}->>'$' ELSE {field}::VARCHAR END"
+    return unmarked(field) if is_marked else field
 
 
 def _fields(wanted: Columns) -> dict[str, str]:

@@ -30,6 +30,8 @@ def has_exact_numbers(data_type: DataType) -> bool:
 
 def shows_rounding(data_type: DataType) -> bool:
     """Whether a number that DuckDB has read as a double is recognizable in a column of this type, by its spelling."""
+    if data_type[0] in _NEVER_EXACT:
+        return True
     return to_duck(data_type) in ('VARCHAR', *INTEGERS) or data_type[0].startswith(('date', 'timestamp'))
 
 

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 from ..formats.data_types import parse_type
-from .conversion import MISSING, checked_cast, converted
+from .conversion import MISSING, checked_cast, converted, scalars_of
 from .database import Database
 from .input_formats import Blocks, Changes, Format, JsonLines
 from .long_numbers import may_be_rounded_text
 from .plan import Input
 from .text import columns, commas, identifier, literal
-from .types import to_duck
+from .types import DataType, to_duck
 
 DELETES = "('d', 'delete')"
 TRUNCATIONS = "('t', 'truncate')"
@@ -35,10 +35,17 @@ class TypedRows:
         else:
             raw = self._format.read(database, blocks, self._types)
         raws = [f'{one} AS r{n}' for n, one in enumerate(raw.values)]
-        values = [
-            f'{f"r{n}" if n in raw.typed else self._typed(name, f"r{n}")} AS c{n}' for n, name in enumerate(names)
-        ]
-        problems = [self._misfit(name, f'r{n}', f'c{n}') for n, name in enumerate(names) if n not in raw.typed]
+        values, problems = [], []
+        for n, (name, data_type) in enumerate(self._types.items()):
+            if n in raw.structs:
+                values.append(f'TRY_CAST(r{n} AS {to_duck(data_type)}) AS c{n}')
+                scalars = scalars_of(data_type) or {}
+                problems += [self._unusual(name, kind, f'r{n}{path}', f'c{n}{path}') for path, kind in scalars.items()]
+            elif n in raw.typed:
+                values.append(f'r{n} AS c{n}')
+            else:
+                values.append(f'{self._typed(name, f"r{n}")} AS c{n}')
+                problems.append(self._misfit(name, f'r{n}', f'c{n}'))
         for n in spec.key if spec.changing else ():
             problems.append(f'WHEN c{n} IS NULL THEN {literal(f"the key column {names[n]} has no value")}')
         if spec.time is not None:
@@ -62,21 +69,24 @@ class TypedRows:
         return f"CASE WHEN {problem} IS NOT NULL THEN error('unusual row') END::VARCHAR" if self._is_strict else problem
 
     def _typed(self, name: str, raw: str) -> str:
-        cast = self._cast(name, raw, '')
-        return cast[0] if cast else converted(raw, self._types[name], name in self._spec.inferred)
+        data_type, is_inferred = self._types[name], name in self._spec.inferred
+        cast = checked_cast(raw, '', data_type, is_inferred) if self._is_strict else None
+        return cast[0] if cast else converted(raw, data_type, is_inferred)
 
-    def _cast(self, name: str, raw: str, value: str) -> tuple[str, str] | None:
-        return checked_cast(raw, value, self._types[name], name in self._spec.inferred) if self._is_strict else None
+    def _unusual(self, name: str, data_type: DataType, raw: str, value: str) -> str:
+        """The strict query's WHEN clause for a value in the column `name`, or nothing if all values are usual."""
+        if to_duck(data_type) == 'VARCHAR':
+            return f"WHEN {may_be_rounded_text(raw)} THEN ''" if isinstance(self._format, JsonLines) else ''
+        _, fits = checked_cast(raw, value, data_type, name in self._spec.inferred) or ('', f'{value} IS NOT NULL')
+        return f"WHEN {raw} IS NOT NULL AND ({fits}) IS NOT TRUE THEN ''"
 
     def _misfit(self, name: str, raw: str, value: str) -> str:
         """A WHEN clause for the problem of a value that does not fit, or nothing if all values do."""
         data_type = self._types[name]
-        if to_duck(data_type) == 'VARCHAR':
-            is_doubtful = self._is_strict and isinstance(self._format, JsonLines)
-            return f"WHEN {may_be_rounded_text(raw)} THEN ''" if is_doubtful else ''
         if self._is_strict:
-            _, fits = self._cast(name, raw, value) or ('', f'{value} IS NOT NULL')
-            return f"WHEN {raw} IS NOT NULL AND ({fits}) IS NOT TRUE THEN ''"
+            return self._unusual(name, data_type, raw, value)
+        if to_duck(data_type) == 'VARCHAR':
+            return ''
         message = f'{literal(f"column {name}: ")} || to_json(left({raw}::VARCHAR, 80)) || '
         shown = to_duck(data_type).lower() if data_type[0] == 'decimal' else self._spec.columns[name]
         remedy = ', which was inferred from the first rows; declare a wider one' if name in self._spec.inferred else ''
