@@ -46,18 +46,28 @@ with open('out.jsonl', 'w') as out:
         print(json.dumps({'customer': customer, 'n': n, 'total': total}), file=out)
 """
 CASES = ('csv', 'jsonl', 'parquet')
+# Further cases: the file's name, its rows, the options that write it, and the query.
+SHAPES = {
+    'quoted': ('orders.csv', ORDERS, r"(FORCE_QUOTE *, NEW_LINE '\r\n')", TOTALS),
+    'nested': (
+        'orders.jsonl',
+        f"SELECT id, placed, customer, status, {{{{'items': items, 'amount': amount}}}} AS cart FROM ({ORDERS})",
+        '',
+        TOTALS.replace('amount', 'cart.amount'),
+    ),
+}
 
 
-def duckdb_copy(query: str, path: str) -> list[str]:
-    statements = f"SET enable_progress_bar = false; COPY ({query}) TO '{path}'"
+def duckdb_copy(query: str, path: str, options: str = '') -> list[str]:
+    statements = f"SET enable_progress_bar = false; COPY ({query}) TO '{path}' {options}"
     return [sys.executable, '-c', 'import duckdb, sys; duckdb.execute(sys.argv[1])', statements]
 
 
 def prepare(case: str, folder: Path, executable: str, rows: int) -> dict[str, list[str]]:
     """Writes the input, and returns the command of each variant."""
-    name = f'orders.{case}'
-    query = TOTALS.format(name)
-    subprocess.run(duckdb_copy(ORDERS.format(rows=rows), name), cwd=folder, check=True)
+    name, orders, options, totals = SHAPES.get(case, (f'orders.{case}', ORDERS, '', TOTALS))
+    query = totals.format(name)
+    subprocess.run(duckdb_copy(orders.format(rows=rows), name, options), cwd=folder, check=True)
     commands = {
         'RainStorm': [executable, 'sql', query, '--to', 'out.jsonl', '--data', 'data', '--quiet'],
         'DuckDB': duckdb_copy(query, 'out.jsonl'),
@@ -96,7 +106,7 @@ def compare(case: str, executable: str, rows: int, rounds: int) -> None:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument('executable', type=os.path.abspath)
-    parser.add_argument('cases', nargs='*', default=CASES, help=f'of {", ".join(CASES)} (default: all)')
+    parser.add_argument('cases', nargs='*', default=CASES, help=f'default: {CASES}; also {tuple(SHAPES)}')
     parser.add_argument('--rows', type=int, default=10_000_000)
     parser.add_argument('--rounds', type=int, default=3)
     options = parser.parse_args()
