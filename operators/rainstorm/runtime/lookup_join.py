@@ -35,8 +35,8 @@ class LookupJoin(JoinOperator):
             self._by_key.setdefault(self.grouping.group(record[KEY]), []).append(record)
 
     def rebuild_for(self, tables: set[Any]) -> None:
-        """The index of a complete table stays valid. Subclasses keep more in the task's table."""
-        if tables == {TASK} and type(self) is LookupJoin:
+        """The index of a complete table stays valid."""
+        if tables == {TASK}:
             Merge.rebuild(self)
         else:
             self.rebuild()
@@ -44,7 +44,7 @@ class LookupJoin(JoinOperator):
     def ahead(self, limit: int) -> set[int]:
         """If this process reads all files to their end, storing main records before the table's end is wasted work."""
         is_local = not self.context.unbounded and all(one.source for one in self.context.inputs)
-        return super().ahead(0 if is_local and type(self) is LookupJoin else limit)
+        return super().ahead(0 if is_local else limit)
 
     def accept(self, side: int, chunk: Chunk) -> None:
         self.count(self.node, len(chunk.values), 0)

@@ -116,6 +116,13 @@ class ReloadedJoin(LookupJoin):
         is_current = self._version >> COUNT_BITS >= self.context.generation
         return (FOREVER if is_current else min(self._waits_from(), self.marks[MAIN]),)
 
+    def awaited(self) -> int:
+        """Only a version releases waiting records, even if an earlier one is complete. So the table is never paused."""
+        return OTHER if self.buffer.size else super().awaited()
+
+    def rebuild_for(self, tables: set[Any]) -> None:
+        self.rebuild()  # the task's table has the version
+
     def merged(self) -> int:
         return min(self.marks[MAIN], self._waits_from())
 
