@@ -177,6 +177,8 @@ class _Compiler:
         for name, column in doubts:
             text += f'\n{explain_doubt(name, column, self.tables[name].doubts[column])}. '
             text += 'Declare its type, or convert it with try_cast(), replace() or strptime().'
+        if 'TIMESTAMPTZ_NS' in message.partition('\n')[0]:
+            text += '\nFew functions accept nanoseconds with a time zone. Cast the value, as in ts::TIMESTAMPTZ.'
         if 'column' in message.lower():
             text += ''.join(f'\nColumns of {name}: {commas(table.columns)}' for name, table in self.tables.items())
         return SqlError(text)

@@ -73,6 +73,8 @@ class Input:
     known: str = ''
     # The type of every column, if the results would show a field that the sample lacked.
     known_fields: dict[str, str] = field(default_factory=dict)
+    # Whether an event time has a problem unless the package's own reader of times is known to agree about it.
+    needs_iso_time: bool = False
 
 
 @dataclass

@@ -129,6 +129,7 @@ class View:
                 self._added(*added)
                 self._state.compact()
                 return Absorbed(0, [], None)
+            spec = spec if split is None else replace(spec, needs_iso_time=True)
             batch = Batch(self._database, spec, blocks, format, repairs, is_unusual=is_direct or intake.had_problems)
             if split is not None and batch.rejected():
                 raise MalformedError
