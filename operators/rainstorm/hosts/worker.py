@@ -10,7 +10,6 @@ from __future__ import annotations
 
 from _thread import start_new_thread
 from _weakref import ref
-from itertools import accumulate
 from time import monotonic
 
 from .._batch import Batch, WholeBatch
@@ -19,7 +18,7 @@ from .._report import counters, silent_steps
 from .._warnings import take_warnings
 from ..graph.aggregate import Aggregate
 from ..graph.description import describe_parts
-from ..graph.planner import Part, plan, prefers_replicas
+from ..graph.planner import plan, prefers_replicas
 from ..graph.short_input import is_short
 from ..runtime.context import Failure, Rollback
 from ..runtime.runner import Runner
@@ -33,6 +32,7 @@ from .heartbeats import send_heartbeats
 from .letters import Letters
 from .migration import Migration
 from .opening import open_part
+from .part_output import PartOutput
 from .recycling import Recycler
 from .source_readers import SourceReaders, origins_in
 from .state_guard import StateGuard
@@ -44,10 +44,7 @@ if TYPE_CHECKING:
     from typing import Any, Protocol
 
     from ..graph.graph import Graph
-    from ..graph.nodes import Node, Sink
-    from ..runtime.context import Context
     from ..runtime.gate import Gate
-    from ..runtime.operator import Operator
     from ..state.store import Changes, Store
     from .samples import Sampler
     from .stored import StoredState
@@ -69,8 +66,6 @@ SLICE_SECONDS = 0.05
 GROWTH = 8
 # Records that may wait for another input before the inputs that run ahead are paused.
 WAITING_RECORDS = 10_000
-# Results are sent in frames of about this size at the end of the input.
-LAST_PART_BYTES = 1 << 20
 # The engine's position stands still at the end of a producer. Each end gets a position of its own in between.
 ENDS_PER_POSITION = 1 << 16
 LAST_POSITION = 1 << 68
@@ -89,9 +84,6 @@ class Worker:
         self.has_replicas = False  # other processes run this task too
         self.on_logged: Callable[[bytes], None] | None = None  # gets each entry of the changelog
         self._await_turn: Callable[[], None] | None = None  # set while a batch runs ahead (`replicas.py`)
-        self._lines: dict[Node, list[bytes]] = {}  # by sink, the results that have not been sent
-        self._results: dict[Node, int] = {}
-        self._arrays: list[int] | None = None  # which items of the sole sink's lines are JSON arrays, if they may be
         self._is_ending = False
         self._is_restoring = False
         self._stored: StoredState | None = None
@@ -149,15 +141,14 @@ class Worker:
     def on_open(self, head: Head, _: bytes) -> None:
         graph, self.codec = self.graph, Codec()
         is_current = 'part' in head
-        self._feeds: dict[str, Head] = head.get('sinks', {})
-        self._arrays = [] if head.get('arrays') else None
+        self._unsent = PartOutput(head, self.line_sink)
         if is_current:
-            builder = open_part(graph, head, self._failed, self._sink)
+            builder = open_part(graph, head, self._failed, self._unsent.sink)
         else:
             with kept_bytecode():
                 from ..old_formats.format2 import open_chain
 
-            builder, self.codec = open_chain(graph, head, self._failed, self._sink)
+            builder, self.codec = open_chain(graph, head, self._failed, self._unsent.sink)
         self.built, self.context = builder, builder.context
         self.context.can_retry = is_current
         self.context.undo = head.get('undo') if is_current else None
@@ -312,7 +303,7 @@ class Worker:
         self.built.route(head)
         self._is_ending, self._answered, self._blanks, self.context.commits_parts = True, 0, (), False
         self.context.position, self.context.store.has_ended = LAST_POSITION, True
-        self.done = EndProgress(self.runner.done)
+        self.done, self._unsent.on_full = EndProgress(self.runner.done), self._send_results
         self.runner.finish()
         self._answer(0)
         self.done = None
@@ -397,26 +388,6 @@ class Worker:
         """How much longer slices and parts must be, so that checking variables does not take most of the time."""
         return max(1, self.watch.check_seconds / SLICE_SECONDS)
 
-    def _sink(self, context: Context, node: Sink) -> Operator:
-        def write(number: int, lines: bytes) -> None:
-            self._lines.setdefault(node, []).append(lines)
-            self._results[node] = self._results.get(node, 0) + number
-            if self._is_ending and sum(map(len, self._lines[node])) >= LAST_PART_BYTES:
-                data, members = self._output()
-                self.connection.write('results', b''.join(data), records=0, **members)
-
-        def write_array(number: int, array: bytes) -> None:
-            assert self._arrays is not None
-            self._arrays.append(len(self._lines.get(node, ())))
-            write(number, array)
-
-        sink = self.line_sink(context, node, write)
-        sink.write_array = None if self._arrays is None else write_array
-        if feed := self._feeds.get(self.graph.names[node]):
-            sink.key, sink.has_controls, sink.is_forwarded = feed['key'], feed['controls'], feed['forwarded']
-            sink.is_typed, sink.keeps_infinity = feed['typed'], feed.get('infinite', False)
-        return sink
-
     def _failed(self, failure: Failure) -> None:
         blanks = 0 if failure.line is None else self._blanks_before(failure.line)
         self._letters.add(failure, self._answered, blanks, self._is_opaque, self._delimiters)
@@ -429,25 +400,11 @@ class Worker:
         return index - first + (0 if first else self._blanks_at_end)
 
     def _output(self) -> tuple[list[bytes], Head]:
-        """The output since the last answer, in sections if the part has several outputs or feeds another part."""
-        sections: list[tuple[int, int, int, list[bytes]]] = []
-        for index, output in enumerate(self.built.part.outputs):
-            if isinstance(output, Part):
-                port = self.built.ports[output.name]
-                sections += [(index, task, port.counts.pop(task), sent) for task, sent in port.messages.items()]
-                port.messages = {}
-            elif output in self._lines:
-                sections.append((index, 0, self._results.pop(output), self._lines.pop(output)))
-        data: list[bytes] = []
-        for index, task, number, lines in sections:
-            if self.built.has_sections:
-                data.append(b'%d %d %d %d\n' % (index, task, number, sum(map(len, lines))))
-            data += lines
-        members: Head = {'results': sum(section[2] for section in sections)}
-        if self._arrays:
-            starts = [0, *accumulate(map(len, data))]
-            members['arrays'], self._arrays = [starts[at : at + 2] for at in self._arrays], []
-        return data, members
+        return self._unsent.take(self.built)
+
+    def _send_results(self) -> None:
+        data, members = self._output()
+        self.connection.write('results', b''.join(data), records=0, **members)
 
     def _answer(self, records: int) -> None:
         context, names = self.context, self.graph.names
