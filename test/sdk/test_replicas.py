@@ -14,7 +14,7 @@ from local_process import LocalProcess
 
 JOB = """
 import os, rainstorm
-numbers, CLASH = rainstorm.lines(), False
+numbers, CLASH, large = rainstorm.lines(), False, []
 
 @numbers.transform
 def parse(line):
@@ -22,6 +22,8 @@ def parse(line):
 
 @numbers.process(key=lambda number: '7' if CLASH and 'REPLICA' in os.environ else 7)
 def look_alike(number, state=None):
+    if number >= 10**9:
+        getattr(large, 'append')(number)
     yield number
 
 @numbers.aggregate(key=lambda number: number % 3, emit='each')
@@ -55,6 +57,7 @@ class Engine:
             'replicas': {'processes': processes, 'argv': argv, 'env': env, 'cwd': ''},
         })  # fmt: skip
         self.numbers, self.states = count(), [0, 0, 0]
+        self.rollback = None
         self.expected, self.found, self.pids, self.warnings = [], [], [], {}
 
     def send(self, *lines):
@@ -72,8 +75,11 @@ class Engine:
         self.pids = []
         while len(self.found) < len(self.expected):
             head, data = self.process.read()
+            if head['kind'] == 'rollback':
+                self.rollback = head
+                return
             self.warnings.update(head.get('warnings', {}))
-            for line in data[: len(data) - head['state']].splitlines() if head['kind'] == 'results' else ():
+            for line in data[: len(data) - head.get('state', 0)].splitlines() if head['kind'] == 'results' else ():
                 self.found.append(json.loads(line)[0])
                 self.pids.append(json.loads(line)[1])
 
@@ -90,6 +96,10 @@ class Engine:
 
 # With ten records in a batch, replicas would never pay.
 KEEP = 'from rainstorm.hosts import replicas; replicas.LOSS_SECONDS = 10**6\n'
+NO_ROLLBACK = """
+from rainstorm.hosts.worker import Worker
+Worker.has_replicas = property(lambda _: False, lambda *_: None)
+"""
 
 
 class Turns(unittest.TestCase):
@@ -106,6 +116,23 @@ class Turns(unittest.TestCase):
     def test_a_planted_bug_that_skips_the_changes_of_others_is_detected(self):
         engine = Engine(self, 2, KEEP + 'replicas.follow = lambda worker, entry: None')
         engine.until_shared()
+        self.assertNotEqual(engine.found, engine.expected)
+
+    def change_own_variable(self, plant=''):
+        engine = Engine(self, 2, KEEP + plant)
+        engine.until_shared()
+        engine.numbers = count(10**9)
+        engine.until(lambda: engine.rollback or len(set(engine.pids)) == 2)
+        return engine
+
+    def test_a_step_that_changes_its_own_variable_causes_a_rollback_before_any_result(self):
+        engine = self.change_own_variable()
+        self.assertTrue(engine.rollback['alone'])
+        self.assertEqual(engine.found, engine.expected[: -6 * RECORDS])
+
+    def test_a_planted_bug_that_continues_with_own_variables_is_detected(self):
+        engine = self.change_own_variable(NO_ROLLBACK)
+        self.assertIsNone(engine.rollback)
         self.assertNotEqual(engine.found, engine.expected)
 
     def test_the_first_process_dies_as_its_replica_has(self):
