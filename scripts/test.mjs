@@ -24,7 +24,7 @@ import { leftovers, run } from './lib/children.mjs';
 import { withOwnFiles } from './lib/grouped-titles.mjs';
 import { filesToCheck, pythonChecks } from './lib/python-checks.mjs';
 import { environment, root, setUp, withComplaints } from './lib/setup.mjs';
-import { selectTests } from './lib/test-files.mjs';
+import { selectTests, testFilesUnder } from './lib/test-files.mjs';
 import { groupsOf } from './lib/test-groups.mjs';
 import { makePython } from './lib/test-python.mjs';
 import { SERIES } from './lib/test-series.mjs';
@@ -110,7 +110,7 @@ async function ava({ patterns, flags, narrowed }) {
       onText: output.write,
     });
     output.end();
-    const tally = readTally(events, ended);
+    const tally = readTally(events, ended, narrowed ? [] : expectedFiles(patterns));
     total.passed += tally.passed;
     total.failures.push(...tally.failures);
     total.skips.push(...tally.skips);
@@ -124,6 +124,12 @@ async function ava({ patterns, flags, narrowed }) {
   } finally {
     remove();
   }
+}
+
+/** The files of the series, or without `patterns` all others. */
+function expectedFiles(patterns) {
+  if (patterns.length > 0) return patterns;
+  return testFilesUnder(join(root, 'test')).filter((file) => !SERIES.includes(file));
 }
 
 /** Prints ava's output, in whole lines because they are rewritten. */

@@ -4,6 +4,7 @@
  * 1. Only a `test-passed` event is a pass. Every other selected test is a skip or a failure, and each
  *    uncaught exception, failed hook, timeout or file without tests is a failure.
  * 2. No `end` event, an exit code that contradicts the count, or no test at all: one failure more.
+ * 3. Each `expected` file in which no test was selected is a failure.
  */
 import { existsSync, readFileSync } from 'node:fs';
 import { relative } from 'node:path';
@@ -28,12 +29,12 @@ const troubles = {
 const SKIPPED = /^(.*?) \(skipped: (.*)\)$/s;
 
 /** Reads the events file of a run that ended as `{ code, signal }`: its tally, its slowest files and its work. */
-export function readTally(path, ended) {
+export function readTally(path, ended, expected) {
   const text = existsSync(path) ? readFileSync(path, 'utf8') : '';
   const lines = text.split('\n').filter(isWhole);
   const events = lines.map((line) => JSON.parse(line));
   const processorSeconds = events.reduce((sum, event) => sum + (event.processorSeconds ?? 0), 0);
-  return { ...tallyOf(events, ended), slowest: slowestOf(events), processorSeconds };
+  return { ...tallyOf(events, ended, expected), slowest: slowestOf(events), processorSeconds };
 }
 
 /** The test files that took longest: `{ file, seconds, processorSeconds }`, without their imports. */
@@ -62,7 +63,8 @@ function isWhole(line) {
 }
 
 /** `{ passed, failed, failures, skips, summary }` of a list of events; a skip is `{ name, reason }`. */
-export function tallyOf(events, ended) {
+export function tallyOf(events, ended, expected = []) {
+  const missing = new Set(expected);
   const waiting = new Map();
   const failures = [];
   const folders = new Map();
@@ -72,6 +74,7 @@ export function tallyOf(events, ended) {
     const { file = fileOf(event), title } = untagTitle(event.title ?? '');
     const name = `${file} › ${title}`;
     if (event.type === 'selected-test') {
+      missing.delete(file);
       if (event.skip || event.todo) skips.push(skipOf(name));
       else waiting.set(name, true);
     } else if (event.type === 'test-passed') {
@@ -83,7 +86,7 @@ export function tallyOf(events, ended) {
       failures.push(`${processOf(event, events)}: ${troubles[event.type]}`);
     }
   }
-  failures.push(...waiting.keys());
+  failures.push(...waiting.keys(), ...[...missing].map((file) => `${file}: none of its tests ran`));
   failures.push(...contradictions(events, ended, passed + skips.length, failures.length));
   const parts = [...folders].sort().map(([folder, count]) => `${folder} ${count}`);
   return { passed, failed: failures.length, failures, skips, summary: parts.join(', ') || 'none' };

@@ -25,7 +25,8 @@ function expand(word, files) {
   );
 }
 
-function testFilesUnder(folder) {
+/** The paths are relative to the project. */
+export function testFilesUnder(folder) {
   return readdirSync(folder, { recursive: true, withFileTypes: true })
     .filter((entry) => entry.isFile() && entry.name.endsWith('.test.ts'))
     .map((entry) => relative(join(folder, '..'), join(entry.parentPath ?? entry.path, entry.name)))

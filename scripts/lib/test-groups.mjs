@@ -7,6 +7,7 @@
  */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join, sep } from 'node:path';
+import { SERIES } from './test-series.mjs';
 
 /** What a file has that reaches beyond its own tests, or imports tests from other files. */
 const NEEDS_A_PROCESS =
@@ -25,6 +26,7 @@ export function groupsOf(folder) {
   for (const name of readdirSync(folder, { recursive: true }).sort()) {
     const [top] = name.split(sep);
     if (!name.endsWith('.test.ts') || ALONE.includes(top)) continue;
+    if (SERIES.includes(`test/${name}`)) continue; // ava leaves it out, with all files that it loads
     if (NEEDS_A_PROCESS.test(readFileSync(join(folder, name), 'utf8'))) continue;
     const made = groups.get(top) ?? [];
     const last = made.at(-1);

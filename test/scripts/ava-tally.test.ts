@@ -3,6 +3,8 @@ import test from 'ava';
 import { slowestOf, tallyOf, verdictOf } from '../../scripts/lib/ava-tally.mjs';
 import { tagTitle, withOwnFiles } from '../../scripts/lib/grouped-titles.mjs';
 import { selectTests } from '../../scripts/lib/test-files.mjs';
+import { groupsOf } from '../../scripts/lib/test-groups.mjs';
+import { SERIES } from '../../scripts/lib/test-series.mjs';
 import { projectRoot } from '../helpers/processes.ts';
 
 const testFile = join(projectRoot, 'test', 'wire', 'a.test.ts');
@@ -36,6 +38,24 @@ test('a crash of ava after passing tests is a failure', (t) => {
   t.deepEqual(tally.failures, ['ava ended before the run was complete (SIGKILL)']);
   t.is(tallyOf([selected('one'), passed('one')], fine).failed, 1);
   t.is(tallyOf([selected('one'), passed('one'), end], bad).failed, 1);
+});
+
+test('an expected file whose tests did not run is a failure', (t) => {
+  const grouped = tagTitle('test/wire/b.test.ts', 'two');
+  const events = [selected('one'), selected(grouped), passed('one'), passed(grouped), end];
+  const expected = ['a', 'b', 'c'].map((name) => `test/wire/${name}.test.ts`);
+  t.deepEqual(tallyOf(events, fine, expected).failures, [
+    'test/wire/c.test.ts: none of its tests ran',
+  ]);
+});
+
+test('no file of the series belongs to a group', (t) => {
+  const grouped = Object.entries(groupsOf(join(projectRoot, 'test'))).flat(2);
+  t.true(grouped.length > 0);
+  t.deepEqual(
+    SERIES.filter((file) => grouped.includes(join(projectRoot, file))),
+    [],
+  );
 });
 
 test('a run of no tests is a failure', (t) => {
