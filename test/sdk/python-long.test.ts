@@ -1,0 +1,3 @@
+import { LONG_MODULES, testPythonModules } from './python-modules.ts';
+
+testPythonModules(LONG_MODULES);
