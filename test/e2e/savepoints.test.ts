@@ -2,9 +2,10 @@
 import { appendFileSync, cpSync, existsSync, renameSync, truncateSync } from 'node:fs';
 import { DatabaseSync } from 'node:sqlite';
 import test, { type ExecutionContext } from 'ava';
-import type { JobView } from '../../src/leader/index.ts';
+import { type JobView, Leader } from '../../src/leader/index.ts';
 import { until } from '../helpers/poll.ts';
 import { startRainstorm } from '../helpers/processes.ts';
+import { patched } from '../sim/patched.ts';
 import { Place, type Running, range } from './helpers/place.ts';
 
 const KEYS = 5;
@@ -78,12 +79,11 @@ test('a followed job moves to another folder with fewer tasks, and resumes there
   t.deepEqual(place.lines().sort(), counts(cut, 60));
 });
 
-test('a job that is stopped at a savepoint has no results of the records that were in flight', async (t) => {
-  const place = project(t, 2000);
-  // The first record is answered just after a savepoint that does not have it has been written.
+/** Stops a job whose first record is answered just after the shell command `condition` succeeds. Returns the cut. */
+async function stopInFlight(t: ExecutionContext, place: Place, condition: string): Promise<number> {
   const slowStart = `open(${JSON.stringify(place.path('waiting'))}, 'w').close()
     if r['k'] == n == 0:
-        while os.system('grep -rqs "RainStorm savepoint" ${place.path('.rainstorm/hydfs')}'):
+        while os.system(${JSON.stringify(condition)}):
             time.sleep(0.05)
         time.sleep(0.3)
     return`;
@@ -95,8 +95,31 @@ test('a job that is stopped at a savepoint has no results of the records that we
   await until(() => existsSync(place.path('waiting')), { what: 'the first record' });
   const saved = await place.run(['savepoint', 'j', 'j.sp', '--stop', '--json']);
   t.regex((await running.ended).stderr, /was stopped at a savepoint/);
-  t.deepEqual(place.lines().sort(), counts(0, JSON.parse(saved.stdout).records));
+  return JSON.parse(saved.stdout).records;
+}
+
+test('a job that is stopped at a savepoint has no results of the records that were in flight', async (t) => {
+  const place = project(t, 2000);
+  const isWritten = `grep -rqs "RainStorm savepoint" ${place.path('.rainstorm/hydfs')}`;
+  const cut = await stopInFlight(t, place, isWritten);
+  t.deepEqual(place.lines().sort(), counts(0, cut));
 });
+
+test.serial(
+  'a planted bug is detected: a job is cancelled at a savepoint without a pause',
+  async (t) => {
+    const place = project(t, 2000);
+    async function cancelAtOnce(this: Leader, job: string, reason: string): Promise<boolean> {
+      place.write('checked', '');
+      await place.untilLines(1); // as if the request to cancel were slow
+      await this.stop(job, 'now', reason);
+      return true;
+    }
+    t.teardown(patched(Leader, 'cancelIf', () => cancelAtOnce));
+    const cut = await stopInFlight(t, place, `test -e ${place.path('checked')}`);
+    t.true(place.lines().length > cut);
+  },
+);
 
 test('a savepoint that does not fit is refused, and changes nothing', async (t) => {
   const place = project(t, 20);
