@@ -1,8 +1,10 @@
 /** Mirrors through the command line. `npm run soak:mirror` adds kills and Kafka. */
+import { existsSync } from 'node:fs';
 import { DatabaseSync } from 'node:sqlite';
 import test, { type ExecutionContext } from 'ava';
 import { seededRandom } from '../../../src/core/index.ts';
 import { Place, type Running } from '../../e2e/helpers/place.ts';
+import { until } from '../../helpers/poll.ts';
 import { testUnless } from '../../helpers/skip.ts';
 import { Bank, comparable } from './bank.ts';
 import { PASSWORD, PostgresServer, postgresMissing } from './server.ts';
@@ -141,6 +143,31 @@ testUnless(
     t.regex(ledger.violations.join(), /^a commit has the total NULL[^,]*,[^,]*$/);
   },
 );
+
+testUnless(postgresMissing, 'a stop during the snapshot leaves the mirrors complete', async (t) => {
+  // More than the source reads ahead of a step that waits.
+  await server.sql(`CREATE TABLE scans (id int PRIMARY KEY, image text);
+    INSERT INTO scans SELECT id, repeat('x', 20000) FROM generate_series(1, 1500) id`);
+  const job = new Job(t, 'scans');
+  const [waiting, stopping] = ['waiting', 'stopping'].map((name) => job.place.path(name));
+  const running = job.start(`import os, time
+@changes.transform
+def without_image(change):
+    while not os.path.exists('${stopping}'):
+        open('${waiting}', 'w').close()
+        time.sleep(0.05)
+    del change['after']['image']
+    return change
+changes.to(url('scan_ids'), apply=True).to('scans.jsonl', apply=True)`);
+  await until(() => existsSync(waiting), { what: 'the first row' });
+  const stop = job.place.start(['stop', 'job']);
+  await until(() => stop.stderr().includes('Draining'), { what: 'the stop to be accepted' });
+  job.place.write('stopping', '');
+  t.like(await stop.ended, { code: 0 });
+  t.like(await running.ended, { code: 0 });
+  t.deepEqual(await server.sql('SELECT count(*) FROM scan_ids'), ['1500']);
+  t.is(job.place.lines('scans.jsonl').length, 1500);
+});
 
 const WITHOUT_BEGIN = `
 from rainstorm.runtime.mirror import Transactions
