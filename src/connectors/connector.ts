@@ -65,6 +65,8 @@ export interface ConnectorContext<Options, Spec> extends Endpoint<Options, Spec>
   readonly signal: AbortSignal;
   /** Shows why a running task is waiting; null: it no longer is. `retrying` and `throttle` call it. */
   readonly waitsFor?: ((reason: Fault | null) => void) | undefined;
+  /** Call it when the server answers. A call outside of a task then gets more time (`external/patience.ts`). */
+  readonly onAnswer?: (() => void) | undefined;
   /** Shows a warning to the user, once for each topic. Only a running sink has it. */
   readonly warn?: ((warning: JobWarning) => Promise<void>) | undefined;
   /** Starts the Python file that declares this source or sink. Only tasks can do that. */

@@ -1,6 +1,6 @@
 /** What the engine asks of connectors outside of tasks: guarantees, checks, samples and releases. */
 
-import { present, reasonOf, withTimeout } from '../../core/index.ts';
+import { present, reasonOf } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
 import {
   type Guarantees,
@@ -13,10 +13,11 @@ import {
   sinksOf,
   withSinks,
 } from '../../job/index.ts';
-import type { NamedSource, SavepointTerms } from '../connector.ts';
+import type { CheckedContext, NamedSource, SavepointTerms } from '../connector.ts';
 import type { SourcePosition } from '../source.ts';
 import type { SourceInput } from '../source-input.ts';
 import {
+  type Bound,
   type BoundSink,
   type BoundSource,
   boundSink,
@@ -24,12 +25,10 @@ import {
   type ConnectorHost,
   isExternal,
 } from './endpoints.ts';
-import { invalid, unavailable } from './errors.ts';
+import { invalid } from './errors.ts';
 import { retryLimitMs } from './outage.ts';
+import { withPatience } from './patience.ts';
 import { storeDownload } from './store-download.ts';
-
-/** All checks run at once, so that a submission fails within ten seconds. */
-const CALL_MS = 8000;
 
 type Job = Pick<JobPlan, 'id' | 'spec'>;
 
@@ -94,13 +93,10 @@ export async function checkConnectors(
     const bound = boundSource(job, i);
     if (bound === null || only === 'sinks') return source;
     retryLimitMs({ ...bound.endpoint, ...host }); // refuses an invalid limit before it is needed
-    const checked = await limited(bound, host, (signal) =>
-      bound.side.check({ ...bound.context(host, signal), note }),
-    );
+    const checked = await limited(bound, host, (context) => bound.side.check({ ...context, note }));
     const declared = await storeDownload(job, i, { ...host, note });
-    const fields = await limited(bound, host, async (signal) => {
-      const context = { ...bound.context(host, signal), checked };
-      return spec.dataFormat && bound.side.declare?.(context);
+    const fields = await limited(bound, host, async (context) => {
+      return spec.dataFormat && bound.side.declare?.({ ...context, checked });
     });
     const pattern = bound.side.size !== undefined;
     return withChecked({ ...source, ...declared, ...fields, pattern }, checked);
@@ -109,9 +105,7 @@ export async function checkConnectors(
     const bound = boundSink(output);
     if (bound === null || only === 'sources') return output.sink;
     retryLimitMs({ ...bound.endpoint, ...host });
-    const checked = await limited(bound, host, (signal) =>
-      bound.side.check({ ...bound.context(host, signal), note }),
-    );
+    const checked = await limited(bound, host, (context) => bound.side.check({ ...context, note }));
     const guarantee = bound.side.guarantee(bound.endpoint);
     if (!guarantee.startsWith('exactly-once')) note(`${output.sink.file} is ${guarantee}`);
     return withChecked(output.sink, checked);
@@ -131,9 +125,7 @@ export async function checkConnectors(
 /** Repeats the check of an external source. @throws what `checkConnectors` throws */
 export async function checkSource(job: Job, index: number, host: ConnectorHost): Promise<void> {
   const bound = present(boundSource(job, index), 'an external source has a connector');
-  await limited(bound, host, (signal) =>
-    bound.side.check({ ...bound.context(host, signal), note: () => undefined }),
-  );
+  await limited(bound, host, (context) => bound.side.check({ ...context, note: () => undefined }));
 }
 
 function withChecked<Spec extends Pick<SourceSpec, 'connector'>>(spec: Spec, value: unknown): Spec {
@@ -154,9 +146,7 @@ export async function sizeOfExternal(
   const bound = boundSource(job, index);
   if (bound === null) return null;
   if (bound.side.isTable) return 0;
-  return limited(bound, host, async (signal) => {
-    return (await bound.side.size?.(bound.context(host, signal), fits)) ?? null;
-  });
+  return limited(bound, host, async (context) => (await bound.side.size?.(context, fits)) ?? null);
 }
 
 /** The first file of an external source; null if its records are lines. */
@@ -168,12 +158,14 @@ export async function sampleOf(
   const bound = boundSource(job, index);
   if (bound?.side.sample === undefined) return null;
   const stop = new AbortController();
-  const late = (): Error => {
-    stop.abort();
-    return noAnswer(bound);
-  };
-  const sampling = bound.side.sample(bound.context(host, stop.signal));
-  return withTimeout(sampling, { clock: host.clock, ms: CALL_MS, late });
+  try {
+    return await withPatience(bound.endpoint, host.clock, async (onAnswer) => {
+      return bound.side.sample?.(bound.context({ ...host, onAnswer }, stop.signal)) ?? null;
+    });
+  } catch (error) {
+    stop.abort(); // only now, because the caller reads the sample later
+    throw error;
+  }
 }
 
 /** The oldest records of a source of messages; null for any other source. */
@@ -185,11 +177,7 @@ export async function peekAt(
 ): Promise<Uint8Array | null> {
   const bound = boundSource(job, index);
   if (bound === null) return null;
-  return limited(
-    bound,
-    host,
-    async (signal) => bound.side.peek?.(bound.context(host, signal), bytes) ?? null,
-  );
+  return limited(bound, host, async (context) => bound.side.peek?.(context, bytes) ?? null);
 }
 
 /** What the sources of a job keep in external systems while it can still resume. */
@@ -220,29 +208,27 @@ export async function release(
   bound: BoundSource | BoundSink,
   host: ConnectorHost,
 ): Promise<string | null> {
-  const { side, endpoint, context } = bound as BoundSource;
+  const source = bound as BoundSource;
+  const { side, endpoint } = source;
   try {
-    await limited(bound, host, async (signal) => side.release?.(context(host, signal)));
+    await limited(source, host, async (context) => side.release?.(context));
     return null;
   } catch (error) {
     return `what the job kept at ${endpoint.url} under the id ${bound.id} was not removed: ${reasonOf(error)}`;
   }
 }
 
-async function limited<T>(
-  bound: BoundSource | BoundSink,
-  { clock }: ConnectorHost,
-  call: (signal: AbortSignal) => Promise<T>,
+async function limited<Spec, T>(
+  bound: Bound<unknown, Spec>,
+  host: ConnectorHost,
+  call: (context: CheckedContext<unknown, Spec, unknown>) => Promise<T>,
 ): Promise<T> {
   const stop = new AbortController();
   try {
-    const late = (): Error => noAnswer(bound);
-    return await withTimeout(call(stop.signal), { clock, ms: CALL_MS, late });
+    return await withPatience(bound.endpoint, host.clock, (onAnswer) =>
+      call(bound.context({ ...host, onAnswer }, stop.signal)),
+    );
   } finally {
     stop.abort();
   }
-}
-
-function noAnswer({ endpoint }: BoundSource | BoundSink): Error {
-  return unavailable(endpoint, `no answer within ${CALL_MS / 1000} s`);
 }

@@ -32,6 +32,8 @@ export interface ConnectorHost {
   readonly log: Logger;
   /** Only in a running task. */
   readonly waitsFor?: ((reason: Fault | null) => void) | undefined;
+  /** Only outside of tasks. */
+  readonly onAnswer?: (() => void) | undefined;
   /** Only in a running sink. */
   readonly warn?: (warning: JobWarning) => Promise<void>;
   /** Starts the Python file of a stage. */
@@ -147,7 +149,7 @@ function bind<Side extends SourceConnector | SinkConnector, Spec extends SourceS
     side,
     endpoint,
     id,
-    context: ({ env, clock, log, waitsFor, warn, startScript }, signal) => {
+    context: ({ env, clock, log, waitsFor, onAnswer, warn, startScript }, signal) => {
       const isOnCluster = names === 'hydfs';
       const host = {
         env,
@@ -155,6 +157,7 @@ function bind<Side extends SourceConnector | SinkConnector, Spec extends SourceS
         log,
         signal,
         waitsFor,
+        onAnswer,
         warn,
         startScript: startScript && (() => startScript(stage)),
       };

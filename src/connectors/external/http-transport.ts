@@ -17,7 +17,8 @@ import https from 'node:https';
 import net from 'node:net';
 import type { Duplex } from 'node:stream';
 import tls from 'node:tls';
-import { type Clock, type Fault, isFault } from '../../core/index.ts';
+import { type Fault, isFault } from '../../core/index.ts';
+import type { ConnectorContext } from '../connector.ts';
 import { unavailable } from './errors.ts';
 import { socketFailure, statusFailure } from './http-failures.ts';
 import { addressOf, type ProxyContext, type ProxyServer, proxyFor } from './proxy-settings.ts';
@@ -35,7 +36,7 @@ export interface RequestHead {
   readonly headers: Readonly<Record<string, string>>;
 }
 
-type Context = ProxyContext & { readonly clock: Clock };
+type Context = ProxyContext & Pick<ConnectorContext<unknown, unknown>, 'clock' | 'onAnswer'>;
 
 export class HttpTransport {
   readonly #context: Context;
@@ -50,7 +51,11 @@ export class HttpTransport {
   }
 
   /** Starts a request, which the caller ends. */
-  request(url: URL, { method, headers }: RequestHead): ClientRequest {
+  request(url: URL, head: RequestHead): ClientRequest {
+    return this.#request(url, head).once('response', () => this.#context.onAnswer?.());
+  }
+
+  #request(url: URL, { method, headers }: RequestHead): ClientRequest {
     const proxy = proxyFor(this.#context, url);
     const { signal } = this.#closed;
     const common = { method, signal, timeout: this.#options.timeoutMs };

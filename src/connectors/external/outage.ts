@@ -17,7 +17,7 @@ const RETRY_LIMIT_MS = 300_000;
 const ANSWERS_MIN = 3;
 /** Timers overflow after 24 days. */
 const ASKED_PAUSE_MS_MAX = 86_400_000;
-/** One request is repeated for this long, whatever the limit. Submission waits eight seconds, and should name the cause. */
+/** One request is repeated for this long, whatever the limit. A submission should name the cause within ten seconds. */
 const BRIEF_RETRY_MS = 6500;
 
 export interface RetryContext {

@@ -32,7 +32,9 @@ export class BrokerLink {
     // The library fails a request only with "Connection closed", and reports the cause as an event.
     const broken = new Promise<never>((_, reject) => connection.once('error', reject));
     const answer = kafka().apiVersionsV1.api.async(connection, '', '');
-    return new BrokerLink(context, connection, (await Promise.race([broken, answer])).apiKeys);
+    const { apiKeys } = await Promise.race([broken, answer]);
+    context.onAnswer?.();
+    return new BrokerLink(context, connection, apiKeys);
   }
 
   private constructor(context: Context, connection: Connection, versions: readonly Versions[]) {

@@ -16,6 +16,14 @@ import { Inbox } from './inbox.ts';
 export { serverError } from './connection-errors.ts';
 
 const QUERY_TIMEOUT_MS = 60_000;
+/** The events with which pg reports a server's first answer. */
+const FIRST_ANSWERS = [
+  'sslconnect',
+  'authenticationCleartextPassword',
+  'authenticationMD5Password',
+  'authenticationSASL',
+  'authenticationOk',
+];
 
 /** The methods of pg's protocol connection that its type declarations leave out. */
 interface Wire extends EventEmitter {
@@ -67,6 +75,7 @@ export class Connection {
     });
     this.#client.on('error', (error) => this.close(this.#faultOf(error)));
     this.#authentication.watch(this.#wire);
+    for (const event of FIRST_ANSWERS) this.#wire.once(event, () => context.onAnswer?.());
   }
 
   get isLost(): boolean {

@@ -36,6 +36,7 @@ const sink: SinkConnector<object, CheckedFile> = {
     keyColumns(context);
     const { file, table } = parseAddress(context);
     const path = resolve(context.baseDir, file);
+    context.onAnswer?.(); // there is no server to wait for
     const existing = (await checkFile(context, path))
       ? new SqliteTable(context, { path, table })
       : null;

@@ -121,6 +121,7 @@ async function readTable(context: Context, limit = ''): Promise<Table> {
   checkNodeVersion('sqlite', NODE_VERSIONS, process.versions.node);
   const [path, { table }] = [pathOf(context), parseAddress(context)];
   if (!existsSync(path)) throw failed(context, `${path} does not exist; check the path`);
+  context.onAnswer?.(); // there is no server to wait for
   const thread = new SqliteThread(path, { readOnly: true });
   try {
     await thread.run('BEGIN');

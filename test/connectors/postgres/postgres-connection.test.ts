@@ -60,14 +60,16 @@ interface Settings {
   readonly url?: string;
   readonly env?: Readonly<Record<string, string>>;
   readonly select?: string;
+  readonly onAnswer?: () => void;
 }
 
 /** Connects with the parameters in `query`, and returns one value: by default, whether TLS is used. */
 async function connect(t: ExecutionContext, query: string, settings: Settings = {}) {
-  const { url = server.directUrl('t'), env, select = USES_TLS } = settings;
+  const { url = server.directUrl('t'), env, select = USES_TLS, onAnswer } = settings;
   const given = checkOptions(url, connectionOptions, splitUrl(`?${query}`, () => true).options);
   const context = contextFor(t, { url, env: { PGPASSWORD: PASSWORD, ...env } }, null);
-  const connection = await Connection.open({ ...context, options: connectionOptions.parse(given) });
+  const options = connectionOptions.parse(given);
+  const connection = await Connection.open({ ...context, options, onAnswer });
   const [{ value }] = await connection.query(`SELECT ${select} AS value`);
   connection.close();
   return value;
@@ -173,7 +175,20 @@ withServer('connect_timeout limits the wait for a silent server', async (t) => {
   t.teardown(() => void silent.close());
   await once(silent, 'listening');
   const { port } = silent.address() as AddressInfo;
-  await t.throwsAsync(connect(t, `port=${port}&connect_timeout=1`), { message: /within 1 s/ });
+  const onAnswer = (): void => t.fail('a silent server has not answered');
+  const connecting = connect(t, `port=${port}&connect_timeout=1`, { onAnswer });
+  await t.throwsAsync(connecting, { message: /within 1 s/ });
+});
+
+withServer('each kind of login reports an answer, so a slow check may go on', async (t) => {
+  for (const user of ['test', 'trusted', 'cleartext']) {
+    let hasAnswered = false;
+    const onAnswer = (): void => {
+      hasAnswered = true;
+    };
+    await connect(t, 'sslmode=disable', { url: server.directUrl('t', user), onAnswer });
+    t.true(hasAnswered, user);
+  }
 });
 
 withServer('the first host that is up and suitable is used', async (t) => {
