@@ -25,7 +25,8 @@ export function delimiterOf(text: string, isAll: boolean, usual?: string): strin
     score: usual === undefined ? 0 : scoreOf(sampleRows(text, usual, isAll), usual),
   };
   for (const delimiter of declared === undefined ? CANDIDATES : [declared]) {
-    const score = scoreOf(sampleRows(text, delimiter, isAll), delimiter);
+    const rows = text.includes(delimiter) ? sampleRows(text, delimiter, isAll) : [];
+    const score = scoreOf(rows, delimiter);
     if (score > best.score || declared !== undefined) best = { delimiter, score };
   }
   return withBlank(best.delimiter, text, isAll);

@@ -11,7 +11,7 @@ from contextlib import closing
 from unittest import mock
 
 from rainstorm.sql import instances
-from rainstorm.sql.api import JSON_LINES, LIBRARY_VERSION, LibraryError, infer_columns
+from rainstorm.sql.api import CSV_OBJECTS, JSON_LINES, LIBRARY_VERSION, LibraryError, infer_columns
 from rainstorm.sql.database import Database
 from rainstorm.sql.locate import find_library
 
@@ -50,6 +50,14 @@ class Start(unittest.TestCase):
             types, doubts = infer_columns(json.dumps({**row, 'written': written}).encode() + b'\n', JSON_LINES)
             self.assertEqual(list(types.values()), ['date', 'string', 'string', 'string', 'timestamp', 'string'])
             self.assertEqual(doubts, {'no_day': '2026-13-45', 'blank': '', 'written': written})
+
+    def test_every_row_of_a_sample_counts_for_its_types_unless_it_is_malformed(self) -> None:
+        first = b'{"code": "1", "size": "2", "day": "", "count": "3"}\n' * 300
+        last = b'{"code": "x", "size": "2.5", "day": "2026-03-01", "count": "NA"}\n'
+        expected = {'code': 'string', 'size': 'double', 'day': 'date', 'count': 'int64'}
+        malformed = (b'{"count": "x"', b'null', b'[1]', b'{}, {"count": "x"}', b'{"count": "x", "count": "y"}')
+        for line in (b'', *malformed, b'{"count": "\xff"}', b'{"count": "\\ud800"}'):
+            self.assertEqual(infer_columns(first + line + b'\n' + last, CSV_OBJECTS)[0], expected, line)
 
 
 if __name__ == '__main__':

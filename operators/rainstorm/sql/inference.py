@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterator, Sequence
-from contextlib import closing
+from contextlib import closing, suppress
 from itertools import compress
 from typing import Any
 
@@ -12,11 +12,13 @@ from ..formats.data_types import format_type
 from .conversion import MISSING, converted
 from .database import Database
 from .errors import DuckError, SqlError
-from .input_formats import Csv, Format, JsonLines, Parquet
+from .input_formats import JsonLines
 from .syntax import Syntax
 from .text import as_columns, commas, literal
 from .types import DataType, from_duck, parse_duck
 
+# The first rows rule out most types of a column, so that few patterns need to see the whole sample.
+_SCREENED_ROWS = 100
 _DAY = r'\d{4}-\d\d-\d\d'
 _CLOCK = r'\d\d:\d\d(:\d\d(\.\d+)?)?'
 _ZONE = r' ?(Z|[+-]\d\d(:?\d\d)?)'
@@ -60,42 +62,39 @@ def parse_sql_type(text: str) -> str:
     raise SqlError(f'{text!r} is not a type. Use one such as VARCHAR, BIGINT, DECIMAL(18,2), DOUBLE or TIMESTAMP.')
 
 
-def infer_columns(data: bytes, format: Format) -> tuple[dict[str, str], dict[str, str]]:
+def infer_columns(data: bytes, format: JsonLines) -> tuple[dict[str, str], dict[str, str]]:
     """The RainStorm type of each column of a sample, and its `Table.doubts`.
 
     Malformed rows are ignored, and 01234 is a string.
     """
     with closing(Database()) as database:
-        if isinstance(format, Parquet):
-            database.input.write(data)
-            try:
-                found = database.describe(f'FROM read_parquet({literal(database.input.path)})')
-            except DuckError as error:
-                raise SqlError(f'cannot read the Parquet data: {error.summary}') from None
-            return {name: format_type(from_duck(parse_duck(kind))) for name, kind in found}, {}
-        rows = [row for row in format.repair(data) if isinstance(row, bytes)]
-        types: dict[str, DataType] = dict.fromkeys(format.columns, ('string',)) if isinstance(format, Csv) else {}
-        patterns = _TEXT_PATTERNS
-        if isinstance(format, JsonLines):
-            types = _json_columns(json.loads(b'[%b]' % b','.join(rows)))
-            patterns = _TEXT_PATTERNS if format.is_empty_null else _TIME_PATTERNS
-        strings = {name: kind for name, kind in types.items() if kind == ('string',)}
-        doubts = dict.fromkeys(strings, '')
-        if rows and strings:
-            raw = format.read(database, [b'\n'.join(rows) + b'\n'], strings)
-            database.run(f'CREATE TABLE sample AS SELECT {commas(as_columns(raw.values))} FROM {raw.table}')
-            names = list(strings)
-            types.update((names[n], kind) for n, kind in _text_types(database, len(names), patterns))
-            texts = [n for n, name in enumerate(names) if types[name] == ('string',)]
-            doubts = {names[n]: example for n, example in _doubts(database, texts).items() if example is not None}
-        return {name: format_type(kind) for name, kind in types.items()}, doubts
+        with suppress(ValueError, RecursionError, DuckError):  # looking for malformed rows is slow
+            return _infer(database, [line for line in data.split(b'\n') if line.strip()], format)
+        return _infer(database, [row for row in format.repair(data) if isinstance(row, bytes)], format)
 
 
-def _values(columns: Sequence[int]) -> str:
+def _infer(database: Database, rows: list[bytes], format: JsonLines) -> tuple[dict[str, str], dict[str, str]]:
+    objects = json.loads((b'[%b]' % b','.join(rows)).decode())
+    if len(objects) != len(rows) or not all(isinstance(one, dict) for one in objects):
+        raise ValueError('a line is not one object')
+    types = _json_columns(objects)
+    strings = {name: kind for name, kind in types.items() if kind == ('string',)}
+    doubts = dict.fromkeys(strings, '')
+    if strings:
+        raw = format.read(database, [b'\n'.join(rows) + b'\n'], strings)
+        database.run(f'CREATE OR REPLACE TABLE sample AS SELECT {commas(as_columns(raw.values))} FROM {raw.table}')
+        names, patterns = list(strings), _TEXT_PATTERNS if format.is_empty_null else _TIME_PATTERNS
+        types.update((names[n], kind) for n, kind in _text_types(database, len(names), patterns))
+        texts = [n for n, name in enumerate(names) if types[name] == ('string',)]
+        doubts = {names[n]: example for n, example in _doubts(database, texts).items() if example is not None}
+    return {name: format_type(kind) for name, kind in types.items()}, doubts
+
+
+def _values(columns: Sequence[int], rows: str = 'true') -> str:
     """Each value `c` with the number `n` of its column. One statement for all columns compiles a pattern only once."""
     cells = f'unnest([{commas(map(str, columns))}])::BIGINT AS n, unnest([{commas(f"c{n}" for n in columns)}]) AS c'
     missing = commas(map(literal, ('', *MISSING)))
-    return f'FROM (SELECT {cells}, rowid AS place FROM sample) WHERE c NOT IN ({missing})'
+    return f'FROM (SELECT {cells}, rowid AS place FROM sample WHERE {rows}) WHERE c NOT IN ({missing})'
 
 
 def _holds(condition: str) -> str:
@@ -125,14 +124,15 @@ def _doubts(database: Database, columns: Sequence[int]) -> dict[int, str | None]
 
 def _text_types(database: Database, count: int, patterns: dict[str, str]) -> Iterator[tuple[int, DataType]]:
     """The columns that are not strings, by number."""
-    matches = commas(_holds(f'regexp_full_match(c, {literal(one)})') for one in patterns.values())
-    rows = database.rows(f'SELECT n, {matches} {_values(range(count))} GROUP BY n')
-    matching = {n: set(compress(patterns, found)) for n, *found in rows}
+    matches = {kind: f'regexp_full_match(c, {literal(pattern)})' for kind, pattern in patterns.items()}
+    first_values = _values(range(count), f'rowid < {_SCREENED_ROWS}')
+    rows = database.rows(f'SELECT n, {commas(map(_holds, matches.values()))} {first_values} GROUP BY n')
+    candidates = {n: set(patterns) for n in range(count)} | {n: set(compress(patterns, found)) for n, *found in rows}
     for kind in patterns:
-        if columns := [n for n, kinds in matching.items() if kind in kinds]:
-            converts = _holds(f'({converted("c", (kind,), True)}) IS NOT NULL')
-            for (n,) in database.rows(f'SELECT n {_values(columns)} GROUP BY n HAVING {converts} = 1'):
-                del matching[n]
+        if columns := [n for n, kinds in candidates.items() if kind in kinds]:
+            fits = _holds(f'CASE WHEN {matches[kind]} THEN {converted("c", (kind,), True)} END IS NOT NULL')
+            for (n,) in database.rows(f'SELECT n {_values(columns)} GROUP BY n HAVING {fits} = 1'):
+                del candidates[n]
                 yield n, (kind,)
 
 
@@ -140,7 +140,8 @@ def _json_columns(rows: list[dict[str, Any]]) -> dict[str, DataType]:
     """A marker of a missing value does not make text of a column of numbers."""
     types, missing = _json_fields(rows), ('', *MISSING)
     for name in [name for name, kind in types.items() if kind == ('string',)]:
-        types[name] = _json_type([row[name] for row in rows if row.get(name, '') not in missing])
+        if not any(isinstance(value := row.get(name), str) and value not in missing for row in rows):
+            types[name] = _json_type([row[name] for row in rows if row.get(name, '') not in missing])
     return types
 
 
