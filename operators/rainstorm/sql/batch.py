@@ -12,7 +12,7 @@ from .new_fields import warn_of_new_fields
 from .optimizers import keeping_order
 from .plan import Input
 from .row_groups import RowGroups
-from .text import columns, commas
+from .text import columns, commas, literal
 from .typed_rows import DELETES, TRUNCATIONS, TypedRows
 
 
@@ -97,9 +97,12 @@ class Batch:
         is_moved = ' OR '.join(f'k{n} <> c{n}' for n in key)
         old_key = commas(f'k{n}' for n in key)
         deleted = commas(f'k{n}' if n in key else 'NULL' for n in range(len(self._spec.columns)))
+        names = commas(map(literal, self._spec.columns))
+        positions = f'list_transform(unchanged, lambda one: list_position([{names}], one) - 1)'
+        unchanged = f'coalesce(list_filter({positions}, lambda one: one IS NOT NULL), [])'
         return (
             f'(SELECT rowid AS n, {commas(columns(len(self._spec.columns)))}, '
-            f'true AS is_put, unchanged, {old_key} {rows} AND NOT {is_delete} UNION ALL '
+            f'true AS is_put, {unchanged} AS unchanged, {old_key} {rows} AND NOT {is_delete} UNION ALL '
             f'SELECT rowid, {deleted}, false, [], {old_key} {rows} AND ({is_delete} OR {is_moved}))'
         )
 

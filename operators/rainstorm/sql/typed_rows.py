@@ -106,16 +106,10 @@ class TypedRows:
     def _add_change_fields(
         self, is_marked: bool, raws: list[str], values: list[str], problems: list[str], kept: list[str]
     ) -> None:
-        """Adds the operation, the old key `k0, k1, ...`, and the positions of the unchanged columns."""
+        """Adds the operation, the old key `k0, k1, ...`, and the names of the unchanged columns."""
         assert isinstance(self._format, Changes)
         names, key = list(self._types), self._spec.key
-        positions = (
-            f'list_transform(raw.unchanged, lambda one: list_position([{commas(map(literal, names))}], one) - 1)'
-        )
-        raws += [
-            'lower(raw.op) AS op',
-            f'coalesce(list_filter({positions}, lambda one: one IS NOT NULL), []) AS unchanged',
-        ]
+        raws += ['lower(raw.op) AS op', 'raw.unchanged']
         first = [f'WHEN op IN {TRUNCATIONS} THEN NULL']
         for n in key:
             old = self._format.value(f'raw."before".{identifier(names[n])}', self._types[names[n]], is_marked)
