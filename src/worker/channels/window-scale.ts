@@ -9,3 +9,12 @@ export function windowScale(plan: JobPlan, stage: number): number {
   if (spec.part?.mode === 'replicated') return spec.processes; // each works on one batch, and needs the next
   return queriesOf(plan.spec, spec).length > 0 ? QUERY_SCALE : 1;
 }
+
+/**
+ * The same for the stage's inbox, whose producers share it equally. A query gets twice its window, so that the
+ * larger table of a join can fill that window alone.
+ */
+export function inboxScale(plan: JobPlan, stage: number): number {
+  const scale = windowScale(plan, stage);
+  return queriesOf(plan.spec, stageSpecOf(plan, stage)).length > 0 ? 2 * scale : scale;
+}

@@ -31,7 +31,7 @@ import { feedsElastic, type SlotChange } from '../channels/output-slots.ts';
 import { QueuePace, sentTo } from '../channels/queue-pace.ts';
 import { RoundPace } from '../channels/round-pace.ts';
 import { SlotDrain } from '../channels/slot-drain.ts';
-import { windowScale } from '../channels/window-scale.ts';
+import { inboxScale, windowScale } from '../channels/window-scale.ts';
 import { countsFrom, type Doing, noCounts, type TaskCounts } from '../counts.ts';
 import { ExternalSink } from '../delivery/external-sink.ts';
 import { InputLog } from '../state/input-log.ts';
@@ -363,7 +363,7 @@ export class StageTask implements Task {
       committedSeqs: outputs.recovered.committedSeqs,
       ended: outputs.recovered.ended,
       rules: inputRules(this.#context.plan, this.#context.attempt.stage),
-      windowScale: windowScale(this.#context.plan, this.#context.attempt.stage),
+      windowScale: inboxScale(this.#context.plan, this.#context.attempt.stage),
       unread: unreadProducers(this.#context.plan, this.#context.attempt.stage),
       restartOnNewEpoch: !this.#context.plan.spec.exactlyOnce,
       leastEpochs: leastEpochs(this.#context, this.#retries),
