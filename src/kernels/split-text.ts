@@ -71,12 +71,30 @@ export function splitText(
 /** The text in spare memory, or null if a CR does not precede a LF. */
 function withoutCr(text: Buffer): Buffer | null {
   const out = spareBytes.take(text.length);
+  const [from, to] = [text, out].map((one) => new DataView(one.buffer, one.byteOffset, one.length));
+  const lastWord = text.length - 4;
   let length = 0;
   for (let at = 0; at < text.length; at++) {
+    for (; at < lastWord; at += 4, length += 4) {
+      const word = from.getInt32(at, true);
+      to.setInt32(length, word, true);
+      const found = crBits(word);
+      if (found === 0) continue;
+      const before = (31 - Math.clz32(found & -found)) >> 3;
+      at += before;
+      length += before;
+      break;
+    }
     if (text[at] !== CR) out[length++] = text[at];
     else if (text[at + 1] !== LF) return null;
   }
   return Buffer.from(out.buffer, out.byteOffset, length);
+}
+
+/** 0 if `word` has no CR. Otherwise its lowest set bit is in the first one (Warren, "Hacker's Delight", 6-1). */
+function crBits(word: number): number {
+  const zeroAtCr = word ^ 0x0d0d0d0d;
+  return (zeroAtCr - 0x01010101) & ~zeroAtCr & 0x80808080;
 }
 
 /** The number of rows in a text without CR, or -1 if a quote is not closed. */

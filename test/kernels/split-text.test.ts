@@ -94,6 +94,19 @@ test('quotes and CR LF do not keep rows from going as text, unless a row has sev
   for (const text of ['"a\nb"\n', `5","${long}\r\n"\r\n`, 'a\rb\n']) t.false(isText(text), text);
 });
 
+test('lines of any length lose exactly the CR before their LF', (t) => {
+  const line = fc.tuple(anyText('a\x0c\x0e\x8d\xff'), fc.constantFrom('\n', '\r\n'));
+  fc.assert(
+    fc.property(fc.array(line, { minLength: 1 }), (given) => {
+      const chunk = Buffer.from(given.flat().join(''), 'latin1');
+      const block = decodeBlock(lines({ ...args, chunk }).blocks[0].bytes);
+      t.true(block instanceof TextBlock);
+      t.is(Buffer.from(block.text).toString('latin1'), given.map(([text]) => `${text}\n`).join(''));
+    }),
+    { seed: 1, numRuns: 200 },
+  );
+});
+
 test('records go as text only where one task takes them all', (t) => {
   const chunk = Buffer.from('a\nb\nc\nd\n');
   const slots = evenSlots(2, 1).tasks;

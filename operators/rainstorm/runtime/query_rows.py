@@ -58,12 +58,12 @@ def plain_csv(data: bytes, layout: Mapping[str, Any]) -> bytes | None:
     if _has_skipped_row(data, delimiter, layout.get('repeated')):
         return None
     # DuckDB would skip spaces around quotes, so each quote must belong to a whole field.
-    marks = [b' "', b'" '] * has_quotes + ([blank, b'\n '] if blank else [])
+    escaped = re.escape(delimiter)
+    marks = [b'"', b'(?<=" )'] * has_quotes + [b'(?<=[%b\n] )' % escaped] * bool(blank)
     if blank and data.startswith(b' '):
         return None
-    if b' ' not in data or not any(mark in data for mark in marks):
+    if not (marks and b' ' in data and re.search(b' (?:%b)' % b'|'.join(marks), data)):
         return data
-    escaped = re.escape(delimiter)
     unquoted = re.sub(b'"(?<![^%b\n]")[^"]*(?:""[^"]*)*"(?![^%b\n])' % (escaped, escaped), b'', data)
     return None if b'"' in unquoted or (blank and (blank in unquoted or b'\n ' in unquoted)) else data
 
