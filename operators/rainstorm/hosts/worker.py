@@ -134,7 +134,8 @@ class Worker:
 
     def on_plan(self, head: Head, _: bytes) -> None:
         self.graph.is_per_file = head.get('perFile', False)
-        is_replicated = head.get('replicated') or (head.get('mayReplicate', False) and prefers_replicas(self.graph))
+        is_chosen = head.get('mayReplicate', False) and prefers_replicas(self.graph, head.get('small', False))
+        is_replicated = head.get('replicated') or is_chosen
         parts = plan(self.graph, head['parallel'], head['splitSources'], head.get('orderedSinks', ()), is_replicated)
         self.connection.write('planned', parts=describe_parts(self.graph, parts))
 
