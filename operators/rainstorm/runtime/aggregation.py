@@ -7,8 +7,9 @@ been emitted, so results do not depend on where chunks end. Totals are the windo
 
 from __future__ import annotations
 
+from collections import deque
 from heapq import heapify, heappop, heappush
-from itertools import islice
+from itertools import islice, repeat
 
 from .._loop import PLAIN, Loop
 from .._steps import dictionary
@@ -23,7 +24,7 @@ from .windowed import FINAL, Windowed, result_fields
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Sequence
+    from collections.abc import Callable, Iterable, Iterator, Sequence
     from typing import Any, Optional
 
     from .._inlined import Inliner
@@ -50,6 +51,13 @@ def _order_of(table: Any) -> Callable[[Any], Any] | None:
     return None if isinstance(table, str) else tuple if isinstance(table, tuple) else ARRIVAL
 
 
+def _drained(states: dict[Any, Any]) -> Iterator[tuple[Any, Any]]:
+    """Empty `states`, so that each is freed with its result. Later, outside the processor's cache, that is slow."""
+    keys, values = deque(states), deque(states.values())
+    states.clear()
+    return zip(map(deque.popleft, repeat(keys, len(keys))), map(deque.popleft, repeat(values)))
+
+
 class Aggregation(Windowed):
     """`before` and `after` are fused stateless steps. Only running results without times can have steps after them."""
 
@@ -68,7 +76,6 @@ class Aggregation(Windowed):
         self.is_open: set[int] = set()
         self.loop = FusedLoop(self, self._write)
         self._results_of: Any = None
-        self._totals: object = None
         self.state.order_of = _order_of
         if node.every:
             from .._time import iso
@@ -144,8 +151,6 @@ class Aggregation(Windowed):
 
     def _close(self, start: int | None, time: int, *bounds: str) -> None:
         states = self.state.close(start)
-        if start is None and self.context.store.has_ended:
-            self._totals = states  # freeing them would delay the last answer
         if self.node.is_running:
             return
         size = min(CHUNK_RECORDS, self.context.chunk_records or CHUNK_RECORDS)
@@ -154,7 +159,7 @@ class Aggregation(Windowed):
             while part := list(islice(opened, size)):
                 ranks = [(FINAL, cause) for _, cause in part]
                 self._emit_final([(key, states.pop(key)) for key, _ in part], time, ranks, bounds)
-        items = iter(states.items())
+        items = _drained(states) if start is None and isinstance(states, dict) else iter(states.items())
         # In a ranked step, these keys entered the window before an update, when its results were running.
         while self.is_ranked and (part := list(islice(items, size))):
             self._emit_final(part, time, [(FINAL, (END, repr(key))) for key, _ in part], bounds)
