@@ -289,7 +289,7 @@ class Tables(unittest.TestCase):
         with self.assertRaisesRegex(UnserializableStateError, 'a copy of the key .* is not equal to it'):
             spilled({(1, Identity()): 0})
 
-    def test_a_snapshot_is_postponed_only_while_a_large_state_grows(self):
+    def test_a_snapshot_is_postponed_only_while_a_large_state_grows_or_its_changelog_is_short(self):
         store, table = opened()
         codec = Codec()
 
@@ -298,7 +298,7 @@ class Tables(unittest.TestCase):
                 table.put(key, value)
             return codec.encode_logged(store.changes())
 
-        with mock.patch('rainstorm.state.codec.GROWING_KEYS', 1000):
+        with mock.patch.multiple('rainstorm.state.codec', GROWING_KEYS=1000, LEAST_VALUES=0):
             found = [(log(keys), codec.is_compact(store))[1] for keys in (range(999), [999], range(300), range(300))]
             self.assertEqual(found, [False, True, True, False])
             list(codec.snapshot(store))
@@ -309,6 +309,10 @@ class Tables(unittest.TestCase):
             restored = Codec()
             restored.decode(entry)
             self.assertFalse(restored.is_compact(store))
+        with mock.patch.multiple('rainstorm.state.codec', GROWING_KEYS=1000, LEAST_VALUES=5000):
+            follower = Codec()
+            found = [(follower.follow(entry), follower.is_compact(store))[1] for _ in range(5)]
+            self.assertEqual(found, [True, True, True, True, False])
 
     def test_a_missing_class_fails_the_restore(self):
         log = snapshot(spilled({'a': Point(1)})[0])

@@ -51,7 +51,7 @@ MEASURED_TURNS = 12
 
 def follow(worker: Worker, entry: bytes) -> None:
     """Apply a changelog entry of another process (3). It has the same code, so nothing needs to be migrated."""
-    worker.runner.follow(worker.codec.decode(entry))
+    worker.runner.follow(worker.codec.follow(entry))
     worker.context.store.relieve()
 
 

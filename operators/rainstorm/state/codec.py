@@ -21,8 +21,10 @@ if TYPE_CHECKING:
 GROWING_KEYS = 50_000
 VALUES_PER_KEY = 1.5
 BYTES_PER_KEY = 1024
+# It is also postponed until a restore would read this many values, which takes a second or two.
+LEAST_VALUES = 1_000_000
 # Reading an entry costs as much as this many values.
-ENTRY_VALUES = 10
+ENTRY_VALUES = 50
 
 
 class Codec:
@@ -43,17 +45,29 @@ class Codec:
         entry = {}
         for name, (signature, tables) in changes.items():
             entry[name] = signature, *self._patches.encode(name, tables, pickled)
+        data = _entry(entry)
+        self._count(changes, data)
+        return data
+
+    def follow(self, data: bytes) -> Changes:
+        """Decode the next entry of the changelog, which another process of the task has logged."""
+        stored, changes = self._stored_values, self.decode(data)
+        self._stored_values = stored
+        self._count(changes, data)
+        return changes
+
+    def _count(self, changes: Changes, entry: bytes) -> None:
+        for _, tables in changes.values():
             self._stored_values += ENTRY_VALUES + sum(len(values) + len(gone) for values, gone in tables.values())
-            self._stored_bytes += len(entry[name][1])
-        return _entry(entry)
+        self._stored_bytes += len(entry)
 
     def is_compact(self, store: Store) -> bool:
-        """Whether a restore would read little more than a new snapshot, which is then not worth its time."""
+        """Whether a restore would read little, or little more than a new snapshot, which is then not worth its time."""
         if store.has_spilled() or any(step.rows() for step in store.steps.values()):
             return False
         keys = store.size()
-        is_short = self._stored_values < VALUES_PER_KEY * keys and self._stored_bytes < BYTES_PER_KEY * keys
-        return keys >= GROWING_KEYS and is_short
+        has_few_values = self._stored_values < max(VALUES_PER_KEY * keys, LEAST_VALUES)
+        return keys >= GROWING_KEYS and has_few_values and self._stored_bytes < BYTES_PER_KEY * keys
 
     def encode_moved(self, changes: Changes) -> bytes:
         """State that goes to another task."""
