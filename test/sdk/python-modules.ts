@@ -13,6 +13,7 @@ export const LONG_MODULES = [
   'test_reloading.py',
   'test_retry.py',
   'test_spill.py',
+  'test_sql_nested.py',
   'test_sql_parts.py',
 ];
 

@@ -6,10 +6,13 @@ conversion has a condition that checks the text.
 
 from __future__ import annotations
 
+from collections.abc import Callable, Iterable, Iterator
+
 from .long_numbers import has_exact_numbers, marked_json, unmarked, unmarked_json
 from .text import commas, distinct_names, identifier, json_pointer, literal
 from .types import INTEGERS, DataType, decimal_shape, to_duck
 
+Path = tuple[str, ...]
 _NUMBER = r"'\s*[+-]?(\d+\.?\d*|\.\d+)([eE][+-]?\d{1,3})?\s*'"
 # How R, spreadsheets and database exports write a missing value. They are null in any column but text.
 MISSING = ('NA', 'N/A', 'n/a', '#N/A', 'NULL', 'null', 'None', '\\N', '-')
@@ -162,44 +165,98 @@ def _interval(raw: str) -> str:
 
 
 def _nested(raw: str, data_type: DataType, is_inferred: bool, depth: int) -> str:
+    """DuckDB's planning time doubles with each lambda around an expression, so only one surrounds a nested value."""
     if to_duck(data_type) == 'JSON':
         return f'TRY_CAST({unmarked_json(raw)} AS JSON)'
-    kind, whole = data_type[0], f'whole{depth}'
-    value = (_struct if kind == 'struct' else _collection)(whole, data_type, is_inferred, depth)
-    shaped = f"CASE WHEN json_type({whole}) = '{'ARRAY' if kind == 'list' else 'OBJECT'}' THEN {value} END"
     raw = marked_json(raw) if depth == 0 and has_exact_numbers(data_type) else raw
-    return f'try({_naming(raw, whole, shaped)}::{to_duck(data_type)})'
+    value = (_struct if data_type[0] == 'struct' else _collection)(raw, data_type, is_inferred, depth)
+    return f'try({value}::{to_duck(data_type)})'
 
 
-def _naming(value: str, name: str, body: str) -> str:
+def naming(value: str, name: str, body: str) -> str:
     """`body` with a name for `value`. DuckDB would otherwise evaluate it, and parse its JSON, at each use."""
     return f'list_transform([{value}], lambda {name}: {body})[1]'
 
 
-def _texts(json: str, paths: str) -> str:
-    return f'list_transform(json_extract_string({json}, {paths}), lambda text: {unmarked("text")})'
+def _opened(json: str, bracket: str, body: str) -> str:
+    """`body`, in which `json` is named `whole`, or null unless that begins with `bracket`."""
+    return naming(json, 'whole', rf"CASE WHEN regexp_matches(whole, '^\s*[{bracket}]') THEN {body} END")
+
+
+def _texts(paths: str) -> str:
+    return f'list_transform(json_extract_string(whole, {paths}), lambda text: {unmarked("text")})'
+
+
+def _parts(paths: str) -> str:
+    return f"list_transform(json_extract(whole, {paths}), lambda part: nullif(part, 'null'))"
+
+
+def is_struct(data_type: DataType) -> bool:
+    return data_type[0] == 'struct' and bool(data_type[1])
+
+
+def tree_of(data_type: DataType, path: Path = ()) -> Iterator[tuple[Path, DataType]]:
+    """A value and, if it is a struct, all its members, also those of nested structs."""
+    yield path, data_type
+    for name, member in data_type[1].items() if is_struct(data_type) else ():
+        yield from tree_of(member, (*path, name))
+
+
+def pointers(paths: Iterable[Path]) -> str:
+    return f'[{commas(json_pointer(*path) if path else literal("$") for path in paths)}]'
 
 
 def _struct(json: str, data_type: DataType, is_inferred: bool, depth: int) -> str:
-    """The fields of an object, or null if one does not fit."""
-    texts, value, fields, fits = f'texts{depth}', f'value{depth}', [], []
-    for n, (name, member_type) in enumerate(data_type[1].items(), 1):
-        member = f"nullif(json_extract({json}, {json_pointer(name)}), 'null')"
-        field = converted(member if is_nested(member_type) else f'{texts}[{n}]', member_type, is_inferred, depth + 1)
-        fields.append(f'{identifier(name)} := {field}')
-        fits.append(f'({texts}[{n}] IS NULL OR struct_extract({value}, {literal(name)}) IS NOT NULL)')
-    checked = _naming(f'struct_pack({commas(fields)})', value, f'CASE WHEN {" AND ".join(fits)} THEN {value} END')
-    return _naming(_texts(json, f'[{commas(map(json_pointer, data_type[1]))}]'), texts, checked)
+    """An object with the objects in it, or null if a field does not fit or is there twice."""
+    found, value, tree = f'found{depth}', f'value{depth}', dict(tree_of(data_type))
+    structs = [path for path, kind in tree.items() if is_struct(kind)]
+    reads: dict[str, tuple[list[Path], Callable[[str], str]]] = {
+        'keys': (structs, lambda paths: f'json_keys(whole, {paths})'),
+        'shapes': (structs[1:], lambda paths: f'json_type(whole, {paths})'),
+        'texts': ([path for path, kind in tree.items() if not is_nested(kind)], _texts),
+        'parts': ([path for path, kind in tree.items() if is_nested(kind) and not is_struct(kind)], _parts),
+    }
+    places = {
+        (what, path): f"struct_extract({found}, '{what}')[{n}]"
+        for what, (paths, _) in reads.items()
+        for n, path in enumerate(paths, 1)
+    }
+    fits = [f'{found} IS NOT NULL']
+
+    def built(path: Path, result: str) -> str:
+        kind = tree[path]
+        if not is_struct(kind):
+            raw = places['parts' if is_nested(kind) else 'texts', path]
+            fits.append(f'({raw} IS NULL OR {result} IS NOT NULL)')
+            return converted(raw, kind, is_inferred, depth + 1)
+        is_field = f'list_contains([{commas(map(literal, kind[1]))}], key)'
+        keys = f'list_filter({places["keys", path]}, lambda key: {is_field})'
+        fits.append(f'({naming(keys, "keys", "len(keys) = list_unique(keys)")}) IS NOT FALSE')
+        members = ((name, built((*path, name), f'struct_extract({result}, {literal(name)})')) for name in kind[1])
+        packed = f'struct_pack({commas(f"{identifier(name)} := {one}" for name, one in members)})'
+        if not path:
+            return packed
+        fits.append(f"coalesce({places['shapes', path]}, 'NULL') IN ('OBJECT', 'NULL')")
+        return f"CASE WHEN {places['shapes', path]} = 'OBJECT' THEN {packed} END"
+
+    packed = built((), value)
+    checked = naming(packed, value, f'CASE WHEN {" AND ".join(fits)} THEN {value} END')
+    lists = commas(f'{what} := {read(pointers(paths))}' for what, (paths, read) in reads.items() if paths)
+    return naming(_opened(json, '{', f'struct_pack({lists})'), found, checked)
 
 
 def _collection(json: str, data_type: DataType, is_inferred: bool, depth: int) -> str:
     """The elements of a list or the entries of a map, or null if one does not fit."""
-    items, values, item = f'items{depth}', f'values{depth}', f'item{depth}'
-    path, result = "'$[*]'", values
+    item, read = f'item{depth}', _parts if is_nested(data_type[-1]) else _texts
     if data_type[0] == 'map':
-        keys = f'list_transform(json_keys({json}), lambda {item}: {converted(item, data_type[1])})'
-        path, result = "'$.*'", f'map({keys}, {values})'
-    elements = f'list_transform({items}, lambda {item}: {converted(item, data_type[-1], is_inferred, depth + 1)})'
-    checked = _naming(elements, values, f'CASE WHEN list_count({values}) = list_count({items}) THEN {result} END')
-    nested = f"list_transform(json_extract({json}, {path}), lambda {item}: nullif({item}, 'null'))"
-    return _naming(nested if is_nested(data_type[-1]) else _texts(json, path), items, checked)
+        items = _opened(json, '{', f"list_zip(json_keys(whole), {read(literal('$.*'))})")
+        raw, key = f'{item}[2]', f', key := {converted(f"{item}[1]", data_type[1])}'
+        result = 'map(list_transform(entries, lambda one: one.key), list_transform(entries, lambda one: one.value))'
+    else:
+        items, raw, key = _opened(json, '[', read(literal('$[*]'))), item, ''
+        result = 'list_transform(entries, lambda one: one.value)'
+    value = converted(raw, data_type[-1], is_inferred, depth + 1)
+    entry = f'struct_pack(is_given := {raw} IS NOT NULL, value := {value}{key})'
+    entries = f'list_transform({items}, lambda {item}: {entry})'
+    misfits = 'list_filter(entries, lambda one: one.is_given AND one.value IS NULL)'
+    return naming(entries, 'entries', f'CASE WHEN len({misfits}) = 0 THEN {result} END')

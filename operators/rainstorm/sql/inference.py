@@ -19,6 +19,8 @@ from .types import DataType, from_duck, parse_duck
 
 # The first rows rule out most types of a column, so that few patterns need to see the whole sample.
 _SCREENED_ROWS = 100
+# Deeper objects and arrays stay JSON, because each level of lists doubles the time that DuckDB needs for planning.
+NESTING_MAX = 10
 _DAY = r'\d{4}-\d\d-\d\d'
 _CLOCK = r'\d\d:\d\d(:\d\d(\.\d+)?)?'
 _ZONE = r' ?(Z|[+-]\d\d(:?\d\d)?)'
@@ -145,23 +147,23 @@ def _json_columns(rows: list[dict[str, Any]]) -> dict[str, DataType]:
     return types
 
 
-def _json_fields(objects: list[dict[str, Any]]) -> dict[str, DataType]:
+def _json_fields(objects: list[dict[str, Any]], depth: int = 0) -> dict[str, DataType]:
     values: dict[str, list[Any]] = {}
     for one in objects:
         for name, value in one.items():
             values.setdefault(name, []).append(value)
-    return {name: _json_type(found) for name, found in values.items()}
+    return {name: _json_type(found, depth) for name, found in values.items()}
 
 
-def _json_type(values: list[Any]) -> DataType:
+def _json_type(values: list[Any], depth: int = 0) -> DataType:
     values = [one for one in values if one is not None]
     kinds = set(map(type, values))
-    if kinds == {dict}:
-        fields = _json_fields(values)
+    if kinds == {dict} and depth < NESTING_MAX:
+        fields = _json_fields(values, depth + 1)
         is_struct = fields and '' not in fields and len({name.lower() for name in fields}) == len(fields)
         return ('struct', fields) if is_struct else ('json',)
-    if kinds == {list}:
-        return 'list', _json_type([item for one in values for item in one])
+    if kinds == {list} and depth < NESTING_MAX:
+        return 'list', _json_type([item for one in values for item in one], depth + 1)
     if kinds & {dict, list}:
         return ('json',)
     if kinds == {int}:

@@ -12,6 +12,7 @@ from collections.abc import Mapping
 from .types import INTEGERS, DataType, to_duck
 
 _MARK = '\ufdd0'
+_MARKED = rf'{_MARK}([-+\d.eE]+)'
 # A double keeps any 15 digits.
 _LONG = r'-?(?:\d[\d.]{16,}(?:[eE][+-]?\d+)?|\d{16}[eE][+-]?\d+)'
 _IN_DATA = re.compile(rb'(?<=[:,\[])\s*(%b)(?=\s*[,\]}])' % _LONG.encode())
@@ -36,9 +37,13 @@ def shows_rounding(data_type: DataType) -> bool:
 
 
 def may_be_rounded_text(text: str) -> str:
-    """A condition for text that DuckDB may have made from a double."""
+    """A condition for text that DuckDB may have made from a double, or from an array or object with a long one."""
     is_double = rf"regexp_full_match({text}, '-?\d+(\.\d+|(\.\d+)?e[+-]?\d+)')"
-    return f"CASE WHEN {text} < ':' THEN (contains({text}, '.') OR contains({text}, 'e')) AND {is_double} END"
+    has_fraction = rf"regexp_matches({text}, '[\[:,]-?(\d+\.\d{{8}}|\d{{8,}}\.)[\d.]*(e[+-]?\d+)?[\]}},]')"
+    return (
+        f"CASE WHEN {text} < ':' THEN (contains({text}, '.') OR contains({text}, 'e')) AND {is_double} "
+        f"WHEN prefix({text}, '[') OR prefix({text}, '{{') THEN {has_long_number(text)} AND {has_fraction} END"
+    )
 
 
 def mark_lines(data: bytes, wanted: Mapping[str, DataType]) -> bytes:
@@ -74,7 +79,7 @@ def _may_be_rounded(data: bytes, wanted: Mapping[str, DataType]) -> bool:
     shape = shape.translate(_ZEROS_AND_POINTS)
     spellings = {json.dumps(name, ensure_ascii=is_ascii).encode() for name in fields for is_ascii in (True, False)}
     names = (one.translate(_ZEROS, b' \t\r-').translate(_ZEROS_AND_POINTS) for one in spellings)
-    return any(name + b':' + b'0' * 17 in shape for name in names)
+    return any(name + start in shape for name in names for start in (b':' + b'0' * 17, b':[', b':{'))
 
 
 def _exact_fields(fields: Mapping[str, DataType]) -> set[str | None]:
@@ -100,12 +105,13 @@ def has_long_number(text: str) -> str:
 
 
 def unmarked(text: str) -> str:
-    """An expression for a string or number as it was written."""
-    return f"CASE WHEN starts_with({text}, '{_MARK}') THEN substr({text}, 2) ELSE {text} END"
+    """An expression for the text of any value, with its numbers as they were written."""
+    restored = rf"""regexp_replace({text}, '^{_MARKED}$|"{_MARKED}"', '\1\2', 'g')"""
+    return f"CASE WHEN contains({text}, '{_MARK}') THEN {restored} ELSE {text} END"
 
 
 def unmarked_json(text: str) -> str:
-    return rf"""regexp_replace({text}, '"{_MARK}([-+\d.eE]+)"', '\1', 'g')"""
+    return rf"""regexp_replace({text}, '"{_MARKED}"', '\1', 'g')"""
 
 
 def minified(text: str) -> str:

@@ -3,20 +3,18 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterator, Mapping
-from typing import Any
 
 from .._warnings import warn
 from ..formats.data_types import parse_type
+from .conversion import Path, is_struct, naming, pointers, tree_of
 from .database import Database
 from .input_formats import Changes, Csv, Format, JsonLines
 from .plan import Input, Table
-from .text import json_pointer
+from .text import commas, json_pointer, literal
 from .types import DataType
 
 # Bounds the warnings about objects whose keys are data.
 REPORTED_MAX = 10
-_SHAPES_MAX = 20_000
 _PROBE = 'a field that the sample lacks'
 _reported: set[str] = set()
 
@@ -43,46 +41,49 @@ def warn_of_new_fields(database: Database, spec: Input, input_format: Format) ->
     if not spec.known_fields or len(_reported) >= REPORTED_MAX:
         return
     known = {name: parse_type(kind) for name, kind in spec.known_fields.items()}
-    for shape in _shapes(database, known, input_format):
-        for path in _unknown(shape, ('struct', known), ()):
-            field = f'{".".join(path)} of {spec.name}'
-            remedy = f'{path[0]}=JSON' if len(path) > 1 else f'{spec.name}.{path[0]}=VARCHAR'
-            if len(_reported) < REPORTED_MAX:
-                _reported.add(field)
-                warn(
-                    f'new field {field}',
-                    f'the results lack the field {field}, because its first rows did not have it. '
-                    f'To read it, declare a type such as {remedy}',
-                )
+    for path in _new_fields(database, known, input_format):
+        field = f'{".".join(path)} of {spec.name}'
+        remedy = f'{path[0]}=JSON' if len(path) > 1 else f'{spec.name}.{path[0]}=VARCHAR'
+        if len(_reported) < REPORTED_MAX:
+            _reported.add(field)
+            warn(
+                f'new field {field}',
+                f'the results lack the field {field}, because its first rows did not have it. '
+                f'To read it, declare a type such as {remedy}',
+            )
 
 
-def _shapes(database: Database, known: Mapping[str, DataType], input_format: Format) -> Iterator[dict[str, Any]]:
-    """Objects that together have every field of the batch."""
+def _new_fields(database: Database, known: dict[str, DataType], input_format: Format) -> list[list[str]]:
+    """The paths of the batch's fields that are not known, or enough of them to reach `REPORTED_MAX`."""
     if isinstance(input_format, Csv):
-        yield dict.fromkeys([*input_format.columns, *dict(input_format.constants)])
+        return [[name] for name in [*input_format.columns, *dict(input_format.constants)] if name not in known]
     if not isinstance(input_format, JsonLines):
-        return
+        return []
     lines = f'read_ndjson_objects({database.lines}, ignore_errors = true)'
     row = "json_extract(json, '$.after')" if isinstance(input_format, Changes) else 'json'
-
-    def distinct(expression: str) -> list[str]:
-        values = f'SELECT DISTINCT {expression}::VARCHAR AS value FROM {lines}'
-        return [value for (value,) in database.texts(f'FROM ({values}) WHERE value IS NOT NULL LIMIT {_SHAPES_MAX}')]
-
-    yield dict.fromkeys(distinct(f'unnest(json_keys({row}))'))  # Several times faster than json_structure.
-    for name, data_type in known.items():
-        if _wider(data_type) != data_type:
-            shapes = distinct(f'json_structure(json_extract({row}, {json_pointer(name)}))')
-            yield from ({name: json.loads(shape)} for shape in shapes)
+    paths = f'SELECT DISTINCT unnest({_unknown(row, ("struct", known), ())})::VARCHAR FROM {lines}'
+    return [json.loads(path) for (path,) in database.texts(f'{paths} ORDER BY 1 LIMIT {2 * REPORTED_MAX}')]
 
 
-def _unknown(shape: Any, data_type: DataType, path: tuple[str, ...]) -> Iterator[tuple[str, ...]]:
-    if data_type[0] == 'struct' and isinstance(shape, Mapping):
-        for name, member in shape.items():
-            if name in data_type[1]:
-                yield from _unknown(member, data_type[1][name], (*path, name))
-            else:
-                yield (*path, name)
-    elif data_type[0] == 'list' and isinstance(shape, list):
-        for item in shape:
-            yield from _unknown(item, data_type[1], path)
+def _unknown(value: str, data_type: DataType, prefix: Path, depth: int = 0) -> str:
+    """An expression for the paths, as JSON, of the fields in `value` that its type lacks.
+
+    It descends only as far as the type does. DuckDB's `json_structure` fails on a deeply nested value.
+    """
+    name = f'value{depth}'
+    if data_type[0] == 'list':
+        each = _unknown(name, data_type[1], prefix, depth + 1)
+        return f"flatten(list_transform(json_extract({value}, '$[*]'), lambda {name}: {each}))"
+    tree = dict(tree_of(data_type))
+    structs = [path for path, kind in tree.items() if is_struct(kind)]
+    own = []
+    for n, path in enumerate(structs, 1):
+        keys = f'list_filter({name}[{n}], lambda key: NOT list_contains([{commas(map(literal, tree[path][1]))}], key))'
+        own.append(f'list_transform({keys}, lambda key: to_json([{commas(map(literal, prefix + path), "key")}]))')
+    inner = (
+        _unknown(f'json_extract({value}, {json_pointer(*path)})', kind, prefix + path, depth + 1)
+        for path, kind in tree.items()
+        if kind[0] == 'list' and _wider(kind) != kind
+    )
+    found = naming(f'json_keys({value}, {pointers(structs)})', name, f'flatten([{commas(own)}])')
+    return f'flatten([{commas(found, inner)}])'

@@ -13,9 +13,9 @@ def identifier(name: str) -> str:
     return '"' + name.replace('"', '""') + '"'
 
 
-def json_pointer(name: str) -> str:
-    """The path of an object's member, as a literal."""
-    return literal('/' + name.replace('~', '~0').replace('/', '~1'))
+def json_pointer(*names: str) -> str:
+    """The path of an object's member, or of a member of that and so on, as a literal."""
+    return literal(''.join('/' + name.replace('~', '~0').replace('/', '~1') for name in names))
 
 
 def columns(count: int, start: int = 0) -> list[str]:

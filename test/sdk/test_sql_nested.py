@@ -1,0 +1,52 @@
+"""Queries over JSON Lines with nested objects and arrays."""
+
+import contextlib
+import io
+import json
+import unittest
+
+from rainstorm.sql.api import JSON_LINES, Table, View, compile_query, infer_columns
+
+
+class NestedJson(unittest.TestCase):
+    def read(self, sample, *lines):
+        """The results of `FROM t` and the numbers of the rejected lines. Each line is a batch."""
+        columns, _ = infer_columns(sample.encode(), JSON_LINES)
+        plan = compile_query('FROM t', {'t': Table(columns, True, inferred=tuple(columns), is_open=True)})
+        with contextlib.closing(View(plan)) as view:
+            batches = (f'{line}\n'.encode() for line in lines)
+            rejected = [n for n, data in enumerate(batches) if view.absorb('t', data, JSON_LINES).rejected]
+            view.flush()
+            return b''.join(one.data for one in view.results('rows')).decode().splitlines(), rejected
+
+    def test_a_field_that_is_there_twice_rejects_its_row(self):
+        lines = '{"u":{"n":1,"n":2}}', '{"u":{"in":{"n":1,"n":2}}}', '{"l":[{"n":1,"n":2}]}', '{"u":{"n":3}}'
+        found = self.read('{"u":{"n":1,"in":{"n":1}},"l":[{"n":1}]}', *lines)
+        self.assertEqual(found, (['{"u":{"n":3,"in":null},"l":null}'], [0, 1, 2]))
+
+    def test_another_shape_rejects_its_row(self):
+        odd = '5', '[]', '{"in":[1]}', '{"in":"{}"}', '{"in":{"0":1.5}}', '{"l":{}}', '{"l":[[1],2]}'
+        lines = (f'{{"u":{one}}}' for one in (*odd, '{"in":{},"l":[null,[null]]}'))
+        found = self.read('{"u":{"in":{"0":1},"l":[[1]]}}', *lines)
+        self.assertEqual(found, (['{"u":{"in":{"0":null},"l":[null,[null]]}}'], list(range(len(odd)))))
+
+    def test_an_array_or_object_in_a_text_field_keeps_its_long_numbers(self):
+        for value in ('[0.30000000000000004]', '{"x":0.12345678901234567891}'):
+            shapes = '{"s":%s,"u":null}', '{"s":null,"u":{"s":%s}}'
+            found, _ = self.read('{"s":null,"u":{"s":null}}', *(one % value for one in shapes))
+            self.assertEqual(found, [one % json.dumps(value) for one in shapes])
+
+    def test_any_depth_can_be_planned(self):
+        for opening, closing in (('{"a":', '}'), ('[{"a":', '}]')):
+            line = '{"a":' + opening * 40 + '1' + closing * 40 + '}'
+            self.assertEqual(self.read(line, line, '{"a":1}'), ([line], [1]))
+
+    def test_a_new_field_is_reported_however_deep_its_value_is(self):
+        with contextlib.redirect_stderr(io.StringIO()) as text:
+            found = self.read('{"u":{"l":[{"n":1}]}}', '{"u":{"l":[{"n":2,"deep":' + '[' * 200 + ']' * 200 + '}]}}')
+        self.assertEqual(found, (['{"u":{"l":[{"n":2}]}}'], []))
+        self.assertIn('the results lack the field u.l.deep of t', text.getvalue())
+
+
+if __name__ == '__main__':
+    unittest.main()
