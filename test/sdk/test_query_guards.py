@@ -164,7 +164,7 @@ class Guards(unittest.TestCase):
         task = Task().send(1).send(2, 1.5, is_busy=True).send(1.5, is_busy=True, partial=True).send(4)
         self.assertEqual((task.sums[-1], task.answered[1:]), (7, [(2, [1]), (1, [0]), (1, [])]))
 
-    def test_changing_results_take_a_tenth_of_the_time_while_batches_are_waiting(self) -> None:
+    def test_changing_results_take_a_tenth_of_the_time_only_while_large_batches_are_waiting(self) -> None:
         now = [1.0]
 
         def slowly(view: View, flush: Any = View.flush, **options: Any) -> None:
@@ -172,12 +172,14 @@ class Guards(unittest.TestCase):
             now[0] += 0.1
 
         with mock.patch.object(query, 'monotonic', lambda: now[0]), mock.patch.object(View, 'flush', slowly):
-            task = Task().send(1)
-            for _ in range(4):
-                task.send(1, is_busy=True, partial=True)
-                now[0] += 0.4
-            self.assertEqual(task.sums, [1, 5])
-            self.assertEqual(task.send(2).send(3).sums, [1, 5, 7, 10])
+            for large_bytes, sums in ((1, [1, 5]), (query.BACKLOG_BYTES, [1, 3, 5])):
+                with mock.patch.object(query, 'BACKLOG_BYTES', large_bytes):
+                    task = Task().send(1)
+                    for _ in range(4):
+                        task.send(1, is_busy=True, partial=True)
+                        now[0] += 0.4
+                    self.assertEqual(task.sums, sums)
+                    self.assertEqual(task.send(2).send(3).sums, [*sums, 7, 10])
 
     def test_a_waiting_batch_is_seen_behind_a_request_for_a_snapshot(self) -> None:
         ours, theirs = socket.socketpair()

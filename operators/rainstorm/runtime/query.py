@@ -2,8 +2,8 @@
 
 1. A batch is only absorbed. Results come from a flush, which never happens inside a source's transaction.
 2. A flush is postponed only while another batch is waiting, so that none is left over when the input pauses.
-3. Flushes take at most half of the time. Until the next one is due, the host waits for more input. While batches
-   are waiting, they take a tenth if their results change, because the next flush would retract many of them.
+3. Flushes take at most half of the time. Until the next one is due, the host waits for more input. While large
+   batches are waiting, they take a tenth if their results change, because the next flush would retract many of them.
 4. Until the columns of all tables are known, their records wait in the store.
 5. The text of batches that are answered together is queued, and absorbed at once before anything that follows it.
 6. A large flush is logged, and then emitted, one part with each answer. Input is only absorbed meanwhile.
@@ -40,7 +40,9 @@ if TYPE_CHECKING:
 # How long results may be postponed while batches keep coming.
 FLUSH_SECONDS = 0.05
 # Results that change are postponed for so many times the last flush, within this limit (3).
-BACKLOG_REST_FACTOR, BACKLOG_REST_SECONDS_MAX = 9, 1.0
+BACKLOG_REST_FACTOR, BACKLOG_REST_SECONDS_MAX = 9, 3.0
+# So much input for one answer shows a backlog. A steady stream also has a batch waiting, but a small one.
+BACKLOG_BYTES = 256 << 10
 TIME_RANGE = (-(1 << 62), 1 << 62)
 
 
@@ -81,7 +83,8 @@ class QueryOperator(StatefulOperator):
         self._results: Results | None = None
         self._sources = set(context.graph.upstream(node))
         self._pending_since: float | None = None
-        self._rests_until = self._yields_until = 0.0  # when the next flush is due, without and with waiting batches
+        self._rests_until = self._yields_until = 0.0  # when the next flush is due, without and with a backlog
+        self._absorbed_bytes, self._is_behind = 0, False  # since, and at, the last call of `settle`
         context.chunk_records = None
         context.least_records = 1 << 30 if not context.graph.user_steps() else context.least_records
 
@@ -244,6 +247,7 @@ class QueryOperator(StatefulOperator):
         self, side: int, blocks: list[bytes], layout: Format, is_ordered: bool, repairs: bool = True
     ) -> list[tuple[int, Exception]]:
         table = self.node.tables[side]
+        self._absorbed_bytes += sum(map(len, blocks))
         may_reorder = not self.context.graph.user_steps()  # a function's own state is recovered by a replay
         with refusing():
             absorbed = self.state.view.absorb(table.name, blocks, layout, self._split, is_ordered, repairs, may_reorder)
@@ -353,6 +357,7 @@ class QueryOperator(StatefulOperator):
     def settle(self, has_batch: Callable[[float], bool] | None = None) -> None:
         """Call this after a batch. `has_batch` waits up to some seconds for the next; without it, flush now."""
         self._absorb_queues()
+        self._absorbed_bytes, self._is_behind = 0, self._absorbed_bytes >= BACKLOG_BYTES
         if self.watermark == FOREVER:
             return
         if self._has_ended:
@@ -377,7 +382,8 @@ class QueryOperator(StatefulOperator):
         """Whether a flush is possible, and has been postponed for long enough."""
         if self._pending_since is None or self._task('open') or self.has_parts:
             return False
-        return monotonic() >= max(self._pending_since + FLUSH_SECONDS, self._yields_until)
+        due = self._yields_until if self._is_behind else self._rests_until
+        return monotonic() >= max(self._pending_since + FLUSH_SECONDS, due)
 
     @property
     def has_parts(self) -> bool:
