@@ -63,6 +63,7 @@ class Samples(unittest.TestCase):
         odd = '', '{"mm": "cut', '[7]', r'{"mm": "\ud800"}'
         self.assertEqual(self.columns(forms.ROWS, '{"mm": 9}', *odd, '{"mm": 9.5}'), {'mm': 'double'})
         self.assertIsNone(self.columns(forms.ROWS, '{"mm": "cut'))
+        self.assertEqual(self.columns(forms.ROWS, '[' * 100_000, '{"mm": 9}'), {'mm': 'int64'})
         changes = '{"op": "d", "after": null}', '{"after": {"mm": "no op"}}', '{"op": "c", "after": {"mm": 9}}'
         self.assertEqual(self.columns(forms.CHANGES, *changes, *odd), {'mm': 'int64'})
 

@@ -124,7 +124,7 @@ def rows_of(records: Sequence[Any], table: TableInput, form: str, is_csv: bool, 
                 fields = {'line': record} if is_text else _fields_of(record, is_csv, columns)
             if fields is not None and form == MESSAGES:
                 fields = _message_change(fields, table, envelopes)
-        except ValueError as error:
+        except (ValueError, RecursionError) as error:
             rows.failed.append((index, error, record))
             continue
         if fields is not None:
