@@ -3,7 +3,7 @@
  *
  *   node bench/state.ts [--small]
  *
- * A stream takes in a record for each key, a snapshot is made, and then its process is killed again and again. Each time
+ * A stream takes in two records for each key, a snapshot is made, and then its process is killed again and again. Each time
  * the next one is given the snapshot and the newest changes back, and answers one record. Prints a hash of the last
  * results, which are exact only if nothing was lost or doubled. Not measured: the log and the disk, a cluster.
  */
@@ -77,10 +77,11 @@ try {
   const random = seededRandom(1);
   const pool = openOperator({ command, clock: systemClock, random, logger: silentLog, restore });
   await pool.start();
-  for (let first = 0; first < keys; first += BATCH) {
+  // After one record for each key, the snapshot would be postponed.
+  for (let first = 0; first < 2 * keys; first += BATCH) {
     await submit(
       pool,
-      Array.from({ length: BATCH }, (_, i) => record(first + i, 1)),
+      Array.from({ length: BATCH }, (_, i) => record((first + i) % keys, 1)),
     );
   }
   const began = performance.now();
