@@ -44,15 +44,13 @@ export function environment(extra = {}) {
   const rest = (process.env.PATH ?? '').split(delimiter).filter((entry) => entry !== bin);
   // Without credentials, the S3 connector would ask the instance metadata service of the machine.
   const offline = { AWS_EC2_METADATA_DISABLED: 'true' };
-  // Tests have few records, and must still exercise the stages of a cluster.
-  const fixed = { ...offline, RAINSTORM_CUT_SMALL_JOBS: '1' };
   // Test servers are on loopback, and must not be reached through this machine's proxy.
   const exceptions = process.env.no_proxy || process.env.NO_PROXY;
   const direct =
     exceptions === '*'
       ? {}
       : { no_proxy: ['localhost,127.0.0.1,::1', exceptions].filter(Boolean).join() };
-  return { ...process.env, PATH: [bin, ...rest].join(delimiter), ...fixed, ...direct, ...extra };
+  return { ...process.env, PATH: [bin, ...rest].join(delimiter), ...offline, ...direct, ...extra };
 }
 
 /** Runs `main` and turns a complaint into its sentence and exit code 2. */

@@ -56,7 +56,6 @@ async function runJob(
   const args = ['--data', join(folder, 'run'), 'run', 'stream.py', 'input.txt', ...flags];
   const child = spawn(command, [...node, WARM, text, compiled, ...args], {
     cwd: folder,
-    env: { ...process.env, RAINSTORM_CUT_SMALL_JOBS: '1' },
     stdio: ['ignore', 'pipe', 'pipe'],
     timeout: WARM_MS,
   });

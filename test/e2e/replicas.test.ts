@@ -1,4 +1,4 @@
-/** A local file with `--tasks`, whose processes take turns with the state. Results are those of one process. */
+/** A large local file with `--tasks`, whose processes take turns with the state. Results are those of one process. */
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { constants } from 'node:os';
@@ -56,20 +56,6 @@ def total(number, seen=0):
 lines.run()
 `;
 
-const CHEAP = `import rainstorm
-lines = rainstorm.lines()
-lines.transform(lambda line: int(line.split()[0]))
-
-@lines.aggregate(key=lambda number: number % 2)
-def total(number, seen=0):
-    return seen + number
-
-lines.run()
-`;
-
-// Other tests set this, so that a few records exercise the stages of a cluster.
-delete process.env.RAINSTORM_CUT_SMALL_JOBS;
-
 function input(records: number): string {
   return range(0, records)
     .map((i) => `${i === MALFORMED ? 'none' : i} ${'x'.repeat(1000)}\n`)
@@ -86,7 +72,7 @@ function expected(): string[] {
     });
 }
 
-test('an input that is read to its end gets replicas, but a small one only if no step is slow', async (t) => {
+test('only a large input that is read to its end gets replicas', async (t) => {
   const place = new Place(t);
   place.write('j.py', script(place.dir));
   place.write('in.log', input(RECORDS));
@@ -96,11 +82,6 @@ test('an input that is read to its end gets replicas, but a small one only if no
   t.regex(await plan('in.log'), /1, with 2 processes\n.*\n.*the processes take turns/);
   t.regex(await plan('small.log'), /share its records by key/);
   t.regex(await plan('in.log', '--follow'), /share its records by key/);
-
-  place.write('j.py', CHEAP);
-  t.regex(await plan('small.log'), /the processes take turns/);
-  await place.run(['run', 'j.py', 'small.log', '--to', 'out.txt', '--tasks', '2', '--quiet']);
-  t.deepEqual(place.lines(), ['{"key": 0, "total": 20}', '{"key": 1, "total": 25}']);
 });
 
 test('a replicated job survives a crash, and keeps its plan when it resumes with a slow step', async (t) => {

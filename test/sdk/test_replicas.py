@@ -41,19 +41,18 @@ RECORDS = 10
 class Engine:
     """Keeps several batches in flight, and knows the results of one process."""
 
-    def __init__(self, test, processes=2, prelude='', is_short=False):
+    def __init__(self, test, processes=2, prelude=''):
         folder = tempfile.TemporaryDirectory()
         self.process = Process(JOB.format(prelude), folder.name)
-        self.folder = Path(folder.name)
         test.addCleanup(folder.cleanup)
         test.addCleanup(self.process.end)
         stream, _ = self.process.read()
         env = {'PYTHONPATH': str(OPERATORS), 'REPLICA': '1'}
-        argv = [sys.executable, '-B', str(self.folder / 'stream.py')]
+        argv = [sys.executable, '-B', str(Path(folder.name) / 'stream.py')]
         plan = {'parallel': True, 'splitSources': [], 'replicated': True}
         source = {'source': stream['sources'][0]['name'], 'name': 'in', 'records': {'format': 'lines'}}
         self.process.send({
-            'kind': 'open', 'state': True, 'dataFormat': 4, 'inputs': [source], 'anyOrder': is_short,
+            'kind': 'open', 'state': True, 'dataFormat': 4, 'inputs': [source],
             'part': {'name': 'main', 'plan': plan, 'outputs': stream['plan'][0]['outputs']},
             'replicas': {'processes': processes, 'argv': argv, 'env': env, 'cwd': ''},
         })  # fmt: skip
@@ -113,16 +112,6 @@ class Turns(unittest.TestCase):
         while engine.process.read()[0]['kind'] != 'ended':
             pass
         self.assertEqual(engine.process.close(), ('', 0))
-
-    def test_the_replica_of_a_short_input_starts_late_with_all_earlier_changes(self):
-        prelude = f'''{KEEP}replicas.monotonic = lambda: os.path.exists(__file__ + '.late')
-spawn = os.posix_spawn
-os.posix_spawn = lambda *words, **options: spawn(*words, **options) if replicas.monotonic() else os._exit(3)'''
-        engine = Engine(self, 2, prelude, is_short=True)
-        engine.round()
-        (engine.folder / 'stream.py.late').touch()
-        engine.until_shared()
-        self.assertEqual(engine.found, engine.expected)
 
     def test_a_planted_bug_that_skips_the_changes_of_others_is_detected(self):
         engine = Engine(self, 2, KEEP + 'replicas.follow = lambda worker, entry: None')

@@ -63,11 +63,8 @@ def plan(
     return connect(graph, placed)
 
 
-def prefers_replicas(graph: Graph, is_small: bool) -> bool:
-    """Whether the graph has state, and all steps but the filters and transforms after its sources are cheap.
-
-    For a small input, those must be cheap too, because it may have too few batches for the processes to take turns.
-    """
+def prefers_replicas(graph: Graph) -> bool:
+    """Whether the graph has state, and all steps but the filters and transforms after its sources are cheap."""
     from .cheap import is_cheap
 
     gated = last_before_gates(graph).values()
@@ -81,7 +78,7 @@ def prefers_replicas(graph: Graph, is_small: bool) -> bool:
     if any(isinstance(node, Map) and not _is_plain(node) for node in later):
         return False
     seen: set[int] = set()
-    return all(is_cheap(fn, seen) for node in (graph.nodes if is_small else later) for fn in node.functions())
+    return all(is_cheap(fn, seen) for node in later for fn in node.functions())
 
 
 def last_before_gates(graph: Graph) -> dict[Source, Node]:

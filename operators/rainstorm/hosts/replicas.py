@@ -13,7 +13,6 @@
 6. If applying the changes takes longer than the stateless steps, the replicas cost more than they gain, and are ended.
 7. If a step changes its own variables, the process asks for a rollback, after which the first one runs alone.
 8. Each process sees only some keys enter the state, so the replicas report theirs for the check of `KeyClashes`.
-9. With a short input, the replicas start after a delay, so that a job which is over by then does not pay for them.
 """
 
 from __future__ import annotations
@@ -40,8 +39,6 @@ SOCKET_FD = 3
 SIGKILL = 9  # importing `signal` would import `enum`
 # Frames for a replica that is still starting. Beyond this, the first process waits for it.
 BACKLOG_BYTES = 64 << 20
-# About as long as a process takes to start (9).
-DELAY_SECONDS = 0.1
 # How long an idle first process waits for a batch before it looks for an answer again.
 IDLE_SECONDS = 0.002
 # The replicas end once they have lost this much time within so many turns of the first process (6).
@@ -94,16 +91,8 @@ def handle_as_replica(worker: Worker, head: Head, data: bytes, catch_up: Callabl
 class Replica:
     """A further process of the same file, as the first one sees it."""
 
-    def __init__(self, command: Head, connect: Callable[[int], Connection], delay: float) -> None:
-        self._command, self._connect, self._due = command, connect, monotonic() + delay
-        self.pid = 0  # until it is spawned
-        self.has_started = False
-        self.waiting: Slot | None = None  # its batch, until that gets its turn
-        self._backlog: list[tuple[Head, bytes]] | None = []
-        self._backlog_bytes = 0
-
-    def _spawn(self) -> None:
-        command, (ours, theirs) = self._command, socketpair()
+    def __init__(self, command: Head, connect: Callable[[int], Connection]) -> None:
+        ours, theirs = socketpair()
         self.pid = os.posix_spawn(
             '/bin/sh',
             ['sh', '-c', 'cd "$0" && exec "$@"', command['cwd'] or '.', *command['argv']],
@@ -111,7 +100,11 @@ class Replica:
             file_actions=[(os.POSIX_SPAWN_DUP2, theirs.fileno(), SOCKET_FD)],
         )
         theirs.close()
-        self.connection = self._connect(ours.detach())
+        self.connection = connect(ours.detach())
+        self.has_started = False
+        self.waiting: Slot | None = None  # its batch, until that gets its turn
+        self._backlog: list[tuple[Head, bytes]] | None = []
+        self._backlog_bytes = 0
 
     def send(self, head: Head, data: bytes = b'') -> None:
         if self._backlog is not None:
@@ -125,9 +118,7 @@ class Replica:
             return  # `answer` finds that it has died
 
     def check_start(self, waits: bool = False) -> None:
-        if not self.pid and (waits or monotonic() >= self._due):
-            self._spawn()
-        if self._backlog is None or not self.pid or not (waits or self.connection.has_frame()):
+        if self._backlog is None or not (waits or self.connection.has_frame()):
             return
         backlog, self._backlog = self._backlog, None
         self.has_started = self.connection.read() is not None
@@ -304,8 +295,7 @@ class Replicas:
             replica.send(head, data)
 
     def _close(self) -> list[Replica]:
-        ended = [replica for replica in self._replicas if replica.pid]
-        self._replicas, self._is_sharing = [], False
+        ended, self._replicas, self._is_sharing = self._replicas, [], False
         self._worker.has_replicas = False
         for replica in ended:
             replica.close()
@@ -320,5 +310,4 @@ def serve_replicated(worker: Worker, head: Head) -> None:
         return
     processes = command['processes'] if worker.built.gates else 1
     connect: Any = type(worker.connection)
-    delay = DELAY_SECONDS if worker.context.is_short else 0
-    Replicas(worker, {**head, 'replicas': None}, lambda: Replica(command, connect, delay), processes).serve()
+    Replicas(worker, {**head, 'replicas': None}, lambda: Replica(command, connect), processes).serve()

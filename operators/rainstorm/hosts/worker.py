@@ -134,8 +134,7 @@ class Worker:
 
     def on_plan(self, head: Head, _: bytes) -> None:
         self.graph.is_per_file = head.get('perFile', False)
-        is_chosen = head.get('mayReplicate', False) and prefers_replicas(self.graph, head.get('small', False))
-        is_replicated = head.get('replicated') or is_chosen
+        is_replicated = head.get('replicated') or (head.get('mayReplicate', False) and prefers_replicas(self.graph))
         parts = plan(self.graph, head['parallel'], head['splitSources'], head.get('orderedSinks', ()), is_replicated)
         self.connection.write('planned', parts=describe_parts(self.graph, parts))
 

@@ -105,7 +105,6 @@ export class Trial {
     const env = {
       ...io.env,
       RAINSTORM_CRASH_TEST: JSON.stringify({ ...settings, ...more }),
-      RAINSTORM_CUT_SMALL_JOBS: '1', // a sample should also test the partitioning by key
       RAINSTORM_FAILPOINT: `@${trigger}`,
     };
     const [program, ...first] = ownCommand();

@@ -9,7 +9,7 @@ import {
   openInput,
   sizeOfExternal,
 } from '../../connectors/index.ts';
-import { type Clock, processEnvironment } from '../../core/index.ts';
+import type { Clock } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
 import { isPipe, type JobSpec } from '../../job/index.ts';
 import { isShortInput } from '../../operator/index.ts';
@@ -19,7 +19,7 @@ import type { InputFacts } from './streams/plan-streams.ts';
 
 /** Files that are measured at once. The rest are skipped as soon as the input is too long. */
 const FILES_AT_ONCE = 64;
-/** Unless its steps are slow, a smaller input takes less time than starting the processes of several stages. */
+/** A smaller input takes about half a second with any plan, so a trial run shows the stages that a cluster would run. */
 const LARGE_BYTES = 1024 * 1024;
 
 export interface MeasureOptions {
@@ -58,12 +58,12 @@ async function isShort(
 
 /**
  * `InputFacts.replicated` for a new job. A replicated part cannot be rescaled or spread over nodes, so it is only for
- * a local job with one Python stage, which reads files to their end.
+ * a local job with one Python stage, which reads large files to their end.
  */
 async function replicationOf(
   { spec, written }: DescribedJob,
   options: MeasureOptions,
-): Promise<'large' | 'small' | []> {
+): Promise<'preferred' | []> {
   const isSole = written.stages.length === 1 && isParallel(written.stages[0], written);
   const hasFiles = spec.sources.every(({ connector }) => connector === undefined);
   if (!isSole || !hasFiles || spec.names === 'hydfs') return [];
@@ -78,8 +78,7 @@ async function replicationOf(
     if (size === null) return [];
     total += size;
   }
-  if (total >= LARGE_BYTES) return 'large';
-  return processEnvironment().RAINSTORM_CUT_SMALL_JOBS === '1' ? [] : 'small';
+  return total >= LARGE_BYTES ? 'preferred' : [];
 }
 
 /** The stored bytes of a source; null if that is unknown, or if the source is read over time. */

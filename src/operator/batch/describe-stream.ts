@@ -41,7 +41,7 @@ interface CompileRequest {
 
 type Question =
   | ({ readonly kind: 'compile' } & CompileRequest)
-  | ({ readonly kind: 'plan' } & PlanRequest & PlanChoice)
+  | ({ readonly kind: 'plan'; readonly mayReplicate?: boolean } & PlanRequest)
   | { readonly kind: 'measure'; readonly sizes: readonly (number | null)[] };
 
 type StreamRequest = Question | { readonly kind: 'describe'; readonly inspects: boolean };
@@ -108,12 +108,6 @@ export async function describeStream(
   return { ...description, suspected };
 }
 
-/** What lets the file of a new job choose a `replicated` part. */
-interface PlanChoice {
-  readonly mayReplicate?: boolean;
-  readonly small?: boolean;
-}
-
 /**
  * The parts that the file of `command` is cut into.
  * @throws OPERATOR_START_FAILED
@@ -121,7 +115,7 @@ interface PlanChoice {
 export async function planStream(
   command: OperatorCommand,
   clock: Clock,
-  request: PlanRequest & PlanChoice,
+  request: PlanRequest & { readonly mayReplicate?: boolean },
 ): Promise<readonly PlannedPart[]> {
   const answer = await ask(command, clock, { kind: 'plan', ...request });
   assert(answer.kind === 'planned', 'a plan frame is answered with the parts');

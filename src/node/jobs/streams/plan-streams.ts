@@ -43,8 +43,8 @@ export interface InputFacts {
   readonly anyOrder: boolean;
   /** False for a job that continues one which was stored without `PlanRequest.perFile`. */
   readonly perFile?: boolean;
-  /** The written stages that are `replicated`, or the size of the input if their files may choose; see `replicationOf`. */
-  readonly replicated?: readonly string[] | 'large' | 'small';
+  /** The written stages that are `replicated`, or 'preferred' for those whose files prefer it; see `replicationOf`. */
+  readonly replicated?: readonly string[] | 'preferred';
   /** False for an update of a job that may have been stored with several tasks before an upsert sink. */
   readonly ordersUpserts?: boolean;
   /** For a job that is only described: the data format that it has, or will get. */
@@ -162,8 +162,7 @@ async function planOf(
   const isStateless = stream.plan.every(({ mode }) => mode === 'stateless');
   const rule = facts.perFile === false ? {} : { perFile: true };
   const { replicated = [] } = facts;
-  const mayChoose = typeof replicated === 'string';
-  const wasReplicated = !mayChoose && replicated.includes(stage.name);
+  const wasReplicated = replicated !== 'preferred' && replicated.includes(stage.name);
   if (
     (isStateless && !wasReplicated) ||
     ownStateOf(stream) !== null ||
@@ -185,11 +184,11 @@ async function planOf(
   const orderedSinks = dataFormat ? sinksOfOtherKeys({ ...spec, dataFormat }, stage, stream) : [];
   const order = orderedSinks.length > 0 ? { orderedSinks } : {};
   const request = { parallel: true, splitSources, ...rule, ...order };
+  const mayReplicate = replicated === 'preferred' && hasFixedTasks(stage, written);
   const parts = await planStream(commands[i], clock, {
     ...request,
     replicated: wasReplicated,
-    mayReplicate: mayChoose && hasFixedTasks(stage, written),
-    small: replicated === 'small',
+    mayReplicate,
   });
   const isReplicated = parts.some(({ mode }) => mode === 'replicated');
   return { stream, request: { ...request, ...(isReplicated && { replicated: true }) }, parts };
