@@ -24,6 +24,20 @@ class NestedJson(unittest.TestCase):
         found = self.read('{"u":{"n":1,"in":{"n":1}},"l":[{"n":1}]}', *lines)
         self.assertEqual(found, (['{"u":{"n":3,"in":null},"l":null}'], [0, 1, 2]))
 
+    def test_a_malformed_line_does_not_change_which_others_are_accepted(self):
+        accepted = ['1,', '1 , ', '1,"u":1,"u":2', '1,"u":{"x":1,"x":2}', '1,"u":[1,],"v":",]"', '1,"u":[nan,-Inf]']
+        accepted += ['1,"u":INFINITY', '1,"u":-nan', r'1,"u":"\\ud800\ud83d\ude00"']
+        rejected = ['1,"a":2', '1,,', '1,"u":[,]', '1,"u":{ ,}', '1,"u":nano', '1,"u":+inf', r'1,"u":"\ud800","u":1']
+        lines = [f'{{"a":{one}}}' for one in accepted + rejected]
+        expected = ['{"a":1}'] * len(accepted), list(range(len(accepted), len(lines)))
+        with contextlib.redirect_stderr(io.StringIO()):
+            self.assertEqual(self.read('{"a":1}', *lines), expected)
+            self.assertEqual(self.read('{"a":1}', '\n'.join(lines)), (expected[0], [0]))
+
+    def test_a_sample_whose_lines_all_repeat_a_field_has_columns(self):
+        columns, _ = infer_columns(b'{"level":"a","n":1,"level":"b"}\n', JSON_LINES)
+        self.assertEqual(columns, {'level': 'string', 'n': 'int64'})
+
     def test_another_shape_rejects_its_row(self):
         odd = '5', '[]', '{"in":[1]}', '{"in":"{}"}', '{"in":{"0":1.5}}', '{"l":{}}', '{"l":[[1],2]}'
         lines = (f'{{"u":{one}}}' for one in (*odd, '{"in":{},"l":[null,[null]]}'))

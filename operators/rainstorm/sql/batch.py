@@ -70,7 +70,7 @@ class Batch:
 
     def _repaired(self) -> bytes:
         assert not isinstance(self._format, Parquet)
-        rows = list(enumerate(self._format.repair(b''.join(self._blocks))))
+        rows = list(enumerate(self._format.repair(b''.join(self._blocks), self._spec.columns)))
         self._malformed = [(n, str(row)) for n, row in rows if isinstance(row, ValueError)]
         self._positions = [n for n, row in rows if isinstance(row, bytes)]
         return b''.join(row + b'\n' for _, row in rows if isinstance(row, bytes))
@@ -129,6 +129,7 @@ class Batch:
         if self._problems and self._positions is None and not isinstance(self._format, Parquet):
             data = b''.join(self._blocks)
             if data.count(b'\n') + (not data.endswith(b'\n')) != self.count:
-                self._positions = [n for n, row in enumerate(self._format.repair(data)) if row is not None]
+                rows = self._format.repair(data, self._spec.columns)
+                self._positions = [n for n, row in enumerate(rows) if row is not None]
         found = [(n if self._positions is None else self._positions[n], text) for n, text in self._problems.items()]
         return sorted(found + self._malformed)

@@ -70,9 +70,26 @@ def infer_columns(data: bytes, format: JsonLines) -> tuple[dict[str, str], dict[
     Malformed rows are ignored, and 01234 is a string.
     """
     with closing(Database()) as database:
+        lines = [line for line in data.split(b'\n') if line.strip()]
         with suppress(ValueError, RecursionError, DuckError):  # looking for malformed rows is slow
-            return _infer(database, [line for line in data.split(b'\n') if line.strip()], format)
-        return _infer(database, [row for row in format.repair(data) if isinstance(row, bytes)], format)
+            return _infer(database, lines, format)
+        return _infer(database, list(_well_formed(lines)), format)
+
+
+def _well_formed(lines: list[bytes]) -> Iterator[bytes]:
+    """The lines that are objects, with null for each field that is there twice."""
+
+    def object_of(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
+        fields: dict[str, Any] = {}
+        for name, value in pairs:
+            fields[name] = None if name in fields else value
+        return fields
+
+    decode = json.JSONDecoder(object_pairs_hook=object_of).decode
+    for line in lines:
+        with suppress(ValueError, RecursionError):  # the line fails again when the job reads it
+            if isinstance(value := decode(line.decode()), dict):
+                yield json.dumps(value, ensure_ascii=False).encode()
 
 
 def _infer(database: Database, rows: list[bytes], format: JsonLines) -> tuple[dict[str, str], dict[str, str]]:

@@ -7,14 +7,14 @@ from __future__ import annotations
 
 import csv
 import io
-import json
 import os
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Union
 
 from .conversion import is_nested, scalars_of, with_decimal_point
 from .database import Database
+from .json_lines import check_object, parse_line
 from .long_numbers import mark_lines, shows_rounding, unmarked
 from .results import json_text
 from .text import commas, distinct_names, identifier, json_pointer, literal
@@ -84,7 +84,7 @@ class Csv:
         position = self.columns.index(name)
         return with_decimal_point(f'f{position}') if position in self.decimals else f'f{position}'
 
-    def repair(self, data: bytes) -> Iterator[Repaired]:
+    def repair(self, data: bytes, wanted: Collection[str]) -> Iterator[Repaired]:
         csv.field_size_limit(max(csv.field_size_limit(), len(data)))
         text = io.StringIO(data.decode(errors='surrogateescape'), newline='')
         quoting: Any = {'quotechar': self.quote} if self.quote else {'quoting': csv.QUOTE_NONE}
@@ -161,23 +161,17 @@ class JsonLines:
         field = _texts(field, data_type, is_marked)
         return f"nullif({field}, '')" if self.is_empty_null or data_type[0] not in ('string', 'binary') else field
 
-    def repair(self, data: bytes) -> Iterator[Repaired]:
+    def repair(self, data: bytes, wanted: Collection[str]) -> Iterator[Repaired]:
         for line in data.split(b'\n'):
             try:
-                yield self._checked(line) if line.strip() else None
+                if is_filled := bool(line.strip()):
+                    self._check_shape(parse_line(line), wanted)
+                yield line if is_filled else None
             except (ValueError, RecursionError) as error:
                 yield ValueError(f'the line is not a valid JSON object: {error}')
 
-    def _checked(self, line: bytes) -> bytes:
-        value = _decode_strictly(line.decode())
-        if b'\\u' in line:
-            json.dumps(value, ensure_ascii=False).encode()  # refuses half of a surrogate pair
-        self._check_shape(value)
-        return line
-
-    def _check_shape(self, value: Any) -> None:
-        if not isinstance(value, dict):
-            raise ValueError('it is another kind of value')
+    def _check_shape(self, value: Any, wanted: Collection[str]) -> None:
+        check_object(value, wanted or ('_',))
 
 
 class Changes(JsonLines):
@@ -188,11 +182,13 @@ class Changes(JsonLines):
         fields = {'op': 'VARCHAR', 'before': row, 'after': row, 'unchanged': 'VARCHAR[]'}
         return _columns_argument(fields), [f'raw."after".{identifier(name)}' for name in wanted]
 
-    def _check_shape(self, value: Any) -> None:
-        super()._check_shape(value)
+    def _check_shape(self, value: Any, wanted: Collection[str]) -> None:
+        check_object(value, ('op', 'before', 'after', 'unchanged'))
         for name, kind in (('before', dict), ('after', dict), ('unchanged', list)):
             if not isinstance(value.get(name), (kind, type(None))):
                 raise ValueError(f'its field {name} is not {"a list" if kind is list else "an object"}')
+            if isinstance(value.get(name), dict):
+                check_object(value[name], wanted)
 
 
 class Parquet:
@@ -276,13 +272,3 @@ def _texts(field: str, data_type: DataType, is_marked: bool) -> str:
 
 def _fields(wanted: Columns) -> dict[str, str]:
     return {name: 'JSON' if _stays_json(kind) else 'VARCHAR' for name, kind in wanted.items()}
-
-
-def _without_duplicates(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
-    fields = dict(pairs)
-    if len(fields) < len(pairs):
-        raise ValueError('it has a field twice')
-    return fields
-
-
-_decode_strictly = json.JSONDecoder(object_pairs_hook=_without_duplicates, parse_int=str).decode
