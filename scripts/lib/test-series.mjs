@@ -3,17 +3,17 @@
  * them out to stay short; `npm run soak:series` runs them, and so does CI.
  */
 const NAMES = {
-  cli: 'cluster-uploads projects',
+  cli: 'cluster-results cluster-run cluster-uploads projects',
   cluster: 'addresses format-1 format-2 format-3 jobs-cut jobs-killed loss nexmark points queries',
-  'connectors/http': 'sources',
+  'connectors/http': 'proxy sources webhook',
   'connectors/kafka': 'kafka',
   'connectors/parquet': 'stored-groups',
   'connectors/postgres': 'postgres-mirror',
   'connectors/s3': 's3-jobs',
   crash: `csv-kills daily-kills faults folder-kills followed-folder own-state-kills planted
     random-kills results retry-kills rotation split-kills stream-kills table-kills`,
-  e2e: `after-run format-1 format-2 format-3 query-parts query-sinks query-step random-graphs
-    replicas reruns same-result slow-operators topologies`,
+  e2e: `after-run destinations folders format-1 format-2 format-3 query-parts query-sinks query-step
+    random-graphs replicas reruns same-result slow-operators sources streams topologies`,
   node: 'guest-files',
   sdk: 'from-python python-long',
 };

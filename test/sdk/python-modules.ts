@@ -10,11 +10,19 @@ export const LONG_MODULES = [
   'test_aggregations.py',
   'test_graph_coverage.py',
   'test_graph_property.py',
+  'test_join_keys.py',
+  'test_query_columns.py',
+  'test_query_csv.py',
+  'test_query_splits.py',
   'test_reloading.py',
   'test_retry.py',
   'test_spill.py',
+  'test_sql_compaction.py',
   'test_sql_nested.py',
   'test_sql_parts.py',
+  'test_sql_speedups.py',
+  'test_sql_view.py',
+  'test_tasks.py',
 ];
 
 const folder = import.meta.dirname;
