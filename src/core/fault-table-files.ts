@@ -63,6 +63,11 @@ export const fileFaults = {
     exit: 1,
     says: '{name} was deleted and recreated while {writer} was writing to it; run the job again with --restart, or choose another output file',
   },
+  OUTPUT_DELETED: {
+    domain: 'user',
+    exit: 1,
+    says: 'cannot resume {name}: the HyDFS file {file} with its results was deleted; start over with --restart',
+  },
   FILE_REPLACED: {
     domain: 'environment',
     exit: 1,

@@ -206,24 +206,63 @@ test('a local destination that was written over since the kill comes out right',
   await isExact(t, run);
 });
 
-/** A run that was killed while it wrote to a file of HyDFS, which was removed then. */
-async function withoutDestination(t: ExecutionContext): Promise<KilledRun> {
-  const run = await makeRun(t, 'transform', { program: 'small', padding: 2000 });
-  const file = join(run.job.dir, 'job.yaml');
-  writeFileSync(file, readFileSync(file, 'utf8').replace('out.txt', "'hydfs:out'"));
-  await run.diesAt('source.before-position', 2);
-  const removed = await run.command(['fs', 'rm', 'out']);
-  t.is(removed.code, 0, removed.stderr);
+/** A job of one stage that writes to the HyDFS file `out`. */
+async function runWithHydfsSink(t: ExecutionContext, setting: Setting): Promise<KilledRun> {
+  const run = await makeRun(t, 'identity', { padding: 0, ...setting });
+  editJob(run, 'out.txt', "'hydfs:out'");
   return run;
 }
 
-test('a destination in HyDFS that was removed since the kill is told', async (t) => {
-  const run = await withoutDestination(t);
+function editJob(run: KilledRun, from: string, to: string): void {
+  const file = join(run.job.dir, 'job.yaml');
+  writeFileSync(file, readFileSync(file, 'utf8').replace(from, to));
+}
+
+async function deleteSink(t: ExecutionContext, run: KilledRun): Promise<void> {
+  const removed = await run.command(['fs', 'rm', 'out']);
+  t.is(removed.code, 0, removed.stderr);
+}
+
+/**
+ * With one stage, a logged position proves that the sink had records. The input lasts longer than a
+ * run may, so the source cannot end before its second position.
+ */
+async function killedWithoutSink(t: ExecutionContext): Promise<KilledRun> {
+  const run = await runWithHydfsSink(t, { source: 'rate: 100', lines: 20_000 });
+  await run.diesAt('source.before-position', 2);
+  await deleteSink(t, run);
+  return run;
+}
+
+test('a running source reports a HyDFS sink that was deleted since the kill', async (t) => {
+  const run = await killedWithoutSink(t);
   t.regex((await run.resumes()).stderr, /its log or the sink was deleted/);
 });
 
+test('a job with a finished source reports a deleted HyDFS sink', async (t) => {
+  const run = await runWithHydfsSink(t, { lines: 10 });
+  writeFileSync(join(run.job.dir, 'slow.csv'), 'line\n'.repeat(20_000));
+  editJob(run, '{ file: in.csv }', '{ file: in.csv }, { file: slow.csv, rate: 100 }');
+  const running = run.start();
+  // Until the run owns the data directory, another command would take it.
+  await until(() => existsSync(join(run.job.dir, '.rainstorm', 'logs', 'node.log')), {
+    what: 'the log of the node',
+  });
+  const isFirstSourceDone = async (): Promise<boolean> => {
+    const { code, stdout } = await run.command(['tasks', run.job.title, '--json']);
+    return code === 0 && JSON.parse(stdout)[0]?.state === 'done';
+  };
+  await until(isFirstSourceDone, { what: 'the end of the first source' });
+  signal(running.pid, 'SIGINT');
+  t.is((await running.ended).code, INTERRUPTED);
+  await deleteSink(t, run);
+  const { code, stderr } = await run.resumes();
+  t.is(code, 1);
+  t.regex(stderr, /the HyDFS file out with its results was deleted; start over with --restart/);
+});
+
 test('a file that took the name of the destination since the kill stays as it is', async (t) => {
-  const run = await withoutDestination(t);
+  const run = await killedWithoutSink(t);
   const made = await run.command(['fs', 'create', 'out']);
   t.is(made.code, 0, made.stderr);
   t.regex((await run.resumes()).stderr, /was deleted and recreated/);

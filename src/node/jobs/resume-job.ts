@@ -8,6 +8,7 @@ import { hasResults } from '../results/markers.ts';
 import { changedSetting, mayChange } from './changed-settings.ts';
 import { checkOperators } from './check-operators.ts';
 import { checkSources } from './checks.ts';
+import { refuseDeletedOutput } from './deleted-output.ts';
 import { adoptPackage, removePackage } from './job-package.ts';
 import type { KnownJobs } from './known-jobs.ts';
 import type { LetterRetry } from './letter-retry.ts';
@@ -54,6 +55,7 @@ export async function resumeJob(
   await checkSources({ ...plan.spec, sources: unlogged }, fs);
   const said = atWork ? await keepCode(fs, plan, request) : await takeCode(options, view, request);
   if (said === null) return handBack(fs, job, request);
+  if (!atWork) await refuseDeletedOutput(fs, plan, known.record(job));
   if (!atWork && !known.record(job).draining)
     said.push(...(await reloadChangedTables(options, known.planOf(job), known.record(job))));
   const from = await resumePoints(fs, plan, control.state.jobs.get(job)?.tasks ?? new Map());
