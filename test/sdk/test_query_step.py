@@ -49,6 +49,14 @@ class Bounded(unittest.TestCase):
         with self.assertRaisesRegex(ValueError, '1.5.* does not fit'):
             counts.test('name,n', 'a,1', 'b,1.5')
 
+    def test_a_line_of_json_is_judged_alike_when_its_batch_is_read_record_by_record(self):
+        def read(*lines):
+            return rainstorm.sql('SELECT a FROM t', t=rainstorm.jsonl()).test(' {"a":0}', {'a': 1}, *lines)
+
+        self.assertEqual(read('{"a":2,}', '{"a":3,"u":1,"u":2}'), [{'a': n} for n in range(4)])
+        with self.assertRaisesRegex(ValueError, 'it has a field twice'):
+            read('{"a":2,"a":3}')
+
     def test_the_format_of_a_quoted_file_is_detected(self):
         with tempfile.TemporaryDirectory() as folder:
             Path(folder, 'a.txt').write_bytes('Bericht\n\nort;preis\nKöln;1,50\nKöln;2,25\n'.encode('cp1252'))

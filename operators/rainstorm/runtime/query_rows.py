@@ -13,8 +13,8 @@ from math import isfinite
 from .._results import lines_of
 from .._rows import Row, row_of
 from ..formats.connect import PLACEHOLDER_MARKS, Envelopes, decode_exactly, is_placeholder
-from ..graph.query import CHANGES, MESSAGES
-from ..sql.api import Csv, contains
+from ..graph.query import CHANGES, MESSAGES, ROWS
+from ..sql.api import Csv, contains, parse_line
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -120,6 +120,8 @@ def rows_of(records: Sequence[Any], table: TableInput, form: str, is_csv: bool, 
         try:
             if form == CHANGES:
                 fields = _change_of(record, envelopes)
+            elif form == ROWS and not is_text and _is_object_line(record):
+                fields = record.strip()  # DuckDB judges it, as in any other batch
             else:
                 fields = {'line': record} if is_text else _fields_of(record, is_csv, columns)
             if fields is not None and form == MESSAGES:
@@ -152,6 +154,13 @@ def _fields_of(record: Any, is_csv: bool, columns: tuple[str, ...]) -> Any:
     if isinstance(record, dict) or hasattr(record, '_fields') or hasattr(record, '__dataclass_fields__'):
         return record
     raise ValueError('a row of a table must be a dictionary or a JSON object')
+
+
+def _is_object_line(record: Any) -> bool:
+    try:
+        return type(record) is str and '\n' not in record and isinstance(parse_line(record.encode()), dict)
+    except ValueError:  # `_fields_of` reports the cause
+        return False
 
 
 def _change_of(record: Any, envelopes: Envelopes) -> Any:

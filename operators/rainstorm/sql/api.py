@@ -18,6 +18,7 @@ from .database import GROUP_FILES
 from .errors import LibraryError, MalformedError, SqlError
 from .inference import infer_columns, parse_sql_type
 from .input_formats import CHANGES, CSV_OBJECTS, JSON_LINES, PARQUET, Csv, Format
+from .json_lines import parse_line
 from .libc import contains
 from .library import LIBRARY_VERSION
 from .locate import LIBRARY_VARIABLE
@@ -65,5 +66,6 @@ __all__ = [
     'find_tables',
     'infer_columns',
     'is_row_by_row',
+    'parse_line',
     'parse_sql_type',
 ]
