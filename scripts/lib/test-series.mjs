@@ -10,11 +10,12 @@ const NAMES = {
   'connectors/parquet': 'stored-groups',
   'connectors/postgres': 'postgres-mirror',
   'connectors/s3': 's3-jobs',
-  crash: `csv-kills daily-kills faults folder-kills followed-folder own-state-kills planted
-    random-kills results retry-kills rotation split-kills stream-kills table-kills`,
+  crash: `csv-kills daily-kills failpoints faults folder-kills followed-folder own-state-kills
+    planted random-kills results retry-kills rotation split-kills stream-kills table-kills`,
   e2e: `after-run destinations folders format-1 format-2 format-3 query-parts query-sinks query-step
     random-graphs replicas reruns same-result slow-operators sources streams topologies`,
   node: 'guest-files',
+  provision: 'up',
   sdk: 'from-python python-long',
 };
 

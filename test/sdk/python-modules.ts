@@ -20,9 +20,11 @@ export const LONG_MODULES = [
   'test_sql_compaction.py',
   'test_sql_nested.py',
   'test_sql_parts.py',
+  'test_sql_property.py',
   'test_sql_speedups.py',
   'test_sql_view.py',
   'test_tasks.py',
+  'test_undo.py',
 ];
 
 const folder = import.meta.dirname;
