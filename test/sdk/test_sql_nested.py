@@ -45,7 +45,8 @@ class NestedJson(unittest.TestCase):
         self.assertEqual(found, (['{"u":{"in":{"0":null},"l":[null,[null]]}}'], list(range(len(odd)))))
 
     def test_an_array_or_object_in_a_text_field_keeps_its_long_numbers(self):
-        for value in ('[0.30000000000000004]', '{"x":0.12345678901234567891}'):
+        short_as_doubles = '[0.10000000000000000001]', '{"x":1.00000000000000000001e30}'
+        for value in ('[0.30000000000000004]', '{"x":0.12345678901234567891}', *short_as_doubles):
             shapes = '{"s":%s,"u":null}', '{"s":null,"u":{"s":%s}}'
             found, _ = self.read('{"s":null,"u":{"s":null}}', *(one % value for one in shapes))
             self.assertEqual(found, [one % json.dumps(value) for one in shapes])

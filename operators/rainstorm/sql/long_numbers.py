@@ -15,6 +15,7 @@ _MARK = '\ufdd0'
 _MARKED = rf'{_MARK}([-+\d.eE]+)'
 # A double keeps any 15 digits.
 _LONG = r'-?(?:\d[\d.]{16,}(?:[eE][+-]?\d+)?|\d{16}[eE][+-]?\d+)'
+_PRINTED_DOUBLE = r'-?\d+(\.\d+|(\.\d+)?e[+-]?\d+)'
 _IN_DATA = re.compile(rb'(?<=[:,\[])\s*(%b)(?=\s*[,\]}])' % _LONG.encode())
 _ZEROS = bytes.maketrans(b'123456789E', b'000000000e')
 _ZEROS_AND_POINTS = bytes.maketrans(b'.e', b'00')
@@ -37,12 +38,12 @@ def shows_rounding(data_type: DataType) -> bool:
 
 
 def may_be_rounded_text(text: str) -> str:
-    """A condition for text that DuckDB may have made from a double, or from an array or object with a long one."""
-    is_double = rf"regexp_full_match({text}, '-?\d+(\.\d+|(\.\d+)?e[+-]?\d+)')"
-    has_fraction = rf"regexp_matches({text}, '[\[:,]-?(\d+\.\d{{8}}|\d{{8,}}\.)[\d.]*(e[+-]?\d+)?[\]}},]')"
+    """A condition for text that DuckDB may have made from a double, or from an array or object with one."""
+    is_double = rf"regexp_full_match({text}, '{_PRINTED_DOUBLE}')"
+    has_double = rf"regexp_matches({text}, '[\[:,]{_PRINTED_DOUBLE}[\]}},]')"
     return (
         f"CASE WHEN {text} < ':' THEN (contains({text}, '.') OR contains({text}, 'e')) AND {is_double} "
-        f"WHEN prefix({text}, '[') OR prefix({text}, '{{') THEN {has_long_number(text)} AND {has_fraction} END"
+        f"WHEN prefix({text}, '[') OR prefix({text}, '{{') THEN {has_double} END"
     )
 
 
