@@ -25,13 +25,15 @@ import {
 } from './failpoint-plan.ts';
 import { writeJob } from './jobs.ts';
 import { KilledRun } from './kills.ts';
-import { smallLimits, Workshop } from './program.ts';
+import { regularPositions, smallLimits, Workshop } from './program.ts';
 import { Turns } from './turns.ts';
 
 const SEED = Number(process.env.RAINSTORM_SOAK_SEED ?? 1);
 const workshop = new Workshop();
 const asIs = workshop.build();
-const limited = workshop.buildAll({ small: smallLimits });
+const limited = workshop.buildAll({
+  small: [...smallLimits, ...regularPositions(2 * 1024 * 1024)],
+});
 const turns = new Turns(2);
 
 test.after.always(() => workshop.close());

@@ -9,7 +9,7 @@ import test from 'ava';
 import { between, seededRandom } from '../../src/core/index.ts';
 import { tmpDir } from '../helpers/tmp-dir.ts';
 import { KilledRun } from './kills.ts';
-import { smallLimits, Workshop } from './program.ts';
+import { regularPositions, smallLimits, Workshop } from './program.ts';
 
 const { RAINSTORM_SOAK_SEED: soakSeed } = process.env;
 const SEED = Number(soakSeed ?? 1);
@@ -60,7 +60,7 @@ const jobs: Readonly<Record<string, FolderJob>> = {
 };
 
 const workshop = new Workshop();
-const program = workshop.buildAll({ small: smallLimits });
+const program = workshop.buildAll({ small: [...smallLimits, ...regularPositions(32 * 1024)] });
 test.after.always(() => workshop.close());
 
 for (const [what, { stages, kills, expected }] of Object.entries(jobs)) {

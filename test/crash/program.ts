@@ -119,3 +119,21 @@ export const smallLimits: readonly Patch[] = [
     to: "const { disk, sync = 'group', segmentBytes = 64 * 1024, log,",
   },
 ];
+
+/**
+ * Added to `smallLimits`. A source logs positions only until it has read everything, and none while it is
+ * logging one. This makes it wait for acknowledgements after `queueBytes`, and for each position, so
+ * that it logs one at least for every `queueBytes` and 64 KiB, however slow the consumers and the disk are.
+ */
+export function regularPositions(queueBytes: number): readonly Patch[] {
+  const file = 'worker/sources/source-task.ts';
+  const isFull = 'live.queuedBytes > this.#queueBytesMax';
+  return [
+    {
+      file,
+      from: 'SOURCE_QUEUE_BYTES = 4 * 1024 * 1024',
+      to: `SOURCE_QUEUE_BYTES = ${queueBytes}`,
+    },
+    { file, from: isFull, to: `${isFull} || log.isLogging` },
+  ];
+}
