@@ -30,9 +30,9 @@ const programs = workshop.buildAll(
 const turns = new Turns(2);
 test.after.always(() => workshop.close());
 
-/** The program with the setting of a plant alone. */
+/** The program with the setting of a plant alone. The name of a variant cannot have a colon. */
 function settingOf(guard: string): string {
-  return `${guard}: setting`;
+  return `${guard} (setting)`;
 }
 
 for (const plant of chosen) {
@@ -52,11 +52,11 @@ for (const plant of chosen) {
 /** `exact`, or what was said instead. */
 async function outcome(
   t: ExecutionContext,
-  { job, kills, seed = SEED, source = '' }: Plant,
+  { job, kills, tasks, seed = SEED, source = '' }: Plant,
   program: Program,
 ): Promise<string> {
   const padding = job === 'transform' || job === 'identity' ? 2000 : 500;
-  const files = writeJob(tmpDir(t), job, { seed, padding, source });
+  const files = writeJob(tmpDir(t), job, { seed, padding, source, ...(tasks && { tasks }) });
   const run = new KilledRun(t, program, files, ['--quiet']);
   for (const [failpoint, pass] of kills) await run.diesAt(failpoint, pass);
   try {

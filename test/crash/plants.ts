@@ -17,6 +17,8 @@ export interface Plant {
   readonly setting?: readonly Patch[];
   readonly job: JobName;
   readonly seed?: number;
+  /** of every stage */
+  readonly tasks?: number;
   /** more of the source in the job file */
   readonly source?: string;
   readonly kills: readonly (readonly [failpoint: string, pass: number])[];
@@ -33,6 +35,27 @@ const slowLetters = patch(
   `this.#writer ?? new Promise<void>((resolve) => setTimeout(resolve, 4000))
       .then(() => fs.openWriter(fileName, writer, epoch, { create: true }));`,
 );
+
+/**
+ * Failpoints at the two events of a replay file. The number of commits before them depends on the speed
+ * of the machine. Small batches, one at a time, leave most of the input for the runs after the kills.
+ */
+const replayFailpoints: readonly Patch[] = [
+  ...smallLimits,
+  patch('worker/state/replay-file.ts', 'import { assert }', 'import { assert, failpoint }'),
+  patch(
+    'worker/state/replay-file.ts',
+    'this.#records += 1;',
+    "this.#records += 1; if (keep.length > 0) failpoint('replay.input-logged');",
+  ),
+  patch(
+    'worker/state/replay-file.ts',
+    'this.#writer.append(append)',
+    "this.#writer.append(append).then(() => failpoint('replay.part-written'))",
+  ),
+  patch('worker/tasks/pipeline.ts', 'PIPELINE_BYTES = 6 * 1024 * 1024;', 'PIPELINE_BYTES = 1;'),
+  patch('worker/tasks/pipeline.ts', 'this.#pace.tuplesMax)', 'this.#pace.tuplesMax, 100)'),
+];
 
 export const plants: readonly Plant[] = [
   {
@@ -199,8 +222,9 @@ export const plants: readonly Plant[] = [
     guard: 'inputs that are repeated beside the log are replayed once',
     way: 10,
     job: 'count',
-    kills: [['task.logged-not-acked', 40]],
-    setting: smallLimits,
+    tasks: 1,
+    kills: [['replay.part-written', 1]],
+    setting: replayFailpoints,
     patches: [patch('worker/state/replay-inputs.ts', '    at = to;\n', '')],
     noticed: ORACLE,
   },
@@ -208,11 +232,12 @@ export const plants: readonly Plant[] = [
     guard: 'inputs that an earlier attempt logged and did not repeat are replayed from the log',
     way: 10,
     job: 'count',
+    tasks: 1,
     kills: [
-      ['task.logged-not-acked', 20],
-      ['task.logged-not-acked', 40],
+      ['replay.input-logged', 1],
+      ['replay.part-written', 1],
     ],
-    setting: smallLimits,
+    setting: replayFailpoints,
     patches: [
       patch(
         'worker/tasks/task-outputs.ts',
