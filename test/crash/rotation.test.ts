@@ -49,6 +49,7 @@ test(`each line of a log has one effect through ${KILLS} kills and every kind of
       await sleep(systemClock, TICK_MS);
     }
   }
+  log.append(); // otherwise `stop` could end the job before the last run has resumed it
   const last = run.start();
   await untilRead(log, dir);
   t.is((await run.command(['stop', 'log'])).code, 0);
