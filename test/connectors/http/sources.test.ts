@@ -138,6 +138,7 @@ test('the listener refuses what it must not or cannot store', async (t) => {
   // At one record a second, the job takes nothing more for a while.
   t.like(await post(url, 'a\n'.repeat(40)), { status: 200 });
   t.like(await post(url, 'late'), { status: 429 });
+  await place.untilLines(40);
   running.interrupt();
   t.like(await running.ended, { code: 0 });
   t.deepEqual(place.lines(), new Array(40).fill('a'));
