@@ -171,6 +171,7 @@ s3Test('a followed S3 folder is read once through an outage and a suspension', a
   await s3.start();
   await s3.put({ 'feed/z': 'z\n', 'feed/m': 'overwritten\n' });
   await delivered(3);
+  await until(() => /was overwritten/.test(first.stderr()), { what: 'the warning' });
   first.interrupt();
   t.regex((await first.ended).stderr, /feed\/m was overwritten/);
 
