@@ -9,6 +9,7 @@ import {
   encodeColumns,
 } from '../../../src/tuples/columns.ts';
 import { linesOf, Place, same } from '../../e2e/helpers/place.ts';
+import { until } from '../../helpers/poll.ts';
 import { testUnless } from '../../helpers/skip.ts';
 import { runTool, toolsMissing } from './tools.ts';
 
@@ -138,7 +139,16 @@ testUnless(
     await runTool(ORACLE, 'trips', place.path('trips.parquet'));
     place.write(
       'fares.py',
-      "import rainstorm\ntrips = rainstorm.jsonl(typed=True)\ntrips.transform(lambda trip: repr(trip['fare']))\ntrips.run()\n",
+      `import os, time, rainstorm
+trips = rainstorm.jsonl(typed=True)
+@trips.transform
+def fare(trip):
+    while trip['fare'] > 10 and not os.path.exists(${JSON.stringify(place.path('resumed'))}):
+        open(${JSON.stringify(place.path('waiting'))}, 'w').close()
+        time.sleep(0.05)
+    return repr(trip['fare'])
+trips.run()
+`,
     );
     const job = place.job({
       sources: [{ file: 'trips.parquet', rate: 2 }],
@@ -146,10 +156,11 @@ testUnless(
       sink: { file: 'out.txt', format: 'value' },
     });
     const running = place.start(job);
-    await place.untilLines(1);
+    await until(() => place.files().includes('waiting'), { what: 'the last row' });
     running.interrupt();
-    await place.soon(running);
-    await place.done(t, job);
+    t.is((await running.ended).code, 130);
+    place.write('resumed', '');
+    t.regex(await place.done(t, job), /\) resumed/);
     const stages = [same, { name: 'later', type: 'transform', run: 'fares.py' }];
     const indirect = await place.run(
       place.job({ sources: ['trips.parquet'], stages, sink: 'later.txt' }, 'later.yaml'),
