@@ -22,7 +22,7 @@ import type { Running } from '../helpers/processes.ts';
 import { tmpDir } from '../helpers/tmp-dir.ts';
 import { type JobName, type JobOptions, sourceText, writeJob } from './jobs.ts';
 import { INTERRUPTED, KilledRun } from './kills.ts';
-import { smallLimits, Workshop } from './program.ts';
+import { regularPositions, smallLimits, Workshop } from './program.ts';
 import { Turns } from './turns.ts';
 
 const SEED = 11;
@@ -30,7 +30,9 @@ const SEED = 11;
 const PACED = { source: 'rate: 1000' };
 const workshop = new Workshop();
 const asIs = workshop.build();
-const limited = workshop.buildAll({ small: smallLimits });
+const limited = workshop.buildAll({
+  small: [...smallLimits, ...regularPositions(2 * 1024 * 1024)],
+});
 const turns = new Turns(2);
 test.after.always(() => workshop.close());
 
