@@ -5,6 +5,7 @@ import io
 import json
 import unittest
 
+from rainstorm.sql import new_fields
 from rainstorm.sql.api import JSON_LINES, Table, View, compile_query, infer_columns
 
 
@@ -50,6 +51,40 @@ class NestedJson(unittest.TestCase):
             shapes = '{"s":%s,"u":null}', '{"s":null,"u":{"s":%s}}'
             found, _ = self.read('{"s":null,"u":{"s":null}}', *(one % value for one in shapes))
             self.assertEqual(found, [one % json.dumps(value) for one in shapes])
+
+    def run_query(self, query, sample, later=''):
+        """The results, the warnings of the plan, and those printed while the rows were read."""
+        columns, doubts = infer_columns(sample.encode(), JSON_LINES)
+        table = Table(columns, True, inferred=tuple(columns), doubts=doubts, is_open=True)
+        plan = compile_query(query, {'t': table})
+        with contextlib.closing(View(plan)) as view, contextlib.redirect_stderr(io.StringIO()) as text:
+            self.assertEqual(view.absorb('t', (sample + later).encode(), JSON_LINES).rejected, [])
+            view.flush()
+            rows = b''.join(one.data for one in view.results('rows')).decode().splitlines()
+        return [json.loads(one) for one in rows], ' '.join(plan.warnings), text.getvalue()
+
+    def test_nested_times_compare_as_times(self):
+        times = '2026-05-04T12:00:00+09:00', '2026-05-04T08:00:00Z'
+        sample = ''.join(json.dumps({'o': {'at': one}, 'l': [{'at': one}], 'm': [one]}) + '\n' for one in times)
+        late = ', '.join(f"{one} > '2026-05-04 07:00:00'" for one in ('o.at', 'l[1].at', 'm[1]'))
+        rows, warnings, _ = self.run_query(f'SELECT [{late}] AS late FROM t', sample)
+        self.assertEqual((rows, warnings), ([{'late': [False] * 3}, {'late': [True] * 3}], ''))
+
+    def test_a_nested_text_that_may_be_a_number_or_time_is_compared_with_a_warning(self):
+        sample = '{"o":{"v":null,"fee":"$9","day":"2026-05-04","city":"Oslo"},"l":[]}\n{"o":{"day":"NA"}}\n'
+        paths = {'o.v': 'o.v', "o['fee']": 'o.fee', 'o.day': 'o.day', 'l[1]': 'l'}
+        for expression, path in paths.items():
+            _, warnings, _ = self.run_query(f"SELECT {expression} > '5' FROM t", sample)
+            self.assertRegex(warnings, f'^{path} of t is text, because .* compares it alphabetically')
+        self.assertEqual(self.run_query("SELECT o.city > 'M', o.v FROM t", sample)[1], '')
+
+    def test_a_new_field_is_reported_if_the_query_reads_its_object_as_json(self):
+        reads = "o->>'f0'", "o->'f1'", "json_extract_string(o.u, '$.f2')", 'o::VARCHAR', 'o.u.n'
+        for n, read in enumerate(reads):
+            new_fields._reported.clear()
+            later = f'{{"o":{{"f{n}":1,"u":{{"f{n}":1}}}}}}\n'
+            _, _, printed = self.run_query(f'SELECT ({read}) IS NULL FROM t', '{"o":{"u":{"n":1}}}\n', later)
+            self.assertEqual(f'lack the field o.u.f{n} of t' in printed, read != 'o.u.n', read)
 
     def test_any_depth_can_be_planned(self):
         for opening, closing in (('{"a":', '}'), ('[{"a":', '}]')):

@@ -12,7 +12,17 @@ from base64 import b64decode, b64encode
 from dataclasses import dataclass, field
 
 from ..graph.query import CHANGES, OPTIONS, ROWS
-from ..sql.api import CSV_OBJECTS, JSON_LINES, Plan, SqlError, Table, compile_query, default_alias, infer_columns
+from ..sql.api import (
+    CSV_OBJECTS,
+    JSON_LINES,
+    Plan,
+    SqlError,
+    Table,
+    column_of_path,
+    compile_query,
+    default_alias,
+    infer_columns,
+)
 from .query_rows import current_rows
 
 TYPE_CHECKING = False
@@ -47,7 +57,7 @@ class Schema:
         if not data and not declared:
             return
         inferred, doubts = infer_columns(data, CSV_OBJECTS if self.is_csv else JSON_LINES) if data else ({}, {})
-        self.doubts = {name: example for name, example in doubts.items() if name not in declared}
+        self.doubts = {path: one for path, one in doubts.items() if column_of_path(path) not in declared}
         self.columns = {**inferred, **declared}
         self.is_inferred = True
 
@@ -168,7 +178,7 @@ def _table(node: Query, table: TableInput, schema: Schema, extra: dict[str, str]
         changing=changing,
         time=table.time if not changing and columns.get(table.time or '') in TIME_TYPES else None,
         inferred=inferred if schema.is_inferred else (),
-        doubts={name: one for name, one in schema.doubts.items() if name in inferred and columns[name] == 'string'},
+        doubts={path: one for path, one in schema.doubts.items() if column_of_path(path) in inferred},
         is_open=schema.columns is not None,
     )
 

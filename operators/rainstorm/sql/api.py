@@ -22,6 +22,7 @@ from .json_lines import parse_line
 from .libc import contains
 from .library import LIBRARY_VERSION
 from .locate import LIBRARY_VARIABLE
+from .members import column_of_path
 from .part_plans import KEYED, MERGE, READ
 from .part_view import PartView
 from .partitioning import SLOTS
@@ -60,6 +61,7 @@ __all__ = [
     'SqlError',
     'Table',
     'View',
+    'column_of_path',
     'compile_query',
     'contains',
     'default_alias',

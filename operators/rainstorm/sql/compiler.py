@@ -15,7 +15,7 @@ from .database import Database
 from .doubts import TYPES_TO_TRY, doubts_in, explain_doubt, text_order_warnings
 from .errors import DuckError, SqlError, UnreadablePlan, at_place
 from .library import LIBRARY_VERSION
-from .new_fields import known_fields, widened
+from .new_fields import known_fields, reads_as_json, widened
 from .optimizers import FOR_PLANNING, allow_optimizers
 from .partitioning import with_event_time
 from .plan import RESULT, Input, Plan, Table
@@ -92,7 +92,7 @@ class _Compiler:
     def _retype(self, name: str, column: str, position: int | None) -> bool:
         """Gives a column without values the first type that the expression at `position` accepts."""
         table = self.tables[name]
-        if table.doubts[column]:
+        if table.doubts[column] or table.columns.get(column) != 'string':
             return False
         for kind in TYPES_TO_TRY:
             self._declare(name, _with_type(table, column, kind))
@@ -107,7 +107,7 @@ class _Compiler:
         self._create(name)
 
     def tables_with_visible_fields(self) -> set[str]:
-        """The open tables of which a further field would change the columns of the result."""
+        """The open tables of which a further field would change the columns of the result, or could be read as JSON."""
         found = set()
         for name, table in self.tables.items():
             if table.is_open:
@@ -117,7 +117,7 @@ class _Compiler:
                 except DuckError:
                     is_same = False  # such as a UNION of two stars
                 self._create(name)
-                if not is_same:
+                if not is_same or reads_as_json(self.query.node, table):
                     found.add(name)
         return found
 

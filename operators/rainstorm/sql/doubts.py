@@ -5,13 +5,15 @@ from __future__ import annotations
 import json
 from collections.abc import Iterator, Mapping, Sequence
 
+from .members import PATH_SEPARATOR, column_of_path
 from .plan import Plan, Table
-from .syntax import Tree, arguments, walk
+from .syntax import Tree, arguments, member_name, walk
 from .text import distinct_names
 
 # With the position of the first argument that each compares.
 _ORDERING_FUNCTIONS = {
     **dict.fromkeys(('min', 'max', 'least', 'greatest', 'median', 'quantile', 'quantile_disc'), 0),
+    **dict.fromkeys(('list_min', 'list_max', 'list_sort', 'list_reverse_sort', 'array_sort'), 0),
     **dict.fromkeys(('arg_min', 'arg_max', 'argmin', 'argmax', 'min_by', 'max_by'), 1),
 }
 # The types to try for a column without values, if the query cannot use it as text.
@@ -21,7 +23,7 @@ TYPES_TO_TRY = ('double', 'timestamptz', 'int64', 'boolean')
 def explain_doubt(table: str, column: str, example: str) -> str:
     shown = json.dumps(example, ensure_ascii=False)
     cause = f'of values such as {shown}' if example else 'the sample has no value for it'
-    return f'{column} of {table} is text, because {cause}'
+    return f'{column.replace(PATH_SEPARATOR, ".")} of {table} is text, because {cause}'
 
 
 def doubts_in(tree: Tree | list[Tree], tables: Mapping[str, Table]) -> list[tuple[str, str]]:
@@ -43,23 +45,21 @@ def text_order_warnings(query: Tree, tables: Mapping[str, Table], plan: Plan) ->
         f'{explain_doubt(name, column, tables[name].doubts[column])}, and the query compares it alphabetically. '
         'Declare its type, or convert it with try_cast(), replace() or strptime(). Declare VARCHAR to keep the text.'
         for name, column, spelled in _doubts(tables)
-        if spelled in ordered and column in plan.used[name]
+        if spelled in ordered and column_of_path(column) in plan.used[name]
     ]
 
 
 def _doubts(tables: Mapping[str, Table]) -> Iterator[tuple[str, str, str]]:
-    """The table, the column, and the column's name in the query."""
+    """The table, the column or the path of a nested field, and its name in the query."""
     for name, table in tables.items():
-        for column, spelled in zip(table.columns, distinct_names(table.columns)):
-            if column in table.doubts:
-                yield name, column, spelled.lower()
+        spelled = dict(zip(table.columns, distinct_names(table.columns)))
+        for path in table.doubts:
+            yield name, path, spelled.get(path, path.rpartition(PATH_SEPARATOR)[2]).lower()
 
 
 def _name(node: Tree) -> str:
-    """That of a column, '*' for a star, and '' for another node."""
-    if node.get('class') == 'COLUMN_REF':
-        return str(node['column_names'][-1]).lower()
-    return '*' if node.get('class') == 'STAR' else ''
+    """That of a column or field, '*' for a star, and '' for another node."""
+    return '*' if node.get('class') == 'STAR' else member_name(node)
 
 
 def _ordered(query: Tree, result: Sequence[str]) -> Iterator[str]:

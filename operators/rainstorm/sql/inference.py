@@ -12,7 +12,8 @@ from ..formats.data_types import format_type
 from .conversion import MISSING, converted
 from .database import Database
 from .errors import DuckError, SqlError
-from .input_formats import JsonLines
+from .input_formats import JSON_LINES, JsonLines
+from .members import PATH_SEPARATOR, text_members, with_members
 from .syntax import Syntax
 from .text import as_columns, commas, literal
 from .types import DataType, from_duck, parse_duck
@@ -98,22 +99,47 @@ def _infer(database: Database, rows: list[bytes], format: JsonLines) -> tuple[di
         raise ValueError('a line is not one object')
     types = _json_columns(objects)
     strings = {name: kind for name, kind in types.items() if kind == ('string',)}
-    doubts = dict.fromkeys(strings, '')
+    members = {
+        (name, *path): values
+        for name, kind in types.items()
+        if kind[0] in ('struct', 'list')
+        for path, values in text_members(kind, [one.get(name) for one in objects])
+    }
+    paths = [*((name,) for name in strings), *members]
+    if not paths:
+        return {name: format_type(kind) for name, kind in types.items()}, {}
+    database.run('CREATE OR REPLACE TABLE sample (n BIGINT, c VARCHAR, place BIGINT)')
     if strings:
         raw = format.read(database, [b'\n'.join(rows) + b'\n'], strings)
-        database.run(f'CREATE OR REPLACE TABLE sample AS SELECT {commas(as_columns(raw.values))} FROM {raw.table}')
-        names, patterns = list(strings), _TEXT_PATTERNS if format.is_empty_null else _TIME_PATTERNS
-        types.update((names[n], kind) for n, kind in _text_types(database, len(names), patterns))
-        texts = [n for n, name in enumerate(names) if types[name] == ('string',)]
-        doubts = {names[n]: example for n, example in _doubts(database, texts).items() if example is not None}
-    return {name: format_type(kind) for name, kind in types.items()}, doubts
+        cells = f'unnest(range({len(strings)})), unnest([{commas(f"c{n}" for n in range(len(strings)))}]), place'
+        numbered = f'SELECT {commas(as_columns(raw.values))}, row_number() OVER () - 1 AS place FROM {raw.table}'
+        database.run(f'INSERT INTO sample SELECT {cells} FROM ({numbered})')
+    _insert_members(database, list(members.values()), len(strings))
+    patterns = _TEXT_PATTERNS if format.is_empty_null else _TIME_PATTERNS
+    found = {paths[n]: kind for n, kind in _text_types(database, len(paths), patterns)}
+    # Inside an object or array, a marker of a missing value would not fit another type.
+    found = {path: kind for path, kind in found.items() if not {'', *MISSING}.intersection(members.get(path, ()))}
+    texts = [n for n, path in enumerate(paths) if path not in found]
+    doubts = {PATH_SEPARATOR.join(paths[n]): one for n, one in _doubts(database, texts).items() if one is not None}
+    return {name: format_type(with_members(kind, found, (name,))) for name, kind in types.items()}, doubts
+
+
+def _insert_members(database: Database, members: Sequence[Sequence[str]], first: int) -> None:
+    """Adds the values of nested texts to the sample, as further columns."""
+    cells = (
+        json.dumps({'n': n, 'c': value, 'place': place}).encode() + b'\n'
+        for n, values in enumerate(members, first)
+        for place, value in enumerate(dict.fromkeys(values))
+    )
+    if data := b''.join(cells):
+        raw = JSON_LINES.read(database, [data], {'n': ('string',), 'c': ('string',), 'place': ('string',)})
+        database.run(f'INSERT INTO sample SELECT {commas(raw.values)} FROM {raw.table}')
 
 
 def _values(columns: Sequence[int], rows: str = 'true') -> str:
     """Each value `c` with the number `n` of its column. One statement for all columns compiles a pattern only once."""
-    cells = f'unnest([{commas(map(str, columns))}])::BIGINT AS n, unnest([{commas(f"c{n}" for n in columns)}]) AS c'
     missing = commas(map(literal, ('', *MISSING)))
-    return f'FROM (SELECT {cells}, rowid AS place FROM sample WHERE {rows}) WHERE c NOT IN ({missing})'
+    return f'FROM sample WHERE n IN ({commas(map(str, columns))}) AND {rows} AND c NOT IN ({missing})'
 
 
 def _holds(condition: str) -> str:
@@ -144,7 +170,7 @@ def _doubts(database: Database, columns: Sequence[int]) -> dict[int, str | None]
 def _text_types(database: Database, count: int, patterns: dict[str, str]) -> Iterator[tuple[int, DataType]]:
     """The columns that are not strings, by number."""
     matches = {kind: f'regexp_full_match(c, {literal(pattern)})' for kind, pattern in patterns.items()}
-    first_values = _values(range(count), f'rowid < {_SCREENED_ROWS}')
+    first_values = _values(range(count), f'place < {_SCREENED_ROWS}')
     rows = database.rows(f'SELECT n, {commas(map(_holds, matches.values()))} {first_values} GROUP BY n')
     candidates = {n: set(patterns) for n in range(count)} | {n: set(compress(patterns, found)) for n, *found in rows}
     for kind in patterns:

@@ -9,7 +9,9 @@ from ..formats.data_types import parse_type
 from .conversion import Path, is_struct, naming, pointers, tree_of
 from .database import Database
 from .input_formats import Changes, Csv, Format, JsonLines
+from .members import object_names
 from .plan import Input, Table
+from .syntax import Tree, arguments, function_name, member_name, walk
 from .text import commas, json_pointer, literal
 from .types import DataType
 
@@ -22,6 +24,19 @@ _reported: set[str] = set()
 def known_fields(table: Table) -> dict[str, str]:
     """A declared type may leave out fields on purpose, so it stands for any value."""
     return {name: kind if name in table.inferred else 'json' for name, kind in table.columns.items()}
+
+
+def reads_as_json(query: Tree, table: Table) -> bool:
+    """Whether the query turns an inferred object into JSON or text. It is recognized by name, in any scope."""
+    objects = {one for name in table.inferred for one in object_names(name, parse_type(table.columns[name]))}
+    for node in walk(query) if objects else ():
+        is_json_call = 'json' in function_name(node) or function_name(node) == '->>'
+        # `o->'a'` is parsed as a lambda.
+        operand = {'CAST': node.get('child'), 'LAMBDA': node.get('lhs')}.get(node.get('class', ''))
+        operands = arguments(node) if is_json_call else [operand] if operand else []
+        if objects.intersection(map(member_name, operands)):
+            return True
+    return False
 
 
 def widened(table: Table) -> dict[str, DataType]:

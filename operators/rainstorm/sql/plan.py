@@ -28,6 +28,7 @@ class Table:
         late: The allowed lateness in seconds. With None, the caller supplies the watermark.
         inferred: The columns whose types were guessed from a sample. In these, 007 is not a number.
         doubts: The inferred text columns that may mean numbers or times, each with such a value, or '' if it had none.
+            A nested field is named by its path (`members.py`).
         is_open: Whether later rows may have further fields.
     """
 

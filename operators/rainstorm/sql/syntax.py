@@ -59,6 +59,20 @@ def arguments(call: Tree) -> list[Tree]:
     return [one['expression'] for one in call.get('arguments') or ()]
 
 
+def member_name(tree: Tree) -> str:
+    """The name, in lower case, of the column or field that an expression reads or takes elements of; otherwise ''."""
+    if tree.get('class') == 'COLUMN_REF':
+        return str(tree['column_names'][-1]).lower()
+    if tree.get('type') in ('ARRAY_EXTRACT', 'STRUCT_EXTRACT'):
+        whole, *keys = tree['children']
+    elif function_name(tree) in ('unnest', 'list_extract', 'struct_extract') and arguments(tree):
+        whole, *keys = arguments(tree)
+    else:
+        return ''
+    key = keys[0].get('literal', {}) if keys else {}
+    return str(key['text']).lower() if key.get('kind') == 'STRING' else member_name(whole)
+
+
 def conjuncts(condition: Tree | None) -> list[Tree]:
     """The conditions that are joined by AND, with BETWEEN as two comparisons."""
     if condition is None:
