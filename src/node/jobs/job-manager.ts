@@ -55,7 +55,7 @@ import { incompleteSinks, openResults } from '../results/open-results.ts';
 import { removeTemporaryOutput } from '../results/replace-file.ts';
 import { type AcceptedJob, acceptJob } from './accept-job.ts';
 import { prepareSinks } from './accept-sinks.ts';
-import { checkMended, checkOperators } from './check-operators.ts';
+import { checkOperators } from './check-operators.ts';
 import { checkSources } from './checks.ts';
 import { checkClient, checkRetryClient, withDataFormat } from './client-versions.ts';
 import { checkEarlierRun } from './earlier-run.ts';
@@ -69,11 +69,13 @@ import type { JobOperators } from './operators.ts';
 import { acceptRerun, copyInputs } from './rerun.ts';
 import { openJob } from './resolve-job.ts';
 import { adoptBrought, resumeJob, unfinishedFault } from './resume-job.ts';
+import { retrySteps } from './retry-steps.ts';
 import { withUploadedSavepoint } from './savepoints/restore.ts';
 import { showState } from './savepoints/show-state.ts';
 import { takeSavepoint } from './savepoints/take-savepoint.ts';
 import { recordScripts, storeScripts } from './script-versions.ts';
 import { forgetUnreadable } from './unreadable-jobs.ts';
+import { checkQueries } from './update/check-state.ts';
 import { updateCode } from './update/code-update.ts';
 import { checkUploads, copyUploads, requireInputs } from './uploaded-inputs.ts';
 
@@ -367,11 +369,8 @@ export class JobManager implements JobService {
     if (request.manifest !== undefined) checkRetryClient(request, plan.spec);
     const rivals = isResting(state) ? this.#known.rivals(plan.spec) : [];
     if (rivals.length > 0) throw destinationTaken(rivals[0]);
-    const prepare = async (): Promise<void> => {
-      await adoptBrought(this.#options, job, request);
-      await checkMended(this.#options.operators, { id: job, spec: plan.spec });
-    };
-    const retried = await this.#letters.take({ job, letters, prepare });
+    const steps = retrySteps(this.#options, plan, request);
+    const retried = await this.#letters.take({ job, letters, ...steps });
     if (retried.kind === 'anew') return this.#rerun(job, request, retried.reason);
     if (retried.kind === 'taken') return { ...retried, kind: 'retried', job };
     const isOver = state === 'finished' || state === 'stopped';
@@ -393,6 +392,7 @@ export class JobManager implements JobService {
       const spec = await copyUploads(fs, plan.spec, id);
       await adoptBrought(this.#options, id, request);
       await checkOperators(this.#options.operators, { id, spec: plan.spec });
+      await checkQueries(this.#options, { ...plan, id });
       await storeScripts(fs, id, { spec: plan.spec, manifest: request.manifest });
       await this.#giveUp(view);
       await this.#certain();

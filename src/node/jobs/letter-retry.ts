@@ -60,6 +60,8 @@ export interface RetryWish {
   readonly job: string;
   /** numbers of `dlq ls`; null: all; none: what was begun goes on */
   readonly letters: readonly number[] | null;
+  /** A paused job resumes with the edited files even if the retry is refused, so this may refuse first. */
+  readonly beforePause?: () => Promise<void>;
   /** called before anything of the job is changed */
   readonly prepare?: () => Promise<void>;
 }
@@ -86,6 +88,7 @@ export class LetterRetry {
     if (isResting(this.#record(job).state)) return this.#takeAtRest(wish);
     const { letters, open } = await this.#chosen(wish);
     if (letters.length === 0) return { kind: 'nothing', open };
+    await wish.beforePause?.();
     // a running job pauses for the retry, which `watch` does not show (N3)
     const retried = await leader.whileResting(job, () => this.#takeAtRest(wish, true));
     if (retried.kind === 'taken') return { ...retried, atWork: true };

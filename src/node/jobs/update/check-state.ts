@@ -1,6 +1,12 @@
 /** Whether new code can take over a job's state. The job may be running meanwhile. */
 import { type Clock, closingAfter, Fault, fault, isFault } from '../../../core/index.ts';
-import { type JobPlan, type JobSpec, stageSpecOf, type TaskRef } from '../../../job/index.ts';
+import {
+  type JobPlan,
+  type JobSpec,
+  queriesOf,
+  stageSpecOf,
+  type TaskRef,
+} from '../../../job/index.ts';
 import { formerOpening } from '../../../old-formats/index.ts';
 import { StateCheck } from '../../../operator/index.ts';
 import { partOpening, recordsFormat, spillOf } from '../../../worker/index.ts';
@@ -20,7 +26,7 @@ export interface StateQuestion {
   /** With the new code. */
   readonly plan: JobPlan;
   readonly tasks: readonly TaskRef[];
-  readonly stateOf: (task: TaskRef) => AsyncIterable<Uint8Array>;
+  readonly stateOf: (task: TaskRef) => AsyncIterable<Uint8Array> | Uint8Array[];
 }
 
 /**
@@ -53,6 +59,18 @@ export async function checkState(
       },
     );
   }
+}
+
+/**
+ * Whether the code still has the queries that the job compiled when it was accepted.
+ * @throws as `StateCheck.check`
+ */
+export function checkQueries(options: CheckStateOptions, plan: JobPlan): Promise<void> {
+  const tasks = plan.tasks.filter(
+    ({ stage, index }) =>
+      stage > 0 && index === 0 && queriesOf(plan.spec, stageSpecOf(plan, stage)).length > 0,
+  );
+  return checkState(options, { plan, tasks, stateOf: () => [] });
 }
 
 /** A refusal must not advise dropping the state of a step that this very change drops. */
