@@ -30,6 +30,7 @@ class NestedJson(unittest.TestCase):
         accepted += ['1,"u":INFINITY', '1,"u":-nan', r'1,"u":"\\ud800\ud83d\ude00"']
         rejected = ['1,"a":2', '1,,', '1,"u":[,]', '1,"u":{ ,}', '1,"u":nano', '1,"u":+inf', r'1,"u":"\ud800","u":1']
         lines = [f'{{"a":{one}}}' for one in accepted + rejected]
+        lines[0] = f'\f{lines[0]}\v'
         expected = ['{"a":1}'] * len(accepted), list(range(len(accepted), len(lines)))
         with contextlib.redirect_stderr(io.StringIO()):
             self.assertEqual(self.read('{"a":1}', *lines), expected)

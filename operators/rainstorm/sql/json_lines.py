@@ -1,6 +1,7 @@
 """Checks a line of JSON by DuckDB's rules, so that its fate does not depend on the other lines of its batch.
 
-DuckDB accepts trailing commas, NaN and infinities in any case, and a repeated field that it does not read.
+DuckDB accepts trailing commas, NaN and infinities in any case, a repeated field that it does not read,
+and any ASCII white space around a line.
 """
 
 from __future__ import annotations
@@ -35,7 +36,7 @@ _decode = json.JSONDecoder(object_pairs_hook=_object_of, parse_int=str).decode
 
 def parse_line(line: bytes) -> Any:
     """The shape of the line's value; its numbers are not kept. Raises ValueError or RecursionError."""
-    text = line.decode()
+    text = line.strip().decode()
     try:
         value = _decode(text)
     except json.JSONDecodeError as error:
